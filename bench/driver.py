@@ -13,6 +13,7 @@ from type_loads import MEMBERS, Load
 
 ROOT = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT / "tests" / "compat"))
+sys.path.append(str(ROOT / "tests" / "features"))
 import servers  # noqa: E402
 import waiting  # noqa: E402
 
@@ -83,15 +84,16 @@ class Driver:
         self._advance(load, figures)
         return figures
 
-    def run_for(self, load: Load, seconds: float) -> Figures:
-        figures = self.run(load, "--requests", 0, "--seconds", seconds)
+    def run_for(self, load: Load, seconds: float, *options: object) -> Figures:
+        figures = self.run(load, "--requests", 0, "--seconds", seconds, *options)
         self.sent += load.clients * load.depth  # for the requests that were still in flight
         return figures
 
     @contextlib.contextmanager
-    def meanwhile(self, load: Load, seconds: float) -> Iterator[Callable[[], Figures]]:
+    def meanwhile(self, load: Load, seconds: float,
+                  *options: object) -> Iterator[Callable[[], Figures]]:
         """Runs a load in the background. Yields a function that waits for its figures."""
-        command = self.command(load, "--requests", 0, "--seconds", seconds)
+        command = self.command(load, "--requests", 0, "--seconds", seconds, *options)
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
             def finish() -> Figures:
                 output, errors = process.communicate(timeout=measure.LOAD_TIMEOUT_S)

@@ -5,20 +5,29 @@ import socket
 import statistics
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
 import measure
-from driver import DURABLE, ROOT, TOOLS, Driver, Figures, servers
+from driver import DURABLE, ROOT, TOOLS, Driver, Figures, servers, waiting
 
 REDIS, VALKEY, KVROCKS = "Redis", "Valkey", "Kvrocks"
-ONE, THREE, RELEASE = "One node", "Three nodes", "1ced316"
+REPLICATED = "Redis with two replicas"
+ONE, PLAIN, THREE = "One node", "One node, plain build", "Three nodes"
 PEERS = {REDIS: ROOT / "build/peers/redis/bin/redis-server",
          VALKEY: ROOT / "build/peers/valkey/bin/valkey-server",
          KVROCKS: ROOT / "build/peers/kvrocks/bin/kvrocks"}
 SYNC_1_MS = ("env", f"LD_PRELOAD={TOOLS / 'own_disk.so'}", "OWN_DISK_US=1000")
 QUICK_DIVISOR = 20
+
+
+class Primary(Driver):
+    """Redis and its replicas. The first server takes the load."""
+
+    @property
+    def leader(self) -> Any:
+        return self.nodes[0]
 
 
 class Lab(servers.Servers):
@@ -29,14 +38,27 @@ class Lab(servers.Servers):
 
     def cluster(self, name: str, count: int, *options: str, wrapper: Sequence[str] = (),
                 binary: Path | None = None) -> Driver:
-        with self._launching(wrapper, binary):
+        with self.launching(wrapper, binary):
             return Driver(self.metastore(count, name, options))
 
     def peer(self, name: str, *options: str, wrapper: Sequence[str] = ()) -> Driver:
         """Redis or Valkey, which syncs every write unless `options` say otherwise."""
-        with self._launching(wrapper):
+        with self.launching(wrapper):
             label = f"{name}-{len(self.all)}"
             return Driver([self.redis(label, [*DURABLE, *options], str(PEERS[name]))])
+
+    def replicated(self) -> Driver:
+        """Redis and two replicas. All sync every write, but the primary does not wait for them."""
+        options = ("--repl-diskless-sync", "no", "--client-output-buffer-limit", "replica 0 0 0")
+        primary = self.peer(REDIS, *options)
+        replicas = [self.peer(REDIS, "--replicaof", servers.HOST, str(primary.port))
+                    for _ in range(2)]
+        # A replica starts a new AOF after its first copy.
+        ready = {"master_link_status": "up", "aof_enabled": "1", "aof_rewrite_scheduled": "0",
+                 "aof_rewrite_in_progress": "0"}
+        waiting.until(lambda: all(replica.info(name) == value for replica in replicas
+                                  for name, value in ready.items()), patience_s=30)
+        return Primary([node for driver in (primary, *replicas) for node in driver.nodes])
 
     def kvrocks(self, *options: str) -> Driver:
         return Driver([self.start_kvrocks(str(PEERS[KVROCKS]), options)])
@@ -51,11 +73,12 @@ class Lab(servers.Servers):
         (server,) = driver.nodes
         self.stop([server])
         server.command[len(server.command) - len(old):] = new
-        with self._launching(wrapper):
+        with self.launching(wrapper):
             driver.replace(server, self.restart(server))
 
     @contextlib.contextmanager
-    def _launching(self, wrapper: Sequence[str], binary: Path | None = None) -> Iterator[None]:
+    def launching(self, wrapper: Sequence[str], binary: Path | None = None) -> Iterator[None]:
+        """Applies to the servers that start within the block."""
         self.wrapper, self.binary = wrapper, binary
         try:
             yield
@@ -71,8 +94,12 @@ class Lab(servers.Servers):
 class Setup:
     quick: bool
     directory: Path  # on the disk that is measured
-    release: Path | None  # the binary of commit 1ced316
+    plain: Path  # the binary of a plain `make`
     large: bool = False  # sizes that take too long for the usual run
+    sizes: Mapping[str, int] = field(default_factory=dict)  # from --size
+
+    def sized(self, full: Mapping[str, int]) -> dict[str, int]:
+        return {name: self.sizes.get(name, self.count(size)) for name, size in full.items()}
 
     def count(self, full: int) -> int:
         return max(1, full // QUICK_DIVISOR) if self.quick else full
@@ -97,12 +124,9 @@ class Setup:
                     lab.kill(server)  # An orderly shutdown would only take time.
 
     def contenders(self, lab: Lab, three_nodes: bool = True) -> dict[str, Driver]:
-        """Redis, one node, three nodes and, if it is there, one node of the previous release."""
         drivers = {REDIS: lab.peer(REDIS), ONE: lab.cluster("one", 1)}
         if three_nodes:
             drivers[THREE] = lab.cluster("three", 3)
-        if self.release:
-            drivers[RELEASE] = lab.cluster("release", 1, binary=self.release)
         return drivers
 
 

@@ -1,4 +1,4 @@
-// load: clients in a closed loop against one server that speaks RESP, from one thread.
+// load: many clients against one server that speaks RESP, from one thread.
 //
 //   load --port 6379 --clients 50 --depth 16 --seconds 4 GET key:{key} , SET key:{key} {value}
 //
@@ -10,6 +10,10 @@
 // {tag} becomes one of `tags` hash tags, the same throughout a client's `depth` requests. Such
 // requests follow MOVED to other ports of this machine, and their latency includes the redirect.
 //
+// With `rate` the loop is open: requests are due at fixed intervals, and each goes to a client that
+// is free. Latency counts from the time at which a request was due, so it includes any wait for a
+// free client, and a stall shows in every request that it delays.
+//
 // The requests are written once; before each is sent again only its numbers change. That keeps this
 // program cheaper than the servers it loads, with which it may have to share the processor.
 //
@@ -20,6 +24,7 @@
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -32,6 +37,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <deque>
 #include <map>
 #include <string>
 #include <string_view>
@@ -63,6 +69,7 @@ std::map<std::string, double, std::less<>> options = {
     {"zipf", 0},      // exponent of Zipf's law for the keys; 0: all are as likely
     {"in-order", 0},  // 1: every key once, from the first to the last, instead of `seconds`
     {"requests", 0},  // if not 0: about so many requests, instead of `seconds`
+    {"rate", 0},      // if not 0: requests per second, whether or not the server keeps up
     {"start", 0},    {"seed", 1}, {"tags", 1024},
 };
 
@@ -217,9 +224,9 @@ struct Client {
   size_t tag = 0;
   std::string requests;  // kept if they have a tag
   bool moved = false;
-  int waiting = 0;      // replies to come
-  int64_t sent_ns = 0;  // when their requests were sent
-  std::string unsent;   // what the socket did not take at once
+  int waiting = 0;     // replies to come
+  int64_t due_ns = 0;  // when their requests were to be sent
+  std::string unsent;  // what the socket did not take at once
   // Where the reply that comes just now stands.
   std::string line;       // its beginning, without the end of the line
   size_t bulk_bytes = 0;  // to come of a bulk string, its line end included
@@ -231,6 +238,11 @@ class Load {
   Load(std::vector<Batch> batches, Keys keys) : batches_(std::move(batches)), keys_(keys) {
     clients_.resize(static_cast<size_t>(options["clients"]));
     for (Client& client : clients_) Connect(client, first_port_);
+    if (rate_ == 0) return;
+    if (requests_ == 0) requests_ = static_cast<size_t>(std::ceil(rate_ * options["seconds"]));
+    // Setting the timer again clears it, so it is never read.
+    epoll_event event{.events = EPOLLIN | EPOLLET, .data = {.ptr = nullptr}};
+    if (epoll_ctl(epoll_, EPOLL_CTL_ADD, timer_, &event) != 0) Fail("epoll_ctl");
   }
 
   void Run() {
@@ -238,17 +250,20 @@ class Load {
     int64_t end_ns = options["in-order"] != 0 || requests_ != 0
                          ? INT64_MAX
                          : start_ns + static_cast<int64_t>(options["seconds"] * 1e9);
-    for (Client& client : clients_) SendBatch(client);
+    for (Client& client : clients_) OnFree(client);
+    if (rate_ != 0) SendDue(start_ns);
     std::array<epoll_event, 256> events;
     int64_t now_ns = start_ns;
-    while (busy_ > 0 && now_ns < end_ns) {
+    while ((busy_ > 0 || HasMore()) && now_ns < end_ns) {
       int count = epoll_wait(epoll_, events.data(), events.size(), kSilenceMs);
       if (count <= 0) Fail("the server does not answer");
       for (int i = 0; i < count; ++i) {
+        if (events[i].data.ptr == nullptr) continue;  // the timer
         auto& client = *static_cast<Client*>(events[i].data.ptr);
         if (events[i].events & EPOLLOUT) SendRest(client);
         if (events[i].events & ~EPOLLOUT) now_ns = Receive(client);
       }
+      if (rate_ != 0) SendDue(start_ns);
     }
     std::printf("{\"seconds\": %.6f, \"replies\": %llu, \"nulls\": %llu, ",
                 static_cast<double>(now_ns - start_ns) / 1e9,
@@ -283,14 +298,41 @@ class Load {
     if (epoll_ctl(epoll_, operation, client.fd, &event) != 0) Fail("epoll_ctl");
   }
 
-  void SendBatch(Client& client) {
-    if (keys_.Done() || (requests_ != 0 && next_batch_ * depth_ >= requests_)) return;
+  bool HasMore() const {
+    return !keys_.Done() && (requests_ == 0 || next_batch_ * depth_ < requests_);
+  }
+
+  void OnFree(Client& client) {
+    if (rate_ != 0) {
+      free_.push_back(&client);
+    } else if (HasMore()) {
+      SendBatch(client, NowNs());
+    }
+  }
+
+  // Sends the requests that are due, and sets the timer for the next ones.
+  void SendDue(int64_t start_ns) {
+    for (; !free_.empty() && HasMore(); free_.pop_front()) {
+      const double due_s = static_cast<double>(next_batch_ * depth_) / rate_;
+      const int64_t due_ns = start_ns + static_cast<int64_t>(due_s * 1e9);
+      if (due_ns > NowNs()) return SetTimer(due_ns);
+      SendBatch(*free_.front(), due_ns);
+    }
+  }
+
+  void SetTimer(int64_t at_ns) {
+    if (std::exchange(timer_ns_, at_ns) == at_ns) return;
+    const itimerspec time{{}, {at_ns / 1'000'000'000, at_ns % 1'000'000'000}};
+    if (timerfd_settime(timer_, TFD_TIMER_ABSTIME, &time, nullptr) != 0) Fail("timerfd_settime");
+  }
+
+  void SendBatch(Client& client, int64_t due_ns) {
     Batch& batch = batches_[next_batch_++ % batches_.size()];
     if (batch.has_tag) client.tag = keys_.Random() % ports_.size();
     batch.DrawNumbers(keys_, client.tag);
     if (batch.has_tag) client.requests = batch.bytes;
     ++busy_;
-    client.sent_ns = NowNs();
+    client.due_ns = due_ns;
     SendRequests(client, batch.bytes);
   }
 
@@ -323,8 +365,7 @@ class Load {
     int replies = CountReplies(client, {read_.data(), static_cast<size_t>(got)});
     if (replies > client.waiting) Fail("there are more replies than requests");
     if (!client.moved) {
-      latencies_.Add(static_cast<uint64_t>(now_ns - client.sent_ns),
-                     static_cast<uint64_t>(replies));
+      latencies_.Add(static_cast<uint64_t>(now_ns - client.due_ns), static_cast<uint64_t>(replies));
     }
     client.waiting -= replies;
     if (client.waiting > 0 || replies == 0) return now_ns;
@@ -332,7 +373,7 @@ class Load {
       SendRequests(client, client.requests);
     } else {
       --busy_;
-      SendBatch(client);
+      OnFree(client);
     }
     return now_ns;
   }
@@ -386,12 +427,16 @@ class Load {
   Keys keys_;
   size_t depth_ = static_cast<size_t>(options["depth"]);
   size_t requests_ = static_cast<size_t>(options["requests"]);
+  double rate_ = options["rate"];
   int first_port_ = static_cast<int>(options["port"]);
   std::vector<int> ports_ = std::vector<int>(static_cast<size_t>(options["tags"]), first_port_);
   size_t next_batch_ = 0;
   int epoll_ = epoll_create1(0);
+  int timer_ = timerfd_create(CLOCK_MONOTONIC, 0);
+  int64_t timer_ns_ = 0;
   std::vector<Client> clients_;
-  int busy_ = 0;  // clients that wait for replies
+  std::deque<Client*> free_;  // only with a rate
+  int busy_ = 0;              // clients that wait for replies
   std::vector<char> read_ = std::vector<char>(kReadBytes);
   Histogram latencies_;
   uint64_t nulls_ = 0;
@@ -411,6 +456,7 @@ int main(int argc, char** argv) {
   for (const char* name : {"clients", "depth", "keys", "tags"}) {
     if (options[name] < 1) Fail(std::string("too few ") + name);
   }
+  if (options["rate"] < 0) Fail("the rate is negative");
   Keys keys;
   std::vector<Batch> batches = WriteBatches(word, end, keys);
   Load(std::move(batches), keys).Run();

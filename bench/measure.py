@@ -86,6 +86,8 @@ def figures(result):
         "rps": result["replies"] / result["seconds"],
         "p50": result["p50_ms"],
         "p99": result["p99_ms"],
+        "p999": result["p999_ms"],
+        "max": result["max_ms"],
         "nulls": result["nulls"],
         "replies": result["replies"],
         "seconds": result["seconds"],

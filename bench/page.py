@@ -1,5 +1,6 @@
 """Collects the Markdown and the plots of the results page."""
 
+import re
 import textwrap
 from collections.abc import Iterable, Sequence
 
@@ -38,11 +39,21 @@ def between_markers(text: str, content: str) -> str:
     return f"{head}{begin}\n{content}\n\n{end}{tail}"
 
 
+def with_table(text: str, new: str) -> str:
+    """Replaces the table that has the same header as `new`."""
+    header = new.splitlines()[0]
+    text, count = re.subn(rf"^{re.escape(header)}(\n\|.*)*", lambda _: new, text, flags=re.M)
+    if count != 1:
+        raise ValueError(f"the page has {count} tables with the header {header!r}, and needs one")
+    return text
+
+
 class Page:
     def __init__(self) -> None:
         self.blocks: list[str] = []
         self.plots: dict[str, str] = {}  # SVG by file name
         self.headlines: list[tuple[str, str]] = []  # the rows of the README's table
+        self.shared_tables: list[str] = []  # those that the README repeats
 
     def heading(self, text: str, level: int = 3) -> None:
         self.blocks.append(f"{'#' * level} {text}")
@@ -56,9 +67,20 @@ class Page:
     def table(self, header: Sequence[str], rows: Iterable[Sequence[str | float | None]]) -> None:
         self.blocks.append(table(header, rows))
 
+    def shared_table(self, header: Sequence[str],
+                     rows: Iterable[Sequence[str | float | None]]) -> None:
+        self.table(header, rows)
+        self.shared_tables.append(self.blocks[-1])
+
     def plot(self, name: str, description: str, svg: str) -> None:
         self.plots[f"{name}.svg"] = svg
         self.blocks.append(f"![{description}]({name}.svg)")
 
     def headline(self, subject: str, result: str) -> None:
         self.headlines.append((subject, result))
+
+    def into_readme(self, readme: str, conditions: str) -> str:
+        for shared in self.shared_tables:
+            readme = with_table(readme, shared)
+        summary = table(["Measure", "Result"], self.headlines)
+        return between_markers(readme, f"{summary}\n\n{wrap(conditions)}")

@@ -12,7 +12,7 @@ from page import number
 
 # Distinguishable with red-green colour blindness. A series has the colour of the first key that
 # its name contains.
-COLORS = {"everysec": "#fdae6b", "Redis": "#d95f0e", "Kvrocks": "#636363", "1ced316": "#bdbdbd",
+COLORS = {"everysec": "#fdae6b", "Redis": "#d95f0e", "Kvrocks": "#636363",
           "Three": "#6baed6", "One": "#08519c",
           "I/O": "#6baed6", "Raft": "#fdae6b", "Log": "#d95f0e", "Apply": "#08519c",
           "Other": "#bdbdbd"}

@@ -1,12 +1,14 @@
 #!/usr/bin/python3
-"""Measures every published figure, and writes docs/bench/results.md and the README's table.
+"""Measures every published figure, and writes docs/bench/results.md and the README's tables.
 
 The raw figures are kept in results.json, so sections can be run again singly. Until every section
 has been measured, and with --quick, the page is written next to that file instead of into docs/.
-METASTORE names the binary, and RELEASE_1ced316 that of the previous release, which is optional.
+METASTORE names the binary that is measured (build/pgo/metaStore), and METASTORE_PLAIN the one that
+the section `types` compares it with (build/release/metaStore).
 """
 
 import argparse
+import filecmp
 import json
 import os
 import platform
@@ -22,14 +24,17 @@ from typing import Any
 import measure
 from driver import ROOT, servers
 from lab import PEERS, Setup
-from page import Page, between_markers, table, wrap
+from page import Page
 from sections import SECTIONS
 
 IDLE_CORES = 0.1  # the most that an idle machine uses before a section
 FOREIGN_CORES = 0.25  # and during one, when the kernel's threads also work for the servers
 IDLE_PATIENCE_S = 15
+PGO_BUILD, PLAIN_BUILD = ROOT / "build/pgo/metaStore", ROOT / "build/release/metaStore"
 
 Results = dict[str, dict[str, Any]]  # by section
+SIZES = {name: size for section in SECTIONS.values()
+         for name, size in getattr(section, "SIZES", {}).items()}
 
 
 def output(*command: object) -> str:
@@ -52,6 +57,15 @@ def describe_peers() -> str:
 def describe_source() -> str:
     commit = output("git", "-C", ROOT, "rev-parse", "--short", "HEAD") or "unknown"
     return commit + (", modified" if output("git", "-C", ROOT, "status", "-s", "src") else "")
+
+
+def describe_build(plain: Path) -> str:
+    measured = Path(servers.metastore_binary())
+    if filecmp.cmp(measured, plain, shallow=False):
+        return "the same binary as the plain build"
+    if measured.resolve() == PGO_BUILD.resolve():
+        return "the profile-guided build of `make pgo`"
+    return "the binary that METASTORE names"
 
 
 def wait_for_idle_machine(patience_s: float) -> float:
@@ -81,6 +95,7 @@ def run_section(name: str, setup: Setup, insist_on_idle: bool) -> dict[str, Any]
     return {"figures": figures, "seconds": seconds, "busy_before": busy,
             "busy_during": max(0.0, foreign_seconds() - foreign) / seconds, "quick": setup.quick,
             "date": time.strftime("%Y-%m-%d"), "source": describe_source(),
+            "build": describe_build(setup.plain),
             "machine": describe_machine(setup.directory), "peers": describe_peers()}
 
 
@@ -93,7 +108,7 @@ def conditions(results: Results) -> str:
         return "; ".join(dict.fromkeys(result[key] for result in results.values()))
 
     text = (f"The servers and the load generator shared one machine with {all_of('machine')}. "
-            f"The other servers are {all_of('peers')}.")
+            f"metaStore is {all_of('build')}. The other servers are {all_of('peers')}.")
     if any(result["quick"] for result in results.values()):
         text += (" **These figures are from a quick run, with little data and short loads. They "
                  "show that the benchmark works, not how fast metaStore is.**")
@@ -133,8 +148,7 @@ def write(results: Results, directory: Path, publish: bool) -> None:
     if publish:
         directory = ROOT / "docs/bench"
         readme = ROOT / "README.md"
-        summary = f"{table(['Measure', 'Result'], page.headlines)}\n\n{wrap(conditions(results))}"
-        readme.write_text(between_markers(readme.read_text(), summary))
+        readme.write_text(page.into_readme(readme.read_text(), conditions(results)))
     directory.mkdir(exist_ok=True)
     for old in directory.glob("*.svg"):
         old.unlink()
@@ -144,12 +158,22 @@ def write(results: Results, directory: Path, publish: bool) -> None:
     print(f"wrote {directory / 'results.md'}")
 
 
+def parse_size(text: str) -> tuple[str, int]:
+    name, _, count = text.partition("=")
+    if name not in SIZES or not count.isdecimal() or int(count) < 10:
+        raise argparse.ArgumentTypeError(f"expected one of {', '.join(SIZES)}, then = and a "
+                                         "number from 10 on")
+    return name, int(count)
+
+
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("sections", nargs="*", metavar="SECTION",
                         help=f"of {', '.join(SECTIONS)}; the default is all")
     parser.add_argument("--quick", action="store_true", help="little data and short loads")
-    parser.add_argument("--large", action="store_true", help="far more data in `modules`")
+    parser.add_argument("--large", action="store_true", help="for modules, shards and vectors")
+    parser.add_argument("--size", type=parse_size, action="append", default=[], metavar="NAME=N",
+                        help=f"instead of {', '.join(f'{n}={size}' for n, size in SIZES.items())}")
     parser.add_argument("--publish", action="store_true", help="write even a quick run to docs/")
     parser.add_argument("--render", action="store_true", help="only write the page again")
     parser.add_argument("--busy", action="store_true", help="start even if the machine is busy")
@@ -166,12 +190,18 @@ def main() -> int:
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     os.environ["REDIS_SERVER"] = str(PEERS["Redis"])
-    release = ROOT / os.environ.get("RELEASE_1ced316", "build/released-1ced316/metaStore")
-    setup = Setup(options.quick, options.dir.resolve(), release if release.is_file() else None,
-                  options.large)
+    os.environ.setdefault("METASTORE", str(PGO_BUILD))
+    plain = Path(os.environ.get("METASTORE_PLAIN", PLAIN_BUILD)).absolute()
+    for binary in () if options.render else (servers.metastore_binary(), plain):
+        if not os.access(binary, os.X_OK):
+            raise SystemExit(f"{binary} is missing. Run `make bench`, or name the binaries in "
+                             "METASTORE and METASTORE_PLAIN.")
+    setup = Setup(options.quick, options.dir.resolve(), plain, options.large, dict(options.size))
     store = ROOT / ("build/bench/quick" if options.quick else "build/bench") / "results.json"
     store.parent.mkdir(parents=True, exist_ok=True)
     results: Results = json.loads(store.read_text()) if store.exists() else {}
+    # Figures that do not name their build are from an older benchmark, in another format.
+    results = {name: result for name, result in results.items() if "build" in result}
     failed = []
     for index, name in enumerate([] if options.render else options.sections or SECTIONS):
         try:

@@ -19,6 +19,7 @@ class Load:
     keys: int = MEMBERS
     size: int = 16
     clients: int = 50
+    writes: bool = True
 
 
 @dataclass(frozen=True)
@@ -40,7 +41,7 @@ def bulk_fill(command: str, element: str, count: int = MEMBERS, size: int = 16) 
 
 
 def read(name: str, command: str, requests: int = 320_000, depth: int = 16) -> Load:
-    return Load(name, command, requests, depth)
+    return Load(name, command, requests, depth, writes=False)
 
 
 LEADERBOARD = ("ZINCRBY board 1000 m:{key} , ZREVRANK board m:{key} , ZSCORE board m:{key} , "
@@ -62,7 +63,7 @@ WORKLOADS = (
         Load("PUBLISH", "PUBLISH channel {value}", 40_000, 1))),
     Workload("large", (fill("SET k:{next} {value}", 2000, 65536),), (
         Load("SET 64 KB", "SET k:{key} {value}", 3000, 1, 2000, 65536),
-        Load("GET 64 KB", "GET k:{key}", 10_000, 1, 2000))),
+        Load("GET 64 KB", "GET k:{key}", 10_000, 1, 2000, writes=False))),
     Workload("list", (bulk_fill("RPUSH list", "{value}"),), (
         Load("LPUSH", "LPUSH list {value}"),
         Load("RPOP", "RPOP list"),

@@ -3,7 +3,9 @@ FROM debian:12-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends make
 WORKDIR /src
 COPY . .
-RUN make deps && make dist \
+# --build-arg PGO=0 builds faster, without profile-guided optimization.
+ARG PGO=1
+RUN make deps && make dist PGO="$PGO" \
     && mkdir /opt/metastore \
     && tar -xzf dist/metastore-*.tar.gz --strip-components=1 -C /opt/metastore
 

@@ -28,11 +28,13 @@ bench-tools: test-deps
 	+@$(AGAIN) bench-deps
 	+@$(AGAIN) all $(BUILD)/bench/load
 
-# Every published figure. The previous release is included if its binary exists (mk/upgrade.mk).
+# Every published figure, from the profile-guided build. One table also has the plain build.
 bench: bench-tools
+	+@$(AGAIN) pgo
 	+@$(AGAIN) $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so $(BUILD)/tests/slow_reads.so
 	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey build/peers/kvrocks build/bullmq/jobs.js
-	RELEASE_1ced316=$(RELEASE_1ced316) /usr/bin/python3 bench/run.py $(ARGS)
+	METASTORE=build/pgo/metaStore METASTORE_PLAIN=$(or $(PREBUILT),$(BUILD)/metaStore) \
+	  /usr/bin/python3 bench/run.py $(ARGS)
 
 # The other targets print their figures or write them to build/, and publish nothing.
 bench-scale: bench-tools
@@ -57,11 +59,6 @@ demo: deps
 .PHONY: bench-live-import
 bench-live-import: bench-tools
 	/usr/bin/python3 bench/live_import.py $(ARGS)
-
-.PHONY: bench-shards
-bench-shards: bench-tools
-	+@$(AGAIN) $(BUILD)/bench/own_disk.so
-	/usr/bin/python3 bench/shards.py $(ARGS)
 
 .PHONY: bench-script-limit
 bench-script-limit: all test-deps

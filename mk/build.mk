@@ -21,10 +21,10 @@ ifeq ($(CONFIG),release)
 endif
 
 # See src/engine/blob_files.cc.
-$(BUILD)/metaStore: private override LDFLAGS += -Wl,--wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm
+SERVER_LDFLAGS := -Wl,--wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm
 $(BUILD)/metaStore: $(call objects,$(MAIN)) $(LIBS)
 	@echo "LINK $@"
-	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)
+	@$(CXX) $(LDFLAGS) $(SERVER_LDFLAGS) -o $@ $(LINK_INPUTS) $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)
 
 # The list of a library's objects is a prerequisite too: a file that was added or removed must rebuild
 # it, whatever the timestamps of the objects.

@@ -1,7 +1,10 @@
 # Installation and packages (docs/operating/installing.md), and their tests on other systems.
 
+include mk/pgo.mk
+
 .PHONY: install deb dist
 SERVER := $(or $(PREBUILT),$(BUILD)/metaStore)
+PACKAGED_SERVER := $(or $(PREBUILT),$(PGO_SERVER))
 PREFIX ?= /usr/local
 SYSCONFDIR ?= $(if $(filter /usr /usr/local,$(PREFIX:/=)),/etc,$(PREFIX)/etc)
 DIST_DIR ?= dist
@@ -17,9 +20,9 @@ PACKAGING_dist := dpkg-dev patchelf
 .PHONY: package-inputs
 package-inputs:
 	$(call install_packages,$(BUILD_PACKAGES) $(foreach goal,$(MAKECMDGOALS),$(PACKAGING_$(goal))))
-	+@$(AGAIN) $(SERVER)
+	+@$(AGAIN) $(PACKAGED_SERVER)
 deb dist: package-inputs
-	@packaging/make_$@.sh $(SERVER) "$(DIST_DIR)"
+	@packaging/make_$@.sh $(PACKAGED_SERVER) "$(DIST_DIR)"
 
 # These need root and the network. PLATFORM_DIR keeps their Debian roots and build trees.
 PLATFORM_DIR ?= build/platform
@@ -34,7 +37,7 @@ package-test:
 	+@set -e; for check in deb dist git-install; do $(AGAIN) $$check-test; done
 deb-test dist-test: %-test: platform-deps
 	+@$(AGAIN) package-inputs
-	$(PLATFORM) $* $(SERVER)
+	$(PLATFORM) $* $(PACKAGED_SERVER)
 git-install-test: platform-deps
 	$(PLATFORM) git_install
 

@@ -1,16 +1,19 @@
 """The sections of the results page, in order.
 
 Each module has a TITLE, `run(setup)`, which returns figures that JSON can store, and
-`render(figures, page)`, which must take every measured number from those figures.
+`render(figures, page)`, which must take every measured number from those figures. It may have
+SIZES, which `--size` overrides.
 """
 
 from typing import Any
 
-from sections import (cpu, data_types, failover, features, idle_workers, latency, modules,
-                      outliers, partition, restart, slow_disk, slow_sync, standby)
+from sections import (broad_queries, cpu, data_types, failover, features, fixed_rate, idle_workers,
+                      latency, modules, outliers, partition, restart, shards, slow_disk, slow_sync,
+                      standby, text, vector_churn, vectors)
 
 SECTIONS: dict[str, Any] = {
     "types": data_types, "slow-reads": slow_disk, "slow-sync": slow_sync, "cpu": cpu,
-    "outliers": outliers, "latency": latency, "idle": idle_workers, "failover": failover,
-    "partition": partition, "restart": restart, "features": features, "standby": standby,
-    "modules": modules}
+    "outliers": outliers, "latency": latency, "fixed-rate": fixed_rate, "idle": idle_workers,
+    "failover": failover, "partition": partition, "restart": restart, "features": features,
+    "standby": standby, "shards": shards, "modules": modules, "broad": broad_queries, "text": text,
+    "vectors": vectors, "churn": vector_churn}

@@ -20,6 +20,9 @@ GROUPS = {
     ("HSET hash", "f:{next} {value}"): ("HSET hash f:{key} {value}",),
     ("ZADD jobs", "{key} m:{next}"): ("ZADD jobs {key} m:{next}", "ZPOPMIN jobs"),
     None: ("PFADD visitors {key}", "EVAL return(redis.call('incr',KEYS[1])) 1 n:{group}")}
+UNPIPELINED = ("SET k:{key} {value}", "GET k:{key}", "PUBLISH channel {value}")
+UNPIPELINED_S = 0.7
+UNPIPELINED_ROUNDS = 3
 ROLES = {"io": "I/O", "raft": "Raft", "log": "Log", "apply": "Apply"}  # by thread name
 OTHER = "Other"
 SERIAL = ("Raft", "Log", "Apply")
@@ -54,6 +57,16 @@ def cost_by_role(cluster: Driver, load: Load) -> dict[str, Figures]:
                    for role, seconds in seconds_by_role(pid).items()} for node, pid in pids.items()}
 
 
+def unpipelined(setup: Setup, members: int) -> dict[str, dict[str, Figures]]:
+    loads = [Load(command.split()[0], command, depth=1, keys=members) for command in UNPIPELINED]
+    with setup.lab() as lab:
+        drivers = setup.contenders(lab, three_nodes=False)
+        in_turn(drivers, 1, lambda one: one.run(bulk_fill("MSET", "k:{next} {value}", members)))
+        return {load.name: in_turn(drivers, setup.rounds(UNPIPELINED_ROUNDS),
+                                   lambda one: one.run_for(load, setup.seconds(UNPIPELINED_S)))
+                for load in loads}
+
+
 def run(setup: Setup) -> dict[str, Any]:
     members = setup.count(MEMBERS)
     rows = {}
@@ -70,7 +83,7 @@ def run(setup: Setup) -> dict[str, Any]:
                 totals = in_turn(singles, 1, lambda driver: settled_cost(driver, load))
                 rows[load.name] = {"total": {name: one["cpu_us"] for name, one in totals.items()},
                                    "roles": cost_by_role(cluster, load)}
-    return {"rows": rows, "members": members}
+    return {"rows": rows, "unpipelined": unpipelined(setup, members), "members": members}
 
 
 def ceiling(nodes: dict[str, Figures], cores: int) -> tuple[float, str]:
@@ -93,8 +106,16 @@ def render(figures: dict[str, Any], page: Page) -> None:
     page.table(["Command", REDIS, ONE, "Ratio"],
                [[name, *row["total"].values(), row["total"][ONE] / row["total"][REDIS]]
                 for name, row in rows.items()])
+    page.heading("Without a pipeline")
+    page.text("""Each of 50 clients sends one command at a time. The CPU time is that during the
+        load, without a final flush. The channel has no subscribers.""")
+    page.table(["Command", f"{REDIS}, requests/s", ONE, "Ratio", f"{REDIS}, CPU in µs", ONE,
+                "Ratio"],
+               [[name, *(cell for key in ("rps", "cpu_us") for cell in
+                         (row[REDIS][key], row[ONE][key], row[ONE][key] / row[REDIS][key]))]
+                for name, row in figures["unpipelined"].items()])
     page.heading("By thread role")
-    page.text("""The same loads go to the leader of three nodes, and the time of each
+    page.text("""The pipelined loads go to the leader of three nodes, and the time of each
         [thread](../internals/architecture.md#threads) is read from `/proc/PID/task`. "Other" is
         mostly flushes. Short raft, log and apply tasks can run on an I/O thread,
         and then count as I/O. To keep that share small, these nodes have a simulated sync of 1 ms,

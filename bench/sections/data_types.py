@@ -1,4 +1,4 @@
-"""Each data type, fresh and aged, against the faster of Redis and Valkey."""
+"""Each data type, fresh and aged, against Redis and Valkey, and against Redis with replicas."""
 
 import statistics
 import sys
@@ -9,7 +9,7 @@ from typing import Any
 
 import measure
 from driver import ROOT, Driver
-from lab import ONE, REDIS, THREE, VALKEY, Lab, Setup, in_turn, mean
+from lab import ONE, PLAIN, REDIS, REPLICATED, THREE, VALKEY, Lab, Setup, in_turn, mean
 from page import Page
 from plot import Panel, bars
 from type_loads import MEMBERS, WORKLOADS, Load, Workload
@@ -18,15 +18,16 @@ TITLE = "Data types"
 ROUNDS = 2
 # What the time for a run allows, as shares of the sizes in type_loads.py.
 DATA_SHARE = 1 / 2
-ROUND_SHARE = 1 / 3
+ROUND_SHARE = 1 / 4
 BULLMQ = ROOT / "build/bullmq/jobs.js"
-BULLMQ_JOBS = 8000
+BULLMQ_JOBS = 4000
 
 Row = dict[str, Any]
 
 
-def start(lab: Lab) -> dict[str, Driver]:
+def start(setup: Setup, lab: Lab) -> dict[str, Driver]:
     return {REDIS: lab.peer(REDIS), VALKEY: lab.peer(VALKEY), ONE: lab.cluster("one", 1),
+            PLAIN: lab.cluster("plain", 1, binary=setup.plain), REPLICATED: lab.replicated(),
             THREE: lab.cluster("three", 3)}
 
 
@@ -47,14 +48,14 @@ def run_loads(setup: Setup, drivers: dict[str, Driver], workload: Workload, age:
     """A round runs every load once, so that those that add and those that remove alternate."""
     rounds = [[in_turn(drivers, 1, lambda driver: driver.run(scaled(setup, load, ROUND_SHARE)))
                for load in workload.loads] for _ in range(setup.rounds(ROUNDS))]
-    return [{"load": load.name, "depth": load.depth, "age": age,
+    return [{"load": load.name, "depth": load.depth, "age": age, "writes": load.writes,
              "rps": {name: mean([run[name] for run in runs])["rps"] for name in drivers}}
             for load, runs in zip(workload.loads, zip(*rounds))]
 
 
 def run_workload(setup: Setup, workload: Workload) -> list[Row]:
     with setup.lab() as lab:
-        drivers = start(lab)
+        drivers = start(setup, lab)
         for load in workload.fill:
             prepare(drivers, scaled(setup, load))
         rows = run_loads(setup, drivers, workload, "fresh")
@@ -68,9 +69,9 @@ def run_workload(setup: Setup, workload: Workload) -> list[Row]:
 def run_bullmq(setup: Setup) -> Row:
     jobs = max(1000, setup.count(BULLMQ_JOBS))
     with setup.lab() as lab:
-        results = in_turn(start(lab), 1,
+        results = in_turn(start(setup, lab), 1,
                           lambda driver: measure.run(["node", BULLMQ, driver.port, jobs], 120))
-    return {"load": "BullMQ jobs", "depth": None, "age": "fresh",
+    return {"load": "BullMQ jobs", "depth": None, "age": "fresh", "writes": True,
             "rps": {name: figures["rps"] for name, figures in results.items()}}
 
 
@@ -86,7 +87,8 @@ def run(setup: Setup) -> dict[str, Any]:
 
 
 def ratio(row: Row, server: str) -> float:
-    return float(row["rps"][server] / max(row["rps"][REDIS], row["rps"][VALKEY]))
+    peers = (REPLICATED,) if server == THREE else (REDIS, VALKEY)
+    return float(row["rps"][server] / max(row["rps"][peer] for peer in peers))
 
 
 def geometric_mean(rows: list[Row], server: str, age: str = "") -> float:
@@ -97,32 +99,50 @@ def named(rows: list[Row], server: str) -> str:
     return "; ".join(f"{row['load']}, {row['age']}: {ratio(row, server):.2f}" for row in rows)
 
 
+def summarize(name: str, rows: list[Row], server: str) -> list[Any]:
+    ranked = sorted(rows, key=lambda row: ratio(row, server))
+    return [name, len(rows), *(geometric_mean(rows, server, age) for age in ("", "fresh", "aged")),
+            named(ranked[:-4:-1], server), named(ranked[:3], server)]
+
+
+def worst(rows: list[Row], server: str) -> str:
+    return named([min(rows, key=lambda row: ratio(row, server))], server)
+
+
 def render(figures: dict[str, Any], page: Page) -> None:
     rows = figures["rows"]
-    page.text(f"""Fifty clients send each load to Redis and Valkey with `appendfsync always`, to one
-        node, and to the leader of three. A ratio is our throughput divided by that of the faster of
-        the other two. Collections have {figures['members']:,} elements, and values have 16 bytes
-        unless the load names a size. Aged data has received as many further requests
-        that add and remove elements. BullMQ, if npm could install it, runs empty jobs at
-        concurrency 400 beside one job that never ends.""")
-    summary: list[list[Any]] = []
-    for server in (ONE, THREE):
-        ranked = sorted(rows, key=lambda row: ratio(row, server))
-        summary.append([server, *(geometric_mean(rows, server, age)
-                                  for age in ("", "fresh", "aged")),
-                        named(ranked[:-4:-1], server), named(ranked[:3], server)])
-        page.headline(f"{server} against the faster of Redis and Valkey with `appendfsync always`",
-                      f"{geometric_mean(rows, server):.2f} times their throughput (geometric mean "
-                      f"of {len(rows)} loads). Best is {named(ranked[-1:], server)}. Worst is "
-                      f"{named(ranked[:1], server)}.")
-    page.table(["", "Geometric mean", "Fresh", "Aged", "Best", "Worst"], summary)
+    writes, reads = ([row for row in rows if row["writes"] == kind] for kind in (True, False))
+    page.text("""Fifty clients send each load to each server. One node is compared with the faster
+        of Redis and Valkey, and the leader of three nodes with a Redis primary that has two
+        [asynchronous replicas](../operating/performance.md#method). All of these have
+        `appendfsync always`. A ratio is our throughput divided by theirs. The plain build is what
+        `make` gives, without profile-guided optimization.""")
+    page.text(f"""Collections have {figures['members']:,} elements, and values have 16 bytes unless
+        the load names a size. Aged data has received as many further requests that add and remove
+        elements. BullMQ, if npm could install it, runs empty jobs at concurrency 400 beside one job
+        that never ends. PUBLISH and the mixed loads count as writes.""")
+    page.table(["", "Loads", "Geometric mean", "Fresh", "Aged", "Best", "Worst"],
+               [summarize(ONE, rows, ONE), summarize(PLAIN, rows, PLAIN),
+                summarize(f"{THREE}, writes", writes, THREE),
+                summarize(f"{THREE}, reads", reads, THREE)])
+    page.headline(f"{ONE} against the faster of Redis and Valkey with `appendfsync always`",
+                  f"{geometric_mean(rows, ONE):.2f} times their throughput (geometric mean of "
+                  f"{len(rows)} loads), or {geometric_mean(rows, PLAIN):.2f} with a plain `make`. "
+                  f"Worst is {worst(rows, ONE)}.")
+    page.headline(f"{THREE} against Redis with two asynchronous replicas, all syncing",
+                  f"{geometric_mean(writes, THREE):.2f} times its throughput for writes, and "
+                  f"{geometric_mean(reads, THREE):.2f} for reads. Worst is {worst(rows, THREE)}.")
     loads = dict.fromkeys(row["load"] for row in rows)
-    page.plot("types", "Throughput of each load relative to the faster of Redis and Valkey", bars(*(
-        Panel(f"{age.title()}: throughput relative to Redis or Valkey",
+    page.plot("types", "Throughput of each load relative to the other servers", bars(*(
+        Panel(f"{age.title()}: relative throughput",
               {load: {server: ratio(row, server) for row in rows for server in (ONE, THREE)
                       if (row["load"], row["age"]) == (load, age)} for load in loads}, parity=True)
         for age in ("fresh", "aged"))))
-    page.text("The table gives requests per second.")
-    page.table(["Load", "Pipeline", "Data", *rows[0]["rps"], "Ratio, one node", "Three nodes"],
-               [[row["load"], row["depth"], row["age"], *row["rps"].values(), ratio(row, ONE),
-                 ratio(row, THREE)] for row in rows])
+    for title, peers, ours in ((ONE, (REDIS, VALKEY), {ONE: "Ratio", PLAIN: "Ratio, plain build"}),
+                               (THREE, (REPLICATED,), {THREE: "Ratio"})):
+        page.heading(title)
+        page.text("The table gives requests per second.")
+        page.table(["Load", "Pipeline", "Data", *peers, *ours, *ours.values()],
+                   [[row["load"], row["depth"], row["age"],
+                     *(row["rps"][server] for server in (*peers, *ours)),
+                     *(ratio(row, server) for server in ours)] for row in rows])

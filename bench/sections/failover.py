@@ -4,19 +4,17 @@ import random
 import signal
 import statistics
 import time
-from pathlib import Path
 from typing import Any
 
 import measure
 from driver import Driver, servers, waiting
-from lab import RELEASE, Client, Setup
+from lab import Client, Setup
 from page import Page, number
 
 TITLE = "Failover"
-KILLED = "SIGKILL of the leader"
-EVENTS = {KILLED: (signal.SIGKILL, 15), "SIGSTOP of the leader": (signal.SIGSTOP, 3),
+EVENTS = {"SIGKILL of the leader": (signal.SIGKILL, 15),
+          "SIGSTOP of the leader": (signal.SIGSTOP, 3),
           "SIGTERM of the leader": (signal.SIGTERM, 3)}
-RELEASE_ROUNDS = 5
 # Longer than an election timeout, for which a node that has just started refuses to vote.
 STEADY_S = (0.7, 0.9)
 WRITE_INTERVAL_S = 0.002
@@ -54,12 +52,11 @@ def pause_ms(cluster: Driver, signal_number: int) -> tuple[Any, float]:
     return leader, 1000 * longest
 
 
-def disturb(setup: Setup, binary: Path | None,
-            events: dict[str, tuple[signal.Signals, int]]) -> dict[str, list[float]]:
-    pauses: dict[str, list[float]] = {event: [] for event in events}
+def run(setup: Setup) -> dict[str, list[float]]:
+    pauses: dict[str, list[float]] = {event: [] for event in EVENTS}
     with setup.lab() as lab:
-        cluster = lab.cluster("three", 3, binary=binary)
-        for event, (signal_number, rounds) in events.items():
+        cluster = lab.cluster("three", 3)
+        for event, (signal_number, rounds) in EVENTS.items():
             for _ in range(setup.rounds(rounds)):
                 leader, pause = pause_ms(cluster, signal_number)
                 pauses[event].append(pause)
@@ -68,14 +65,6 @@ def disturb(setup: Setup, binary: Path | None,
                 waiting.until(lambda: servers.ask(again.port, "SET key value") == "+OK",
                               ignoring=OSError, patience_s=30)
                 cluster.replace(leader, again)
-    return pauses
-
-
-def run(setup: Setup) -> dict[str, list[float]]:
-    pauses = disturb(setup, None, EVENTS)
-    if setup.release:
-        pauses |= disturb(setup, setup.release,
-                          {f"{KILLED}, {RELEASE}": (signal.SIGKILL, RELEASE_ROUNDS)})
     return pauses
 
 

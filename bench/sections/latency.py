@@ -13,7 +13,7 @@ TITLE = "Latency of one client"
 KEYS = 10_000
 VALUE_BYTES = 64
 RUN_S = 0.8
-PUSHES = 100
+PUSHES = 300
 LOADS = [Load(command[:3], command, depth=1, keys=KEYS, size=VALUE_BYTES, clients=1)
          for command in ("SET k:{key} {value}", "GET k:{key}")]
 
@@ -61,5 +61,7 @@ def render(figures: list[Any], page: Page) -> None:
         replicated one: the minimal processes (`bench/bare.cc`) only relay and sync the bytes. A
         push is timed until both the writer and the
         [blocked client](../using/messaging.md#blocking-commands) have their replies.""")
-    page.table(["Request", "Server", "p50, ms", "p99, ms"],
-               [[request, name, one["p50"], one["p99"]] for request, name, one in figures])
+    redis_p50 = {request: one["p50"] for request, name, one in figures if name == REDIS}
+    page.table(["Request", "Server", "p50, ms", "p99, ms", "p50 relative to Redis"],
+               [[request, name, one["p50"], one["p99"], one["p50"] / redis_p50[request]]
+                for request, name, one in figures])

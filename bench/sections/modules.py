@@ -29,6 +29,8 @@ MEMBER_BYTES = 100
 LARGE_DOCUMENT_BYTES = 10_000_000
 FILTER_ITEMS = 100_000_000
 KNOWN_ITEMS = 20_000
+CAPACITIES = (100_000, 10_000_000, 1_000_000_000)
+ADDED_ITEMS = 24_000
 FEW_DOCUMENTS = 100_000
 RESULTS = 10
 SCHEMA = "SCHEMA owner TAG kind TAG price NUMERIC SORTABLE"
@@ -61,8 +63,8 @@ def send(driver: Driver, what: Load, requests: int, numbers_per_request: int = 1
 
 
 def compare(setup: Setup, age: str, name: str, subject: Side,
-            baselines: Mapping[tuple[str, float], Side]) -> list[Row]:
-    """Runs the loads in turn. A baseline's key is its name and the least ratio that we aim for."""
+            baselines: Mapping[str, Side]) -> list[Row]:
+    """Runs the loads in turn, and returns a row for each baseline."""
     sides = [subject, *baselines.values()]
     runs: list[list[Figures]] = [[] for _ in sides]
     for _ in range(setup.rounds(ROUNDS)):
@@ -72,8 +74,8 @@ def compare(setup: Setup, age: str, name: str, subject: Side,
                 raise measure.Failed(f"{what.command[:60]} found no value")
             measure.wait_until_idle(driver.pids)
     return [{"load": name, "age": age, "rps": mean(runs[0])["rps"], "baseline": baseline,
-             "baseline_rps": mean(figures)["rps"], "target": target}
-            for (baseline, target), figures in zip(baselines, runs[1:])]
+             "baseline_rps": mean(figures)["rps"]}
+            for baseline, figures in zip(baselines, runs[1:])]
 
 
 def whole_documents(setup: Setup) -> list[Row]:
@@ -91,7 +93,7 @@ def whole_documents(setup: Setup) -> list[Row]:
                     driver.settle()
             for name, what, plain in (("GET", get, plain_get), ("SET", put, plain_put)):
                 rows += compare(setup, age, f"JSON.{name}", (node, what),
-                                {(name, 0.7): (node, plain), ("Kvrocks", 1.5): (kvrocks, what)})
+                                {name: (node, plain), "Kvrocks": (kvrocks, what)})
     return rows
 
 
@@ -113,7 +115,7 @@ def one_field(setup: Setup) -> list[Row]:
                 send(node, load(f'{resize}" , {resize}{{value}}{{value}}"', count, 25),
                      setup.count(AGEING_REQUESTS) // 2)
             rows += compare(setup, age, "One field of the large document", (node, large),
-                            {("Of a 1 KB document", 1 / 3): (node, small)})
+                            {"Of a 1 KB document": (node, small)})
     return rows
 
 
@@ -147,7 +149,20 @@ def filters(setup: Setup, sizes: Sizes) -> list[Row]:
                             load("SADD set m:{key}:{next}", members))}
         return [row for name, (ours, plain) in pairs.items()
                 for row in compare(setup, "full", name, (node, ours),
-                                   {(plain.command.split()[0], 0.7): (node, plain)})]
+                                   {plain.command.split()[0]: (node, plain)})]
+
+
+def add_to_new_filter(setup: Setup, capacity: int) -> list[float]:
+    """Returns the capacity, the throughput, and the CPU per item without and with a flush."""
+    with setup.lab() as lab:
+        node = lab.cluster("one", 1)
+        node.ask(f"BF.RESERVE filter 0.001 {capacity}")
+        before = measure.cpu_seconds(node.pids)
+        figures = node.run(Load("BF.ADD", "BF.ADD filter https://example.com/{next}",
+                                setup.count(ADDED_ITEMS), DEPTH))
+        node.settle()
+        flushed_us = 1e6 * (measure.cpu_seconds(node.pids) - before) / figures["replies"]
+        return [capacity, figures["rps"], figures["cpu_us"], flushed_us]
 
 
 def fill_hashes(node: Driver, prefix: str, count: int) -> None:
@@ -166,12 +181,11 @@ def indexes(setup: Setup, sizes: Sizes) -> list[Row]:
     rows = []
     with setup.lab() as lab:
         # Separate nodes, so that the small index does not share its files with the large one.
-        nodes = {name: lab.cluster(name, 1) for name in (*counts, "plain")}
+        nodes = {name: lab.cluster(name, 1) for name in counts}
         for name, count in counts.items():
             nodes[name].ask(f"FT.CREATE index PREFIX 1 h: {SCHEMA}")
             fill_hashes(nodes[name], "h", count)
-        fill_hashes(nodes["plain"], "h", counts["few"])
-        owners = {name: counts.get(name, counts["few"]) // RESULTS for name in nodes}
+        owners = {name: count // RESULTS for name, count in counts.items()}
         for age in ("fresh", "aged"):
             for name in nodes:
                 if age == "aged":
@@ -185,37 +199,33 @@ def indexes(setup: Setup, sizes: Sizes) -> list[Row]:
                     reply = node.ask(f"FT.SEARCH index {query.replace('{key}', '0' * 12)}")
                     if not reply.startswith(f"*{1 + 2 * RESULTS}\r"):
                         raise measure.Failed(f"{query} has not {RESULTS} results: {reply[:80]}")
-                rows += compare(setup, age, f"{title}, large index", many,
-                                {("Small index", 0.5): few})
-        write = load("HSET h:1:{key} owner {key} kind k{key} price {key}", owners["few"])
-        return rows + compare(setup, "aged", "HSET of three indexed fields", (nodes["few"], write),
-                              {("No index", 0.4): (nodes["plain"], write)})
+                rows += compare(setup, age, f"{title}, large index", many, {"Small index": few})
+    return rows
 
 
 def run(setup: Setup) -> dict[str, Any]:
     sizes = LARGE if setup.large else USUAL
     return {"documents": whole_documents(setup) + one_field(setup),
             "filters": filters(setup, sizes), "indexes": indexes(setup, sizes),
+            "capacities": [add_to_new_filter(setup, capacity) for capacity in CAPACITIES],
             "sizes": {name: setup.count(size) for name, size in {
                 "keys": SMALL_DOCUMENTS, "large_bytes": LARGE_DOCUMENT_BYTES,
                 "items": FILTER_ITEMS, "known": KNOWN_ITEMS, "members": sizes.set_members,
                 "few": FEW_DOCUMENTS, "many": sizes.many_documents,
-                "ageing": AGEING_REQUESTS}.items()}}
+                "ageing": AGEING_REQUESTS, "added": ADDED_ITEMS}.items()}}
 
 
 def show(rows: list[Row], page: Page) -> None:
-    page.table(["Load", "Data", "Requests/s", "Baseline", "Its requests/s", "Ratio", "Target",
-                "Met"],
-               [[row["load"], row["age"], row["rps"], row["baseline"], row["baseline_rps"], ratio,
-                 row["target"], "yes" if ratio >= row["target"] else "no"]
-                for row in rows for ratio in [row["rps"] / row["baseline_rps"]]])
+    page.table(["Load", "Data", "Requests/s", "Baseline", "Its requests/s", "Ratio"],
+               [[row["load"], row["age"], row["rps"], row["baseline"], row["baseline_rps"],
+                 row["rps"] / row["baseline_rps"]] for row in rows])
 
 
 def render(figures: dict[str, Any], page: Page) -> None:
     sizes = figures["sizes"]
     page.text(f"""Fifty clients with pipelines of {DEPTH} send each load and its baseline to one
-        node. A ratio is the throughput of the load divided by that of the baseline, and the target
-        is the least ratio that we aim for. `make bench ARGS="modules --large"` uses a set of
+        node. A ratio is the throughput of the load divided by that of the baseline.
+        `make bench ARGS="modules --large"` uses a set of
         {LARGE.set_members:,} members and an index of {LARGE.many_documents:,} hashes.""")
     page.heading("JSON")
     page.text(f"""JSON.SET and JSON.GET write and read {sizes['keys']:,} whole
@@ -231,9 +241,13 @@ def render(figures: dict[str, Any], page: Page) -> None:
         then receives the {sizes['known']:,} items that count as present. The set has
         {sizes['members']:,} members. BF.ADD and SADD add new items in random order.""")
     show(figures["filters"], page)
+    page.text(f"""In the next table, BF.ADD adds {sizes['added']:,} items to an empty filter with an
+        error rate of 0.1%. RedisBloom is not part of the Redis package that is measured.""")
+    page.table(["Capacity", "Requests/s", "CPU per item, µs", "With a final flush"],
+               figures["capacities"])
     page.heading("Indexes")
     page.text(f"""The large [index](../using/search.md) covers {sizes['many']:,} hashes and the
         small one {sizes['few']:,}, each with two TAG fields and one NUMERIC field. Every query
         returns {RESULTS} hashes with their contents. An index is aged by {sizes['ageing']:,} writes
-        that change the number. HSET changes all three fields of a hash in the small index.""")
+        that change the number.""")
     show(figures["indexes"], page)

@@ -5,7 +5,7 @@ from dataclasses import replace
 from typing import Any
 
 from driver import Driver, Figures, waiting
-from lab import ONE, REDIS, RELEASE, THREE, Client, Setup, in_turn
+from lab import ONE, REDIS, REPLICATED, THREE, Client, Setup, in_turn
 from page import Page
 from plot import Panel, bars
 from sections.cpu import settled_cost
@@ -78,7 +78,7 @@ def run(setup: Setup) -> dict[str, Any]:
     costs[f"XADD with {readers:,} readers in CLAIM"] = on_new_servers(
         setup, lambda driver: add_beside_readers(driver, readers, setup.count(150)))
     with setup.lab() as lab:
-        drivers = setup.contenders(lab)
+        drivers = setup.contenders(lab) | {REPLICATED: lab.replicated()}
         fill = Load("fill", "SET k:{next} {value}", VALUES[0].keys, 1, size=VALUES[0].size)
         in_turn(drivers, 1, lambda driver: driver.run(fill))
         values = {load.name: in_turn(drivers, setup.rounds(2), lambda one: one.run(scaled(load)))
@@ -88,9 +88,7 @@ def run(setup: Setup) -> dict[str, Any]:
 
 def render(figures: dict[str, Any], page: Page) -> None:
     costs, values = figures["costs"], figures["values"]
-    ours = [name for name in (ONE, RELEASE) if name in next(iter(costs.values()))]
-    ratios = {load: {name: row[name]["cpu_us"] / row[REDIS]["cpu_us"] for name in ours}
-              for load, row in costs.items()}
+    ratios = {load: {ONE: row[ONE]["cpu_us"] / row[REDIS]["cpu_us"]} for load, row in costs.items()}
     ranked = sorted(ratios, key=lambda load: ratios[load][ONE])
     best, worst = (f"{ratios[load][ONE]:.2f} ({load})" for load in (ranked[0], ranked[-1]))
     page.text(f"""The first table gives microseconds of CPU per command, including a final
@@ -98,11 +96,12 @@ def render(figures: dict[str, Any], page: Page) -> None:
         node range from {best} to {worst}.""")
     page.plot("outliers", "CPU per command relative to Redis",
               bars(Panel("CPU per command relative to Redis", ratios, parity=True)))
-    page.table(["Load", REDIS, *ours, *(f"Ratio, {name.lower()}" for name in ours)],
+    page.table(["Load", REDIS, ONE, "Ratio"],
                [[load, *(one["cpu_us"] for one in row.values()), *ratios[load].values()]
                 for load, row in costs.items()])
     page.text("The second gives requests per second for large values, from 50 clients.")
-    page.table(["Load", *next(iter(values.values())), "Ratio, one node", "Three nodes"],
-               [[load, *(one["rps"] for one in row.values()),
-                 *(row[name]["rps"] / row[REDIS]["rps"] for name in (ONE, THREE))]
+    page.table(["Load", REDIS, ONE, "Ratio", REPLICATED, THREE, "Ratio"],
+               [[load, *(cell for peer, ours in ((row[REDIS], row[ONE]),
+                                                 (row[REPLICATED], row[THREE]))
+                         for cell in (peer["rps"], ours["rps"], ours["rps"] / peer["rps"]))]
                 for load, row in values.items()])

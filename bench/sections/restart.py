@@ -2,12 +2,11 @@
 
 import statistics
 import time
-from pathlib import Path
 from typing import Any
 
 import measure
 from driver import servers, waiting
-from lab import ONE, RELEASE, Setup
+from lab import ONE, Setup
 from page import Page
 from type_loads import Load
 
@@ -18,11 +17,11 @@ VALUE_BYTES = 100
 WRITES = "SET k:{next} {value} , HSET hash f:{key} {value} , ZADD zset {key} m:{key}"
 
 
-def crash_repeatedly(setup: Setup, binary: Path | None) -> dict[str, Any]:
+def crash_repeatedly(setup: Setup) -> dict[str, Any]:
     load = Load("writes", WRITES, setup.count(REQUESTS), 48, size=VALUE_BYTES)
     replays, peaks = [], []
     with setup.lab() as lab:
-        driver = lab.cluster("one", 1, binary=binary)
+        driver = lab.cluster("one", 1)
         empty = measure.peak_memory_mib(driver.pids)
         for _ in range(setup.rounds(ROUNDS)):
             peaks.append(driver.run(load)["rss_mib"])
@@ -40,10 +39,7 @@ def crash_repeatedly(setup: Setup, binary: Path | None) -> dict[str, Any]:
 
 
 def run(setup: Setup) -> dict[str, Any]:
-    rows = {ONE: crash_repeatedly(setup, None)}
-    if setup.release:
-        rows[RELEASE] = crash_repeatedly(setup, setup.release)
-    return {"rows": rows, "requests": setup.count(REQUESTS)}
+    return {"rows": {ONE: crash_repeatedly(setup)}, "requests": setup.count(REQUESTS)}
 
 
 def render(figures: dict[str, Any], page: Page) -> None:

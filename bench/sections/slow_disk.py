@@ -4,6 +4,7 @@ import contextlib
 import itertools
 import time
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from typing import Any
 
 import measure
@@ -15,12 +16,14 @@ from slow_reads import SlowDisk
 from type_loads import Load, bulk_fill
 
 TITLE = "Slow reads"
-KEYS = 1_000_000
-VALUE_BYTES = 200
+KEYS = 2_000_000
+VALUE_BYTES = 100
 CACHE_MB = 48
 DELAY_US = 500
-RUN_S = 1.0
+RUN_S = 0.75
 ROUNDS = 2
+PIPELINED = ("GET", "HGET", "ZSCORE")
+DEPTH = 8
 # Kvrocks binds a connection to one worker, so a single probe would measure only that worker.
 PROBES = 8
 PROBE_INTERVAL_S = 0.004
@@ -68,9 +71,17 @@ def beside_hot_key(driver: Driver, disk: Any, load: Load, seconds: float) -> Fig
                       "file_reads": disk.reads / figures["replies"]}
 
 
+def pipelined(driver: Driver, load: Load, seconds: float) -> Figures:
+    figures = driver.run_for(replace(load, depth=DEPTH), seconds)
+    if figures["nulls"]:
+        raise measure.Failed(f"{load.name} did not find {figures['nulls']} elements")
+    return figures
+
+
 def run(setup: Setup) -> dict[str, Any]:
     keys, cache_mb = setup.count(KEYS), max(3, setup.count(CACHE_MB))
     rows: dict[str, dict[str, Any]] = {"slow": {}, "cached": {}}
+    pipelines: dict[str, dict[str, Any]] = {kind: {} for kind in rows}
     with setup.lab() as lab:
         disk = SlowDisk.create(lab.directory / "disk")
         drivers = {KVROCKS: lab.kvrocks(*FILL_OPTIONS[KVROCKS]),
@@ -92,8 +103,12 @@ def run(setup: Setup) -> dict[str, Any]:
                 rows[kind][name] = in_turn(
                     drivers, setup.rounds(ROUNDS),
                     lambda driver: beside_hot_key(driver, disk, load, setup.seconds(RUN_S)))
+                if name in PIPELINED:
+                    pipelines[kind][name] = in_turn(
+                        drivers, setup.rounds(ROUNDS),
+                        lambda driver: pipelined(driver, load, setup.seconds(RUN_S)))
         workers = int(drivers[KVROCKS].ask("CONFIG GET workers").split()[-1])
-    return rows | {"keys": keys, "cache_mb": cache_mb, "workers": workers}
+    return rows | {"pipelines": pipelines, "keys": keys, "cache_mb": cache_mb, "workers": workers}
 
 
 def ratio(row: dict[str, Figures]) -> float:
@@ -135,6 +150,17 @@ def render(figures: dict[str, Any], page: Page) -> None:
     page.text(f"""In the second, there is no delay and the kernel caches the files. The ratios range
         from {span(cached)}.""")
     page.table(header, [cells(name, row) for name, row in cached.items()])
+    pipelines = figures["pipelines"]
+    page.heading("Pipelined reads")
+    page.text(f"""The same 50 clients send pipelines of {DEPTH}, and no client reads the hot key.
+        The ratios range from {span(pipelines['slow'])} with the delay, and from
+        {span(pipelines['cached'])} without it.""")
+    page.table(["Load", "Delay per file read, ms", "Kvrocks, requests/s", ONE, "Ratio"],
+               [[name, delay_us / 1000, row[KVROCKS]["rps"], row[ONE]["rps"], ratio(row)]
+                for kind, delay_us in (("slow", DELAY_US), ("cached", 0))
+                for name, row in pipelines[kind].items()])
+    slow, cached = (figures[kind] | {f"pipelined {name}": row for name, row in rows.items()}
+                    for kind, rows in pipelines.items())
     page.headline("Data beyond the caches, against Kvrocks",
                   f"{span(slow)} times its throughput at {DELAY_US / 1000} ms per file read, and "
                   f"{span(cached)} with the files in the kernel's cache.")

@@ -13,7 +13,7 @@ from type_loads import Load, bulk_fill
 TITLE = "A standby"
 RUN_S = 1.0
 LAG_S = 3.0
-ROUNDS = 5
+ROUNDS = 3
 SET = Load("SET", "SET k:{key} {value}", keys=100_000, size=64)
 DEPTHS = (1, 16)
 PROBE_INTERVAL_S = 0.005

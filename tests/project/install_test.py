@@ -84,7 +84,7 @@ class InstallTest(unittest.TestCase):
         control = {path.name: path.read_text() for path in (package / "DEBIAN").iterdir()}
         self.assertEqual(control["conffiles"], "/etc/metastore/metastore.conf\n")
         self.assertRegex(control["control"], r"Version: 1:2\.3-4\n(?s:.*)Depends: adduser, libc6")
-        self.assertRegex(control["control"], r"Built-Using: lua5\.1 .*, rocksdb ")
+        self.assertRegex(control["control"], r"Built-Using: hnswlib .*, lua5\.1 .*, rocksdb ")
         self.assertEqual(re.findall(r"deb-systemd-invoke (\S+)", control["postinst"]),
                          ["try-restart"])
         self.assertEqual(re.findall(r"deb-systemd-invoke (\S+)", control["prerm"]), ["stop"])
