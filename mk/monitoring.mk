@@ -1,7 +1,7 @@
 # Checks of the status page and deploy/monitoring that need more than `make test-all` installs.
 
 .PHONY: browser-test alerts-test
-# SCREENSHOT=docs/status.png also renews the picture in the README.
+# SCREENSHOT=docs/status.png also renews the picture in docs/operating/monitoring.md.
 browser-test: deps
 	$(call install_packages,chromium chromium-driver python3-selenium python3-redis redis-tools)
 	+@$(AGAIN) $(BUILD)/metaStore

@@ -31,15 +31,16 @@ UNTIMED_RUNS := run-unit-raft run-unit-types
 # With jobs of its own, so that it does not take those of the tests in the foreground.
 IN_BACKGROUND = MAKEFLAGS= $(AGAIN) -j$(JOBS) --output-sync=target CONFIG=$(CONFIG)
 # The client and cluster tests mostly wait. The CPU time that they leave goes to compiling, to the
-# unit tests that have no timeouts, and to the goals ALSO and then LATER if they are given.
+# unit tests that have no timeouts, and to the goal ALSO if it is given.
+OTHER_BUILDS := without-test
 run-test-all:
 	+@$(AGAIN) all docs-test references $(PRELOADS)
 	+@tools/overlap.sh '$(AGAIN) client-tests' \
 	  '$(IN_BACKGROUND) $(patsubst %,$(BUILD)/tests/%_test,cluster $(LONG_TESTS)) $(ALSO)'
 	+@tools/overlap.sh '$(AGAIN) cluster-test' \
-	  '$(IN_BACKGROUND) unit-binaries replay-corpus quick-model $(UNTIMED_RUNS) $(LATER)'
+	  '$(IN_BACKGROUND) unit-binaries replay-corpus quick-model $(UNTIMED_RUNS)'
 	+@$(AGAIN) --output-sync=target $(filter-out $(UNTIMED_RUNS),$(UNIT_RUNS))
-	+@$(AGAIN) without-test
+	+@$(AGAIN) all $(OTHER_BUILDS)
 
 # Builds and runs the server without each feature in turn.
 .PHONY: without-test
@@ -66,6 +67,7 @@ PYTHON_TEST := METASTORE=$(BUILD)/metaStore PYTHONPATH=tests/compat:tools /usr/b
 project-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/project/readme_test.py -v
 	$(PYTHON_TEST) tests/project/docs_test.py -v
+	$(PYTHON_TEST) tests/project/limits_test.py -v
 	$(PYTHON_TEST) tests/project/tools_test.py -v
 	$(PYTHON_TEST) tests/project/command_line_test.py -v
 	$(PYTHON_TEST) tests/project/monitoring_test.py -v

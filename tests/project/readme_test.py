@@ -1,4 +1,4 @@
-"""Runs the README's commands in order, in a scratch directory with a private network.
+"""Runs the commands of the README and the tour, in a scratch directory with a private network.
 
 A command is a line of a fenced block that starts with "$ ". The lines below it are its expected
 output, in which "…" matches anything. A command that starts a server keeps running, as in a
@@ -22,6 +22,7 @@ from waiting import until
 
 TIMEOUT_S = 90
 README = (ROOT / "README.md").read_text(encoding="utf-8")
+TOUR = (ROOT / "docs/tour.md").read_text(encoding="utf-8")
 STARTS_SERVER = re.compile(
     r"make run\b|\./metaStore(?! +(check|new-cluster|shard|--help|--version))")
 # Other targets build or test the project; it is enough that they exist.
@@ -37,7 +38,7 @@ def commands(markdown):
     """Yields (command, expected lines)."""
     for block in re.findall(r"^ *```[^\n]*\n(.*?)^ *```", markdown, re.M | re.S):
         unmarked = re.search(r"^ *(\./metaStore|redis-cli|curl) .*", block, re.M)
-        assert not unmarked, f"README.md: put '$ ' before {unmarked[0]!r}"
+        assert not unmarked, f"put '$ ' before {unmarked[0]!r}"
         for step in re.split(r"^ *\$ ", block.replace("\\\n", " "), flags=re.M)[1:]:
             command, *output = step.splitlines()
             yield command, [line.strip() for line in output if line.strip()]
@@ -106,9 +107,9 @@ class ReadmeTest(unittest.TestCase):
     def running_servers(self):
         return sum(process.poll() is None for process, _ in self.servers)
 
-    def test_commands_work_in_order(self):
-        steps = list(commands(README))
-        for part in ("make run", "make cluster", "redis-cli", "curl", "--join"):
+    def run_page(self, markdown, required):
+        steps = list(commands(markdown))
+        for part in required:
             self.assertTrue(any(part in command for command, _ in steps), f"no step has {part}")
         for command, expected in steps:
             if target := OTHER_TARGET.match(command):
@@ -122,6 +123,12 @@ class ReadmeTest(unittest.TestCase):
                 if "shutdown" in command.lower():
                     self.wait_until(lambda: self.running_servers() < running, lambda: command)
         self.assert_no_server_failed()
+
+    def test_the_commands_of_the_readme_work_in_order(self):
+        self.run_page(README, ("make run", "make test", "make cluster", "kill -9"))
+
+    def test_the_commands_of_the_tour_work_in_order(self):
+        self.run_page(TOUR, ("make run", "curl", "ft.search", "--join", "make shards"))
 
     def test_make_cluster_fails_and_cleans_up_when_a_port_is_taken(self):
         with socket.create_server((HOST, 6380)):
@@ -147,7 +154,7 @@ class ReadmeTest(unittest.TestCase):
 def main():
     if not private_network.enter():
         named = re.findall(r"(?:127\.0\.0\.1:|port |-p )(\d+)",
-                           README + (ROOT / "Procfile").read_text())
+                           README + TOUR + (ROOT / "Procfile").read_text())
         ports = {*range(6379, 6384), *map(int, named)}
         if taken := [port for port in ports if not private_network.is_free(port)]:
             print(f"skip  README: no network namespace is available and ports {taken} are in use")
