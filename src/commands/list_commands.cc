@@ -451,11 +451,13 @@ constexpr CommandSpec kTable[] = {
         "2.0.0", "O(N) in the number of keys.",
         "Pops the head of the first non-empty list, blocking until there is one or the timeout "
         "expires.")
+        .With(Trait::kBrief)
         .Blocks(&kPopsList),
     Row("brpop key... timeout", -3, kWrite | kBlocking, Bind<BlockingPop, End::kRight>(), kPopsAny,
         "2.0.0", "O(N) in the number of keys.",
         "Pops the tail of the first non-empty list, blocking until there is one or the timeout "
         "expires.")
+        .With(Trait::kBrief)
         .Blocks(&kPopsList),
     MoveRow("blmove source destination#1 wherefrom(LEFT|RIGHT) whereto(LEFT|RIGHT) timeout", 6,
             kBlocking, BLMove, "6.2.0",
