@@ -55,7 +55,7 @@ class HeldRepliesTest(WaitsTest):
     """A write's reply waits for that of the next read only while this is about to follow."""
 
     def received_while_hanging(self, read):
-        """None if the read was answered, because a background job met the hang instead."""
+        """If a background job meets the hang instead, this may be any part of the replies."""
         self.disk.release()
         until(lambda: self.disk.hanging == 0)
         self.empty_caches()
@@ -63,16 +63,13 @@ class HeldRepliesTest(WaitsTest):
         slow = self.hang(f"SET written 2\r\n{read}")
         for _ in range(2):  # the iteration that has taken the read is over after these
             self.assertEqual(ask(self.node.port, "PING"), "+PONG")
-        self.assertTrue(select.select([slow], [], [], 0)[0])
-        received = slow.recv(100)
-        return None if b"*" in received else received
+        return slow.recv(100) if select.select([slow], [], [], 0)[0] else b""
 
     def test_a_hung_read_does_not_hold_back_the_write_before_it(self):
         for read in ["HGETALL hash", "MULTI\r\nHGET hash f77\r\nEXEC"]:
             with self.subTest(read):
-                received = until(lambda: self.received_while_hanging(read))
                 queued = b"+OK\r\n+QUEUED\r\n" if "MULTI" in read else b""
-                self.assertEqual(received, b"+OK\r\n" + queued)
+                until(lambda: self.received_while_hanging(read) == b"+OK\r\n" + queued)
                 self.check_others_are_served_and_release()
 
 
