@@ -5,39 +5,40 @@
 namespace metastore {
 namespace {
 
-constexpr std::array<uint16_t, 256> kTable = [] {
-  std::array<uint16_t, 256> table{};
+// kCrc16Tables[n][b] is the CRC of the byte b followed by n zero bytes.
+constexpr std::array<std::array<uint16_t, 256>, 8> kCrc16Tables = [] {
+  std::array<std::array<uint16_t, 256>, 8> tables{};
   for (unsigned byte = 0; byte < 256; ++byte) {
     unsigned crc = byte << 8;
-    for (int bit = 0; bit < 8; ++bit) crc = (crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0);
-    table[byte] = static_cast<uint16_t>(crc);
-  }
-  return table;
-}();
-
-// kShifted[n][b] is the CRC of the byte b followed by n + 1 zero bytes.
-constexpr std::array<std::array<uint16_t, 256>, 3> kShifted = [] {
-  std::array<std::array<uint16_t, 256>, 3> tables{};
-  for (unsigned byte = 0; byte < 256; ++byte) {
-    uint16_t crc = kTable[byte];
-    for (auto& table : tables)
-      table[byte] = crc = static_cast<uint16_t>(crc << 8) ^ kTable[crc >> 8];
+    for (auto& table : tables) {
+      for (int bit = 0; bit < 8; ++bit) crc = (crc << 1) ^ (crc & 0x8000 ? 0x1021 : 0);
+      table[byte] = static_cast<uint16_t>(crc);
+    }
   }
   return tables;
 }();
+
+// Consumes kBytes bytes with independent lookups instead of a chain of them.
+template <size_t kBytes>
+unsigned TakeSlice(unsigned crc, std::string_view* bytes) {
+  const auto at = [&](size_t i) { return static_cast<unsigned char>((*bytes)[i]); };
+  unsigned next =
+      kCrc16Tables[kBytes - 1][(crc >> 8) ^ at(0)] ^ kCrc16Tables[kBytes - 2][(crc & 0xff) ^ at(1)];
+#pragma GCC unroll 8
+  for (size_t i = 2; i < kBytes; ++i) next ^= kCrc16Tables[kBytes - 1 - i][at(i)];
+  bytes->remove_prefix(kBytes);
+  return next;
+}
 
 }  // namespace
 
 uint16_t Crc16(std::string_view bytes) {
   unsigned crc = 0;
-  // Four independent look-ups at a time instead of a chain of them.
-  for (; bytes.size() >= 4; bytes.remove_prefix(4)) {
-    const auto at = [&](size_t i) { return static_cast<unsigned char>(bytes[i]); };
-    crc = kShifted[2][(crc >> 8) ^ at(0)] ^ kShifted[1][(crc & 0xff) ^ at(1)] ^ kShifted[0][at(2)] ^
-          kTable[at(3)];
-  }
-  for (char c : bytes) {
-    crc = ((crc << 8) & 0xffff) ^ kTable[(crc >> 8) ^ static_cast<unsigned char>(c)];
+  while (bytes.size() >= 8) crc = TakeSlice<8>(crc, &bytes);
+  if (bytes.size() >= 4) crc = TakeSlice<4>(crc, &bytes);
+  if (bytes.size() >= 2) crc = TakeSlice<2>(crc, &bytes);
+  if (!bytes.empty()) {
+    crc = (crc << 8) ^ kCrc16Tables[0][(crc >> 8) ^ static_cast<unsigned char>(bytes[0])];
   }
   return static_cast<uint16_t>(crc);
 }

@@ -16,6 +16,18 @@ TEST(Crc16Test, MatchesThePublishedCheckValue) {
   EXPECT_EQ(Crc16(""), 0);
 }
 
+TEST(Crc16Test, MatchesTheDefinitionAtEveryLength) {
+  std::string bytes;
+  uint16_t crc = 0;
+  for (int i = 0; i < 600; ++i) {
+    const auto byte = static_cast<uint8_t>(i * 37 + i / 256);
+    bytes.push_back(static_cast<char>(byte));
+    crc ^= static_cast<uint16_t>(byte << 8);
+    for (int bit = 0; bit < 8; ++bit) crc = static_cast<uint16_t>(crc << 1 ^ (crc >> 15) * 0x1021);
+    ASSERT_EQ(Crc16(bytes), crc) << bytes.size();
+  }
+}
+
 TEST(Crc64Test, MatchesTheValueThatRedisTestsFor) {
   EXPECT_EQ(Crc64("123456789"), 0xe9c6d914c4b8d9ca);
   EXPECT_EQ(Crc64(""), 0u);
