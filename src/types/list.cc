@@ -1,7 +1,7 @@
 #include "types/list.h"
 
 #include <algorithm>
-#include <deque>
+#include <span>
 #include <utility>
 
 #include "base/check.h"
@@ -23,21 +23,26 @@ std::string_view TakeElement(std::string_view* rest) {
   return element;
 }
 
-std::deque<std::string_view> Unpack(const CollectionHeader& header, std::string_view rest) {
-  std::deque<std::string_view> elements;
-  while (!rest.empty()) elements.push_back(TakeElement(&rest));
-  CHECK_EQ(elements.size(), header.count);
-  return elements;
+// The elements follow `free_slots` empty ones, and there is capacity for as many more.
+std::vector<std::string_view> Unpack(const CollectionHeader& header, std::string_view rest,
+                                     size_t free_slots = 0) {
+  CHECK_LE(header.count, rest.size());
+  std::vector<std::string_view> slots;
+  slots.reserve(header.count + 2 * free_slots);
+  slots.resize(free_slots);
+  while (!rest.empty()) slots.push_back(TakeElement(&rest));
+  CHECK_EQ(slots.size() - free_slots, header.count);
+  return slots;
 }
 
-void Walk(const std::deque<std::string_view>& elements, uint64_t start, uint64_t limit,
-          bool reverse, const VisitListElement& visit) {
+void Walk(std::span<const std::string_view> elements, uint64_t start, uint64_t limit, bool reverse,
+          const VisitListElement& visit) {
   for (uint64_t i = start; limit > 0 && i < elements.size(); reverse ? --i : ++i, --limit) {
     if (!visit(elements[i])) return;
   }
 }
 
-void SearchPacked(const std::deque<std::string_view>& elements, std::string_view element,
+void SearchPacked(std::span<const std::string_view> elements, std::string_view element,
                   uint64_t start, uint64_t limit, bool reverse, const VisitListIndex& visit) {
   for (uint64_t i = start; limit > 0 && i < elements.size(); reverse ? --i : ++i, --limit) {
     if (elements[i] == element && !visit(i)) return;
@@ -163,9 +168,11 @@ std::string_view ListEncoding(const CollectionHeader& header, const EncodingLimi
 }
 
 WritableList::WritableList(WritableCollection collection)
-    : collection_(std::move(collection)),
-      packed_(spread() ? std::deque<std::string_view>() : Unpack(header(), collection_.rest())),
-      ends_(ListEnds::Of(header(), collection_.rest())) {}
+    : collection_(std::move(collection)), ends_(ListEnds::Of(header(), collection_.rest())) {
+  if (spread()) return;
+  first_ = 1;
+  slots_ = Unpack(header(), collection_.rest(), first_);
+}
 
 Result<WritableList> WritableList::Open(engine::Txn& txn, int db, std::string_view key) {
   Result<WritableCollection> opened = WritableCollection::Open(txn, db, key, Type::kList);
@@ -175,14 +182,14 @@ Result<WritableList> WritableList::Open(engine::Txn& txn, int db, std::string_vi
 
 template <class Edit>
 auto WritableList::EditRows(Edit edit) {
-  if (header().unpaged()) return edit(WritableUnpagedList(collection_, ends_, packed_, owned_));
+  if (header().unpaged()) return edit(WritableUnpagedList(collection_, ends_, slots_, owned_));
   return edit(WritablePagedList(txn(), &header()));
 }
 
 bool WritableList::At(uint64_t index, std::string* element) const {
   if (spread()) return ListRows{txn(), header(), ends_}.At(index, element);
-  if (index >= packed_.size()) return false;
-  element->assign(packed_[index]);
+  if (index >= packed().size()) return false;
+  element->assign(packed()[index]);
   return true;
 }
 
@@ -191,7 +198,7 @@ void WritableList::ForEach(uint64_t start, uint64_t limit, bool reverse,
   if (spread()) {
     ListRows{txn(), header(), ends_}.ForEach(start, limit, reverse, visit);
   } else {
-    Walk(packed_, start, limit, reverse, visit);
+    Walk(packed(), start, limit, reverse, visit);
   }
 }
 
@@ -204,7 +211,7 @@ std::optional<uint64_t> WritableList::IndexOf(std::string_view element) const {
   if (spread()) {
     ListRows{txn(), header(), ends_}.Search(element, 0, size(), false, found);
   } else {
-    SearchPacked(packed_, element, 0, size(), false, found);
+    SearchPacked(packed(), element, 0, size(), false, found);
   }
   return first;
 }
@@ -228,8 +235,8 @@ void WritableList::Trim(uint64_t start, uint64_t count) {
   if (spread()) {
     EditRows([&](auto&& rows) { rows.Trim(start, count); });
   } else {
-    packed_.erase(packed_.begin(), packed_.begin() + static_cast<ptrdiff_t>(start));
-    packed_.resize(count);
+    first_ += start;
+    slots_.resize(first_ + count);
   }
   header().count = count;
 }
@@ -240,7 +247,7 @@ void WritableList::Set(uint64_t index, std::string_view element) {
   if (spread()) {
     EditRows([&](auto&& rows) { rows.Set(index, element); });
   } else {
-    packed_[index] = element;
+    slots_[first_ + index] = element;
   }
 }
 
@@ -248,8 +255,14 @@ void WritableList::Insert(uint64_t index, std::string_view element) {
   CHECK_LE(index, size());
   if (spread()) {
     EditRows([&](auto&& rows) { rows.Insert(index, element); });
+  } else if (index > 0) {
+    slots_.insert(slots_.begin() + static_cast<ptrdiff_t>(first_ + index), element);
   } else {
-    packed_.insert(packed_.begin() + static_cast<ptrdiff_t>(index), element);
+    if (first_ == 0) {
+      first_ = slots_.size() + 1;
+      slots_.insert(slots_.begin(), first_, std::string_view());
+    }
+    slots_[--first_] = element;
   }
   ++header().count;
   header().Grew(element.size());
@@ -266,10 +279,12 @@ uint64_t WritableList::Remove(std::string_view element, uint64_t limit, bool rev
   const uint64_t count = size();
   for (uint64_t i = 0; i < count && indexes.size() < limit; ++i) {
     const uint64_t index = reverse ? count - 1 - i : i;
-    if (packed_[index] == element) indexes.push_back(index);
+    if (packed()[index] == element) indexes.push_back(index);
   }
   if (!reverse) std::reverse(indexes.begin(), indexes.end());
-  for (uint64_t index : indexes) packed_.erase(packed_.begin() + static_cast<ptrdiff_t>(index));
+  for (uint64_t index : indexes) {
+    slots_.erase(slots_.begin() + static_cast<ptrdiff_t>(first_ + index));
+  }
   header().count -= indexes.size();
   return indexes.size();
 }
@@ -277,21 +292,22 @@ uint64_t WritableList::Remove(std::string_view element, uint64_t limit, bool rev
 void WritableList::Save() {
   std::string rest;
   uint64_t bytes = 0;
-  for (std::string_view element : packed_) bytes += element.size() + 2;
-  if (packed_.size() > kMaxPackedElements || bytes > kMaxPackedBytes) {
+  for (std::string_view element : packed()) bytes += element.size() + 2;
+  if (packed().size() > kMaxPackedElements || bytes > kMaxPackedBytes) {
     collection_.Spread();
     uint64_t rank = 0;
     auto owned = owned_.begin();
-    for (std::string_view element : packed_) {
+    for (std::string_view element : packed()) {
       EditRows([&](auto&& rows) { rows.Fill(rank++, element); });
       // The elements of a rebuilt list are freed one by one, so that it is not held twice.
       if (owned != owned_.end() && owned->data() == element.data()) std::string().swap(*owned++);
     }
-    packed_.clear();
+    slots_.clear();
+    first_ = 0;
   }
   ends_.AppendTo(header(), &rest);
   if (!spread()) rest.reserve(bytes);
-  for (std::string_view element : packed_) PutBytes(&rest, element);
+  for (std::string_view element : packed()) PutBytes(&rest, element);
   collection_.Save(rest);
 }
 

@@ -6,9 +6,9 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -91,9 +91,13 @@ class WritableList {
   template <class Edit>
   auto EditRows(Edit edit);
   std::string Pop(bool front);
+  std::span<const std::string_view> packed() const { return std::span(slots_).subspan(first_); }
 
   WritableCollection collection_;
-  std::deque<std::string_view> packed_;  // Save sees whether it must be spread now
+  // The elements of a packed list, from `first_` on. The slots before that make a push at the front
+  // as cheap as one at the back. Save sees whether the list must be spread now.
+  std::vector<std::string_view> slots_;
+  size_t first_ = 0;
   // Of an unpaged list, which a large removal turns into a packed one with its own elements.
   ListEnds ends_;
   std::vector<std::string> owned_;

@@ -257,6 +257,27 @@ TEST_F(ListTest, RandomOperationsAgreeWithADequeInAllForms) {
   EXPECT_EQ(DatabaseCounts(txn_, 0), engine::KeyCounts{});
 }
 
+TEST_F(ListTest, OneCommandMayPushManyElementsAtBothEndsOfAPackedList) {
+  std::vector<std::string> elements;
+  for (int i = 0; i < 1000; ++i) elements.push_back(std::to_string(i));
+  Model model;
+  WritableList list = Open("k");
+  for (size_t i = 0; i < elements.size(); ++i) {
+    i % 3 == 0 ? list.PushBack(elements[i]) : list.PushFront(elements[i]);
+    i % 3 == 0 ? model.push_back(elements[i]) : model.push_front(elements[i]);
+    if (i % 7 != 6) continue;
+    ASSERT_EQ(list.PopFront(), model.front());
+    model.pop_front();
+  }
+  list.Save();
+  Model stored;
+  List::Find(txn_, 0, "k")->ForEach(0, UINT64_MAX, false, [&](std::string_view element) {
+    stored.emplace_back(element);
+    return true;
+  });
+  EXPECT_EQ(stored, model);
+}
+
 TEST_F(ListTest, InsertionsAtOnePlaceFindRoomAgainAndAgain) {
   txn_.set_machine_version(kUnpagedVersion);
   Random random(test::Seed());

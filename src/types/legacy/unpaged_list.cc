@@ -1,6 +1,7 @@
 #include "types/legacy/unpaged_list.h"
 
 #include <algorithm>
+#include <deque>
 #include <utility>
 
 #include "base/memory_budget.h"

@@ -11,8 +11,8 @@
 // The classes have the methods of ListTree and WritableListTree, so that list.cc can use either.
 #pragma once
 
-#include <deque>
 #include <span>
+#include <vector>
 
 #include "types/legacy/ranked.h"
 #include "types/legacy/unpaged.h"
@@ -46,7 +46,7 @@ class UnpagedList {
 class WritableUnpagedList : private UnpagedList {
  public:
   WritableUnpagedList(WritableCollection& collection, ListEnds& ends,
-                      std::deque<std::string_view>& packed, std::vector<std::string>& owned)
+                      std::vector<std::string_view>& packed, std::vector<std::string>& owned)
       : UnpagedList(collection.txn(), collection.header(), ends),
         collection_(collection),
         ends_(ends),
@@ -88,7 +88,7 @@ class WritableUnpagedList : private UnpagedList {
 
   WritableCollection& collection_;
   ListEnds& ends_;
-  std::deque<std::string_view>& packed_;
+  std::vector<std::string_view>& packed_;
   std::vector<std::string>& owned_;
 };
 
