@@ -212,6 +212,17 @@ bool Database::Get(const rocksdb::ReadOptions& options, Family family, std::stri
   return false;
 }
 
+bool Database::Get(const rocksdb::ReadOptions& options, Family family, std::string_view key,
+                   rocksdb::PinnableSlice* value) const {
+  rocksdb::Status status;
+  ReadFiles([&] {
+    value->Reset();
+    status = db_->Get(options, this->family(family), ToSlice(key), value);
+  });
+  if (!status.ok() && !status.IsNotFound()) Fail("reading", status);
+  return status.ok();
+}
+
 class DatabaseIterator : public Iterator {
  public:
   DatabaseIterator(const Database* database, const rocksdb::Snapshot* snapshot, Family family,

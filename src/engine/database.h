@@ -57,6 +57,8 @@ class Database {
 
   bool Get(const rocksdb::ReadOptions& options, Family family, std::string_view key,
            std::string* value) const;
+  bool Get(const rocksdb::ReadOptions& options, Family family, std::string_view key,
+           rocksdb::PinnableSlice* value) const;
   // `snapshot` may be null: the state of this moment. Bounds as in View::NewIterator.
   // Without `fill_cache`, the blocks that it reads are not added to the block cache.
   std::unique_ptr<Iterator> NewIterator(const rocksdb::Snapshot* snapshot, Family family,

@@ -84,15 +84,23 @@ class SnapshotView final : public View {
     database.records().Fill(family, key, *value, shared_->commit());
     return true;
   }
-  PageRef GetPage(const PageId& id) const override {
-    if (recent_pages_.empty()) recent_pages_.resize(kRecentPages);
-    auto& [recent_id, recent] = recent_pages_[id.Hash() % kRecentPages];
-    if (recent_id == id) return recent;
-    PageRef page = shared_->database().pages().Get(id, shared_->snapshot(), shared_->commit());
-    if (page == nullptr || page->bytes() > kMaxRecentPageBytes) return page;
-    if (recent != nullptr && recent->level() > page->level()) return page;
-    recent_id = id;
-    return recent = std::move(page);
+  PinnedBytes Pin(Family family, std::string_view key) const override {
+    struct Pinned {
+      std::shared_ptr<const SharedSnapshot> snapshot;  // keeps the database open
+      rocksdb::PinnableSlice value;
+      std::string_view bytes;
+    };
+    const auto pinned = std::make_shared<Pinned>();
+    pinned->snapshot = shared_;
+    if (!shared_->database().Get(shared_->read_options(), family, key, &pinned->value)) {
+      return nullptr;
+    }
+    pinned->bytes = ToView(pinned->value);
+    return {pinned, &pinned->bytes};
+  }
+  PageRef GetPage(const PageId& id) const override { return FindPage(id, std::nullopt); }
+  PageRef GetPageForKey(const PageId& id, std::string_view key) const override {
+    return FindPage(id, key);
   }
   PageRef PeekPage(const PageId& id) const override {
     return shared_->database().pages().cache().Peek(id, shared_->commit());
@@ -123,6 +131,23 @@ class SnapshotView final : public View {
  private:
   static constexpr size_t kRecentPages = 32;
   static constexpr size_t kMaxRecentPageBytes = 8 << 10;
+
+  PageRef FindPage(const PageId& id, PageStore::SoughtKey key) const {
+    if (recent_pages_.empty()) recent_pages_.resize(kRecentPages);
+    auto& [recent_id, recent] = recent_pages_[id.Hash() % kRecentPages];
+    if (recent_id == id) return recent;
+    PageStore& pages = shared_->database().pages();
+    PageRef page = pages.cache().Get(id, shared_->commit());
+    if (page == nullptr) {
+      StoredPage stored = pages.Load(id, shared_->snapshot(), shared_->commit(), key);
+      page = std::move(stored.page);
+      if (page == nullptr || stored.excerpt) return page;
+    }
+    if (page->bytes() > kMaxRecentPageBytes) return page;
+    if (recent != nullptr && recent->level() > page->level()) return page;
+    recent_id = id;
+    return recent = std::move(page);
+  }
 
   std::shared_ptr<const SharedSnapshot> shared_;
   // Once a root has changed, the cache no longer has this View's version of it.

@@ -147,7 +147,13 @@ std::string_view String::Read(uint64_t offset, uint64_t count) {
     return bytes.substr(std::min<uint64_t>(offset, bytes.size()), count);
   }
   offset = std::min(offset, spread->length);
-  ReadRows(*view_, *spread, offset, std::min(count, spread->length - offset), &read_);
+  count = std::min(count, spread->length - offset);
+  if (spread->single_row() && count == spread->length) {
+    MemoryBudget::Require(2 * count);  // as ReadRows does
+    row_ = view_->Pin(Family::kData, RowKey(spread->id, 0));
+    return row_ != nullptr ? *row_ : read_.assign(count, '\0');
+  }
+  ReadRows(*view_, *spread, offset, count, &read_);
   return read_;
 }
 

@@ -66,7 +66,8 @@ class String {
  private:
   const engine::View* view_;
   Record record_;
-  std::string read_;  // of a spread one
+  std::string read_;         // of a spread one
+  engine::PinnedBytes row_;  // of one that has a single row
 };
 
 // Replaces whatever the key holds.

@@ -95,6 +95,23 @@ TEST_F(StringValueTest, ADeadlineThatHasPassedLeavesNoRows) {
   EXPECT_EQ(Rows(), 0u);
 }
 
+TEST_F(StringValueTest, AnExpiryChangeNeitherReadsNorWritesALargeValue) {
+  for (const uint64_t size : {kMinSingleRow, kMaxPackedWhole, 8 * kMaxPackedWhole}) {
+    const std::string value(size, 'a');
+    PutString(txn_, 0, "k", value);
+    const std::optional<int64_t> deadlines_ms[] = {txn_.now_ms() + 1000, txn_.now_ms() + 2000, {}};
+    for (const std::optional<int64_t>& deadline_ms : deadlines_ms) {
+      txn_.NextEntry(txn_.now_ms());
+      txn_.TakeReads();
+      WritableKey(txn_, 0, "k").SetDeadline(deadline_ms);
+      EXPECT_EQ(txn_.TakeReads(), 1u) << size;
+      // The record, and up to two rows of the expiry index.
+      EXPECT_LT(txn_.weight().bytes(), 400u) << size;
+    }
+    EXPECT_EQ(Get("k"), value);
+  }
+}
+
 TEST_F(StringValueTest, RowsGoWithTheKey) {
   const std::string value(1 << 18, 'a');
   PutString(txn_, 0, "k", value);

@@ -134,12 +134,10 @@ void BatchWriter::EncodePages() {
     return a.high != b.high ? a.high < b.high : a.low < b.low;
   });
   rocksdb::ColumnFamilyHandle* handle = database_->family(Family::kData);
-  std::string key;
   for (const Place& place : order_) {
     const PageWrite& page = writes_.pages[place.position];
-    key.clear();
-    PutBig64(&key, page.id.collection);
-    PutBig64(&key, page.id.number);
+    const InlineBytes key_bytes = page.id.InlineKey();
+    const rocksdb::Slice key = ToSlice(key_bytes);
     switch (page.kind) {
       case PageWrite::kDeleted:
         CHECK_OK(batch_.Delete(handle, key));

@@ -12,7 +12,8 @@
 namespace metastore::engine {
 namespace {
 
-// Pages grow by this much at a time. Doubling would waste a third of the cache.
+// Pages grow by this much at a time. Doubling would waste a third of the cache. A page starts
+// without spare capacity, because many are never edited.
 constexpr size_t kSpareBytes = 384;
 constexpr size_t kSpareEntries = 16;
 constexpr size_t kMaxEditHeaderBytes = 1 + 3 * 10;
@@ -26,7 +27,7 @@ void EraseRange(std::vector<T>* items, size_t at, size_t count) {
 template <class T>
 void OpenGap(std::vector<T>* items, size_t at, size_t count) {
   if (items->size() + count > items->capacity())
-    items->reserve(items->size() + count + kSpareEntries);
+    items->reserve(items->size() + count + (items->empty() ? 0 : kSpareEntries));
   items->insert(items->begin() + static_cast<ptrdiff_t>(at), count, T());
 }
 
@@ -53,13 +54,6 @@ bool Patch(const Page& page, const PageEdit& edit, char* heap) {
 
 }  // namespace
 
-std::string PageId::Key() const {
-  std::string key;
-  PutBig64(&key, collection);
-  PutBig64(&key, number);
-  return key;
-}
-
 void PageEdit::AppendTo(std::string* out) const {
   std::array<char, kMaxEditHeaderBytes> header;
   char* end = header.data();
@@ -72,6 +66,29 @@ void PageEdit::AppendTo(std::string* out) const {
   if (out->empty()) out->reserve(header_bytes + data.size());
   out->append(header.data(), header_bytes);
   if (!data.empty()) out->append(data);
+}
+
+bool PageEdit::TakeFrom(std::string_view* edits) {
+  uint8_t byte = 0;
+  if (!TakeByte(edits, &byte)) return false;
+  kind = static_cast<Kind>(byte);
+  return TakeVarint(edits, &index) && TakeVarint(edits, &amount) && TakeBytes(edits, &data);
+}
+
+bool PageEdit::ParsePage(std::string_view encoded) {
+  uint8_t level = 0;
+  if (!TakeByte(&encoded, &level) || !TakeVarint(&encoded, &amount)) return false;
+  *this = {kCreate, level, amount, encoded};
+  return true;
+}
+
+InlineBytes Page::Entry::Encode() const {
+  InlineBytes encoded;
+  encoded.AppendVarint(key.size());
+  encoded.AppendVarint(value.size() * 2 + (external ? 1 : 0));
+  encoded.Append(key);
+  encoded.Append(value);
+  return encoded;
 }
 
 void Page::Entry::AppendTo(std::string* out) const {
@@ -102,10 +119,8 @@ Page::Page(const Page& other)
 }
 
 bool Page::Decode(std::string_view encoded) {
-  uint8_t level = 0;
-  uint64_t allocated = 0;
-  return TakeByte(&encoded, &level) && TakeVarint(&encoded, &allocated) &&
-         Apply({PageEdit::kCreate, level, allocated, encoded});
+  PageEdit edit{PageEdit::kCreate};
+  return edit.ParsePage(encoded) && Apply(edit);
 }
 
 void Page::AppendTo(std::string* out) const {
@@ -161,12 +176,8 @@ bool Page::Apply(const PageEdit& edit) {
 }
 
 bool Page::ApplyAll(std::string_view edits) {
-  for (uint8_t kind = 0; TakeByte(&edits, &kind);) {
-    PageEdit edit{static_cast<PageEdit::Kind>(kind)};
-    if (!TakeVarint(&edits, &edit.index) || !TakeVarint(&edits, &edit.amount) ||
-        !TakeBytes(&edits, &edit.data) || !Apply(edit)) {
-      return false;
-    }
+  for (PageEdit edit{}; !edits.empty();) {
+    if (!edit.TakeFrom(&edits) || !Apply(edit)) return false;
   }
   return true;
 }
@@ -175,13 +186,11 @@ bool Page::Splice(uint64_t index, uint64_t removed, std::string_view entries) {
   if (index > size() || removed > size() - index) return false;
   size_t added = 0;
   for (std::string_view rest = entries; !rest.empty(); ++added) {
-    uint64_t key_size = 0, tagged = 0;
-    if (!TakeVarint(&rest, &key_size) || !TakeVarint(&rest, &tagged) || key_size > rest.size() ||
-        tagged / 2 > rest.size() - key_size ||
-        (!leaf() && tagged != 2 * kChildBytes && tagged != 2 * kWeighedChildBytes)) {
-      return false;
-    }
-    rest.remove_prefix(key_size + tagged / 2);
+    Entry entry;
+    if (!entry.TakeFrom(&rest)) return false;
+    if (leaf()) continue;
+    const size_t size = entry.value.size();
+    if (entry.external || (size != kChildBytes && size != kWeighedChildBytes)) return false;
   }
   for (size_t i = index; i < index + removed; ++i) {
     bytes_ -= static_cast<uint32_t>(EntryBytes(i));
@@ -218,7 +227,7 @@ bool Page::Splice(uint64_t index, uint64_t removed, std::string_view entries) {
 }
 
 void Page::CompactHeap(size_t more_bytes) {
-  const size_t capacity = bytes_ + more_bytes + kSpareBytes;
+  const size_t capacity = bytes_ + more_bytes + (heap_.empty() ? 0 : kSpareBytes);
   if (heap_.size() == bytes_) return heap_.reserve(capacity);
   std::vector<char> heap;
   heap.reserve(capacity);
@@ -240,9 +249,7 @@ bool Page::SetValue(uint64_t index, std::string_view value, bool external) {
     std::ranges::copy(value, heap_.data() + (old.value.data() - heap_.data()));
     return true;
   }
-  std::string entry;
-  Entry{old.key, value, external}.AppendTo(&entry);
-  return Splice(index, 1, entry);
+  return Splice(index, 1, Entry{old.key, value, external}.Encode());
 }
 
 bool Page::AddRows(const PageEdit& edit, int sign) {
@@ -329,6 +336,13 @@ size_t Page::ChildAt(uint64_t* rank) const {
   }
   *rank = wanted - before;
   return index;
+}
+
+PinnedBytes View::Pin(Family family, std::string_view key) const {
+  const auto copy = std::make_shared<std::pair<std::string, std::string_view>>();
+  if (!Get(family, key, &copy->first)) return nullptr;
+  copy->second = copy->first;
+  return {copy, &copy->second};
 }
 
 PageRef View::GetPage(const PageId& id) const {

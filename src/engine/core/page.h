@@ -21,6 +21,7 @@
 #include <vector>
 
 #include "base/coding.h"
+#include "engine/core/inline_bytes.h"
 
 namespace metastore::engine {
 
@@ -28,7 +29,13 @@ struct PageId {
   uint64_t collection = 0;  // never 0 for a stored page
   uint64_t number = 0;
 
-  std::string Key() const;
+  std::string Key() const { return std::string(InlineKey()); }
+  InlineBytes InlineKey() const {
+    InlineBytes key;
+    key.AppendBig64(collection);
+    key.AppendBig64(number);
+    return key;
+  }
   // The server assigns both numbers, so clients cannot choose collisions. Part of the digest.
   uint64_t Hash() const {
     uint64_t hash = collection * 0x9e3779b97f4a7c15 + number;
@@ -56,6 +63,9 @@ struct PageEdit {
   std::string_view data = {};  // must not point into the edited page
 
   void AppendTo(std::string* out) const;
+  // Both return false for bytes that break the grammar. A whole page parses as its kCreate.
+  [[nodiscard]] bool TakeFrom(std::string_view* edits);
+  [[nodiscard]] bool ParsePage(std::string_view encoded);
 };
 
 // In memory the entries lie in any order in a heap, and a sorted array of slots refers to them. A
@@ -69,6 +79,20 @@ class Page {
 
     uint64_t weight() const;  // in a leaf
     void AppendTo(std::string* out) const;
+    InlineBytes Encode() const;
+    // False for bytes that break the grammar.
+    [[nodiscard, gnu::always_inline]] bool TakeFrom(std::string_view* entries) {
+      uint64_t key_size = 0, tagged = 0;
+      if (!TakeVarint(entries, &key_size) || !TakeVarint(entries, &tagged) ||
+          key_size > entries->size() || tagged / 2 > entries->size() - key_size) {
+        return false;
+      }
+      key = {entries->data(), key_size};
+      value = {entries->data() + key_size, tagged / 2};
+      external = tagged % 2 != 0;
+      entries->remove_prefix(key_size + tagged / 2);
+      return true;
+    }
   };
   static constexpr size_t kChildBytes = 16;
   static constexpr size_t kWeighedChildBytes = 24;

@@ -69,15 +69,32 @@ class Iterator {
   virtual std::string_view value() const = 0;
 };
 
+// Shares the ownership of whatever holds the bytes.
+using PinnedBytes = std::shared_ptr<const std::string_view>;
+
 class View {
  public:
   virtual ~View() = default;
 
   // False when there is no such key; *value is then unspecified.
   virtual bool Get(Family family, std::string_view key, std::string* value) const = 0;
+  // Get for a large value, which is not copied out of RocksDB's cache. Null if there is no such
+  // key.
+  virtual PinnedBytes Pin(Family family, std::string_view key) const;
 
   // Null if there is no such page. Get and the iterators of a Txn do not see its page edits.
   virtual std::shared_ptr<const Page> GetPage(const PageId& id) const;
+  // The next two count as the same work as GetPage, but can save a part of it on a cache miss.
+  // For a point lookup: a leaf may lack all entries that have another key.
+  virtual PageRef GetPageForKey(const PageId& id, std::string_view /*key*/) const {
+    return GetPage(id);
+  }
+  // For a page that often does not exist. `is_absent` may only peek, and must be sure if it is
+  // true.
+  using IsAbsent = bool (*)(const View& view, const PageId& id);
+  virtual PageRef GetSparsePage(const PageId& id, IsAbsent /*is_absent*/) const {
+    return GetPage(id);
+  }
 
   // These keys of Family::kMeta will be looked up behind the next call, and those of the last call
   // are looked up now. All of them together take much less time than one after the other, as each

@@ -3,33 +3,60 @@
 #include <rocksdb/merge_operator.h>
 
 #include <deque>
+#include <span>
 #include <string>
 
 #include "base/check.h"
+#include "engine/pages/leaf_search.h"
 #include "engine/reads/disk_wait.h"
 
 namespace metastore::engine {
 namespace {
 
+struct PageRead {
+  PageStore::SoughtKey key;
+  StoredPage result = {};
+};
 // While set, a merge on this thread leaves its decoded result here instead of encoding it.
-thread_local StoredPage* merge_result = nullptr;
+thread_local PageRead* current_read = nullptr;
+
+// For a Page or a LeafSearch.
+template <class Target>
+bool Replay(const rocksdb::Slice& base, std::span<const rocksdb::Slice> operands, Target* target) {
+  if (!target->Decode(base.ToStringView())) return false;
+  for (const rocksdb::Slice& edits : operands) {
+    if (!target->ApplyAll(edits.ToStringView())) return false;
+  }
+  return true;
+}
+
+// The page is null if the bytes are damaged.
+StoredPage Assemble(const rocksdb::Slice& base, std::span<const rocksdb::Slice> operands,
+                    PageStore::SoughtKey key) {
+  if (key) {
+    LeafSearch search(*key);
+    if (Replay(base, operands, &search)) return {.page = search.Excerpt(), .excerpt = true};
+  }
+  StoredPage stored{std::make_shared<Page>()};
+  if (!Replay(base, operands, stored.page.get())) return {};
+  for (const rocksdb::Slice& edits : operands) {
+    stored.edit_bytes += static_cast<uint32_t>(edits.size()) + kOperandBytes;
+  }
+  return stored;
+}
 
 class PageMerger final : public rocksdb::MergeOperator {
  public:
   const char* Name() const override { return "metaStore.PageMerger"; }
 
   bool FullMergeV2(const MergeOperationInput& in, MergeOperationOutput* out) const override {
-    StoredPage merged{std::make_shared<Page>()};
-    if (in.existing_value == nullptr || !merged.page->Decode(in.existing_value->ToStringView())) {
-      return false;
-    }
-    for (const rocksdb::Slice& edits : in.operand_list) {
-      if (!merged.page->ApplyAll(edits.ToStringView())) return false;
-      merged.edit_bytes += static_cast<uint32_t>(edits.size()) + kOperandBytes;
-    }
+    if (in.existing_value == nullptr) return false;
+    StoredPage merged = Assemble(*in.existing_value, in.operand_list,
+                                 current_read != nullptr ? current_read->key : std::nullopt);
+    if (merged.page == nullptr) return false;
     out->new_value.clear();
-    if (merge_result != nullptr) {
-      *merge_result = std::move(merged);
+    if (current_read != nullptr) {
+      current_read->result = std::move(merged);
     } else {
       merged.page->AppendTo(&out->new_value);
     }
@@ -48,7 +75,8 @@ class PageMerger final : public rocksdb::MergeOperator {
 
 std::shared_ptr<rocksdb::MergeOperator> NewPageMerger() { return std::make_shared<PageMerger>(); }
 
-StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot) const {
+StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot,
+                           SoughtKey key) const {
   rocksdb::ReadOptions options;
   options.snapshot = snapshot;
   // A page that the apply role reads stays in the page cache if that has space, so its blocks would
@@ -59,35 +87,28 @@ StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot) 
   options.fill_cache =
       snapshot != nullptr || id.Hash() % kPagesPerCachedRead == 0 || !cache_.HasFreeSpace(id);
   rocksdb::PinnableSlice encoded;
-  StoredPage stored;
+  PageRead read{key};
   rocksdb::Status status;
   ReadFiles([&] {
     encoded.Reset();
-    stored = {};
-    merge_result = &stored;
-    status = db_->Get(options, family_, id.Key(), &encoded);
-    merge_result = nullptr;
+    read.result = {};
+    current_read = &read;
+    status = db_->Get(options, family_, id.InlineKey().view(), &encoded);
+    current_read = nullptr;
   });
   if (status.IsNotFound()) return {};
   CHECK_MSG(status.ok(), "the state machine's database failed while reading " + db_->GetName() +
                              ": " + status.ToString());
-  if (stored.page == nullptr) {
-    stored.page = std::make_shared<Page>();
-    CHECK_MSG(stored.page->Decode(encoded.ToStringView()),
-              "a page in " + db_->GetName() + " is damaged");
-  }
+  if (read.result.page == nullptr) read.result = Assemble(encoded, {}, key);
+  CHECK_MSG(read.result.page != nullptr, "a page in " + db_->GetName() + " is damaged");
+  return std::move(read.result);
+}
+
+StoredPage PageStore::Load(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit,
+                           SoughtKey key) {
+  StoredPage stored = Read(id, snapshot, key && !cache_.WantsLeaf(id) ? key : std::nullopt);
+  if (stored.page != nullptr) cache_.Fill(id, stored, commit);
   return stored;
-}
-
-PageRef PageStore::Get(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit) {
-  if (PageRef cached = cache_.Get(id, commit)) return cached;
-  return Load(id, snapshot, commit);
-}
-
-PageRef PageStore::Load(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit) {
-  const StoredPage stored = Read(id, snapshot);
-  cache_.Fill(id, stored, commit);
-  return stored.page;
 }
 
 }  // namespace metastore::engine

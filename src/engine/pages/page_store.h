@@ -4,6 +4,8 @@
 #include <rocksdb/db.h>
 
 #include <memory>
+#include <optional>
+#include <string_view>
 
 #include "engine/core/page.h"
 #include "engine/pages/page_cache.h"
@@ -25,12 +27,15 @@ class PageStore {
     family_ = family;
   }
 
-  // `snapshot` is the one of `commit`, or null with PageCache::kLatest.
-  PageRef Get(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit);
-  // The same after a miss of the cache.
-  PageRef Load(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit);
+  // If it is set, the result may be an excerpt of a leaf for that key.
+  using SoughtKey = std::optional<std::string_view>;
+
+  // Reads a page that the cache lacks, and offers it to the cache. `snapshot` is the one of
+  // `commit`, or null with PageCache::kLatest.
+  StoredPage Load(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit,
+                  SoughtKey key = {});
   // Bypasses the cache.
-  StoredPage Read(const PageId& id, const rocksdb::Snapshot* snapshot) const;
+  StoredPage Read(const PageId& id, const rocksdb::Snapshot* snapshot, SoughtKey key = {}) const;
 
   PageCache& cache() { return cache_; }
 

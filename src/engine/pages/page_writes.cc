@@ -8,6 +8,7 @@ namespace metastore::engine {
 namespace {
 
 constexpr size_t kMaxKeptChanges = 1 << 15;
+constexpr size_t kMaxKeptBranchBytes = 8 << 10;
 
 }  // namespace
 
@@ -16,14 +17,22 @@ bool PageWrites::Change::IsWrittenWhole() const {
          (decoded.page != nullptr && decoded.edit_bytes + edits.size() > 2 * size_t{page_bytes});
 }
 
-PageRef PageWrites::Get(const PageId& id) {
-  const size_t* position = positions_.Find(id);
-  if (position == nullptr) {
-    if (base_ != nullptr) return base_->GetPage(id);
-    if (PageRef cached = store_->cache().Get(id, PageCache::kLatest)) return cached;
-    writer_->BeforeRead();
-    return store_->Load(id, nullptr, PageCache::kLatest);
+PageRef PageWrites::GetUnchanged(const PageId& id, const std::function<bool()>& is_absent) {
+  if (base_ != nullptr) return base_->GetPage(id);
+  if (const Branch& branch = BranchSlot(id); branch.first == id) return branch.second;
+  PageRef page = store_->cache().Get(id, PageCache::kLatest);
+  if (page != nullptr) {
+    if (!page->leaf() && page->bytes() <= kMaxKeptBranchBytes) BranchSlot(id) = {id, page};
+    return page;
   }
+  if (is_absent && is_absent()) return nullptr;
+  writer_->BeforeRead();
+  return store_->Load(id, nullptr, PageCache::kLatest).page;
+}
+
+PageRef PageWrites::Get(const PageId& id, const std::function<bool()>& is_absent) {
+  const size_t* position = positions_.Find(id);
+  if (position == nullptr) return GetUnchanged(id, is_absent);
   Change& change = changes_[*position];
   if (change.decoded.page == nullptr && !change.deleted) Decode(&change);
   return change.decoded.page;
@@ -51,6 +60,7 @@ void PageWrites::Prefetch(std::span<const PageId> ids) {
 PageWrites::Change& PageWrites::Touch(const PageId& id) {
   const size_t* position = positions_.Find(id);
   if (position == nullptr) {
+    if (BranchSlot(id).first == id) BranchSlot(id) = {};
     positions_[id] = changes_.size();
     return changes_.emplace_back(Change{id});
   }
@@ -109,9 +119,10 @@ void PageWrites::DropDecoded() {
 }
 
 void PageWrites::DeleteRange(std::string_view from, std::string_view to) {
+  branches_ = {};
   for (Change& change : changes_) {
-    const std::string key = change.id.Key();
-    if (key < from || key >= to) continue;
+    const InlineBytes key = change.id.InlineKey();
+    if (key.view() < from || key.view() >= to) continue;
     change.deleted = true;
     change.decoded = {};
   }

@@ -5,10 +5,13 @@
 // a million pages needs memory in proportion to its edits, which its budget covers.
 #pragma once
 
+#include <array>
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "engine/commit/batch_writer.h"
@@ -28,9 +31,13 @@ class PageWrites {
   // With a `base`, it reads that instead of a store, and must never be sealed.
   explicit PageWrites(BatchWriter* writer, const View* base = nullptr)
       : writer_(writer), base_(base) {}
-  void Attach(PageStore* store) { store_ = store; }
+  void Attach(PageStore* store) {
+    store_ = store;
+    branches_ = {};
+  }
 
-  PageRef Get(const PageId& id);
+  // Before it reads RocksDB, it asks `is_absent`, if that is set.
+  PageRef Get(const PageId& id, const std::function<bool()>& is_absent = {});
   // See View::PeekPage and View::PrefetchPages.
   PageRef Peek(const PageId& id);
   void Prefetch(std::span<const PageId> ids);
@@ -75,6 +82,10 @@ class PageWrites {
     size_t changes, undo;
   };
 
+  using Branch = std::pair<PageId, PageRef>;
+
+  Branch& BranchSlot(const PageId& id) { return branches_[id.Hash() % branches_.size()]; }
+  PageRef GetUnchanged(const PageId& id, const std::function<bool()>& is_absent);
   Change& Touch(const PageId& id);
   void Decode(Change* change);
   void DropDecoded();
@@ -82,6 +93,9 @@ class PageWrites {
   BatchWriter* const writer_;  // RocksDB lacks its pending batch, which the cache has
   const View* const base_;
   PageStore* store_ = nullptr;
+  // Recently read branches, which need no lock of the cache. The first edit of one removes it, so
+  // they stay current across commits.
+  std::array<Branch, 64> branches_;
   std::vector<Change> changes_;
   PageTable<size_t> positions_;  // in changes_
   std::vector<size_t> decoded_;  // since the last DropDecoded

@@ -27,6 +27,7 @@ std::string ExternalValue::Encode() const {
 
 std::string EncodeChild(uint64_t number, uint64_t rows, std::optional<uint64_t> weight) {
   std::string value;
+  value.reserve(Page::kWeighedChildBytes);
   PutBig64(&value, number);
   PutBig64(&value, rows);
   if (weight) PutBig64(&value, *weight);
@@ -39,9 +40,13 @@ PageRef Tree::Read(uint64_t number) const {
   return page;
 }
 
-PageRef Tree::ReadChild(uint64_t number, const Page& parent, size_t child) const {
+PageRef Tree::ReadChild(uint64_t number, const Page& parent, size_t child,
+                        const std::string_view* only_key) const {
   try {
-    return Read(parent.ChildNumber(child));
+    if (only_key == nullptr) return Read(parent.ChildNumber(child));
+    PageRef page = view_->GetPageForKey(IdOf(parent.ChildNumber(child)), *only_key);
+    CHECK_MSG(page != nullptr, "a page of a collection is missing");
+    return page;
   } catch (const DryRun::Missed&) {
     NoteNeighbours(number, parent, child);
     throw;
@@ -65,7 +70,7 @@ void Tree::NoteNeighbours(uint64_t number, const Page& parent, size_t child) con
 }
 
 void Tree::ReadTail(const ExternalValue& external, std::string* tail) const {
-  const std::string key = IdOf(external.number).Key();
+  const engine::InlineBytes key = IdOf(external.number).InlineKey();
   CHECK_MSG(view_->Get(engine::Family::kData, key, tail), "a value of a collection is missing");
 }
 
@@ -77,11 +82,13 @@ void Tree::ReadExternal(std::string_view reference, std::string* value) const {
 }
 
 PageRef Tree::FindLeaf(std::string_view key, uint64_t* rows_before) const {
-  PageRef page = view_->GetPage(root_);
+  const bool whole = rows_before != nullptr;
+  PageRef page = whole ? view_->GetPage(root_) : view_->GetPageForKey(root_, key);
   for (uint64_t number = root_.number; page != nullptr && !page->leaf();) {
     const size_t child = page->ChildFor(key);
-    if (rows_before != nullptr) *rows_before += page->RowsBefore(child);
-    page = ReadChild(std::exchange(number, page->ChildNumber(child)), *page, child);
+    if (whole) *rows_before += page->RowsBefore(child);
+    page = ReadChild(std::exchange(number, page->ChildNumber(child)), *page, child,
+                     whole || page->level() > 1 ? nullptr : &key);
   }
   return page;
 }

@@ -72,7 +72,8 @@ class Tree {
   uint64_t size() const;
   // `value` may be null, which also avoids reading an external value.
   bool Get(std::string_view key, std::string* value) const;
-  // Returns the leaf that *entry points into, or null if there is no such row.
+  // Returns the page that *entry points into, or null if there is no such row. The page may lack
+  // the leaf's other rows.
   engine::PageRef FindEntry(std::string_view key, engine::Page::Entry* entry) const;
   // Reads what follows the head.
   void ReadTail(const ExternalValue& external, std::string* tail) const;
@@ -92,11 +93,12 @@ class Tree {
   engine::PageId IdOf(uint64_t number) const { return {root_.collection, number}; }
   // The page must exist.
   engine::PageRef Read(uint64_t number) const;
-  // `number` is the parent's.
-  engine::PageRef ReadChild(uint64_t number, const engine::Page& parent, size_t child) const;
+  // `number` is the parent's. With `only_key`, it reads as View::GetPageForKey does.
+  engine::PageRef ReadChild(uint64_t number, const engine::Page& parent, size_t child,
+                            const std::string_view* only_key = nullptr) const;
   void NoteNeighbours(uint64_t number, const engine::Page& parent, size_t child) const;
   void ReadExternal(std::string_view reference, std::string* value) const;
-  // Null for a tree without a root.
+  // Null for a tree without a root. Without `rows_before`, the leaf may lack the other keys.
   engine::PageRef FindLeaf(std::string_view key, uint64_t* rows_before) const;
 
   const engine::View* view_;

@@ -221,7 +221,7 @@ std::string WritableTree::StoreIfLarge(std::string_view value, size_t head_bytes
 
 std::string WritableTree::StoreExternal(uint64_t number, std::string_view value,
                                         size_t head_bytes) {
-  txn_->Put(Family::kData, IdOf(number).Key(), std::string(value.substr(head_bytes)));
+  txn_->Put(Family::kData, IdOf(number).InlineKey(), std::string(value.substr(head_bytes)));
   return ExternalValue{number, value.size(), value.substr(0, head_bytes)}.Encode();
 }
 
@@ -229,7 +229,7 @@ void WritableTree::DeleteExternals(const Page& leaf, size_t first, size_t end) {
   for (size_t i = first; i < end; ++i) {
     const Page::Entry entry = leaf[i];
     if (!entry.external) continue;
-    txn_->Delete(Family::kData, IdOf(ExternalValue::Decode(entry.value).number).Key());
+    txn_->Delete(Family::kData, IdOf(ExternalValue::Decode(entry.value).number).InlineKey());
   }
 }
 
@@ -239,8 +239,8 @@ void WritableTree::Insert(Path* path, std::string_view key, std::string_view val
   if (path->leftmost && path->row.index == 0) end = End::kFront;
   if (path->rightmost && path->row.index == path->leaf->size()) end = End::kBack;
   const std::string reference = StoreIfLarge(value, head_bytes);
-  const std::string entry =
-      Encode({key, reference.empty() ? value : reference, !reference.empty()});
+  const engine::InlineBytes entry =
+      Page::Entry{key, reference.empty() ? value : reference, !reference.empty()}.Encode();
   const uint64_t weight = Page::Entry{key, value}.weight();
   if (NeedsNewLeaf(*path, key)) return InsertLeaf(path, key, entry, weight);
   const size_t bytes = Edit(path->row.number, {PageEdit::kSplice, path->row.index, 0, entry});

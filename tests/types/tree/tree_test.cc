@@ -108,6 +108,13 @@ TEST_F(TreeTest, RandomChangesMatchAMapWhateverIsCachedCommittedOrRolledBack) {
       if (local.Uniform(5) == 0) CHECK_OK(Check());
       auto& [view, then] = old_views[local.Uniform(3)];
       ASSERT_TRUE(view == nullptr || Contents(*view) == then) << round;
+      for (auto row = then.begin(); row != then.end(); ++row) {
+        if (local.Uniform(50) != 0) continue;
+        const Tree old_tree(*view, kId, TreeKind::kElements);
+        std::string value;
+        ASSERT_TRUE(old_tree.Get(row->first, &value) && value == row->second) << round;
+        ASSERT_FALSE(old_tree.Get(row->first + '!', nullptr)) << round;
+      }
       view = engine_->NewView(0);
       then = model;
       ASSERT_LE(engine_->Stats().page_cache_bytes, cache_bytes);
@@ -118,6 +125,24 @@ TEST_F(TreeTest, RandomChangesMatchAMapWhateverIsCachedCommittedOrRolledBack) {
     Open(cache_bytes, std::to_string(cache_bytes));
     EXPECT_TRUE(Contents(txn()) == model);
     EXPECT_TRUE(outcomes.back() == outcomes.front());
+  }
+}
+
+TEST_F(TreeTest, ABranchThatWasOnlyReadIsCurrentAfterEditsRollbacksAndCommits) {
+  Open(64 << 20);
+  Fill(500, 30);
+  for (uint64_t rows = 500; rows < 504; ++rows) {
+    engine_->Commit();
+    if (rows % 2 == 0) {
+      ASSERT_EQ(Contents(*engine_->NewView(0)).size(), rows);
+    }
+    ASSERT_EQ(tree().size(), rows);
+    txn().SetSavePoint();
+    tree().Put("dropped", "");
+    ASSERT_EQ(tree().size(), rows + 1);
+    txn().RollbackToSavePoint();
+    ASSERT_EQ(tree().size(), rows);
+    tree().Put(std::to_string(rows), "");
   }
 }
 
