@@ -12,7 +12,7 @@ namespace metastore::types {
 inline constexpr uint8_t kUnpagedVersion = engine::kMovesScores;
 
 inline std::string ElementRow(uint64_t id, std::string_view name) {
-  return ElementPrefix(engine::Family::kData, id) + ElementKey(name);
+  return ElementPrefix(engine::Family::kData, id).append(ElementKey(name));
 }
 
 }  // namespace metastore::types

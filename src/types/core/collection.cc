@@ -5,16 +5,27 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/memory_budget.h"
+#include "engine/core/inline_bytes.h"
 
 namespace metastore::types {
 
+namespace {
+
+engine::InlineBytes EncodeCollectionHeader(const CollectionHeader& header) {
+  CHECK_EQ(header.traits & kSpread, 0);
+  engine::InlineBytes bytes;
+  bytes.AppendByte(header.traits | (header.spread() ? kSpread : 0) | (header.paged ? kPaged : 0));
+  if (header.spread()) bytes.AppendBig64(header.id);
+  bytes.AppendVarint(header.count);
+  bytes.AppendVarint(header.peak_count);
+  bytes.AppendVarint(header.peak_bytes);
+  return bytes;
+}
+
+}  // namespace
+
 void CollectionHeader::AppendTo(std::string* payload) const {
-  CHECK_EQ(traits & kSpread, 0);
-  payload->push_back(static_cast<char>(traits | (spread() ? kSpread : 0) | (paged ? kPaged : 0)));
-  if (spread()) PutBig64(payload, id);
-  PutVarint(payload, count);
-  PutVarint(payload, peak_count);
-  PutVarint(payload, peak_bytes);
+  payload->append(EncodeCollectionHeader(*this));
 }
 
 std::optional<CollectionHeader> CollectionHeader::Parse(std::string_view* payload) {
@@ -90,10 +101,8 @@ void WritableCollection::Save(std::string_view rest, std::optional<int64_t> fiel
     key_.Delete();
     return;
   }
-  std::string payload;
-  payload.reserve(40 + rest.size());
-  header_.AppendTo(&payload);
-  payload.append(rest);
+  engine::InlineBytes payload = EncodeCollectionHeader(header_);
+  payload.Append(rest);
   key_.Put({type_, StringForm::kPlain, deadline_ms(), 0, field_deadline_ms}, payload);
 }
 

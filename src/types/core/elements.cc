@@ -40,7 +40,7 @@ uint64_t RowHash(std::string_view row) { return ReadBig64(row.data()); }
 
 bool IsStale(const engine::View& view, uint64_t id, std::string_view name, std::string_view score) {
   if (score.size() != kScoreBytes) return false;
-  const std::string place = PlaceOf(name, std::bit_cast<double>(ReadBig64(score.data())));
+  const engine::InlineBytes place = PlaceOf(name, std::bit_cast<double>(ReadBig64(score.data())));
   return !Tree(view, id, TreeKind::kScores).Get(place, nullptr);
 }
 
@@ -91,17 +91,15 @@ Status CheckElements(const engine::View& view, const CollectionHeader& header,
                             std::to_string(header.count));
 }
 
-std::string ElementKey(std::string_view name) {
-  std::string key;
-  key.reserve(kRowHead + name.size());
-  AppendElementKey(name, &key);
+engine::InlineBytes ElementKey(std::string_view name) {
+  const uint64_t hash = HashOf(name);
+  engine::InlineBytes key;
+  key.AppendBig64(hash);
+  key.Append(name);
   return key;
 }
 
-void AppendElementKey(std::string_view name, std::string* key) {
-  PutBig64(key, HashOf(name));
-  key->append(name);
-}
+void AppendElementKey(std::string_view name, std::string* key) { key->append(ElementKey(name)); }
 
 std::string_view ElementName(std::string_view key) {
   CHECK_GE(key.size(), kRowHead);
@@ -110,7 +108,7 @@ std::string_view ElementName(std::string_view key) {
 
 void EraseIfStale(engine::Txn& txn, uint64_t collection_id, std::string_view place) {
   WritableTree members(txn, collection_id, TreeKind::kElements);
-  const std::string key = ElementKey(MemberOf(place));
+  const engine::InlineBytes key = ElementKey(MemberOf(place));
   std::string score;
   if (members.Get(key, &score) && IsStale(txn, collection_id, MemberOf(place), score))
     members.Erase(key);

@@ -24,6 +24,7 @@
 
 #include "base/random.h"
 #include "base/status.h"
+#include "engine/core/inline_bytes.h"
 #include "engine/core/view.h"
 #include "types/core/collection.h"
 
@@ -190,7 +191,7 @@ Status CheckElements(
     const std::function<Status(std::string_view name, std::string_view value)>& check);
 
 // The key of an element in the Rows of a spread set, hash or sorted set, and the reverse.
-std::string ElementKey(std::string_view name);
+engine::InlineBytes ElementKey(std::string_view name);
 void AppendElementKey(std::string_view name, std::string* key);
 std::string_view ElementName(std::string_view key);
 

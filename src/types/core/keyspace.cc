@@ -25,6 +25,7 @@
 namespace metastore::types {
 
 using engine::Family;
+using engine::InlineBytes;
 using engine::KeyCounts;
 using engine::KeyObserver;
 using engine::Txn;
@@ -61,6 +62,15 @@ bool TakeDeadline(std::string_view* bytes, std::optional<int64_t>* deadline_ms) 
   if (!TakeVarint(bytes, &number) || number == 0 || number > INT64_MAX) return false;
   *deadline_ms = static_cast<int64_t>(number);
   return true;
+}
+
+InlineBytes InlineMetaKey(uint8_t prefix, std::string_view key) {
+  const uint64_t hash = KeyHash(key);
+  InlineBytes meta_key;
+  meta_key.AppendByte(prefix);
+  meta_key.AppendBig64(hash);
+  meta_key.Append(key);
+  return meta_key;
 }
 
 }  // namespace
@@ -102,21 +112,15 @@ uint64_t KeyHash(std::string_view key) {
 }
 
 std::string MetaKey(uint8_t prefix, std::string_view key) {
-  std::string meta_key;
-  meta_key.reserve(kMetaKeyHead + key.size());
-  AppendMetaKey(prefix, key, &meta_key);
-  return meta_key;
+  return std::string(InlineMetaKey(prefix, key));
 }
 
 void AppendMetaKey(uint8_t prefix, std::string_view key, std::string* out) {
-  out->push_back(static_cast<char>(prefix));
-  PutBig64(out, KeyHash(key));
-  out->append(key);
+  out->append(InlineMetaKey(prefix, key));
 }
 
 std::string Record::Encode(const Header& header, std::string_view payload) {
-  std::string bytes;
-  bytes.reserve(1 + 10 + 10 + payload.size());
+  InlineBytes head;
   const auto type = static_cast<uint8_t>(header.type);
   uint8_t flags = static_cast<uint8_t>(std::min(type, kTypeEscape) |
                                        static_cast<uint8_t>(header.form) << kFormShift);
@@ -124,19 +128,21 @@ std::string Record::Encode(const Header& header, std::string_view payload) {
   if (header.deadline_ms) flags |= kHasDeadline;
   if (header.field_deadline_ms) flags |= kHasFieldDeadline;
   if (header.tree_bytes != 0) flags |= kHasTreeBytes;
-  bytes.push_back(static_cast<char>(flags));
-  if (type >= kTypeEscape) bytes.push_back(static_cast<char>(type));
+  head.AppendByte(flags);
+  if (type >= kTypeEscape) head.AppendByte(type);
   if (header.deadline_ms) {
     CHECK_GT(*header.deadline_ms, 0);
-    PutVarint(&bytes, static_cast<uint64_t>(*header.deadline_ms));
+    head.AppendVarint(static_cast<uint64_t>(*header.deadline_ms));
   }
   if (header.field_deadline_ms) {
     CHECK_GT(*header.field_deadline_ms, 0);
-    PutVarint(&bytes, static_cast<uint64_t>(*header.field_deadline_ms));
+    head.AppendVarint(static_cast<uint64_t>(*header.field_deadline_ms));
   }
-  PutVarint(&bytes, header.version & ~kRevisionBit);
-  if (header.tree_bytes != 0) PutVarint(&bytes, header.tree_bytes);
-  bytes.append(payload);
+  head.AppendVarint(header.version & ~kRevisionBit);
+  if (header.tree_bytes != 0) head.AppendVarint(header.tree_bytes);
+  std::string bytes;
+  bytes.reserve(head.view().size() + payload.size());
+  bytes.append(head.view()).append(payload);
   return bytes;
 }
 
@@ -201,7 +207,7 @@ std::string ElementPrefix(Family family, uint64_t collection_id) {
 namespace {
 
 std::optional<Record> LookUp(const View& view, int db, std::string_view key, bool is_use) {
-  const std::string meta_key = MetaKey(PrefixOf(view, db), key);
+  const InlineBytes meta_key = InlineMetaKey(PrefixOf(view, db), key);
   std::string bytes;
   if (!view.Get(Family::kMeta, meta_key, &bytes)) return std::nullopt;
   Record record(std::move(bytes));
@@ -230,7 +236,10 @@ uint64_t VersionOf(const View& view, int db, std::string_view key) {
 }
 
 WritableKey::WritableKey(Txn& txn, int db, std::string_view key)
-    : WritableKey(txn, db == kStagingDb ? StagedKey(key) : MetaKey(PrefixOf(txn, db), key), db) {
+    : WritableKey(
+          txn,
+          db == kStagingDb ? InlineBytes(StagedKey(key)) : InlineMetaKey(PrefixOf(txn, db), key),
+          db) {
   if (txn_.Expired(deadline_ms_)) {
     Expire();
     CountExpired(txn_, {.keys = 1});
@@ -238,7 +247,7 @@ WritableKey::WritableKey(Txn& txn, int db, std::string_view key)
   if (exists_ && db_ != kStagingDb) UseRecorder::Note(meta_key_, Use::kWrite);
 }
 
-WritableKey::WritableKey(Txn& txn, std::string meta_key, int db)
+WritableKey::WritableKey(Txn& txn, InlineBytes meta_key, int db)
     : txn_(txn), db_(db), meta_key_(std::move(meta_key)) {
   Load();
 }
@@ -265,7 +274,7 @@ void WritableKey::Load() {
 
 void WritableKey::Count(int64_t bytes) {
   const int64_t more = bytes - std::exchange(counted_bytes_, bytes);
-  if (more != 0) txn_.AddCounts(static_cast<uint8_t>(meta_key_[0]), {.bytes = more});
+  if (more != 0) txn_.AddCounts(static_cast<uint8_t>(meta_key_.view()[0]), {.bytes = more});
 }
 
 // Makes the expiry index and the counters follow a record that comes, changes or goes.
@@ -281,7 +290,7 @@ void WritableKey::Follow(bool exists, const Header& header, uint64_t collection_
       int64_t{exists} - int64_t{exists_},
       int64_t{header.deadline_ms.has_value()} - int64_t{deadline_ms_.has_value()},
       int64_t{collection_id != 0} - int64_t{collection_id_ != 0}};
-  if (more != KeyCounts{}) txn_.AddCounts(static_cast<uint8_t>(meta_key_[0]), more);
+  if (more != KeyCounts{}) txn_.AddCounts(static_cast<uint8_t>(meta_key_.view()[0]), more);
   exists_ = exists;
   deadline_ms_ = header.deadline_ms;
   field_deadline_ms_ = header.field_deadline_ms;
@@ -467,7 +476,7 @@ bool DeleteIfExpired(Txn& txn, std::string_view meta_key, int64_t deadline_ms) {
   // A flushed database's key is dead already, and its range must not be touched any more.
   const std::optional<KeyPlace> place = FindPlace(txn, meta_key);
   if (!place || deadline_ms > txn.now_ms()) return false;
-  WritableKey key(txn, std::string(meta_key), place->db);
+  WritableKey key(txn, InlineBytes(meta_key), place->db);
   if (key.found() == nullptr || key.found()->header().deadline_ms != deadline_ms) return false;
   key.Expire();
   return true;

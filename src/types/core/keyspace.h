@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "base/random.h"
+#include "engine/core/inline_bytes.h"
 #include "engine/core/key_observer.h"
 #include "engine/core/txn.h"
 #include "engine/core/view.h"
@@ -151,7 +152,7 @@ class WritableKey {
 
  private:
   friend bool DeleteIfExpired(engine::Txn& txn, std::string_view meta_key, int64_t deadline_ms);
-  WritableKey(engine::Txn& txn, std::string meta_key, int db);
+  WritableKey(engine::Txn& txn, engine::InlineBytes meta_key, int db);
   void Load();
   void Tell();
   void Count(int64_t bytes);
@@ -160,7 +161,7 @@ class WritableKey {
 
   engine::Txn& txn_;
   const int db_;
-  std::string meta_key_;  // a const one would be copied by each move
+  engine::InlineBytes meta_key_;  // a const one would be copied by each move
   std::optional<Record> found_;
   // What stands in the Txn now.
   bool exists_ = false;

@@ -51,6 +51,7 @@ inline std::string ExpiryPrefix(char tag, uint8_t prefix) {
 }
 inline std::string ExpiryKey(char tag, std::string_view meta_key, int64_t deadline_ms) {
   std::string key = ExpiryPrefix(tag, static_cast<uint8_t>(meta_key[0]));
+  key.reserve(key.size() + sizeof deadline_ms + meta_key.size() - 1);
   PutBig64(&key, static_cast<uint64_t>(deadline_ms));
   key.append(meta_key.substr(1));
   return key;

@@ -12,6 +12,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "engine/core/inline_bytes.h"
 
 namespace metastore::types {
 
@@ -34,11 +35,10 @@ inline std::array<char, kScoreBytes> ValueOf(double score) {
   return value;
 }
 
-inline std::string PlaceOf(std::string_view member, double score) {
-  std::string place;
-  place.reserve(kScoreBytes + member.size());
-  PutBig64(&place, OrderOf(score));
-  place.append(member);
+inline engine::InlineBytes PlaceOf(std::string_view member, double score) {
+  engine::InlineBytes place;
+  place.AppendBig64(OrderOf(score));
+  place.Append(member);
   return place;
 }
 

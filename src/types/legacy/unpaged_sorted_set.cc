@@ -90,14 +90,14 @@ Status UnpagedPlaces::CheckSet(const engine::View& view, const CollectionHeader&
 }
 
 void WritableUnpagedPlaces::Fill(std::string_view member, double score) {
-  const std::string place = PlaceOf(member, score);
+  const std::string place(PlaceOf(member, score));
   Include(place);
   txn_.Put(Family::kIndex, ranked().RowKey(place), std::string(SignOf(score)));
 }
 
 void WritableUnpagedPlaces::Set(std::string_view member, double score, std::optional<double> old) {
-  const std::string place = PlaceOf(member, score);
-  const std::string old_place = old ? PlaceOf(member, *old) : std::string();
+  const std::string place(PlaceOf(member, score));
+  const std::string old_place = old ? std::string(PlaceOf(member, *old)) : std::string();
   const bool moves = old && txn_.machine_version() >= engine::kMovesScores;
   // In this order, or a script would come to its last step elsewhere: what is read counts, too.
   if (old && !moves) {
@@ -144,7 +144,7 @@ void WritableUnpagedPlaces::EraseRun(std::span<const ScoredMember> members) {
   for (const ScoredMember& one : members) {
     WritableRows(txn_, header_).Delete(ElementKey(one.member));
     MemoryBudget::HoldElement(one.member.size());
-    run.push_back(PlaceOf(one.member, one.score));
+    run.emplace_back(PlaceOf(one.member, one.score));
   }
   ranked().EraseRun(run);
   for (const std::string& place : run) ForgetPlace(place);
