@@ -50,14 +50,12 @@ class RowKey {
 
 uint64_t RowNumber(std::string_view key) { return ReadBig32(key.data()); }
 
-std::string EncodeEntry(uint64_t row, std::string_view value) {
-  std::string entry;
-  Page::Entry{RowKey(row).bytes(), value}.AppendTo(&entry);
-  return entry;
+engine::InlineBytes EncodeEntry(uint64_t row, std::string_view value) {
+  return Page::Entry{RowKey(row).bytes(), value}.Encode();
 }
 
 // The entry of a branch for the page `index` of `level`.
-std::string EncodeBranchEntry(uint64_t level, uint64_t index, uint64_t rows) {
+engine::InlineBytes EncodeBranchEntry(uint64_t level, uint64_t index, uint64_t rows) {
   return EncodeEntry(
       index * LeavesBelow(level) * kRowsPerLeaf,
       types::EncodeChild(PageAt(0, level, index).number, rows, rows * kStoredRowWeight));
@@ -77,6 +75,22 @@ RowPlace FindRow(const Page* leaf, uint64_t row) {
   const RowKey key(row);
   const size_t index = leaf->LowerBound(key.bytes());
   return {index, leaf->HasKey(index, key.bytes()) ? (*leaf)[index].value : std::string_view()};
+}
+
+// Most leaves of a young filter do not exist. The branches show that much faster than RocksDB, if
+// they are in memory.
+bool IsAbsentLeaf(const engine::View& view, const PageId& id) {
+  const uint64_t leaf = id.number - 1;
+  PageRef branch = view.PeekPage(RootId(id.collection));
+  while (branch != nullptr && !branch->leaf()) {
+    const uint64_t level = branch->level() - 1u;
+    const uint64_t child = leaf / LeavesBelow(level);
+    const RowKey key(child * LeavesBelow(level) * kRowsPerLeaf);
+    if (!branch->HasKey(branch->LowerBound(key.bytes()), key.bytes())) return true;
+    if (level == 0) break;
+    branch = view.PeekPage(PageAt(id.collection, level, child));
+  }
+  return false;
 }
 
 Status CheckLeaf(const Page& leaf, uint64_t index, uint64_t size) {
@@ -120,7 +134,8 @@ PageId LeafOfBit(uint64_t collection, uint64_t bit) {
 }
 
 bool BitPages::Test(uint64_t bit) const {
-  const PageRef leaf = UnlessMissed([&] { return view_.GetPage(LeafOfBit(collection_, bit)); });
+  const PageRef leaf =
+      UnlessMissed([&] { return view_.GetSparsePage(LeafOfBit(collection_, bit), IsAbsentLeaf); });
   return FindRow(leaf.get(), bit / kRowBits).Has(bit);
 }
 
@@ -166,7 +181,8 @@ Status BitPages::Check(uint64_t size) const {
 bool WritableBitPages::Set(uint64_t bit) {
   const PageId id = LeafOfBit(collection_, bit);
   PageRef leaf;
-  if (!UnlessMissed([&] { return leaf = txn_.GetPage(id), true; })) return false;
+  if (!UnlessMissed([&] { return leaf = txn_.GetSparsePage(id, IsAbsentLeaf), true; }))
+    return false;
   const uint64_t row = bit / kRowBits, bit_in_row = bit % kRowBits;
   const RowPlace place = FindRow(leaf.get(), row);
   if (place.Has(bit)) return false;
@@ -178,7 +194,7 @@ bool WritableBitPages::Set(uint64_t bit) {
   }
   std::array<char, kRowBytes> value{};
   SetBit(value.data(), bit_in_row);
-  const std::string entry = EncodeEntry(row, {value.data(), value.size()});
+  const engine::InlineBytes entry = EncodeEntry(row, {value.data(), value.size()});
   txn_.EditPage(id, leaf == nullptr ? PageEdit{PageEdit::kCreate, 0, 0, entry}
                                     : PageEdit{PageEdit::kSplice, place.index, 0, entry});
   UnlessMissed([&] { CountRows(row / kRowsPerLeaf, 1); });

@@ -2,8 +2,11 @@
 #include <set>
 
 #include "base/memory_budget.h"
+#include "engine/engine.h"
 #include "features/bloom/bit_pages.h"
 #include "tests/features/bloom/bloom_fixture.h"
+#include "tests/support/scratch.h"
+#include "tests/support/seed.h"
 #include "types/core/logical_size.h"
 
 namespace metastore::test {
@@ -82,6 +85,31 @@ TEST_F(BloomTest, AnAddReadsOnePagePerProbeAndWritesOneBytePerNewBit) {
   // Half of the bits are set, so about 4 are new, and a search ends after about 2.
   EXPECT_LT(written / 100, kRecordBytes + 5 * (engine::EntryWeight::kWriteBytes + 1));
   EXPECT_LT(absent_reads / 100, 1 + 4u);
+}
+
+TEST(BitPagesTest, WhatIsCachedChangesNeitherBitsNorWork) {
+  const uint64_t seed = Seed();
+  SCOPED_TRACE("seed " + std::to_string(seed));
+  std::set<std::pair<uint64_t, uint64_t>> outcomes;
+  for (const size_t cache_bytes : {0, 200 << 10, 64 << 20}) {
+    const engine::ScratchDirectory scratch;
+    const std::unique_ptr<engine::Engine> engine = std::move(
+        *engine::Engine::Open({.directory = scratch.path(), .page_cache_bytes = cache_bytes}));
+    engine::Txn& txn = engine->txn();
+    const uint64_t work_before = txn.work();
+    Random random(seed);
+    std::set<uint64_t> bits;
+    for (uint64_t i = 0; i < 3000; ++i) {
+      // The range grows, so that the root gains levels.
+      const uint64_t bit = random.Uniform(uint64_t{1} << random.Uniform(10 + i / 120));
+      ASSERT_EQ(bloom::BitPages(txn, 7).Test(bit), bits.contains(bit));
+      ASSERT_EQ(bloom::WritableBitPages(txn, 7).Set(bit), bits.insert(bit).second);
+      if (random.OneIn(20)) engine->Commit();
+    }
+    outcomes.emplace(txn.digest().value(), txn.work() - work_before);
+    engine->Commit();
+  }
+  EXPECT_EQ(outcomes.size(), 1u);
 }
 
 TEST_F(BloomTest, ACommandWithManyItemsPrefetchesThePagesThatItProbes) {
