@@ -54,7 +54,7 @@ PGO_FLAGS_instrumented := -fprofile-generate -fprofile-update=prefer-atomic
 PGO_FLAGS_optimized := -fprofile-use -fprofile-correction -fprofile-partial-training \
 	--param=hot-bb-count-fraction=1000000 -Wno-error=coverage-mismatch
 # The plain build checks the warnings. Other inlining would only add false ones.
-pgo_cxx = $(CXX) $(CPPFLAGS) $(filter-out -Wall -Wextra -Werror,$(CXXFLAGS)) $(PGO_FLAGS_$(1))
+pgo_cxx = $(CXX) $(CPPFLAGS) $(filter-out -Wall -Wextra -Werror,$(CXXFLAGS)) $(FLAGS_release_hot) $(PGO_FLAGS_$(1))
 
 # Compiles the source $(3) in the pass $(1) to $(2). g++ derives the name of the profile and the IDs
 # of static functions from the source's path and from -dumpbase, so both are the same in each pass.

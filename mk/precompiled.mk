@@ -12,6 +12,9 @@ $(patsubst src/%.cc,$(BUILD)/%.o,$(wildcard src/features/all.cc src/features/*/f
 $(BUILD)/tests/%.o: PROFILE := test
 $(patsubst %,$(BUILD)/tests/%/%.o,liveness raft replica support types): PROFILE := simulation
 
+# The limits of -O2 leave even the moves and appends of std::string as calls.
+FLAGS_release_hot := $(if $(findstring clang,$(CXX)),,--param=max-inline-insns-single=200 \
+	--param=max-inline-insns-auto=30 --param=early-inlining-insns=14 --param=large-function-growth=400)
 FLAGS_release_cold := -O1
 FLAGS_release_test := -O0
 FLAGS_release_simulation := -O1

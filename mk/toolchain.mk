@@ -15,7 +15,7 @@ $(foreach name,CPPFLAGS CXXFLAGS LDFLAGS LDLIBS,$(eval $(call take_user_flags,$(
 USER_GOALS := all metaStore deps run cluster install deb dist clean
 export WERROR ?= $(if $(filter-out $(USER_GOALS),$(MAKECMDGOALS)),1,0)
 
-CXXFLAGS_release := -O2 -g1
+CXXFLAGS_release := -O2 -g1 -fno-plt
 # The checks of pointers for null and alignment take a fifth of the build. The fuzzers' build has them, and
 # what is read or written at null ends the process anyway.
 CXXFLAGS_asan := -O1 -g1 -fsanitize=address,undefined -fno-sanitize=null,alignment -fno-sanitize-recover=all \
