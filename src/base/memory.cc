@@ -1,5 +1,6 @@
 #include "base/memory.h"
 
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -18,7 +19,7 @@ extern "C" __attribute__((weak)) int mallctl(const char* name, void* old_value, 
 // that is free goes back to the system, a loaded node gave back what it needed again a moment
 // later, and page faults were a third of what some of its threads did.
 extern "C" {
-const char* malloc_conf = "narenas:1,dirty_decay_ms:300000";
+const char* malloc_conf = "narenas:1,dirty_decay_ms:300000,thp:always";
 }
 
 namespace metastore::server {
@@ -109,6 +110,8 @@ uint64_t LimitOfGroups(const std::string& groups, const std::string& mounted) {
 }
 
 std::string_view AllocatorName() { return mallctl != nullptr ? "jemalloc" : "libc"; }
+
+void AllowHugePages(bool allow) { ::prctl(PR_SET_THP_DISABLE, allow ? 0 : 1, 0, 0, 0); }
 
 void PurgeMemory() {
   // 4096 is MALLCTL_ARENAS_ALL.

@@ -26,6 +26,8 @@ uint64_t MemoryLimit();
 uint64_t LimitOfGroups(const std::string& groups, const std::string& mounted);
 
 std::string_view AllocatorName();  // "jemalloc", "libc"
+// The allocator asks for transparent huge pages. This decides whether the process gets new ones.
+void AllowHugePages(bool allow);
 // Gives free pages back to the system.
 void PurgeMemory();
 

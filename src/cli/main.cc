@@ -563,6 +563,7 @@ void OpenStandardStreams() {
 }  // namespace metastore
 
 int main(int argc, char** argv) {
+  metastore::server::AllowHugePages(false);  // see MemoryWatch
   metastore::OpenStandardStreams();
   const std::vector<std::string> args(argv + std::min(argc, 1), argv + argc);
   if (const auto exit_code = metastore::cli::RunSubcommand(args)) return *exit_code;

@@ -1,5 +1,7 @@
 // MemoryWatch: returns the allocator's free pages to the system when the node nears its memory
 // total. The allocator keeps them for minutes, which is fast, but no option accounts for them.
+// It also allows huge pages while the heap is large and memory is not short. They save misses of
+// the processor's TLB, but would multiply the resident size of a small node.
 #pragma once
 
 #include <chrono>
@@ -20,13 +22,17 @@ class MemoryWatch {
 
  private:
   static constexpr std::chrono::milliseconds kInterval{100};
+  static constexpr uint64_t kLargeHeapBytes = 96 << 20;
 
   static void Check(const server::Settings& settings) {
     uint64_t limit = server::MemoryTotal(settings);
     if (limit == 0 || limit > server::MemoryLimit()) limit = server::MemoryLimit();
     const server::MemoryInfo memory = server::ReadMemoryInfo(/*mapped_bytes=*/0);
     const bool has_much_free = memory.resident_bytes > memory.active_bytes + limit / 8;
-    if (memory.resident_bytes > limit / 2 && has_much_free) server::PurgeMemory();
+    const bool purges = memory.resident_bytes > limit / 2 && has_much_free;
+    // The kernel would otherwise fill the purged parts of huge pages again.
+    server::AllowHugePages(memory.active_bytes >= kLargeHeapBytes && !purges);
+    if (purges) server::PurgeMemory();
   }
 
   Ticker ticker_;
