@@ -61,7 +61,7 @@ IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials*
       output_memory_bytes_(dispatcher_.limits().output_memory_bytes) {
   CHECK(base_ != nullptr);
   CHECK_MSG(wake_fd_ >= 0, "eventfd: out of descriptors");
-  event_assign(&wake_event_, base_, wake_fd_, EV_READ | EV_PERSIST, &OnWake, this);
+  event_assign(&wake_event_, base_, wake_fd_, EV_READ | EV_PERSIST | EV_ET, &OnWake, this);
   event_assign(&tick_event_, base_, -1, EV_PERSIST, &OnTick, this);
   event_assign(&deadline_event_, base_, -1, 0, &OnDeadline, this);
   CHECK_EQ(event_add(&wake_event_, nullptr), 0);
@@ -208,10 +208,8 @@ bool IoLoop::Drained() const {
          (http_ == nullptr || http_->requests() == 0);
 }
 
-void IoLoop::OnWake(evutil_socket_t fd, short, void* self) {
-  uint64_t count;
-  ssize_t n = ::read(fd, &count, sizeof count);
-  CHECK(n == sizeof count || errno == EAGAIN);
+// The event is edge-triggered, so each write reports it, and the counter need not be read.
+void IoLoop::OnWake(evutil_socket_t, short, void* self) {
   auto* loop = static_cast<IoLoop*>(self);
   loop->role_.Assert();
   loop->dispatcher_.disk_threads().bell->Reset();

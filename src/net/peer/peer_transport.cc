@@ -29,7 +29,8 @@ class PeerTransport : public replica::Transport {
   void Run(replica::TransportHandler* handler) override {
     role_.Bind();
     loop_->handler = handler;
-    event* wake = event_new(loop_->base, loop_->wake_fd, EV_READ | EV_PERSIST, &OnWake, nullptr);
+    event* wake =
+        event_new(loop_->base, loop_->wake_fd, EV_READ | EV_PERSIST | EV_ET, &OnWake, nullptr);
     event_add(wake, nullptr);
     const int64_t tick_ns = loop_->options.tick_ns;
     const timeval tick{tick_ns / 1'000'000'000, (tick_ns % 1'000'000'000) / 1000};
@@ -93,10 +94,8 @@ class PeerTransport : public replica::Transport {
   }
 
  private:
-  static void OnWake(evutil_socket_t fd, short, void*) {
-    uint64_t count;
-    [[maybe_unused]] const ssize_t got = read(fd, &count, sizeof count);
-  }
+  // The event is edge-triggered, so each write reports it, and the counter need not be read.
+  static void OnWake(evutil_socket_t, short, void*) {}
 
   const std::unique_ptr<PeerLoop> loop_;
   PeerHello hello_;

@@ -26,6 +26,7 @@ constexpr size_t kMaxTurnBytes = 4 << 20;
 constexpr size_t kStagedBytes = 64 << 10;
 // What another thread than the role's applies.
 constexpr size_t kBriefBytes = 8 << 10;
+constexpr size_t kBriefEventBytes = 64 << 10;  // until the role's thread waits for room again
 constexpr int64_t kBriefNs = 1'000'000;
 constexpr size_t kLoneCommandBytes = 2 << 10;
 constexpr int64_t kSlowNs = 5'000'000;
@@ -47,8 +48,14 @@ bool IsBrief(const Item& item, CommandFinder find_command) {
     const std::optional<PresenceReport> report = DecodeReport(item.args);
     return report && (report->op <= PresenceOp::kConfirm || report->op == PresenceOp::kRenew);
   }
-  if (item.kind != ItemKind::kWrite && item.kind != ItemKind::kRead) return false;
   commands::Args args = item.args;
+  if (item.kind == ItemKind::kWait) {
+    const std::optional<WaitRequest> request = DecodeWaitRequest(item.args);
+    if (!request || request->command.empty()) return false;
+    args = request->command;
+  } else if (item.kind != ItemKind::kWrite && item.kind != ItemKind::kRead) {
+    return false;
+  }
   const commands::CommandSpec* spec = SkipPrefixes(&args, find_command);
   return spec != nullptr && (spec->categories & commands::kAclDangerous) == 0 &&
          ((spec->flags & commands::kFast) != 0 || spec->Has(commands::Trait::kBrief));
@@ -217,7 +224,7 @@ void ApplyRole::SetShown(raft::Index index) {
 // taken them. Another thread, which might be theirs, leaves the wait and all else to the role's.
 void ApplyRole::AwaitRoomForEvents() {
   if (!own_thread_.IsHere()) return;
-  if (!std::exchange(awaits_room_for_events_, false)) return;
+  if (std::exchange(unawaited_event_bytes_, 0) == 0) return;
   for (LaneSink* lane : lanes_) lane->AwaitRoomForEvents();
 }
 
@@ -229,7 +236,8 @@ bool ApplyRole::TryTurn(bool with_entries) {
           if (!with_entries || prefetcher_.active()) return false;
           for (const raft::Entry& entry : *entries) bytes += entry.Size();
         }
-        return bytes <= kBriefBytes && !awaits_room_for_events_ && was_quick_ && IsBrief(task);
+        return bytes <= kBriefBytes && unawaited_event_bytes_ < kBriefEventBytes && was_quick_ &&
+               IsBrief(task);
       },
       [this](std::vector<Task>& tasks) { Do(tasks); });
 }
@@ -393,7 +401,7 @@ void ApplyRole::FinishTurn() {
     SetShown(now.index);
     TellTopology();
     if (events != nullptr) {
-      awaits_room_for_events_ = true;
+      unawaited_event_bytes_ += events->bytes();
       outputs_->Deliver(events);
     }
     DeliverReplies();

@@ -189,8 +189,8 @@ class ApplyRole {
   bool abandoned_ = false;
   raft::Index told_membership_ = 0;
   uint64_t told_epoch_ = 0;
-  bool awaits_room_for_events_ = false;
-  bool was_quick_ = true;  // the last turn
+  size_t unawaited_event_bytes_ = 0;  // delivered since AwaitRoomForEvents
+  bool was_quick_ = true;             // the last turn
 
   std::atomic<uint64_t> made_seq_{UINT64_MAX};  // until it is told
   std::atomic<raft::Index> applied_{0};

@@ -262,6 +262,18 @@ TEST_F(ApplyRoleTest, WhoListensHearsOfAWriteBehindItsCommit) {
   EXPECT_EQ(role_->shown(), 1u);
 }
 
+TEST_F(ApplyRoleTest, AnotherThreadAppliesUntilManyEventsAreUnawaited) {
+  interest_.AddKeys(1);
+  const std::string key(1 << 10, 'k');
+  raft::Index index = 0;
+  do {
+    role_->Apply({EntryWith(++index, {"APPEND", key, "x"})});
+  } while (role_->TryApply() && index < 100);
+  EXPECT_GT(index, 2u);
+  EXPECT_LT(index, 100u);
+  EXPECT_EQ(outputs_.events, index - 1);
+}
+
 // As a View that it takes then may not show the write yet.
 TEST_F(ApplyRoleTest, WhoBeginsToListenBeforeTheCommitHearsOfIt) {
   role_->Apply({Append(1)});
