@@ -61,7 +61,15 @@ inline bool TakeLongVarint(std::string_view* in, uint64_t* v) {
   return false;
 }
 [[gnu::always_inline]] inline bool TakeVarint(std::string_view* in, uint64_t* v) {
-  if (in->empty() || static_cast<uint8_t>(in->front()) >= 0x80) return TakeLongVarint(in, v);
+  if (in->empty() || static_cast<uint8_t>(in->front()) >= 0x80) {
+    // Only a copy escapes, so that the caller can keep its own in registers.
+    std::string_view rest = *in;
+    uint64_t number = 0;
+    const bool taken = TakeLongVarint(&rest, &number);
+    *in = rest;
+    if (taken) *v = number;
+    return taken;
+  }
   *v = static_cast<uint8_t>(in->front());
   in->remove_prefix(1);
   return true;

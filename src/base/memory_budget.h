@@ -126,7 +126,7 @@ class MemoryBudget {
   void GrowOrThrow(uint64_t bytes);
   void ReturnToPool() const;
 
-  static inline thread_local MemoryBudget* current_ = nullptr;
+  static constinit inline thread_local MemoryBudget* current_ = nullptr;
 
   MemoryBudget* const outer_;
   uint64_t limit_bytes_;

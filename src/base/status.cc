@@ -50,9 +50,19 @@ std::string_view CodeName(Code code) {
   return "Unknown";
 }
 
+Status::Status(Code code, std::string message)
+    : code_(code), message_(new std::string(std::move(message))) {}
+
+void Status::DeleteMessage::operator()(const std::string* message) const { delete message; }
+
+const std::string& Status::message() const {
+  static const std::string kNone;
+  return message_ != nullptr ? *message_ : kNone;
+}
+
 std::string Status::ToString() const {
   std::string text(CodeName(code_));
-  if (!message_.empty()) text += ": " + message_;
+  if (!message().empty()) text += ": " + message();
   return text;
 }
 

@@ -4,6 +4,7 @@
 // commands/core/errors.cc; the message here is for kinds whose text depends on the case.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -47,7 +48,16 @@ class [[nodiscard]] Status {
  public:
   Status() = default;
   explicit Status(Code code) : code_(code) {}
-  Status(Code code, std::string message) : code_(code), message_(std::move(message)) {}
+  Status(Code code, std::string message);
+  Status(const Status& other) : code_(other.code_) {
+    if (other.message_ != nullptr) [[unlikely]] {
+      *this = Status(other.code_, *other.message_);
+    }
+  }
+  Status(Status&&) = default;
+  Status& operator=(const Status& other) { return *this = Status(other); }
+  Status& operator=(Status&&) = default;
+  ~Status() = default;
 
   static Status Ok() { return Status(); }
   static Status NotFound() { return Status(Code::kNotFound); }
@@ -59,12 +69,17 @@ class [[nodiscard]] Status {
 
   bool ok() const { return code_ == Code::kOk; }
   Code code() const { return code_; }
-  const std::string& message() const { return message_; }
+  const std::string& message() const;
   std::string ToString() const;
 
  private:
+  struct DeleteMessage {
+    void operator()(const std::string* message) const;
+  };
+
   Code code_ = Code::kOk;
-  std::string message_;
+  // Most statuses have none, and then cost next to nothing to make, move and destroy.
+  std::unique_ptr<const std::string, DeleteMessage> message_;
 };
 
 // A value, or the Status that says why there is none (never Ok).

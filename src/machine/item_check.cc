@@ -37,20 +37,20 @@ Result<const commands::CommandSpec*> CheckCommand(const Item& item, CommandFinde
       (spec->handler.read == nullptr || !commands::ArityFits(*spec, item.args))) {
     spec = spec->predecessor;
   }
-  const std::string name(item.args[0].substr(0, 64));
+  const auto name = [&item] { return std::string(item.args[0].substr(0, 64)); };
   if (spec == nullptr || (spec->handler.write == nullptr && spec->handler.read == nullptr)) {
-    return Bad("a command that this version does not know: " + name + "; upgrade this node");
+    return Bad("a command that this version does not know: " + name() + "; upgrade this node");
   }
   const int argc = static_cast<int>(item.args.size());
   if (spec->arity > 0 ? argc != spec->arity : argc < -spec->arity) {
-    return Bad(name + " with " + std::to_string(argc) + " arguments");
+    return Bad(name() + " with " + std::to_string(argc) + " arguments");
   }
   const commands::Handler& handler = spec->handler;
   const bool runs =
       item.kind == ItemKind::kWrite
           ? handler.write != nullptr
           : handler.read != nullptr && (handler.is_read == nullptr || handler.is_read(item.args));
-  if (!runs) return Bad(name + " as the wrong kind of item");
+  if (!runs) return Bad(name() + " as the wrong kind of item");
   return spec;
 }
 

@@ -16,6 +16,7 @@ namespace {
 // would copy its bytes once or twice on the way.
 constexpr size_t kLargeBatchBytes = 64 << 10;
 constexpr size_t kFullBatchBytes = 1 << 20;
+constexpr size_t kMaxExpectedBytes = 16 << 10;
 constexpr size_t kMaxArgHeadBytes = 10;
 constexpr uint8_t kHasUser = 0x80;
 
@@ -30,6 +31,7 @@ bool TakeHeader(std::string_view* in, BatchHeader* header) {
 
 void BatchBuilder::Add(ItemKind kind, int protocol, int db, commands::Args args,
                        std::optional<std::string_view> user) {
+  if (count_ == 0) body_.reserve(expected_bytes_);
   body_.push_back(static_cast<char>(static_cast<uint8_t>(kind) | (user ? kHasUser : 0)));
   body_.push_back(static_cast<char>(protocol));
   body_.push_back(static_cast<char>(db));
@@ -64,6 +66,7 @@ std::string BatchBuilder::Take() {
   count_ = 0;
   std::string body = std::exchange(body_, {});
   const size_t needed = body.size() + kMaxBatchHeaderBytes;
+  expected_bytes_ = std::min(needed, kMaxExpectedBytes);
   if (body.capacity() < kFullBatchBytes || body.capacity() <= 2 * needed) return body;
   // It stays in memory until it is applied, and the limits count only its size.
   std::string fitted;
@@ -151,28 +154,30 @@ Status EntryReader::NextItem(Item* item) { return TakeItem(&items_, item); }
 
 Status TakeItem(std::string_view* in, Item* item) {
   if (in->empty()) return Status::NotFound();
+  std::string_view rest = *in;  // a local copy can stay in registers
   uint8_t kind, protocol, db;
   uint64_t argc;
-  if (!TakeByte(in, &kind) || !TakeByte(in, &protocol) || !TakeByte(in, &db)) {
+  if (!TakeByte(&rest, &kind) || !TakeByte(&rest, &protocol) || !TakeByte(&rest, &db)) {
     return Bad("short item");
   }
   item->user.reset();
-  if ((kind & kHasUser) != 0 && !TakeBytes(in, &item->user.emplace())) return Bad("short user");
+  if ((kind & kHasUser) != 0 && !TakeBytes(&rest, &item->user.emplace())) return Bad("short user");
   kind &= static_cast<uint8_t>(~kHasUser);
-  if (!TakeVarint(in, &argc)) return Bad("short item");
+  if (!TakeVarint(&rest, &argc)) return Bad("short item");
   if (!IsCommandKind(ItemKind{kind}) && Features().Find(ItemKind{kind}) == nullptr) {
     return Bad("unknown kind of item");
   }
   if (protocol != 2 && protocol != 3) return Bad("unknown protocol");
   if (db >= engine::kDatabases) return Bad("database out of range");
-  if (argc > in->size()) return Bad("more arguments than bytes");
+  if (argc > rest.size()) return Bad("more arguments than bytes");
   item->kind = static_cast<ItemKind>(kind);
   item->protocol = protocol;
   item->db = db;
   item->args.resize(argc);
   for (std::string_view& arg : item->args) {
-    if (!TakeBytes(in, &arg)) return Bad("short argument");
+    if (!TakeBytes(&rest, &arg)) return Bad("short argument");
   }
+  *in = rest;
   return Status::Ok();
 }
 

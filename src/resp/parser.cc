@@ -14,12 +14,46 @@ namespace {
 constexpr size_t kKeptSpans = 1024;
 constexpr size_t kKeptUnquotedBytes = 4096;
 
+// Reads `type`, a positive number of at most six digits and CRLF at *at, and moves *at past them.
+// Returns 0 for anything else.
+size_t TakeShortHeader(char type, const char** at, const char* end) {
+  constexpr int kMaxDigits = 6;
+  const char* line = *at;
+  if (end - line < 4 || line[0] != type || line[1] == '0') return 0;
+  const char* const last = std::min(end - 2, line + 1 + kMaxDigits);
+  size_t number = 0;
+  for (++line; line < last && *line >= '0' && *line <= '9'; ++line) {
+    number = number * 10 + static_cast<size_t>(*line - '0');
+  }
+  *at = line + 2;
+  return *line == '\r' ? number : 0;
+}
+
 }  // namespace
+
+// Most commands are small and arrive whole, and then need none of the parser's state.
+size_t Parser::ReadWhole(std::string_view buffer, std::vector<std::string_view>* args) const {
+  const char* at = buffer.data();
+  const char* const end = at + buffer.size();
+  const size_t count = TakeShortHeader('*', &at, end);
+  if (count == 0 || count > kKeptSpans) return 0;
+  for (size_t i = 0; i < count; ++i) {
+    const size_t size = TakeShortHeader('$', &at, end);
+    if (size == 0 || size > max_bulk_bytes_ || static_cast<size_t>(end - at) < size + 2) {
+      args->clear();
+      return 0;
+    }
+    args->emplace_back(at, size);
+    at += size + 2;
+  }
+  return static_cast<size_t>(at - buffer.data());
+}
 
 Parser::Result Parser::Next(std::string_view buffer, size_t* consumed,
                             std::vector<std::string_view>* args) {
   args->clear();
-  *consumed = 0;
+  *consumed = idle() && authenticated_ && error_.empty() ? ReadWhole(buffer, args) : 0;
+  if (*consumed > 0) return Result::kCommand;
   while (error_.empty()) {
     std::string_view rest = buffer.substr(*consumed);
     if (kind_ == Kind::kNone) {

@@ -66,6 +66,8 @@ class Parser {
     size_t size;
   };
 
+  // Returns the length of the command, or 0 if it is left to the functions below.
+  size_t ReadWhole(std::string_view buffer, std::vector<std::string_view>* args) const;
   // These see the buffer from the first unconsumed byte on; kCommand with no spans_ is an empty
   // command. position_ is then its end.
   Result ReadInline(std::string_view buffer);

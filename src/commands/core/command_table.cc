@@ -1,6 +1,7 @@
 #include "commands/core/command_table.h"
 
 #include "base/check.h"
+#include "base/coding.h"
 
 namespace metastore::server {
 namespace {
@@ -15,15 +16,24 @@ bool EqualsLower(std::string_view lower, std::string_view any) {
   return true;
 }
 
-// FNV-1a over the lower-case name: names are short.
-uint32_t Hash(std::string_view name) {
-  uint32_t hash = 2166136261u;
-  for (char c : name) hash = (hash ^ static_cast<unsigned char>(Lower(c))) * 16777619u;
-  return hash ^ (hash >> 15);
+// The first and last bytes of a name that is not empty, in lower case. Together with its size this
+// identifies a name of up to eight bytes.
+uint64_t WordOf(std::string_view name) {
+  constexpr uint64_t kOnes = 0x0101010101010101;
+  uint64_t word;
+  if (name.size() >= 4) {
+    word = uint64_t{ReadBig32(name.data())} << 32 | ReadBig32(name.data() + name.size() - 4);
+  } else {
+    const auto byte = [name](size_t i) { return uint64_t{static_cast<uint8_t>(name[i])}; };
+    word = byte(0) << 16 | byte(name.size() / 2) << 8 | byte(name.size() - 1);
+  }
+  // The top bit of each byte from 'A' to 'Z' is shifted to the bit that makes it lower case.
+  const uint64_t low = word & kOnes * 0x7f;
+  const uint64_t upper = (low + kOnes * (0x80 - 'A')) & ~(low + kOnes * (0x7f - 'Z')) & ~word;
+  return word | (upper & kOnes * 0x80) >> 2;
 }
 
-// No command has a longer name; a client's longer one is not worth hashing.
-constexpr size_t kMaxNameBytes = 64;
+size_t Hash(uint64_t word) { return word * 0x9e3779b97f4a7c15 >> 48; }
 
 }  // namespace
 
@@ -61,20 +71,22 @@ CommandTable::CommandTable(const std::vector<std::span<const commands::CommandSp
   buckets_.resize(size);
   for (const auto& command : commands_) {
     const std::string& name = command->full_name;
-    CHECK_LE(name.size(), kMaxNameBytes);
     CHECK_MSG(EqualsLower(name, name), "command name not in lower case: " + name);
     CHECK_MSG(Find(name) == nullptr, "command listed twice: " + name);
-    size_t at = Hash(name) & (size - 1);
-    while (buckets_[at] != nullptr) at = (at + 1) & (size - 1);
-    buckets_[at] = command.get();
+    size_t at = Hash(WordOf(name)) & (size - 1);
+    while (buckets_[at].command != nullptr) at = (at + 1) & (size - 1);
+    buckets_[at] = {WordOf(name), command.get()};
   }
 }
 
 const Command* CommandTable::Find(std::string_view name) const {
-  if (name.size() > kMaxNameBytes) return nullptr;
-  for (size_t at = Hash(name);; ++at) {
-    const Command* command = buckets_[at & (buckets_.size() - 1)];
-    if (command == nullptr || EqualsLower(command->full_name, name)) return command;
+  if (name.empty()) return nullptr;
+  const uint64_t word = WordOf(name);
+  for (size_t at = Hash(word);; ++at) {
+    const auto& [its_word, command] = buckets_[at & (buckets_.size() - 1)];
+    if (command == nullptr) return nullptr;
+    if (its_word != word || command->full_name.size() != name.size()) continue;
+    if (name.size() <= sizeof word || EqualsLower(command->full_name, name)) return command;
   }
 }
 

@@ -49,7 +49,11 @@ class CommandTable {
   std::vector<std::unique_ptr<Command>> commands_;
   std::vector<const Command*> all_;
   // Open addressing; a power of two, at most half full.
-  std::vector<const Command*> buckets_;
+  struct Bucket {
+    uint64_t word = 0;  // made of the name's bytes
+    const Command* command = nullptr;
+  };
+  std::vector<Bucket> buckets_;
 };
 
 // A commands::CommandFinder of all commands.

@@ -61,11 +61,6 @@ const CommandSpec* FindSubcommand(const CommandSpec* spec, Args args) {
   return spec;
 }
 
-bool ArityFits(const CommandSpec& spec, Args args) {
-  const int argc = static_cast<int>(args.size());
-  return spec.arity >= 0 ? argc == spec.arity : argc >= -spec.arity;
-}
-
 std::vector<KeyUse> FindKeys(const CommandSpec& spec, Args args) {
   if (spec.find_keys != nullptr) return spec.find_keys(args);
   std::vector<KeyUse> keys;

@@ -11,7 +11,10 @@
 namespace metastore::commands {
 
 // Whether `args`, a whole command of this spec, has as many arguments as it must.
-bool ArityFits(const CommandSpec& spec, Args args);
+inline bool ArityFits(const CommandSpec& spec, Args args) {
+  const int argc = static_cast<int>(args.size());
+  return spec.arity >= 0 ? argc == spec.arity : argc >= -spec.arity;
+}
 
 // The keys in the order of the specifications; none for a command without keys and for one whose
 // arguments make no sense as keys (a count that is too large). Of a subcommand `spec`
