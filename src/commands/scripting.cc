@@ -544,7 +544,7 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   // The golden logs of older versions record the reads that follow from caching it at once.
   const bool keeps = source == nullptr || ctx.txn().machine_version() < engine::kBoundedWork;
   const Result<CompiledRef> compiled =
-      Find(ctx.txn(), id, source, {.is_weighed = source != nullptr}, keeps);
+      Find(ctx.txn(), id, source, {source != nullptr, CompilerWatcher(ctx)}, keeps);
   if (!compiled.ok()) return compiled.status();
   if (source != nullptr && !types::ScriptExists(ctx.txn(), id)) {
     types::StoreEvaluatedScript(ctx.txn(), id, *source, &oldest_script_);
@@ -565,6 +565,10 @@ Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::s
   const Result<Parameters> parameters = SplitParameters(args, Status(Code::kNotInteger));
   if (!parameters.ok()) return parameters.status();
   if (source != nullptr) ChargeCompiling(ctx.view(), *source);
+  // This thread may still have a script compiled that SCRIPT FLUSH has removed.
+  if (source == nullptr && ReadOnlySource(id) == nullptr && !types::ScriptExists(ctx.view(), id)) {
+    return Error("NOSCRIPT No matching script. Please use EVAL.");
+  }
   const Result<CompiledRef> compiled = Find(ctx.view(), id, source, {.reads = read_watcher_});
   if (!compiled.ok()) return compiled.status();
   if ((*compiled)->flags.declared && !(*compiled)->flags.no_writes)
@@ -664,7 +668,8 @@ Status Scripting::CallFunction(WriteContext& ctx, Args args, resp::Writer& reply
   const Result<Parameters> parameters =
       SplitParameters(args.subspan(1), Error("ERR Bad number of keys provided"));
   if (!parameters.ok()) return parameters.status();
-  const Result<CompiledRef> library = FindLibrary(ctx.txn(), *place, {});
+  const Result<CompiledRef> library =
+      FindLibrary(ctx.txn(), *place, {.reads = CompilerWatcher(ctx)});
   if (!library.ok()) return library.status();
   const Flags flags = FlagsOf(*place);
   RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), flags));

@@ -110,6 +110,10 @@ class Scripting {
   // Runs it in the transaction, and takes back what it did where it met a limit.
   Status RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call,
                   Flags flags, resp::Writer& reply);
+  // A write that runs outside apply is stopped like a read while it compiles.
+  ScriptWatcher* CompilerWatcher(WriteContext& ctx) const {
+    return ctx.txn().in_apply() ? nullptr : write_watcher_;
+  }
   static Flags FlagsOf(const types::FunctionPlace& function);
 
   const Finder find_command_;

@@ -70,6 +70,7 @@ class BatchBuilder {
  private:
   std::string body_;
   uint32_t count_ = 0;
+  size_t expected_bytes_ = 0;  // a batch is usually about as large as the previous one
 };
 
 // Why a batch has no replies.
@@ -85,9 +86,10 @@ enum class Routed : uint8_t { kRan, kMoved, kHeld };
 struct BatchReply {
   // Of each command of the batch.
   struct End {
-    size_t at = 0;       // where its reply ends in `bytes`
-    int64_t ns = 0;      // that it ran
-    bool wakes = false;  // it left something for a blocked client that is not served yet
+    size_t at = 0;         // where its reply ends in `bytes`
+    int64_t ns = 0;        // that it ran
+    bool wakes = false;    // it left something for a blocked client that is not served yet
+    bool changed = false;  // it had an effect on the state
     Routed routed = Routed::kRan;
     uint16_t slot = 0;  // unless it ran
   };

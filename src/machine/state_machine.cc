@@ -311,6 +311,7 @@ void StateMachine::ReadAhead(EntryReader* reader, bool own) {
 void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, BatchReply* reply) {
   const bool own = reply != nullptr;
   std::string* const bytes = own ? &reply->bytes : &unsent_;
+  if (own) reply->ends.reserve(header.count);
   reply_keeper_.BeginBatch(header.lane, reply);
   uint32_t count = 0;
   DroppedCommands::Command command = {header.node, header.incarnation, header.lane, header.ticket};
@@ -354,9 +355,11 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
       continue;
     }
     const size_t start = bytes->size();
+    const uint64_t changes = statistics_.changes;
     RunItem(item_, own, bytes);
     reply_keeper_.Keep(start, item_.kind == ItemKind::kTransaction);
     reply->ends.push_back({bytes->size()});
+    reply->ends.back().changed = statistics_.changes != changes;
     reply->ends.back().wakes = host_.Settle();
     statistics_.timer.EndItem(reply);
   }

@@ -118,6 +118,8 @@ void BatchReplies::Handle(replica::BatchReply reply) {
       if (applied) {
         stats_->command(target.command->index).Took(static_cast<uint64_t>(ran_ns));
         server_->Ran(*target.command, ran_ns);
+        server_->idle_writes.Record(target.signature,
+                                    !reply.ends[i].changed && !bytes.starts_with('-'));
         if (target.profiled) server_->key_profile().Record(*target.profiled, ran_ns, bytes.size());
       }
     }

@@ -156,7 +156,8 @@ void Batches::Open(uint64_t bytes) {
 }
 
 void Batches::Added(uint64_t bytes, Target&& target) {
-  group_commit_->Joined(&target.session->pace);
+  // A failed trial enters the log even if its client has left.
+  if (!target.session->closed()) group_commit_->Joined(&target.session->pace);
   Count(bytes, std::move(target), &open_);
   if (builder_.bytes() >= kMaxBatchBytes || builder_.count() >= kMaxBatchItems) Close();
 }

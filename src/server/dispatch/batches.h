@@ -21,6 +21,7 @@
 #include "server/node/key_profile.h"
 #include "server/node/queued_wait_ids.h"
 #include "server/node/stats.h"
+#include "server/polling/idle_writes.h"
 #include "server/session/group_commit.h"
 #include "server/session/session.h"
 #include "server/session/transaction.h"
@@ -60,6 +61,7 @@ class Batches {
     std::unique_ptr<ProfiledRequest> profiled = {};     // while the KeyProfile is active
     std::unique_ptr<commands::SlowCommand> asked = {};  // from Ask, for the command logs
     uint64_t counted_bytes = 0;
+    IdleWrites::Signature signature = IdleWrites::kNeverIdle;
   };
   struct Batch {
     uint64_t ticket = 0;

@@ -47,7 +47,7 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       waits_(server, &turn_, &sessions_, &executor_, &batches_, &presence_,
              [this] { return reads_.RequestPermission(); }),
       reads_(server, lane, &limits_, &turn_, &group_commit_, &sessions_, &waits_, &executor_,
-             &router_.slots(), stats),
+             &batches_, &router_.slots(), stats),
       batch_replies_(server, &turn_, &group_commit_, &sessions_, &batches_, &presence_, &waits_,
                      &executor_, &router_, stats) {
   AddListener(&permissions_);
@@ -100,7 +100,9 @@ void Dispatcher::EndOfTurn() {
   presence_.ReportSubscribers();
   batches_.EndOfTurn();
   TakeLimits();  // a CONFIG SET of this turn is in front of its reads
+  const size_t commands_in_log = batches_.commands();
   reads_.EndOfTurn();
+  if (batches_.commands() > commands_in_log) batches_.EndOfTurn();  // trials have failed
   tracking_.EndOfTurn();
   presence_.EndOfTurn();
   if (permissions_.KnowsUsers()) StoreDeclaredSettings();  // otherwise it asks in time

@@ -8,6 +8,8 @@
 //   write, then read    the read rides in the log behind the write (ItemKind::kRead);
 //   read, then write    the write is not taken until the reads are answered, which without a
 //                       round trip is the end of this turn.
+// A write that is likely to change nothing is taken as a read, a trial. Because it may still enter
+// the log, only other trials follow it.
 //
 // Here is the order of a session's commands and that of a turn. What is under way belongs to
 // others: Batches has what runs in the log, Reads what runs on a View, Waits the clients that wait
@@ -174,6 +176,8 @@ class Dispatcher {
   bool TakeBlocking(Session* session, const Command* command, const commands::Blocking& blocking,
                     int64_t timeout_ms, commands::Args args);
   bool TakeWrite(Session* session, const Command* command, commands::Args args);
+  // Whether to run the write as a read first (server/polling/trial_txn.h).
+  bool IsWorthATrial(const Session& session, IdleWrites::Signature signature, commands::Args args);
   bool TakeUserChange(Session* session, const Command* command, commands::Args args);
   bool TakeRead(Session* session, const Command* command, commands::Args args);
   bool TakeExec(Session* session, const Command* command, commands::Args args);
@@ -185,7 +189,7 @@ class Dispatcher {
 
   void RunLocal(Session* session, const Command* command, commands::Args args);
   void AddToBatch(Session* session, const Command* command, commands::Args args, bool read,
-                  bool track);
+                  bool track, IdleWrites::Signature signature = IdleWrites::kNeverIdle);
   void AddToBatch(Session* session, const Command* exec, Transaction* transaction, bool track);
   // Notes the command's keys in the target while the key profile is active.
   void Profile(const Command& command, commands::Args args, Batches::Target* target);

@@ -18,6 +18,7 @@
 #include "server/dispatch/permissions.h"
 #include "server/dispatch/reply_stream.h"
 #include "server/node/key_profile.h"
+#include "server/polling/trial_txn.h"
 #include "server/session/session.h"
 #include "types/core/keyspace.h"
 
@@ -74,6 +75,7 @@ Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
       slice_(&server->clock()),
       uses_(server->replica().space_limit().uses()) {
   if (server->replica().scripts() != nullptr) scripting_.set_read_watcher(&slice_);
+  scripting_.set_write_watcher(&slice_);
   misses_.set_interest(&server->replica().interest());
   script_events_.set_interest(&server->replica().interest());
   script_events_.set_origin(kThisLoop);
@@ -187,14 +189,15 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
     cold = jobs_.ExpectsDisk(read) ||
            !FromMemory(cold_starts, [&] { complete = RunHandler(view, read, args, out, &status); });
   }
-  ReadResults trace;
-  TakeTrace(view, &trace);
-  const bool in_job = MoveToJob(read, args, cold);
-  if (in_job || (trace.met_overdue && !time_is_logged)) {
+  const bool met_overdue = view.TakeMetOverdue();
+  std::unique_ptr<ReadResults> trace;
+  if (HasTrace()) TakeTrace(view, (trace = std::make_unique<ReadResults>()).get());
+  const bool in_job = (cold || slice_.expired()) && MoveToJob(read, args, cold);
+  if (in_job || (met_overdue && !time_is_logged)) {
     out->resize(start);
     return in_job ? Outcome::kInJob : Outcome::kMetOverdue;
   }
-  if (!trace.calls.empty() || trace.events != nullptr) EndTrace(read, trace);
+  if (trace != nullptr) EndTrace(read, *trace);
   if ((spec.flags & commands::kWatches) != 0) {
     transactions_->Watch(read.session, from_job ? std::move(results->watched)
                                                 : KeysToWatch(view, read.db, args.subspan(1)));
@@ -211,6 +214,31 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
   }
   if (!complete) out->resize(start);
   return complete ? Outcome::kReplied : Outcome::kLarge;
+}
+
+bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, Args args,
+                        std::string* reply) {
+  const commands::CommandSpec& spec = *trial.command->spec;
+  view.TakeMetOverdue();
+  const types::UseRecorder::Scope uses(&uses_, CountsAsUse(*trial.session, spec));
+  slice_.Reset();
+  TrialTxn txn(view, server_->replica().interest(), trial.seed);
+  commands::WriteContext context(txn, trial.db);
+  context.set_own(true);
+  context.set_scripting(&scripting_);
+  context.set_user(trial.session->restricted_user());
+  resp::Writer writer(reply, trial.protocol);
+  bool idle = false;
+  const bool cold = !FromMemory([&] { idle = txn.Try(spec, context, args, writer); });
+  ReadResults trace;
+  TakeTrace(view, &trace);
+  // An error may come from a limit that only trials have.
+  if (cold || !idle || trace.met_overdue || slice_.expired() || reply->starts_with('-')) {
+    types::UseRecorder::Retract();
+    return false;
+  }
+  EndTrace(trial, trace);
+  return true;
 }
 
 bool Executor::RunHandler(const engine::View& view, const QueuedRead& read, Args args,
@@ -391,7 +419,7 @@ bool Executor::MoveToJob(const QueuedRead& read, Args args, bool cold) {
 
 void Executor::TakeTrace(const engine::View& view, ReadResults* results) {
   results->met_overdue = view.TakeMetOverdue();
-  if (!scripting_.trace().has_stats() && script_events_.size() == 0) return;
+  if (!HasTrace()) return;
   results->calls = scripting_.trace().TakeStats();
   results->events = script_events_.Take(0);
   script_events_.set_origin(kThisLoop);

@@ -66,6 +66,9 @@ class Executor {
   // The same for a read, also for EXEC. Unless kReplied, *out is as it was.
   Outcome Run(const engine::View& view, const QueuedRead& read, commands::Args args,
               bool time_is_logged, std::string* out);
+  // Runs a write as a read (server/polling/trial_txn.h). False: it must enter the log.
+  bool RunTrial(const engine::View& view, const QueuedRead& trial, commands::Args args,
+                std::string* reply);
   // The command has run so long: for the statistics and SLOWLOG.
   void Took(const Session& session, const Command& command, commands::Args args, int64_t ns,
             size_t reply_bytes);
@@ -108,6 +111,7 @@ class Executor {
   // After a run on this thread: starts a job if the run was `cold` or its script too slow.
   bool MoveToJob(const QueuedRead& read, commands::Args args, bool cold);
   ReadResults RunQueuedReads(const engine::View& view, const QueuedRead& exec);
+  bool HasTrace() { return scripting_.trace().has_stats() || script_events_.size() > 0; }
   // Collects what the reads that have just run on the View leave besides their replies.
   void TakeTrace(const engine::View& view, ReadResults* results);
   // Passes on what the scripts of the read have called.

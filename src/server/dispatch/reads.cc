@@ -10,6 +10,7 @@
 #include "replica/catch_up.h"
 #include "replica/roles/apply_backlog.h"
 #include "resp/writer.h"
+#include "server/dispatch/batch_replies.h"
 #include "server/dispatch/local_reads.h"
 
 namespace metastore::server {
@@ -25,7 +26,7 @@ constexpr size_t kKeptGroupBytes = 256 << 10;
 
 Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const TurnClock* turn,
              GroupCommit* group_commit, LoopSessions* sessions, Waits* waits, Executor* executor,
-             const KnownSlots* slots, LoopStats* stats)
+             Batches* batches, const KnownSlots* slots, LoopStats* stats)
     : server_(server),
       replica_(&server->replica()),
       lane_(lane),
@@ -35,6 +36,7 @@ Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const Tur
       sessions_(sessions),
       waits_(waits),
       executor_(executor),
+      batches_(batches),
       slots_(slots),
       stats_(stats),
       streams_(&server->clock(), &executor->encoding_limits(), sessions, &server->stream_places,
@@ -44,7 +46,11 @@ Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const Tur
       seeds_(static_cast<uint64_t>(server->clock().BootNs()) + lane) {}
 
 void Reads::Add(QueuedRead read, commands::Args args) {
-  read.max_staleness = AcceptedStaleness(*read.session, *read.command->spec, *limits_);
+  if (read.trial != 0) {
+    ++read.session->trials;
+  } else {
+    read.max_staleness = AcceptedStaleness(*read.session, *read.command->spec, *limits_);
+  }
   read.seed = seeds_.Next();
   read.time_ticket = time_requested_ + 1;
   next_.Add(read, args, turn_->boot_ns());
@@ -172,7 +178,7 @@ void Reads::Overtake(const replica::ReadPermission& permission) {
     for (size_t i = 0; i < it->group.size(); ++i) {
       const QueuedRead& read = it->group.at(i);
       it->group.GetArgs(i, &args_);
-      if (held.contains(read.session) || read.awaits_time ||
+      if (held.contains(read.session) || read.awaits_time || read.trial != 0 ||
           !MayOvertake(permission, *view, *read.command->spec)) {
         held.insert(read.session);
         rest.Add(read, args_, it->group.start_ns());
@@ -225,12 +231,16 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
     }
     const QueuedRead& read = group.at(i);
     Session* session = read.session;
+    group.GetArgs(i, &args_);
+    if (read.trial != 0) [[unlikely]] {
+      ServeTrial(*view, read, &before_ns);
+      continue;
+    }
     if (session->closed()) {
       if (read.place == Place::kTaken) streams_.GivePlaceBack();
       Ended(session);
       continue;
     }
-    group.GetArgs(i, &args_);
     if (ParkedReads::HoldsUp(*session)) {
       executor_->jobs().LoadAhead(&group.at(i), args_);
       parked_.Park(read, args_, turn_->boot_ns());
@@ -334,6 +344,33 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
   return true;
 }
 
+void Reads::ServeTrial(const engine::View& view, const QueuedRead& trial, int64_t* clock_ns) {
+  Session* session = trial.session;
+  const Command& command = *trial.command;
+  --session->trials;
+  // It must not overtake an earlier trial that has failed, and it cannot be parked.
+  const engine::SlotStates* states = engine::SlotStatesOf(view);
+  const bool runs =
+      session->in_log == 0 && !session->closed() && !ParkedReads::HoldsUp(*session) &&
+      (states == nullptr || slots_->CheckRead(*states, *session, command, args_).ok());
+  std::string reply;
+  const bool answered = runs && executor_->RunTrial(view, trial, args_, &reply);
+  const int64_t start_ns = std::exchange(*clock_ns, server_->clock().BootNs());
+  if (answered) {
+    executor_->Count(*session, command, args_, reply, *clock_ns - start_ns);
+    session->Fill(trial.slot, std::move(reply));
+    group_commit_->Answered(&session->pace);
+    sessions_->MarkDirty(session);
+  } else {
+    if (runs) server_->idle_writes.RecordFailedTrial(trial.trial);
+    Batches::Target target = {session, trial.slot, &command, static_cast<uint32_t>(args_.size())};
+    target.signature = trial.trial;
+    session->argument_bytes = ArgumentBytes(args_);
+    batches_->Add(args_, std::move(target));
+  }
+  Ended(session);
+}
+
 void Reads::CountStream(const ReplyStream& stream) {
   const Session& session = *stream.session();
   if (!stream.read().timed) {
@@ -371,7 +408,9 @@ void Reads::Refuse(ReadGroup group) {
 }
 
 void Reads::Refuse(const QueuedRead& read) {
-  RefuseWith(read, replica::WithActualCause(kReadRefusedError, replica_->Info()));
+  if (read.trial != 0) --read.session->trials;
+  const std::string_view error = read.trial != 0 ? kNotAppliedError : kReadRefusedError;
+  RefuseWith(read, replica::WithActualCause(error, replica_->Info()));
 }
 
 void Reads::RefuseWith(const QueuedRead& read, std::string_view why,

@@ -47,7 +47,7 @@ class Reads {
   // The pointers outlive the object.
   Reads(Server* server, replica::Lane lane, const Limits* limits, const TurnClock* turn,
         GroupCommit* group_commit, LoopSessions* sessions, Waits* waits, Executor* executor,
-        const KnownSlots* slots, LoopStats* stats);
+        Batches* batches, const KnownSlots* slots, LoopStats* stats);
 
   // The arguments are copied. The read gets the consistency that its session has chosen.
   void Add(QueuedRead read, commands::Args args);
@@ -94,6 +94,8 @@ class Reads {
   // end. False: it has to await the time, and had no effect.
   bool Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read,
              int64_t* clock_ns);
+  // Answers the write on trial whose arguments are in args_, or moves it to the log.
+  void ServeTrial(const engine::View& view, const QueuedRead& trial, int64_t* clock_ns);
   void CountStream(const ReplyStream& stream);
   // The same where the reply is known to be a large one: the read becomes a stream, or is parked
   // until there is a place for that.
@@ -119,6 +121,7 @@ class Reads {
   LoopSessions* const sessions_;
   Waits* const waits_;
   Executor* const executor_;
+  Batches* const batches_;
   const KnownSlots* const slots_;
   LoopStats* const stats_;
 

@@ -30,6 +30,8 @@ constexpr int64_t kHttpWarningIntervalNs = 60'000'000'000;
 // What RESP adds to a request for each argument, at most.
 constexpr size_t kMaxFramingBytes = 32;
 
+constexpr size_t kMaxTrialBytes = 64 << 10;
+
 }  // namespace
 
 bool Dispatcher::MayServe(Session* session) {
@@ -90,6 +92,10 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
       ReplyError(session, Refuse(session, args[0], refusal));
     }
     return true;
+  }
+  if (session->trials > 0 &&
+      !IsWorthATrial(*session, IdleWrites::SignatureOf(*command, session->db, args), args)) {
+    return Postpone(session, WaitsFor::kReads);
   }
   if (router_.active()) {
     const Status routed = router_.Route(session, *command, args);
@@ -212,7 +218,33 @@ bool Dispatcher::TakeBlocking(Session* session, const Command* command,
   return true;
 }
 
+bool Dispatcher::IsWorthATrial(const Session& session, IdleWrites::Signature signature, Args args) {
+  if (session.in_log > 0 || signature == IdleWrites::kNeverIdle ||
+      !server_->idle_writes.IsLikelyIdle(signature)) {
+    return false;
+  }
+  // A trial never waits behind another read. Where slots move, the router must see each write of a
+  // session after the previous one has entered the log.
+  const bool only_trials =
+      session.reads_queued + session.reads_waiting == session.trials && session.stream() == nullptr;
+  if (!only_trials || session.trials >= (router_.active() ? 1 : kMaxReadsQueued)) return false;
+  // A View knows neither these limits of apply, nor the rules of an older state machine.
+  return session.kind() == SessionKind::kResp && !session.tracking &&
+         !write_gate_.out_of_memory() && ArgumentBytes(args) <= kMaxTrialBytes &&
+         server_->replica().interest().machine_version() == engine::kMachineVersion &&
+         !overloaded() && !IsOverLimit(&bytes_of_reads_, reads_.counted_bytes());
+}
+
 bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args) {
+  const IdleWrites::Signature signature = IdleWrites::SignatureOf(*command, session->db, args);
+  if (IsWorthATrial(*session, signature, args)) {
+    Taken(session, command, args);
+    QueuedRead trial = {session,     session->AddSlot(), command,
+                        session->db, session->protocol,  false};
+    trial.trial = signature;
+    reads_.Add(trial, args);
+    return true;
+  }
   // The session's earlier reads must not see this write.
   if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
   if (LacksRoomInLog(*session)) return Postpone(session, WaitsFor::kRoomInLog);
@@ -223,7 +255,7 @@ bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args) 
     return Postpone(session, WaitsFor::kSpace);
   }
   const bool track = Taken(session, command, args);
-  AddToBatch(session, command, args, /*read=*/false, track);
+  AddToBatch(session, command, args, /*read=*/false, track, signature);
   return true;
 }
 
@@ -326,11 +358,12 @@ void Dispatcher::Profile(const Command& command, Args args, Batches::Target* tar
 }
 
 void Dispatcher::AddToBatch(Session* session, const Command* command, Args args, bool read,
-                            bool track) {
+                            bool track, IdleWrites::Signature signature) {
   Batches::Target target = {session, session->AddSlot(), command,
                             static_cast<uint32_t>(args.size()), read};
   Profile(*command, args, &target);
   target.track = track;
+  target.signature = signature;
   batches_.Add(args, std::move(target));
 }
 

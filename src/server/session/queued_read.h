@@ -29,6 +29,7 @@ struct QueuedRead {
   bool loaded_ahead = false;  // see ReadJobs::LoadAhead
   int64_t ran_ns = 0;         // before its reply turned out to be large
   bool timed = false;         // a blocking read is timed when its wait ends
+  uint32_t trial = 0;         // the signature of a write on trial (server/polling/idle_writes.h)
 };
 
 }  // namespace metastore::server

@@ -174,6 +174,7 @@ class Session {
   uint32_t in_log = 0;         // Batches counts them
   uint32_t reads_queued = 0;   // for the View at the end of this turn, and parked ones
   uint32_t reads_waiting = 0;  // for permission, since earlier turns
+  uint32_t trials = 0;         // of all these reads, those that may yet enter the log as writes
   bool reads_parked = false;   // some of reads_queued wait until replies have drained
   bool has_reads() const { return reads_queued + reads_waiting > 0 || stream_ != nullptr; }
   uint64_t bytes_in_log = 0;  // what they count for

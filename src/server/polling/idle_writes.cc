@@ -1,0 +1,37 @@
+#include "server/polling/idle_writes.h"
+
+#include <xxhash.h>
+
+#include <algorithm>
+
+#include "server/polling/trial_txn.h"
+
+namespace metastore::server {
+
+IdleWrites::Signature IdleWrites::SignatureOf(const Command& command, int db, commands::Args args) {
+  constexpr size_t kHashedBytes = 1024;
+  const commands::CommandSpec& spec = *command.spec;
+  if (!TrialTxn::MayRun(spec) && (spec.flags & commands::kRunsScript) == 0) return kNeverIdle;
+  // Where the first key has no fixed place, as in EVAL and LMPOP, it is among three arguments.
+  const auto first = static_cast<size_t>(std::max(spec.keys.first, 1));
+  const size_t end = std::min(args.size(), first + (spec.keys.first > 0 ? 1 : 3));
+  uint64_t hash = uint64_t{command.index} * engine::kDatabases + static_cast<uint64_t>(db);
+  for (size_t i = first; i < end; ++i) {
+    hash = XXH3_64bits_withSeed(args[i].data(), std::min(args[i].size(), kHashedBytes), hash);
+  }
+  return (static_cast<uint32_t>(hash) & ~kTrialScore) | (kTrialScore + 1);
+}
+
+void IdleWrites::Record(Signature signature, bool was_idle) {
+  if (signature == kNeverIdle) return;
+  std::atomic<uint32_t>& slot = SlotOf(signature);
+  const uint32_t held = slot.load(std::memory_order_relaxed);
+  if ((held & ~kTrialScore) != signature) {
+    if (was_idle) slot.store(signature | kFirstScore, std::memory_order_relaxed);
+  } else {
+    slot.store(was_idle ? std::min(held + 1, signature | kTrialScore) : 0,
+               std::memory_order_relaxed);
+  }
+}
+
+}  // namespace metastore::server

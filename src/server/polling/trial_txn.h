@@ -1,0 +1,82 @@
+// A trial runs a write command on a View, on an I/O thread. If the command ends without having
+// tried to change anything, it was a read, and its reply is linearizable if the View is. Otherwise
+// the trial fails without any effect, and the command goes into the log.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "commands/core/write_rules.h"
+#include "engine/core/metered_view.h"
+#include "engine/core/txn.h"
+
+namespace metastore::server {
+
+// The Txn of one trial. It gives up at the first write, and after ReadPoll::kReads reads.
+class TrialTxn final : public engine::Txn, private commands::WriteRecorder {
+ public:
+  // The View and the Interest outlive the object.
+  TrialTxn(const engine::View& view, const engine::Interest& interest, uint64_t seed);
+
+  // Whether all effects of this write command pass through its Txn, and its reply depends on
+  // nothing but the stored state.
+  static bool MayRun(const commands::CommandSpec& spec) {
+    using namespace commands;  // NOLINT(google-build-using-namespace)
+    return (spec.flags & (kWrite | kAdmin)) == kWrite && spec.inner_at == 0 &&
+           (spec.categories & (kAclDangerous | kAclScripting | kAclSearch)) == 0;
+  }
+
+  // Runs the command in a context of this Txn. False: the trial has failed, and the caller
+  // discards the reply. It may throw engine::WouldWait.
+  bool Try(const commands::CommandSpec& spec, commands::WriteContext& context, commands::Args args,
+           resp::Writer& reply);
+
+  bool Get(engine::Family family, std::string_view key, std::string* value) const override {
+    return view_.Get(family, key, value);
+  }
+  std::shared_ptr<const engine::Page> GetPage(const engine::PageId& id) const override {
+    return view_.GetPage(id);
+  }
+  std::unique_ptr<engine::Iterator> NewIterator(engine::Family family, std::string_view lower,
+                                                std::string_view upper) const override {
+    return view_.NewIterator(family, lower, upper);
+  }
+  const engine::DatabaseMap& databases() const override { return view_.databases(); }
+  engine::KeyCounts Counts(uint8_t prefix) const override { return view_.Counts(prefix); }
+  size_t bytes() const override { return 0; }
+
+ private:
+  [[noreturn]] void GiveUp();
+
+  // Scripts call their write commands through this.
+  Status Run(const commands::CommandSpec& spec, commands::WriteContext& context,
+             commands::Args args, resp::Writer& reply) override;
+
+  // NOLINTBEGIN(readability-named-parameter)
+  void AddRecord(int, uint8_t, std::string_view) override { GiveUp(); }
+  bool SeekOften(engine::Family, std::string_view, std::string_view, size_t, std::string*,
+                 std::string*) override {
+    GiveUp();
+  }
+  bool LastOften(engine::Family, std::string_view, std::string_view, std::string*,
+                 std::string*) override {
+    GiveUp();
+  }
+  void Put(engine::Family, std::string_view, std::string) override { GiveUp(); }
+  void Delete(engine::Family, std::string_view) override { GiveUp(); }
+  void DeleteDeadRange(engine::Family, std::string_view, std::string_view) override { GiveUp(); }
+  void SetDatabases(const engine::DatabaseMap&) override { GiveUp(); }
+  void SetCounts(uint8_t, engine::KeyCounts) override { GiveUp(); }
+  size_t StoreEdit(const engine::PageId&, const engine::PageEdit&) override { GiveUp(); }
+  // NOLINTEND(readability-named-parameter)
+  void SaveRows() override {}
+  void RollBackRows() override {}
+  void KeepRows() override {}
+
+  const engine::MeteredView view_;
+  bool gave_up_ = false;  // a script may have caught the exception
+};
+
+}  // namespace metastore::server
