@@ -17,7 +17,7 @@ AGAIN := $(MAKE) --no-print-directory
 
 include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk mk/help.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/demanding.mk mk/bench.mk mk/lint.mk
-include mk/clients.mk mk/migrate.mk mk/first_day.mk mk/model.mk
+include mk/clients.mk mk/migrate.mk mk/first_day.mk mk/model.mk mk/instructions.mk
 include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk mk/backup.mk mk/transfer.mk
 
 clean:

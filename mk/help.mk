@@ -57,6 +57,8 @@ help-all: help
 	@echo "make bench-storage bytes written, reads beyond the caches, restart; next to RocksDB's db_bench"
 	@echo "make bench-eviction hit ratio next to Redis; throughput while evicting"
 	@echo "make microbench    what parsing, the log, apply, reads and replies cost alone"
+	@echo "make instructions  instructions, allocations and cache misses per command (ARGS=--help)"
+	@echo "make instructions-test  fail if a command takes over 2 % more instructions than its budget"
 	@echo "make docs          regenerate the command and option references and conf/metastore.conf"
 	@echo "make rdb-fixtures  have Redis and Valkey write the RDB and AOF files of the tests again"
 	@echo "make lint-all      also clang-format and clang's warnings on all other files"

@@ -7,7 +7,7 @@ BUILD_PACKAGES := g++ make pkgconf python3 librocksdb-dev libgflags-dev libsnapp
 	libhnswlib-dev libstemmer-dev
 TEST_PACKAGES := libgtest-dev libgmock-dev libhiredis-dev redis-tools redis-server python3 \
 	python3-redis python3-rq python3-celery ruby-sidekiq curl openssl strace procps mold \
-	golang-go golang-gopkg-redis.v5-dev python3-jsonschema debhelper patchelf spin
+	golang-go golang-gopkg-redis.v5-dev python3-jsonschema debhelper patchelf spin valgrind
 BENCH_PACKAGES := libbenchmark-dev python3-matplotlib python3-numpy
 LINT_PACKAGES := clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev flake8 mypy
 SUDO := $(shell [ "$$(id -u)" = 0 ] || echo sudo)

@@ -1,0 +1,113 @@
+"""Counts instructions, allocations and cache misses per command of the server in METASTORE."""
+
+import argparse
+import dataclasses
+import os
+import shutil
+import sys
+from collections.abc import Mapping
+from pathlib import Path
+
+from . import budgets, report
+from .client import Failed
+from .count import count
+from .loads import LOADS
+from .server import Program
+
+ROOT = Path(__file__).resolve().parents[2]
+
+
+def parse_arguments() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python3 -m bench.instructions", description=__doc__)
+    parser.add_argument("loads", nargs="*", metavar="LOAD",
+                        help=f"any of {', '.join(LOADS)}; all by default")
+    parser.add_argument("--no-caches", action="store_true", help="skip the cache simulation")
+    parser.add_argument("--profile", type=int, default=0, metavar="N",
+                        help="print the N functions with the most instructions of their own")
+    parser.add_argument("--redis", type=Path, metavar="PATH", help="also count this redis-server")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--record", action="store_true", help="store the counts as the budgets")
+    mode.add_argument("--check", action="store_true",
+                      help=f"fail if a count is over {budgets.TOLERANCE_PERCENT} %% above budget")
+    arguments = parser.parse_args()
+    if unknown := [name for name in arguments.loads if name not in LOADS]:
+        parser.error(f"unknown load {unknown[0]}; the loads are {', '.join(LOADS)}")
+    arguments.loads = arguments.loads or list(LOADS)
+    return arguments
+
+
+def existing(path: str | Path, remedy: str) -> Path:
+    if not Path(path).is_file():
+        raise Failed(f"{path} does not exist; {remedy}")
+    return Path(path).resolve()
+
+
+def find_server(simulates_caches: bool) -> Program:
+    if not shutil.which("valgrind"):
+        raise Failed("valgrind is not installed; run make test-deps")
+    binary = os.environ.get("METASTORE", ROOT / "metaStore")
+    fixed_clock = os.environ.get("FIXED_CLOCK", ROOT / "build/release/tests/fixed_clock.so")
+    return Program(binary=existing(binary, "run make, or set METASTORE"), is_redis=False,
+                   fixed_clock=existing(fixed_clock, "run make instructions, or set FIXED_CLOCK"),
+                   simulates_caches=simulates_caches)
+
+
+def count_and_print(server: Program, arguments: argparse.Namespace) -> dict[str, int]:
+    redis = None
+    if arguments.redis:
+        redis = dataclasses.replace(server, binary=existing(arguments.redis, "run make references"),
+                                    is_redis=True, simulates_caches=False)
+    print(report.heading(server.simulates_caches, redis is not None), flush=True)
+    instructions = {}
+    for name in arguments.loads:
+        ours = count(server, LOADS[name])
+        theirs = count(redis, LOADS[name]) if redis else None
+        print(report.row(name, ours, server.simulates_caches, theirs), flush=True)
+        if arguments.profile > 0:
+            print(report.profile(ours, arguments.profile), flush=True)
+        instructions[name] = ours.instructions
+    return instructions
+
+
+def check(server: Program, instructions: Mapping[str, int], allowed: Mapping[str, int]) -> None:
+    """The order in which threads run can change a count, so a load fails only if two are over."""
+    failures = []
+    for name, first in instructions.items():
+        if not budgets.is_over(first, allowed[name]):
+            continue
+        second = count(server, LOADS[name]).instructions
+        result = (f"{name} takes {first:,} instructions per command, and {second:,} in a second "
+                  f"count; its budget is {allowed[name]:,}")
+        if budgets.is_over(second, allowed[name]):
+            failures.append(result)
+        else:
+            print(result)
+    if failures:
+        raise Failed("\n".join([
+            f"over budget by more than {budgets.TOLERANCE_PERCENT} %:", *failures,
+            f"Find the cause with --profile. If the rise is intended, run {budgets.RECORD}."]))
+    print("All counts are within their budgets.")
+
+
+def main() -> None:
+    arguments = parse_arguments()
+    server = find_server(simulates_caches=not arguments.no_caches)
+    if arguments.check or arguments.record:
+        if reason := budgets.why_not_applicable(server.binary):
+            if arguments.record:
+                raise Failed(f"cannot record: {reason}")
+            print(f"skip  instruction budgets: {reason}")
+            return
+    allowed = budgets.read(arguments.loads) if arguments.check else {}
+    instructions = count_and_print(server, arguments)
+    if arguments.record:
+        budgets.record(instructions)
+    if arguments.check:
+        check(server, instructions, allowed)
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except Failed as error:
+        sys.exit(f"instructions: {error}")

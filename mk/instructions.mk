@@ -1,0 +1,16 @@
+# Instructions per command, counted under callgrind (see bench/README.md).
+
+.PHONY: instructions instructions-test instructions-tools
+COUNT_INSTRUCTIONS := FIXED_CLOCK=$(BUILD)/tests/fixed_clock.so /usr/bin/python3 -m bench.instructions
+instructions-tools: test-deps
+	+@$(AGAIN) all $(BUILD)/tests/fixed_clock.so
+
+instructions: instructions-tools
+	METASTORE=$(or $(METASTORE),$(PREBUILT),$(BUILD)/metaStore) $(COUNT_INSTRUCTIONS) $(ARGS)
+
+# The budgets are those of a plain `make`.
+instructions-test: SHELL := /bin/bash
+instructions-test: instructions-tools
+	set -o pipefail; METASTORE=$(BUILD)/metaStore $(COUNT_INSTRUCTIONS) --no-caches --check $(ARGS) \
+	  | tee $(BUILD)/$@.log
+	@python3 tools/skips.py $(BUILD)/$@.log
