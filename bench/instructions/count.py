@@ -55,6 +55,9 @@ def count(program: Program, load: Load) -> Count:
         send(load.fill.batches() if load.fill else [])
         send(load.warm_up())
         send(flush)
+        # This is slow on a busy host, and a pipeline shares the cost of an extra wake-up.
+        if load.pipeline == 1:
+            server.serialize_threads()
         server.dump()
         send(load.counted())
         send(flush)

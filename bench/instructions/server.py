@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import random
 import signal
 import socket
 import subprocess
@@ -80,6 +81,13 @@ class Server:
             if current is not None and current == previous:
                 return
             previous = current
+
+    def serialize_threads(self) -> None:
+        """Keeps a woken thread from overtaking its waker, which changes how much work it finds."""
+        core = random.choice(list(os.sched_getaffinity(0)))
+        for thread in map(int, os.listdir(f"/proc/{self.process.pid}/task")):
+            os.sched_setaffinity(thread, [core])
+            os.sched_setscheduler(thread, os.SCHED_BATCH, os.sched_param(0))
 
     def dump(self) -> Path:
         """Returns a file with the counts since the previous dump."""
