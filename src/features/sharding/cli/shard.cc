@@ -37,7 +37,7 @@ constexpr Subcommand kShardActions[] = {
      RunShardMove},
     {"cancel", "stops moving slots, and keeps a shard that is being removed",
      "Usage: metaStore shard cancel --url HOST:PORT [options]\n\n"
-     "Withdraws all orders to move slots. Shards that were being removed become active again.\n",
+     "Cancels all pending moves of slots. Shards that were being removed become active again.\n",
      RunShardCancel},
     {"status", "lists the shards and their moves",
      "Usage: metaStore shard status --url HOST:PORT [options]\n\n"

@@ -281,20 +281,20 @@ std::span<const commands::CommandSpec> ClusterSubcommands() {
   constexpr uint32_t kOrdersMoves = kAdminister | commands::kAfterReplies;
   static constexpr commands::CommandSpec kRows[] = {
       CurrentRow("cancelslotmigrations", 2, kOrdersMoves, ClusterCancelSlotMigrations, "9.0.0",
-                 "Withdraws the orders that move slots from this shard."),
+                 "Cancels the pending moves of slots from this shard."),
       CurrentRow("getslotmigrations", 2, kAdminister, ClusterGetSlotMigrations, "9.0.0",
-                 "Lists the orders that move slots to or from this shard."),
+                 "Lists the moves of slots to or from this shard."),
       CurrentRow(
           "migrateslots migration(SLOTSRANGE (range(start-slot:integer end-slot:integer)...) "
           "NODE node-id)...",
           -4, kOrdersMoves, ClusterMigrateSlots, "9.0.0",
-          "Orders slots of this shard to be moved to the shard of a node.")
+          "Starts moving slots of this shard to the shard of a node.")
           .Since(engine::kSharding),
       CurrentRow(
           "migration subcommand(IMPORT import(start-slot:integer end-slot:integer)...|CANCEL "
           "cancel(ID task-id|ALL)|STATUS status([ID task-id]|[ALL]))",
           -4, kOrdersMoves, ClusterMigration, "8.4.0",
-          "Orders slots to be moved to this shard, or lists or withdraws such orders.")
+          "Starts moving slots to this shard, or lists or cancels such moves.")
           .Since(engine::kSharding),
   };
   return kRows;
