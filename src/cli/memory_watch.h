@@ -31,7 +31,8 @@ class MemoryWatch {
     const bool has_much_free = memory.resident_bytes > memory.active_bytes + limit / 8;
     const bool purges = memory.resident_bytes > limit / 2 && has_much_free;
     // The kernel would otherwise fill the purged parts of huge pages again.
-    server::AllowHugePages(memory.active_bytes >= kLargeHeapBytes && !purges);
+    const bool has_room = !purges && memory.resident_bytes < limit - limit / 4;
+    server::AllowHugePages(memory.active_bytes >= kLargeHeapBytes && has_room);
     if (purges) server::PurgeMemory();
   }
 

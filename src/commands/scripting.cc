@@ -217,6 +217,7 @@ class Scripting::Caller final : public Host {
   }
 
   Answer RunLocal(const NamedCommand& command, Args args, resp::Writer& reply) {
+    needs_log_ |= IsTrial();  // TIME, above all, is that of an entry
     const engine::MeteredView view(view_);
     Finish(command.spec->in_script({view, scripting_->subscribers_, &db_}, args, reply),
            reply.out(), reply);
@@ -283,14 +284,20 @@ class Scripting::Caller final : public Host {
   }
 
   void Log(int level, std::string_view line) override {
-    if ((write_ != nullptr && !write_->own()) || DryRun::active()) return;
+    needs_log_ |= IsTrial();  // it might otherwise write the line twice
+    if ((write_ != nullptr && !write_->own()) || DryRun::active() || needs_log_) return;
     constexpr log::Level kLevels[] = {log::Level::kDebug, log::Level::kDebug, log::Level::kInfo,
                                       log::Level::kWarn};
     log::Write(kLevels[level], "script: {}", fmt::make_format_args(line));
   }
 
+  bool needs_log() const { return needs_log_; }
+
  private:
   using Interrupted = WorkWatch::Interrupted;
+
+  // See server/polling/trial_txn.h.
+  bool IsTrial() const { return write_ != nullptr && !view_.in_apply(); }
 
   // Lets a read of many rows make its script long, and be ended in the middle.
   void PollInCommand() {
@@ -367,6 +374,7 @@ class Scripting::Caller final : public Host {
   WriteContext* const write_ = nullptr;
   const engine::View& view_;
   ScriptSlots slots_;
+  bool needs_log_ = false;
   const User* const user_;  // null: anything is allowed
   int db_;                  // SELECT holds until the script ends
   const bool read_only_;
@@ -527,6 +535,7 @@ Status Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const sc
   seeded.seed = ctx.txn().random().Next();
   const Result<script::End> end = Run(compiled, seeded, &caller, write_watcher_, reply);
   if (!end.ok()) throw ScriptAborted{end.status()};
+  if (caller.needs_log()) return Status(Code::kUnavailable);
   if (*end != script::End::kStopped) save_point.Keep();
   return Status::Ok();
 }

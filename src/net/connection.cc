@@ -353,6 +353,7 @@ size_t Connection::Parse(std::string_view bytes) {
         session_->close_after_reply = true;
         break;
       case resp::Parser::Result::kCommand:
+        session_->input_is_drained = done + consumed == bytes.size() && backlog_.empty();
         if (!dispatcher.Dispatch(session_.get(), args)) {
           // The parser reads the command once more when it can be taken.
           Stall();

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "engine/reads/disk_wait.h"
 #include "net/connection.h"
+#include "net/event_base.h"
 #include "server/offload/disk_readers.h"
 
 namespace metastore::net {
@@ -52,7 +53,7 @@ IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials*
       unread_(unread),
       stats_(server->AddLoop()),
       dispatcher_(server, lane, stats_),
-      base_(event_base_new()),
+      base_(NewEventBase()),
       wake_fd_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
       mailbox_([this] { Wake(); }),
       receive_buffer_(new char[kReceiveBytes]),

@@ -71,7 +71,7 @@ class OneNodeTest(IdleWrites):
                 self.make_idle(*line.split(), reply=reply)
         self.make_idle("EVAL", POLL_SCRIPT, 3, "jobs", "active", "urgent")
 
-    def test_a_pipeline_keeps_its_order_when_a_trial_fails(self):
+    def test_a_pipeline_with_idle_writes_keeps_its_order(self):
         for key in "abc":
             self.make_idle("LPOP", key)
         self.make_idle("RPOPLPUSH", "b", "c")
@@ -106,6 +106,21 @@ class OneNodeTest(IdleWrites):
             with socket.create_connection((servers.HOST, self.node.port)) as connection:
                 connection.sendall(b"DEL doomed\r\n")
             until(lambda: self.pipeline("EXISTS doomed") == [0])
+
+    def test_writes_after_an_idle_one_survive_a_reset(self):
+        self.make_idle("DEL", "nothing", reply=0)
+        with socket.create_connection((servers.HOST, self.node.port)) as connection:
+            connection.sendall(b"PING\r\n")
+            connection.recv(1, socket.MSG_PEEK)  # an unread reply turns the close into a reset
+            connection.sendall(b"DEL nothing\r\nINCR count\r\n")
+        until(lambda: self.pipeline("GET count") == ["1"])
+
+    def test_a_script_writes_each_line_to_the_log_once(self):
+        for _ in range(10):
+            self.client.execute_command("EVAL", "redis.log(redis.LOG_WARNING, 'idle line')", 0)
+        self.client.execute_command("EVAL", "redis.log(redis.LOG_WARNING, 'last line')", 0)
+        until(lambda: "last line" in self.node.log_tail(100))
+        self.assertEqual(self.node.log_tail(100).count("idle line"), 10)
 
     def test_a_key_that_expires_is_seen_to_expire(self):
         self.pipeline("SET lock owner")
@@ -175,6 +190,24 @@ class ClusterTest(IdleWrites):
             for worker in workers:
                 worker.join()
         self.assertEqual(taken, list(range(200)))
+
+    def test_a_script_loses_a_right_that_was_revoked_before_it_was_sent(self):
+        admin = self.connect(self.leader)
+        admin.execute_command(*"ACL SETUSER worker on >secret ~* +@all -flushall".split())
+        self.pipeline("SET barrier 1")
+        worker = self.connect(self.node, username="worker", password="secret")
+        poll = ("EVAL", "return redis.call('GET', 'private')", 0)
+        self.make_idle(*poll, client=worker)
+        connection = worker.connection_pool.get_connection("EVAL")
+        self.node.process.send_signal(signal.SIGSTOP)
+        try:
+            admin.execute_command(*"ACL SETUSER worker resetkeys ~public*".split())
+            admin.execute_command("SET", "private", "new")
+            connection.send_command(*poll)
+        finally:
+            self.node.process.send_signal(signal.SIGCONT)
+        with self.assertRaisesRegex(redis.ResponseError, "ACL failure"):
+            connection.read_response()
 
     def test_a_poll_needs_a_quorum_even_with_local_reads(self):
         client = self.connect(self.node, single_connection_client=True)

@@ -6,11 +6,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "net/event_base.h"
+
 namespace metastore::net {
 
 PeerLoop::PeerLoop(const PeerTransportOptions& transport_options)
     : options(transport_options),
-      base(event_base_new()),
+      base(NewEventBase()),
       wake_fd(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
 
 PeerLoop::~PeerLoop() {

@@ -9,7 +9,7 @@
 //   read, then write    the write is not taken until the reads are answered, which without a
 //                       round trip is the end of this turn.
 // A write that is likely to change nothing is taken as a read, a trial. Because it may still enter
-// the log, only other trials follow it.
+// the log, the next command waits for it.
 //
 // Here is the order of a session's commands and that of a turn. What is under way belongs to
 // others: Batches has what runs in the log, Reads what runs on a View, Waits the clients that wait

@@ -5,11 +5,13 @@
 #include <utility>
 #include <vector>
 
+#include "acl/user_store.h"
 #include "base/random.h"
 #include "commands/blocking.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
+#include "commands/core/needs_user.h"
 #include "commands/core/notify.h"
 #include "machine/presence/status.h"
 #include "machine/space_limit.h"
@@ -226,10 +228,21 @@ bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, Args 
   commands::WriteContext context(txn, trial.db);
   context.set_own(true);
   context.set_scripting(&scripting_);
-  context.set_user(trial.session->restricted_user());
   resp::Writer writer(reply, trial.protocol);
   bool idle = false;
-  const bool cold = !FromMemory([&] { idle = txn.Try(spec, context, args, writer); });
+  scripting_.set_limits(limits_->script.Within(TrialTxn::kMemoryBytes));
+  const bool cold = !FromMemory([&] {
+    // As in apply, a script has the rights that the state gives to its user.
+    std::optional<commands::User> user;
+    const commands::User* cached = trial.session->restricted_user();
+    if (cached != nullptr && commands::NeedsUser(spec)) {
+      user = commands::FindUser(view, cached->name(), FindCommandSpec);
+      if (!user) return;
+      context.set_user(&*user);
+    }
+    idle = txn.Try(spec, context, args, writer);
+  });
+  TakeLimits();
   ReadResults trace;
   TakeTrace(view, &trace);
   // An error may come from a limit that only trials have.

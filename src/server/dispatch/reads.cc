@@ -46,9 +46,7 @@ Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const Tur
       seeds_(static_cast<uint64_t>(server->clock().BootNs()) + lane) {}
 
 void Reads::Add(QueuedRead read, commands::Args args) {
-  if (read.trial != 0) {
-    ++read.session->trials;
-  } else {
+  if (read.trial == 0) {
     read.max_staleness = AcceptedStaleness(*read.session, *read.command->spec, *limits_);
   }
   read.seed = seeds_.Next();
@@ -347,11 +345,10 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
 void Reads::ServeTrial(const engine::View& view, const QueuedRead& trial, int64_t* clock_ns) {
   Session* session = trial.session;
   const Command& command = *trial.command;
-  --session->trials;
-  // It must not overtake an earlier trial that has failed, and it cannot be parked.
+  // A trial is never parked.
   const engine::SlotStates* states = engine::SlotStatesOf(view);
   const bool runs =
-      session->in_log == 0 && !session->closed() && !ParkedReads::HoldsUp(*session) &&
+      !session->closed() && !ParkedReads::HoldsUp(*session) &&
       (states == nullptr || slots_->CheckRead(*states, *session, command, args_).ok());
   std::string reply;
   const bool answered = runs && executor_->RunTrial(view, trial, args_, &reply);
@@ -408,7 +405,6 @@ void Reads::Refuse(ReadGroup group) {
 }
 
 void Reads::Refuse(const QueuedRead& read) {
-  if (read.trial != 0) --read.session->trials;
   const std::string_view error = read.trial != 0 ? kNotAppliedError : kReadRefusedError;
   RefuseWith(read, replica::WithActualCause(error, replica_->Info()));
 }

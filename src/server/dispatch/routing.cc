@@ -93,10 +93,6 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
     }
     return true;
   }
-  if (session->trials > 0 &&
-      !IsWorthATrial(*session, IdleWrites::SignatureOf(*command, session->db, args), args)) {
-    return Postpone(session, WaitsFor::kReads);
-  }
   if (router_.active()) {
     const Status routed = router_.Route(session, *command, args);
     if (!routed.ok()) return Reroute(session, *command, routed);
@@ -219,20 +215,15 @@ bool Dispatcher::TakeBlocking(Session* session, const Command* command,
 }
 
 bool Dispatcher::IsWorthATrial(const Session& session, IdleWrites::Signature signature, Args args) {
-  if (session.in_log > 0 || signature == IdleWrites::kNeverIdle ||
+  // A pipeline is cheaper as one entry, and its later writes must not wait in the input.
+  if (!session.input_is_drained || session.has_slots() || signature == IdleWrites::kNeverIdle ||
       !server_->idle_writes.IsLikelyIdle(signature)) {
     return false;
   }
-  // A trial never waits behind another read. Where slots move, the router must see each write of a
-  // session after the previous one has entered the log.
-  const bool only_trials =
-      session.reads_queued + session.reads_waiting == session.trials && session.stream() == nullptr;
-  if (!only_trials || session.trials >= (router_.active() ? 1 : kMaxReadsQueued)) return false;
-  // A View knows neither these limits of apply, nor the rules of an older state machine.
-  return session.kind() == SessionKind::kResp && !session.tracking &&
-         !write_gate_.out_of_memory() && ArgumentBytes(args) <= kMaxTrialBytes &&
-         server_->replica().interest().machine_version() == engine::kMachineVersion &&
-         !overloaded() && !IsOverLimit(&bytes_of_reads_, reads_.counted_bytes());
+  // A View knows neither maxmemory nor the rules of an older state machine.
+  return !session.tracking && !server_->key_profile().active() && !write_gate_.out_of_memory() &&
+         ArgumentBytes(args) <= kMaxTrialBytes && !overloaded() &&
+         server_->replica().interest().machine_version() == engine::kMachineVersion;
 }
 
 bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args) {
@@ -243,6 +234,7 @@ bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args) 
                         session->db, session->protocol,  false};
     trial.trial = signature;
     reads_.Add(trial, args);
+    session->waits_for = WaitsFor::kReads;
     return true;
   }
   // The session's earlier reads must not see this write.

@@ -37,7 +37,7 @@ bool TrialTxn::Try(const commands::CommandSpec& spec, commands::WriteContext& co
                    commands::Args args, resp::Writer& reply) {
   // Expiry is suspended whenever apply refuses writes, even those that change nothing.
   const auto suspends = [this](const replica::Feature* f) { return f->SuspendsExpiry(*this); };
-  const MemoryBudget budget = MemoryBudget::ForRead();
+  MemoryBudget budget(kMemoryBytes);
   std::optional<script::HeapLoan> heap;
   if ((spec.flags & commands::kRunsScript) != 0) heap.emplace();
   try {

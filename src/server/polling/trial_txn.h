@@ -17,6 +17,9 @@ namespace metastore::server {
 // The Txn of one trial. It gives up at the first write, and after ReadPoll::kReads reads.
 class TrialTxn final : public engine::Txn, private commands::WriteRecorder {
  public:
+  // For the reply and for a script's heap. It also bounds what one call of Lua can compute.
+  static constexpr uint64_t kMemoryBytes = 4 << 20;
+
   // The View and the Interest outlive the object.
   TrialTxn(const engine::View& view, const engine::Interest& interest, uint64_t seed);
 

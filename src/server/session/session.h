@@ -174,7 +174,6 @@ class Session {
   uint32_t in_log = 0;         // Batches counts them
   uint32_t reads_queued = 0;   // for the View at the end of this turn, and parked ones
   uint32_t reads_waiting = 0;  // for permission, since earlier turns
-  uint32_t trials = 0;         // of all these reads, those that may yet enter the log as writes
   bool reads_parked = false;   // some of reads_queued wait until replies have drained
   bool has_reads() const { return reads_queued + reads_waiting > 0 || stream_ != nullptr; }
   uint64_t bytes_in_log = 0;  // what they count for
@@ -193,8 +192,9 @@ class Session {
     kSlots
   };
   WaitsFor waits_for = WaitsFor::kNothing;
-  GroupCommit::Client pace;  // how soon it comes back
-  bool dirty = false;        // LoopSessions has it among those with something to send
+  bool input_is_drained = false;  // nothing has arrived after the command that is offered
+  GroupCommit::Client pace;       // how soon it comes back
+  bool dirty = false;             // LoopSessions has it among those with something to send
 
   // Set by HeldReplies: nothing is sent to the client, and with kAll no command is taken either.
   enum class Hold : uint8_t { kNone, kOutput, kAll };
