@@ -121,6 +121,7 @@ struct Scripting::Compiled {
   Flags flags;
   uint64_t making_steps = 0;
   bool was_kept = false;
+  bool had_trial = false;
   std::string text;                  // what pinning compiles
   uint64_t runs_before_pinning = 0;  // 0: it will not be pinned, or has been
   std::unique_ptr<script::PinnedProgram> pinned;
@@ -555,6 +556,7 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   const Result<CompiledRef> compiled =
       Find(ctx.txn(), id, source, {source != nullptr, CompilerWatcher(ctx)}, keeps);
   if (!compiled.ok()) return compiled.status();
+  (*compiled)->had_trial |= !ctx.txn().in_apply();
   if (source != nullptr && !types::ScriptExists(ctx.txn(), id)) {
     types::StoreEvaluatedScript(ctx.txn(), id, *source, &oldest_script_);
   } else if (!keeps && !(*compiled)->was_kept) {
@@ -574,12 +576,13 @@ Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::s
   const Result<Parameters> parameters = SplitParameters(args, Status(Code::kNotInteger));
   if (!parameters.ok()) return parameters.status();
   if (source != nullptr) ChargeCompiling(ctx.view(), *source);
-  // This thread may still have a script compiled that SCRIPT FLUSH has removed.
-  if (source == nullptr && ReadOnlySource(id) == nullptr && !types::ScriptExists(ctx.view(), id)) {
-    return Error("NOSCRIPT No matching script. Please use EVAL.");
-  }
   const Result<CompiledRef> compiled = Find(ctx.view(), id, source, {.reads = read_watcher_});
   if (!compiled.ok()) return compiled.status();
+  // A trial must not keep a script alive that SCRIPT FLUSH has removed.
+  if (source == nullptr && (*compiled)->had_trial && (*compiled)->source.empty() &&
+      !types::ScriptExists(ctx.view(), id)) {
+    return Error("NOSCRIPT No matching script. Please use EVAL.");
+  }
   if ((*compiled)->flags.declared && !(*compiled)->flags.no_writes)
     return errors::Custom(kWriteInReadOnly);
   if (source != nullptr && (*compiled)->source.empty()) {
