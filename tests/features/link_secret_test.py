@@ -94,6 +94,9 @@ class UnderLoadTest(unittest.TestCase):
 
         with Load(publish, change_user, put, move) as load:
             load.advance()
+            # While shard 1 was added, a member may have been asked before it knew of that.
+            earlier = {node.port: len(node.output.read_text())
+                       for node in itertools.chain(*cluster.groups)}
             done = rotate(cluster, shard=1, overlap=3)
             load.advance()
         self.assertEqual(done.returncode, 0, done.stderr)
@@ -105,7 +108,7 @@ class UnderLoadTest(unittest.TestCase):
         self.assertEqual(opened_by(cluster, new), [True] * 4)
         for node in itertools.chain(*cluster.groups):
             self.assertNotIn(new, node.output.read_text() + done.stdout)
-            self.assertNotIn("cannot be reached", node.output.read_text())
+            self.assertNotIn("cannot be reached", node.output.read_text()[earlier[node.port]:])
 
 
 class RotationTest(RepairCase):
