@@ -364,17 +364,23 @@ class NodesTest(BackupCase):
         until(lambda: not has_alarm(node, "search_memory_full"))
 
     def test_a_long_query_does_not_hold_up_its_io_thread(self):
-        node = self.start(500, "--io-threads", "1", "--search-memory", "0", words=300)
+        node = self.start(1000, "--io-threads", "1", "--search-memory", "0", words=300)
         slow, quick = Client(self, node), Client(self, node)
         query = "|".join(f'"{a} {b} absent"' for a, b in zip(WORDS, WORDS[1:]))
-        for command in (("FT.SEARCH", "notes", query), ("FT.AGGREGATE", "notes", query)):
-            with self.subTest(command=command[0]):
-                slow.send([[word.encode() for word in command]])
-                served = 0
-                while not select.select([slow.socket], [], [], 0)[0]:
-                    served += quick("EXISTS", "n:0")
-                self.assertEqual(decoded(slow.read()), [0])
-                self.assertGreater(served, 5)
+
+        def served_during(name):
+            slow.send([[name, b"notes", query.encode()]])
+            served = 0
+            while not select.select([slow.socket], [], [], 0)[0]:
+                served += quick("EXISTS", "n:0")
+            self.assertEqual(decoded(slow.read()), [0])
+            return served
+
+        # Each round trip takes an iteration of the event loop, so a query that never pauses admits
+        # at most three, however often it is tried. A client that gets no CPU time misses pauses.
+        for name in (b"FT.SEARCH", b"FT.AGGREGATE"):
+            with self.subTest(command=name):
+                until(lambda: served_during(name) > 5)
 
     def test_a_restored_backup_has_the_indexes_and_aliases(self):
         node = self.start(300)
