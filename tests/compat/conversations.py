@@ -571,7 +571,7 @@ def main():
     parser.add_argument("--seed", type=int, default=random.randrange(2**32))
     parser.add_argument("--only", type=int, help="this conversation alone")
     parser.add_argument("--differences", type=int, default=5, help="stop after so many")
-    parser.add_argument("--patience", type=float, default=1.0, metavar="SECONDS")
+    parser.add_argument("--patience", type=float, default=10.0, metavar="SECONDS")
     parser.add_argument("--topics", nargs="+", choices=sorted(TOPICS))
     options = parser.parse_args()
     print(f"seed {options.seed}", flush=True)

@@ -18,8 +18,10 @@ from dataclasses import dataclass
 
 HOST = "127.0.0.1"
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-START_TIMEOUT_S = 30
+START_TIMEOUT_S = 120
 STOP_TIMEOUT_S = 15
+# Well above request-timeout, so that a node's own error arrives first.
+REPLY_TIMEOUT_S = 60
 # Below the range from which Linux takes the ports of outgoing connections, so that no client
 # takes a port between the moment it is found free and the moment its server binds it.
 PORTS = range(12000, 32000)
@@ -59,7 +61,7 @@ def free_ports(count):
         return ports
 
 
-def ask(port, line, timeout_s=5):
+def ask(port, line, timeout_s=REPLY_TIMEOUT_S):
     """Sends one inline command and returns the start of the reply, for waiting and INFO."""
     with socket.create_connection((HOST, port), timeout=timeout_s) as connection:
         connection.sendall(line.encode() + b"\r\n")

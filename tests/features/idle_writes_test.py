@@ -23,7 +23,7 @@ class IdleWrites(unittest.TestCase):
 
     def setUp(self):
         self.servers = self.enterContext(servers.Servers())
-        self.nodes = self.servers.metastore(self.NODES, extra=("--request-timeout", "2000"))
+        self.nodes = self.servers.metastore(self.NODES)
         self.leader = leader_of(self.nodes)
         self.node = next((node for node in self.nodes if node is not self.leader), self.leader)
         self.client = self.connect(self.node)
