@@ -13,13 +13,13 @@ import subprocess
 import termios
 import time
 
-from checks import Failure, check, contains, equal, output_of
+from checks import TIMEOUT_S, Failure, check, contains, equal, output_of
 from servers import HOST
+from waiting import until
 
 PIPE_COMMANDS = 100_000
 BENCHMARK_REQUESTS = 4000
 CLEAR_LINE = b"\x15"  # Ctrl-U
-WATCH_S = 1.5  # --latency and --stat have no end of their own
 
 
 def cli(server, *arguments, stdin=b"", **options):
@@ -84,7 +84,7 @@ def interactive(server):
         os.write(terminal, b"zadd ")
         read_until(terminal, "key [NX|XX] [GT|LT] [CH] [INCR] score member", "a hint", end="")
         os.write(terminal, CLEAR_LINE + b"exit\r")
-        deadline = time.monotonic() + 10
+        deadline = time.monotonic() + TIMEOUT_S
         while os.waitpid(process, os.WNOHANG)[0] == 0:
             drain(terminal)
             if time.monotonic() > deadline:
@@ -114,7 +114,7 @@ def read_until(terminal, text, what, end=r":\d+(\[\d+\])?> \s*$"):
     What is typed before that prompt is lost: the line editor empties the input when it starts.
     """
     shown = ""
-    deadline = time.monotonic() + 10
+    deadline = time.monotonic() + TIMEOUT_S
     while time.monotonic() < deadline:
         shown += drain(terminal)
         # The line editor paints the typed line again at each key; what follows the last one counts.
@@ -163,18 +163,19 @@ def big_keys(server):
 
 @check("redis-cli --latency")
 def latency(server):
-    report = watch(server, "--latency")
-    numbers = re.findall(r"\d+ \d+ (\d+\.\d+) (\d+)", report)
-    if not numbers or int(numbers[-1][1]) < 20:
-        raise Failure(f"fewer than 20 samples: {report[-200:]!r}")
+    def samples():
+        """Without a terminal, it samples for a second and prints one line."""
+        report = cli(server, "--latency").decode()
+        if not re.fullmatch(r"\d+ \d+ \d+\.\d+ \d+\n", report):
+            raise Failure(f"no minimum, maximum, mean and number of samples: {report[-200:]!r}")
+        return int(report.split()[-1])
+
+    until(lambda: samples() >= 20)
 
 
 @check("redis-cli --stat")
 def stat(server):
-    report = watch(server, "--stat", "-i", "0.2")
-    rows = [line.split() for line in report.splitlines() if re.match(r"\d+ +\d", line)]
-    if len(rows) < 3:
-        raise Failure(f"fewer than 3 rows: {report[-300:]!r}")
+    rows = stat_rows(server, 3)
     first, last = rows[0], rows[-1]
     # keys, memory, clients, blocked, requests (+ delta), connections
     if not re.fullmatch(r"[\d.]+[BKMG]", last[1]) or last[1].startswith("0"):
@@ -183,13 +184,22 @@ def stat(server):
         raise Failure(f"requests do not grow or no client is counted: {first} … {last}")
 
 
-def watch(server, *arguments):
+def stat_rows(server, count):
+    """The first rows of --stat, which has no end of its own."""
     # Into a pipe --stat would keep its lines until the buffer is full.
-    command = ["stdbuf", "-oL", "redis-cli", "-h", HOST, "-p", str(server.port), *arguments]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as process:
-        time.sleep(WATCH_S)
-        process.send_signal(signal.SIGTERM)
-        return process.communicate(timeout=10)[0].decode(errors="replace")
+    command = ["timeout", str(TIMEOUT_S), "stdbuf", "-oL", "redis-cli", "-h", HOST,
+               "-p", str(server.port), "--stat", "-i", "0.2"]
+    report, rows = "", []
+    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                          errors="replace") as process:
+        for line in process.stdout:
+            report += line
+            if re.match(r"\d+ +\d", line):
+                rows.append(line.split())
+            if len(rows) == count:
+                process.terminate()
+                return rows
+    raise Failure(f"fewer than {count} rows: {report[-300:]!r}")
 
 
 @check("redis-benchmark, string tests, -P 1 and -P 16")

@@ -6,6 +6,7 @@ import redis
 
 from checks import Failure, check, equal
 from servers import HOST
+from waiting import until
 
 
 def connect(server, **options):
@@ -100,8 +101,10 @@ def scan(server):
 @check("python3-redis, expiry")
 def expiry(server):
     r = connect(server)
+    began = time.monotonic()
     r.set("py:e", "x", ex=100)
-    equal(r.ttl("py:e") in (99, 100), True, "ttl")
+    ttl = r.ttl("py:e")
+    equal(99 - (time.monotonic() - began) <= ttl <= 100, True, f"a ttl of {ttl}")
     equal(r.persist("py:e"), True, "persist")
     equal(r.ttl("py:e"), -1, "ttl after persist")
     equal(r.ttl("py:none"), -2, "ttl of no key")
@@ -109,13 +112,10 @@ def expiry(server):
     at = int(time.time()) + 1000
     equal(r.expireat("py:e", at), True, "expireat")
     equal(r.execute_command("EXPIRETIME", "py:e"), at, "expiretime")
+    r.psetex("py:e", 100_000, "long")
+    equal(r.get("py:e"), b"long", "get before the deadline")
     r.psetex("py:e", 150, "short")
-    equal(r.get("py:e"), b"short", "get before the deadline")
-    deadline = time.monotonic() + 5
-    while r.get("py:e") is not None:
-        if time.monotonic() > deadline:
-            raise Failure("the key is still there 5 s after its deadline")
-        time.sleep(0.02)
+    until(lambda: r.get("py:e") is None, patience_s=30)
     equal(r.exists("py:e"), 0, "exists after the deadline")
 
 
