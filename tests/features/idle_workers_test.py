@@ -39,38 +39,39 @@ class IdleWorkersTest(unittest.TestCase):
     def worker(self, node):
         return self.enterContext(socket.create_connection((HOST, node.port), timeout=60))
 
-    def shuffled_pop(self, _):
+    def shuffled_pop(self):
         return encode("BRPOP", *self.random.sample(QUEUES, len(QUEUES)), TIMEOUT_S)
 
-    def cost_per_poll(self, workers, command):
-        """Returns the entries and bytes of the cheapest round. A busy machine can spoil some."""
+    def await_cheap_round(self, workers, is_cheap):
+        """`is_cheap` gets the entries and bytes per poll. A busy machine can spoil many rounds."""
         costs = []
-        for _ in range(7):
+
+        def poll():
+            commands = [self.shuffled_pop() for _ in workers]
             before = self.client.info("everything")
-            for number, worker in enumerate(workers):
-                worker.sendall(command(number))
+            for worker, command in zip(workers, commands):
+                worker.sendall(command)
             for worker in workers:
                 self.assertEqual(worker.recv(100), b"*-1\r\n")
             after = self.client.info("everything")
             costs.append([(after[field] - before[field]) / len(workers)
                           for field in ("raft_commit_index", "raft_log_bytes_written")])
-        return min(costs, key=lambda cost: cost[1])
+            return is_cheap(*costs[-1])
+
+        until(poll, explain=lambda: costs)
 
     def test_the_workers_of_one_node_write_nothing(self):
         for node in (self.leader, self.followers[0]):
             workers = [self.worker(node) for _ in range(20)]
-            self.assertEqual(self.cost_per_poll(workers, self.shuffled_pop), [0, 0])
+            self.await_cheap_round(workers, lambda entries, size: entries == size == 0)
 
     def test_many_workers_write_a_few_bytes_for_each_poll(self):
         workers = [self.worker(self.leader) for _ in range(300)]
-        entries, size = self.cost_per_poll(workers, self.shuffled_pop)
-        self.assertLess(entries, 0.1)
-        self.assertLess(size, 60)
+        self.await_cheap_round(workers, lambda entries, size: entries < 0.1 and size < 60)
 
     def test_workers_that_share_queues_across_nodes_write_a_small_item(self):
         workers = [self.worker(node) for node in self.nodes for _ in range(30)]
-        _, size = self.cost_per_poll(workers, self.shuffled_pop)
-        self.assertLess(size, len(self.shuffled_pop(0)) / 3)
+        self.await_cheap_round(workers, lambda _, size: size < len(self.shuffled_pop()) / 3)
 
     def test_a_repeated_poll_keeps_its_place_among_the_clients_of_other_nodes(self):
         near, far = self.followers

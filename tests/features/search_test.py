@@ -137,6 +137,7 @@ class SearchTest(BackupCase):
         self.assertIn(warning, report)
         self.assertNotIn("secret", report + node.log_tail())
         client.hset("secret", "n", 1)
+        client.dbsize()  # INFO waits only briefly for answered writes to become visible
         self.assertNotIn("orders", subprocess.run(doctor, capture_output=True, text=True).stdout)
 
     def test_an_export_names_the_indexes_that_it_leaves_out(self):
