@@ -10,7 +10,7 @@ import threading
 import redis
 
 from live_import_test import Case, info, run, script, until
-from servers import HOST, free_ports, metastore_binary, redis_binary
+from servers import HOST, metastore_binary, redis_binary
 
 COUNTERS = [f"counter{i}" for i in range(12)]
 
@@ -160,7 +160,7 @@ class MigrationCase(Case):
 
     def redis_cluster(self, shards=3):
         """Returns the masters and their replicas."""
-        buses = free_ports(2 * shards)
+        buses = self.servers.ports(2 * shards)
         servers = [self.redis("--cluster-enabled", "yes", "--cluster-port", bus,
                               "--repl-backlog-size", "32mb", binary=self.binary) for bus in buses]
         masters, replicas = servers[:shards], servers[shards:]

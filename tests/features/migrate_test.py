@@ -8,7 +8,7 @@ import unittest
 
 from live_import_test import info, pipeline, run, script, until
 from migrate_support import MigrationCase, refuses_writes, settings, url
-from servers import HOST, end_on_signals, free_ports
+from servers import HOST, end_on_signals
 
 
 class SourceFailoverTest(MigrationCase):
@@ -133,7 +133,7 @@ class MigrateTest(MigrationCase):
         master = self.redis("--databases", 32)
         self.assertIn("not a metaStore node", self.migrate(self.node, code=1, target=master))
         self.assertIn("are the same cluster", self.migrate(self.node, code=1))
-        self.assertIn("refused", self.migrate(f"{HOST}:{free_ports(1)[0]}", code=1))
+        self.assertIn("refused", self.migrate(f"{HOST}:{self.servers.ports(1)[0]}", code=1))
         self.assertIn("--max-pause needs", self.migrate(master, "--max-pause", 0, code=2))
         script(master, "SELECT 20; SET k 1")
         self.assertIn("database 20", self.migrate(master, code=1))
@@ -169,7 +169,7 @@ class MigrateTest(MigrationCase):
         self.servers.kill(replica)
         self.assertIn("--skip-unreachable", self.migrate(sentinel, code=1))
         replica = self.servers.restart(replica)
-        run(replica, "REPLICAOF", HOST, free_ports(1)[0])
+        run(replica, "REPLICAOF", HOST, self.servers.ports(1)[0])
         load = self.load([master])
         self.assertIn("monitored by Sentinel as 'app'", self.migrate(sentinel))
         self.assert_arrived(load)
