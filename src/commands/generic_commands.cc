@@ -177,7 +177,7 @@ Status SetExpiry(WriteContext& ctx, Args args, ExpireUnit unit, std::string_view
   bool set =
       key.found() != nullptr && conditions.Hold(key.found()->header().deadline_ms, *deadline_ms);
   if (set) {
-    key.SetDeadline(*deadline_ms);
+    types::ChangeDeadline(&key, *deadline_ms);
     Notify(ctx, engine::kNotifyGeneric, ctx.txn().Expired(*deadline_ms) ? "del" : "expire",
            args[1]);
   }
@@ -189,7 +189,7 @@ Status Persist(WriteContext& ctx, Args args, resp::Writer& reply) {
   WritableKey key(ctx.txn(), ctx.db(), args[1]);
   bool had_deadline = key.found() != nullptr && key.found()->header().deadline_ms.has_value();
   if (had_deadline) {
-    key.SetDeadline(std::nullopt);
+    types::ChangeDeadline(&key, std::nullopt);
     Notify(ctx, engine::kNotifyGeneric, "persist", args[1]);
   }
   reply.Integer(had_deadline ? 1 : 0);

@@ -191,7 +191,7 @@ Status GetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
   }
   reply.Bulk(String(ctx.txn(), *key.found()).Read());
   if (time.taken() || deadline_ms != header.deadline_ms) {
-    key.SetDeadline(deadline_ms);
+    types::ChangeDeadline(&key, deadline_ms);
     const bool passed = ctx.txn().Expired(deadline_ms);
     Notify(ctx, engine::kNotifyGeneric,
            !deadline_ms ? "persist"

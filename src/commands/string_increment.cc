@@ -122,11 +122,12 @@ Status ParseDeadline(const IncrementOptions& options, const engine::View& view,
 }
 
 template <class Arithmetic>
-Status ReadCounter(const types::Record* record, typename Arithmetic::Number* number) {
+Status ReadCounter(const types::WritableKey& key, typename Arithmetic::Number* number) {
+  const types::Record* record = key.found();
   if (record == nullptr) return Status::Ok();
   if (record->header().type != types::Type::kString) return Status(Code::kWrongType);
-  const bool too_long = record->header().form == types::StringForm::kSpread;
-  RETURN_IF_ERROR(ParseOperand<Arithmetic>("value", too_long ? "" : record->payload(), number));
+  RETURN_IF_ERROR(
+      ParseOperand<Arithmetic>("value", types::String(key.txn(), *record).ReadNumber(), number));
   return Arithmetic::Fits(*number) ? Status::Ok() : errors::Custom("ERR value cannot be Infinity");
 }
 
@@ -160,7 +161,7 @@ Status IncrementWithin(WriteContext& ctx, std::string_view name, Number incremen
   RETURN_IF_ERROR(ParseDeadline(options, ctx.txn(), &deadline_ms));
   types::WritableKey key(ctx.txn(), ctx.db(), name);
   Number old = 0;
-  RETURN_IF_ERROR(ReadCounter<Arithmetic>(key.found(), &old));
+  RETURN_IF_ERROR(ReadCounter<Arithmetic>(key, &old));
 
   Number result = old;
   const Number sum = old + increment;

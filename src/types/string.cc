@@ -12,7 +12,6 @@
 namespace metastore::types {
 
 using engine::Txn;
-using engine::View;
 
 namespace {
 
@@ -24,11 +23,6 @@ Status CheckString(const Record* record) {
     return Status(Code::kWrongType);
   }
   return Status::Ok();
-}
-
-// The text of a number. A spread string is too long for one.
-std::string_view NumberOf(const Record& record) {
-  return record.header().form == StringForm::kSpread ? "" : record.payload();
 }
 
 std::optional<int64_t> DeadlineOf(const Record* record) {
@@ -124,8 +118,8 @@ Result<int64_t> IncrementString(Txn& txn, int db, std::string_view key, int64_t 
   WritableKey target(txn, db, key);
   RETURN_IF_ERROR(CheckString(target.found()));
   int64_t value = 0;
-  if (target.found() != nullptr && !ParseInt64(NumberOf(*target.found()), &value)) {
-    return Status(Code::kNotInteger);
+  if (target.found() != nullptr && !ParseInt64(target.found()->payload(), &value)) {
+    return Status(Code::kNotInteger);  // also for a spread string, whose payload is no number
   }
   if (__builtin_add_overflow(value, delta, &value)) return Status(Code::kOverflow);
   PutString(&target, FormatInt64(value), DeadlineOf(target.found()));
@@ -137,7 +131,8 @@ Result<std::string> IncrementStringByFloat(Txn& txn, int db, std::string_view ke
   WritableKey target(txn, db, key);
   RETURN_IF_ERROR(CheckString(target.found()));
   const std::optional<Float80> value =
-      target.found() == nullptr ? Float80() : Float80::Parse(NumberOf(*target.found()));
+      target.found() == nullptr ? Float80()
+                                : Float80::Parse(String(txn, *target.found()).ReadNumber());
   const std::optional<Float80> increment = Float80::Parse(delta);
   if (!value || !increment) return Status(Code::kNotFloat);
   const Float80 sum = *value + *increment;

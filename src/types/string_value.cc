@@ -180,6 +180,25 @@ void PutString(Txn& txn, int db, std::string_view key, std::string_view value,
   PutString(&target, value, deadline_ms);
 }
 
+void ChangeDeadline(WritableKey* key, std::optional<int64_t> deadline_ms) {
+  Txn& txn = key->txn();
+  const Header& header = key->found()->header();
+  const std::string_view value = key->found()->payload();
+  // Most keys get one expiry, and are read faster from their record. PFADD would pack a
+  // HyperLogLog again.
+  if (header.type != Type::kString || value.size() < kMinRenewedBytes || !header.deadline_ms ||
+      txn.machine_version() < engine::kSmallWrites || value.starts_with("HYLL") ||
+      txn.Expired(deadline_ms)) {
+    return key->SetDeadline(deadline_ms);
+  }
+  // A string that was changed in part gets the rows that further changes keep.
+  const bool edited = header.form == StringForm::kRaw;
+  const SpreadString spread = {txn.NewVersion(), edited ? kEditedRowBytes : kMaxPackedWhole,
+                               value.size()};
+  WriteRows(txn, spread, 0, value);
+  key->Put(Type::kString, StringForm::kSpread, deadline_ms, spread.Encode());
+}
+
 Result<WritableString> WritableString::Open(Txn& txn, int db, std::string_view key) {
   WritableString string(txn, db, key);
   const Record* found = string.found();

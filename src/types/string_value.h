@@ -34,6 +34,8 @@ inline constexpr uint64_t kMinSingleRow = 16 << 10;
 // Of one that outgrows its record as it is changed in part:
 inline constexpr uint64_t kMaxPackedEdited = 8 << 10;
 inline constexpr uint64_t kEditedRowBytes = 2 << 10;
+// From state machine 11, one of this size leaves its record when its expiry is renewed.
+inline constexpr uint64_t kMinRenewedBytes = 512;
 
 // What the record of a spread string holds.
 struct SpreadString {
@@ -62,6 +64,11 @@ class String {
   // `count` bytes from `offset` on, cut to the string. Good until the next call, and no longer than
   // this object stays where it is.
   std::string_view Read(uint64_t offset = 0, uint64_t count = kMaxStringBytes);
+  // The same as Read(), but empty for a spread string that is too long to count as a number.
+  std::string_view ReadNumber() {
+    const bool fits = size() < kMinSingleRow && view_->machine_version() >= engine::kSmallWrites;
+    return fits || record_.collection_id() == 0 ? Read() : "";
+  }
 
  private:
   const engine::View* view_;
@@ -76,6 +83,9 @@ void PutString(WritableKey* key, std::string_view value,
                StringForm form = StringForm::kPlain);
 void PutString(engine::Txn& txn, int db, std::string_view key, std::string_view value,
                std::optional<int64_t> deadline_ms = std::nullopt);
+
+// WritableKey::SetDeadline for the commands that change nothing else. The key may have any type.
+void ChangeDeadline(WritableKey* key, std::optional<int64_t> deadline_ms);
 
 // A string open for changes in part. An absent key is an empty string.
 class WritableString {

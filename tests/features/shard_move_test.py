@@ -46,6 +46,8 @@ def commands_for_all_types(tag):
         yield "BF.INSERT", key + "bloom", "CAPACITY", 100 * len(numbers), "ITEMS", *numbers
         for n in numbers:
             yield "XADD", key + "stream", "IDMP", "producer", n, "*", "n", n
+    yield "SET", tag + "renewed", "r" * 4000, "EX", 10_000
+    yield "EXPIRE", tag + "renewed", 20_000
     yield "XGROUP", "CREATE", tag + "pagedstream", "g", 0
     yield "XREADGROUP", "GROUP", "g", "c", "COUNT", 50, "STREAMS", tag + "pagedstream", ">"
 

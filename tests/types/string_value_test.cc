@@ -112,6 +112,38 @@ TEST_F(StringValueTest, AnExpiryChangeNeitherReadsNorWritesALargeValue) {
   }
 }
 
+TEST_F(StringValueTest, ARenewedStringLeavesItsRecordOnceAndStaysANumber) {
+  for (const StringForm form : {StringForm::kPlain, StringForm::kRaw}) {
+    for (const uint64_t size : {kMinRenewedBytes, uint64_t{5000}, kMinSingleRow - 1}) {
+      SCOPED_TRACE(size);
+      const std::string value = "1." + std::string(size - 2, '0');
+      WritableKey created(txn_, 0, "k");
+      PutString(&created, value, std::nullopt, form);
+      for (int change = 0; change < 5; ++change) {
+        txn_.NextEntry(txn_.now_ms());
+        txn_.TakeReads();
+        WritableKey key(txn_, 0, "k");
+        ChangeDeadline(&key, txn_.now_ms() + 1000 + change);
+        if (change > 1) {
+          EXPECT_EQ(txn_.TakeReads(), 1u);
+          EXPECT_LT(txn_.weight().bytes(), 400u);
+        }
+        EXPECT_EQ(IsSpread("k"), change > 0);
+        EXPECT_EQ(Get("k"), value);
+      }
+      const SpreadString spread = *SpreadString::Parse(Find(txn_, 0, "k")->payload());
+      EXPECT_TRUE(CheckString(txn_, spread).ok());
+      EXPECT_EQ(spread.single_row(), form == StringForm::kPlain);
+      EXPECT_EQ(IncrementString(txn_, 0, "k", 1).code(), Code::kNotInteger);
+      const Result<std::string> sum = IncrementStringByFloat(txn_, 0, "k", "0.5");
+      EXPECT_EQ(sum.ok() ? *sum : "refused", "1.5");
+      WritableKey(txn_, 0, "k").Delete();
+      Reclaim(txn_);
+      EXPECT_EQ(Rows(), 0u);
+    }
+  }
+}
+
 TEST_F(StringValueTest, RowsGoWithTheKey) {
   const std::string value(1 << 18, 'a');
   PutString(txn_, 0, "k", value);

@@ -54,6 +54,8 @@ inline constexpr uint8_t kRuleSets = kFullBudget;
 inline constexpr uint8_t kReadOnlyOption = kFullBudget;
 // Indexes have TEXT, GEO and VECTOR fields and aliases, and the leader finds the keys of a build.
 inline constexpr uint8_t kFullSearch = kFullBudget;
+// A renewed expiry leaves a string alone, and a huge Bloom filter lists its first bits.
+inline constexpr uint8_t kSmallWrites = kFullBudget;
 inline constexpr uint8_t kMachineVersion = kFullBudget;
 
 // No release wrote versions 4 to 8, and this binary cannot compute them.
