@@ -1,7 +1,6 @@
 #include "engine/txn_impl.h"
 
 #include <algorithm>
-#include <functional>
 #include <optional>
 #include <span>
 
@@ -180,13 +179,6 @@ PageRef TxnImpl::GetPage(const PageId& id) const {
   WorkWatch::Read(id.Hash());
   meter_.Move(0);
   return pages_.Get(id);
-}
-
-PageRef TxnImpl::GetSparsePage(const PageId& id, IsAbsent is_absent) const {
-  WorkWatch::Read(id.Hash());
-  meter_.Move(0);
-  const auto ask = [&] { return is_absent(*this, id); };
-  return pages_.Get(id, std::cref(ask));
 }
 
 bool TxnImpl::Find(Family family, std::string_view key, std::string* value) const {

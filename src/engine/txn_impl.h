@@ -39,7 +39,6 @@ class TxnImpl final : public Txn {
 
   bool Get(Family family, std::string_view key, std::string* value) const override;
   PageRef GetPage(const PageId& id) const override;
-  PageRef GetSparsePage(const PageId& id, IsAbsent is_absent) const override;
   PageRef PeekPage(const PageId& id) const override { return pages_.Peek(id); }
   void PrefetchPages(std::span<const PageId> ids) const override { pages_.Prefetch(ids); }
   void ReadAhead(std::vector<std::string_view> keys) const override;

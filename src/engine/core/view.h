@@ -84,15 +84,8 @@ class View {
 
   // Null if there is no such page. Get and the iterators of a Txn do not see its page edits.
   virtual std::shared_ptr<const Page> GetPage(const PageId& id) const;
-  // The next two count as the same work as GetPage, but can save a part of it on a cache miss.
-  // For a point lookup: a leaf may lack all entries that have another key.
+  // For a point lookup: a leaf may lack all entries that have another key. It counts as GetPage.
   virtual PageRef GetPageForKey(const PageId& id, std::string_view /*key*/) const {
-    return GetPage(id);
-  }
-  // For a page that often does not exist. `is_absent` may only peek, and must be sure if it is
-  // true.
-  using IsAbsent = bool (*)(const View& view, const PageId& id);
-  virtual PageRef GetSparsePage(const PageId& id, IsAbsent /*is_absent*/) const {
     return GetPage(id);
   }
 

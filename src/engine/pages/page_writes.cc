@@ -17,7 +17,7 @@ bool PageWrites::Change::IsWrittenWhole() const {
          (decoded.page != nullptr && decoded.edit_bytes + edits.size() > 2 * size_t{page_bytes});
 }
 
-PageRef PageWrites::GetUnchanged(const PageId& id, const std::function<bool()>& is_absent) {
+PageRef PageWrites::GetUnchanged(const PageId& id) {
   if (base_ != nullptr) return base_->GetPage(id);
   if (const Branch& branch = BranchSlot(id); branch.first == id) return branch.second;
   PageRef page = store_->cache().Get(id, PageCache::kLatest);
@@ -25,14 +25,13 @@ PageRef PageWrites::GetUnchanged(const PageId& id, const std::function<bool()>& 
     if (!page->leaf() && page->bytes() <= kMaxKeptBranchBytes) BranchSlot(id) = {id, page};
     return page;
   }
-  if (is_absent && is_absent()) return nullptr;
   writer_->BeforeRead();
   return store_->Load(id, nullptr, PageCache::kLatest).page;
 }
 
-PageRef PageWrites::Get(const PageId& id, const std::function<bool()>& is_absent) {
+PageRef PageWrites::Get(const PageId& id) {
   const size_t* position = positions_.Find(id);
-  if (position == nullptr) return GetUnchanged(id, is_absent);
+  if (position == nullptr) return GetUnchanged(id);
   Change& change = changes_[*position];
   if (change.decoded.page == nullptr && !change.deleted) Decode(&change);
   return change.decoded.page;

@@ -7,7 +7,6 @@
 
 #include <array>
 #include <cstdint>
-#include <functional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -36,8 +35,7 @@ class PageWrites {
     branches_ = {};
   }
 
-  // Before it reads RocksDB, it asks `is_absent`, if that is set.
-  PageRef Get(const PageId& id, const std::function<bool()>& is_absent = {});
+  PageRef Get(const PageId& id);
   // See View::PeekPage and View::PrefetchPages.
   PageRef Peek(const PageId& id);
   void Prefetch(std::span<const PageId> ids);
@@ -85,7 +83,7 @@ class PageWrites {
   using Branch = std::pair<PageId, PageRef>;
 
   Branch& BranchSlot(const PageId& id) { return branches_[id.Hash() % branches_.size()]; }
-  PageRef GetUnchanged(const PageId& id, const std::function<bool()>& is_absent);
+  PageRef GetUnchanged(const PageId& id);
   Change& Touch(const PageId& id);
   void Decode(Change* change);
   void DropDecoded();

@@ -8,7 +8,6 @@
 #include "base/coding.h"
 #include "base/dry_run.h"
 #include "engine/core/page_patch.h"
-#include "types/tree/tree.h"
 
 namespace metastore::bloom {
 
@@ -19,6 +18,7 @@ using engine::PageRef;
 
 namespace {
 
+using RowBuffer = std::array<char, kRowBytes>;
 constexpr uint64_t kRowBits = 8 * kRowBytes;
 constexpr uint64_t kStoredRowWeight = Page::kRowWeight + sizeof(uint32_t) + kRowBytes;
 constexpr int kLevelShift = 32;
@@ -77,32 +77,50 @@ RowPlace FindRow(const Page* leaf, uint64_t row) {
   return {index, leaf->HasKey(index, key.bytes()) ? (*leaf)[index].value : std::string_view()};
 }
 
-// Most leaves of a young filter do not exist. The branches show that much faster than RocksDB, if
-// they are in memory.
-bool IsAbsentLeaf(const engine::View& view, const PageId& id) {
-  const uint64_t leaf = id.number - 1;
-  PageRef branch = view.PeekPage(RootId(id.collection));
-  while (branch != nullptr && !branch->leaf()) {
-    const uint64_t level = branch->level() - 1u;
-    const uint64_t child = leaf / LeavesBelow(level);
-    const RowKey key(child * LeavesBelow(level) * kRowsPerLeaf);
-    if (!branch->HasKey(branch->LowerBound(key.bytes()), key.bytes())) return true;
-    if (level == 0) break;
-    branch = view.PeekPage(PageAt(id.collection, level, child));
+// The kRowBytes that a stored value stands for. Those of a list, which may be empty, are in
+// *buffer.
+std::string_view Expand(std::string_view value, RowBuffer* buffer) {
+  if (value.size() == kRowBytes) return value;
+  buffer->fill('\0');
+  for (size_t at = 0; at + 1 < value.size(); at += 2) {
+    const uint64_t high = static_cast<uint8_t>(value[at]);
+    SetBit(buffer->data(), (high << 8 | static_cast<uint8_t>(value[at + 1])) % kRowBits);
   }
-  return false;
+  return {buffer->data(), kRowBytes};
+}
+
+// The reverse, for a listed array.
+std::string Compact(std::string_view row) {
+  std::string list;
+  for (uint64_t at = 0; at < kRowBytes; ++at) {
+    for (unsigned bits = static_cast<uint8_t>(row[at]); bits != 0; bits &= bits - 1) {
+      if (list.size() == 2 * kMaxListedBits) return std::string(row);
+      const uint64_t position = 8 * at + static_cast<unsigned>(__builtin_ctz(bits));
+      list += {static_cast<char>(position >> 8), static_cast<char>(position)};
+    }
+  }
+  return list;
+}
+
+Status CheckRow(std::string_view key, std::string_view value, bool may_list, uint64_t size) {
+  RowBuffer buffer;
+  const std::string_view row = Expand(value, &buffer);
+  const bool is_list = may_list && !value.empty() && Compact(row) == value;
+  if (key.size() != sizeof(uint32_t) || (value.size() != kRowBytes && !is_list)) {
+    return Status::Corruption("a malformed or misplaced row of bits");
+  }
+  const uint64_t offset = RowNumber(key) * kRowBytes;
+  return AllZero(row.substr(std::clamp(size, offset, offset + kRowBytes) - offset))
+             ? Status::Ok()
+             : Status::Corruption("bits beyond the last layer");
 }
 
 Status CheckLeaf(const Page& leaf, uint64_t index, uint64_t size) {
   for (size_t i = 0; i < leaf.size(); ++i) {
     const Page::Entry row = leaf[i];
-    if (row.key.size() != sizeof(uint32_t) || row.external || row.value.size() != kRowBytes ||
-        RowNumber(row.key) / kRowsPerLeaf != index) {
+    RETURN_IF_ERROR(CheckRow(row.key, row.value, /*may_list=*/false, size));
+    if (row.external || RowNumber(row.key) / kRowsPerLeaf != index) {
       return Status::Corruption("a malformed or misplaced row of bits");
-    }
-    const uint64_t offset = RowNumber(row.key) * kRowBytes;
-    if (!AllZero(row.value.substr(std::clamp(size, offset, offset + kRowBytes) - offset))) {
-      return Status::Corruption("bits beyond the last layer");
     }
   }
   return Status::Ok();
@@ -134,8 +152,13 @@ PageId LeafOfBit(uint64_t collection, uint64_t bit) {
 }
 
 bool BitPages::Test(uint64_t bit) const {
-  const PageRef leaf =
-      UnlessMissed([&] { return view_.GetSparsePage(LeafOfBit(collection_, bit), IsAbsentLeaf); });
+  if (listed_) {
+    Page::Entry row;
+    RowBuffer buffer;
+    const PageRef leaf = tree().FindEntry(RowKey(bit / kRowBits).bytes(), &row);
+    return TestBit(Expand(row.value, &buffer), bit % kRowBits);
+  }
+  const PageRef leaf = UnlessMissed([&] { return view_.GetPage(LeafOfBit(collection_, bit)); });
   return FindRow(leaf.get(), bit / kRowBits).Has(bit);
 }
 
@@ -164,14 +187,21 @@ std::string BitPages::Read(uint64_t offset, uint64_t size) const {
 }
 
 void BitPages::ForEachRow(uint64_t first, uint64_t end, const VisitRow& visit) const {
-  const types::Tree tree(view_, collection_, types::TreeKind::kElements);
-  for (types::TreeCursor row = tree.LowerBound(RowKey(first / kRowBytes).bytes());
+  RowBuffer buffer;
+  for (types::TreeCursor row = tree().LowerBound(RowKey(first / kRowBytes).bytes());
        row.Valid() && RowNumber(row.key()) * kRowBytes < end; row.Next()) {
-    visit(RowNumber(row.key()) * kRowBytes, row.value());
+    if (listed_) view_.CountMade(kRowBytes - row.value().size());
+    visit(RowNumber(row.key()) * kRowBytes, Expand(row.value(), &buffer));
   }
 }
 
 Status BitPages::Check(uint64_t size) const {
+  if (listed_) {
+    for (types::TreeCursor row = tree().At(0); row.Valid(); row.Next()) {
+      RETURN_IF_ERROR(CheckRow(row.key(), row.value(), /*may_list=*/true, size));
+    }
+    return Status::Ok();
+  }
   const PageRef root = view_.GetPage(RootId(collection_));
   if (root == nullptr) return Status::Ok();
   if (root->leaf() || root->level() > kMaxLevel) return Status::Corruption("a malformed root");
@@ -179,10 +209,10 @@ Status BitPages::Check(uint64_t size) const {
 }
 
 bool WritableBitPages::Set(uint64_t bit) {
+  if (listed_) return SetListed(bit / kRowBits, bit % kRowBits);
   const PageId id = LeafOfBit(collection_, bit);
   PageRef leaf;
-  if (!UnlessMissed([&] { return leaf = txn_.GetSparsePage(id, IsAbsentLeaf), true; }))
-    return false;
+  if (!UnlessMissed([&] { return leaf = txn_.GetPage(id), true; })) return false;
   const uint64_t row = bit / kRowBits, bit_in_row = bit % kRowBits;
   const RowPlace place = FindRow(leaf.get(), row);
   if (place.Has(bit)) return false;
@@ -192,7 +222,7 @@ bool WritableBitPages::Set(uint64_t bit) {
     txn_.EditPage(id, engine::PatchValue(place.index, bit_in_row / 8, {&byte, 1}));
     return true;
   }
-  std::array<char, kRowBytes> value{};
+  RowBuffer value{};
   SetBit(value.data(), bit_in_row);
   const engine::InlineBytes entry = EncodeEntry(row, {value.data(), value.size()});
   txn_.EditPage(id, leaf == nullptr ? PageEdit{PageEdit::kCreate, 0, 0, entry}
@@ -202,12 +232,39 @@ bool WritableBitPages::Set(uint64_t bit) {
 }
 
 void WritableBitPages::Write(uint64_t offset, std::string_view bytes) {
+  const uint64_t unit = listed_ ? kRowBytes : kLeafBytes;
   while (!bytes.empty()) {
-    const std::string_view part = bytes.substr(0, kLeafBytes - offset % kLeafBytes);
-    RewriteLeaf(offset, part);
+    const std::string_view part = bytes.substr(0, unit - offset % unit);
+    listed_ ? RewriteRow(offset, part) : RewriteLeaf(offset, part);
     offset += part.size();
     bytes.remove_prefix(part.size());
   }
+}
+
+bool WritableBitPages::SetListed(uint64_t row, uint64_t bit) {
+  Page::Entry old;
+  RowBuffer buffer;
+  const PageRef leaf = tree().FindEntry(RowKey(row).bytes(), &old);
+  const std::string_view bytes = Expand(old.value, &buffer);
+  if (TestBit(bytes, bit)) return false;
+  char& byte = buffer[bit / 8] = bytes[bit / 8];
+  SetBit(&byte, bit % 8);
+  if (old.value.size() == kRowBytes) {
+    writable_tree().Patch(RowKey(row).bytes(), bit / 8, {&byte, 1});
+  } else {
+    writable_tree().Put(RowKey(row).bytes(), Compact(bytes));
+  }
+  return true;
+}
+
+void WritableBitPages::RewriteRow(uint64_t offset, std::string_view bytes) {
+  const RowKey key(offset / kRowBytes);
+  std::string row;
+  RowBuffer buffer;
+  const bool exists = tree().Get(key.bytes(), &row);
+  row = Compact(std::string(Expand(row, &buffer)).replace(offset % kRowBytes, bytes.size(), bytes));
+  if (!row.empty()) writable_tree().Put(key.bytes(), row);
+  if (row.empty() && exists) writable_tree().Erase(key.bytes());
 }
 
 void WritableBitPages::RewriteLeaf(uint64_t offset, std::string_view bytes) {

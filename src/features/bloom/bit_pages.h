@@ -4,10 +4,8 @@
 // The tree is a valid types::Tree, so cursors, COPY, reclaiming and `check` work on it. But its
 // pages never split: each covers a fixed range and has a number that follows from that range. A
 // probe therefore reads its leaf directly, and only a new row involves the branches. WritableTree
-// must not be used on it.
-//
-//   row    := number:be32 → kRowBytes bytes
-//   serial := level << 32 | (index of the page within its level + 1)          0 for the root
+// must not be used on it. A `listed` array is an ordinary tree instead, whose rows list their bits
+// while these are few. README.md has both formats.
 #pragma once
 
 #include <cstddef>
@@ -18,8 +16,7 @@
 #include <string_view>
 
 #include "base/status.h"
-#include "engine/core/txn.h"
-#include "engine/core/view.h"
+#include "types/tree/writable_tree.h"
 
 namespace metastore::bloom {
 
@@ -30,6 +27,7 @@ inline constexpr uint64_t kRowBytes = 256;
 inline constexpr uint64_t kRowsPerLeaf = 8;
 inline constexpr uint64_t kLeafBytes = kRowBytes * kRowsPerLeaf;
 inline constexpr uint64_t kChildrenPerBranch = 256;
+inline constexpr uint64_t kMaxListedBits = 32;
 
 inline bool AllZero(std::string_view bytes) {
   return bytes.find_first_not_of('\0') == std::string_view::npos;
@@ -49,11 +47,12 @@ class BitPages {
   static constexpr size_t kMaxPeekedBits = 32;
   using VisitRow = std::function<void(uint64_t offset, std::string_view bytes)>;
 
-  BitPages(const engine::View& view, uint64_t collection) : view_(view), collection_(collection) {}
+  BitPages(const engine::View& view, uint64_t collection, bool listed = false)
+      : view_(view), collection_(collection), listed_(listed) {}
 
   bool Test(uint64_t bit) const;
   // Tests several bits so that their waits for memory overlap, and leaves them in the processor's
-  // cache. It only peeks at the View: a bit whose page is not in memory appears to be 0.
+  // cache. A bit whose page is not in memory appears to be 0. Not for a listed array.
   void Peek(std::span<const uint64_t> bits, bool* values) const;
 
   std::string Read(uint64_t offset, uint64_t size) const;
@@ -64,20 +63,29 @@ class BitPages {
   Status Check(uint64_t size) const;
 
  protected:
+  types::Tree tree() const { return {view_, collection_, types::TreeKind::kElements}; }
+
   const engine::View& view_;
   const uint64_t collection_;
+  const bool listed_;
 };
 
 class WritableBitPages : public BitPages {
  public:
-  WritableBitPages(engine::Txn& txn, uint64_t collection) : BitPages(txn, collection), txn_(txn) {}
+  WritableBitPages(engine::Txn& txn, uint64_t collection, bool listed = false)
+      : BitPages(txn, collection, listed), txn_(txn) {}
 
   // False if it was set already.
   bool Set(uint64_t bit);
   void Write(uint64_t offset, std::string_view bytes);
 
  private:
-  // The bytes must lie within one leaf.
+  types::WritableTree writable_tree() const {
+    return {txn_, collection_, types::TreeKind::kElements};
+  }
+  bool SetListed(uint64_t row, uint64_t bit);
+  // The bytes must lie within one row or leaf.
+  void RewriteRow(uint64_t offset, std::string_view bytes);
   void RewriteLeaf(uint64_t offset, std::string_view bytes);
   // Records new rows of a leaf in the branches above it, which it creates as needed.
   void CountRows(uint64_t leaf, uint64_t rows);

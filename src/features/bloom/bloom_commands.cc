@@ -186,7 +186,7 @@ Status AddItems(WriteContext& ctx, std::string_view key, const Insertion& insert
   Status full;
   for (size_t i = 0; i < insertion.items.size() && full.ok(); ++i) {
     if (i % kPrefetchedItems == 0) {
-      PrefetchItems(ctx.txn(), filter->header().id, filter->shape(), insertion.items.subspan(i),
+      PrefetchItems(ctx.txn(), filter->header(), filter->shape(), insertion.items.subspan(i),
                     /*adds=*/true);
     }
     const Result<bool> is_new = filter->Add(insertion.items[i]);
@@ -226,7 +226,7 @@ Status MExists(ReadContext& ctx, Args args, resp::Writer& reply) {
   std::vector<bool> present(items.size());
   for (size_t i = 0; filter.ok() && i < items.size(); ++i) {
     if (i % kPrefetchedItems == 0) {
-      PrefetchItems(ctx.view(), filter->header().id, filter->shape(), items.subspan(i),
+      PrefetchItems(ctx.view(), filter->header(), filter->shape(), items.subspan(i),
                     /*adds=*/false);
     }
     present[i] = filter->Contains(items[i]);

@@ -12,8 +12,9 @@ namespace {
 // The bits of a filter in either form. It adds those that it tests to *probes.
 class Prober {
  public:
-  Prober(const engine::View& view, uint64_t id, std::string_view packed, uint64_t* probes)
-      : view_(view), id_(id), packed_(packed), probes_(*probes) {}
+  Prober(const engine::View& view, const types::CollectionHeader& header, std::string_view packed,
+         uint64_t* probes)
+      : view_(view), header_(header), packed_(packed), probes_(*probes) {}
 
   // The newest layer is the largest, so the search starts there.
   bool AnyContains(std::span<const Layer> layers, const ItemHash& hash) const {
@@ -29,7 +30,7 @@ class Prober {
     uint64_t probe = 0;
     while (found && probe < layer.hashes) {
       const uint64_t bit = hash.Bit(layer, probe++);
-      found = id_ == 0 ? TestBit(packed_, bit) : BitPages(view_, id_).Test(bit);
+      found = header_.spread() ? PagesOf(view_, header_).Test(bit) : TestBit(packed_, bit);
     }
     probes_ += probe;
     view_.CountSteps(probe);
@@ -37,7 +38,7 @@ class Prober {
   }
 
   const engine::View& view_;
-  const uint64_t id_;
+  const types::CollectionHeader& header_;
   const std::string_view packed_;
   uint64_t& probes_;
 };
@@ -65,13 +66,12 @@ std::string_view Filter::packed() const {
 }
 
 bool Filter::Contains(std::string_view item) {
-  return Prober(*view_, header_.id, packed(), &probes_)
-      .AnyContains(shape_.layers(), ItemHash(item));
+  return Prober(*view_, header_, packed(), &probes_).AnyContains(shape_.layers(), ItemHash(item));
 }
 
 std::string Filter::Read(uint64_t offset, uint64_t size) const {
   CHECK_LE(offset + size, shape_.bytes());
-  if (header_.spread()) return BitPages(*view_, header_.id).Read(offset, size);
+  if (header_.spread()) return PagesOf(*view_, header_).Read(offset, size);
   return std::string(packed().substr(offset, size));
 }
 
@@ -80,7 +80,7 @@ void Filter::ForEachSetRow(const BitPages::VisitRow& visit) const {
     if (!AllZero(row)) visit(offset, row.substr(0, shape_.bytes() - offset));
   };
   if (header_.spread()) {
-    return BitPages(*view_, header_.id).ForEachRow(0, shape_.bytes(), visit_if_set);
+    return PagesOf(*view_, header_).ForEachRow(0, shape_.bytes(), visit_if_set);
   }
   for (uint64_t offset = 0; offset < shape_.bytes(); offset += kRowBytes) {
     visit_if_set(offset, packed().substr(offset, kRowBytes));
@@ -109,6 +109,8 @@ void WritableFilter::Reshape(Shape shape) {
   if (header().spread()) return;
   if (shape_.bytes() <= types::kMaxPackedBytes) return packed_.resize(shape_.bytes());
   collection_.Spread();
+  const bool may_list = collection_.txn().machine_version() >= engine::kSmallWrites;
+  if (may_list && shape_.bytes() >= kMinListedBytes) collection_.header().traits = kListed;
   Pages().Write(0, std::exchange(packed_, {}));
 }
 
@@ -117,7 +119,7 @@ Result<bool> WritableFilter::Add(std::string_view item) {
   // Setting the bits of a layer that has space also tests them.
   const std::span<const Layer> layers = shape_.layers();
   const bool full = layers.back().full();
-  if (Prober(collection_.txn(), header().id, packed_, &probes_)
+  if (Prober(collection_.txn(), header(), packed_, &probes_)
           .AnyContains(full ? layers : layers.first(layers.size() - 1), hash)) {
     return false;
   }

@@ -17,6 +17,14 @@
 namespace metastore::bloom {
 
 inline constexpr types::Type kBloomType{9};
+// The trait of a filter whose BitPages are listed. From state machine 11, a filter gets it if it
+// has kMinListedBytes when it leaves its record. A constant of the state machine.
+inline constexpr uint8_t kListed = 0x02;
+inline constexpr uint64_t kMinListedBytes = 256 << 20;
+
+inline BitPages PagesOf(const engine::View& view, const types::CollectionHeader& header) {
+  return {view, header.id, header.traits == kListed};
+}
 
 // The shape in the record of a filter that is known to be sound.
 Shape StoredShape(const types::CollectionHeader& header, std::string_view rest);
@@ -68,7 +76,9 @@ class WritableFilter {
 
  private:
   explicit WritableFilter(types::WritableCollection collection);
-  WritableBitPages Pages() const { return {collection_.txn(), header().id}; }
+  WritableBitPages Pages() const {
+    return {collection_.txn(), header().id, header().traits == kListed};
+  }
   Status Grow();
   // False if all were set already.
   bool SetBits(const Layer& layer, const ItemHash& hash);

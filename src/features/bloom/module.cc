@@ -34,11 +34,11 @@ class BloomType final : public types::ModuleType {
     const Result<Shape> shape = Shape::Take(&rest, header.count);
     if (!shape.ok()) return Status::Corruption("a Bloom filter with " + shape.status().message());
     const bool packed = shape->bytes() <= types::kMaxPackedBytes;
-    if (header.traits != 0 || header.spread() == packed || header.unpaged() ||
+    if ((header.traits & ~kListed) != 0 || header.spread() == packed || header.unpaged() ||
         rest.size() != (packed ? shape->bytes() : 0)) {
       return Status::Corruption("a Bloom filter whose form does not match its size");
     }
-    return packed ? Status::Ok() : BitPages(view, header.id).Check(shape->bytes());
+    return packed ? Status::Ok() : PagesOf(view, header).Check(shape->bytes());
   }
 };
 

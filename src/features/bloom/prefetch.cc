@@ -13,10 +13,11 @@ constexpr size_t kMaxPrefetchedProbes = 32;
 
 }  // namespace
 
-void PrefetchItems(const engine::View& view, uint64_t id, const Shape& shape,
-                   std::span<const std::string_view> items, bool adds) {
+void PrefetchItems(const engine::View& view, const types::CollectionHeader& header,
+                   const Shape& shape, std::span<const std::string_view> items, bool adds) {
   const std::vector<Layer>& layers = shape.layers();
   if (items.size() < 2 || layers.back().bytes < kMinPrefetchedLayerBytes) return;
+  if (header.traits == kListed) return;
   items = items.first(std::min(items.size(), kPrefetchedItems));
   std::array<ItemHash, kPrefetchedItems> hashes;
   for (size_t i = 0; i < items.size(); ++i) hashes[i] = ItemHash(items[i]);
@@ -32,7 +33,7 @@ void PrefetchItems(const engine::View& view, uint64_t id, const Shape& shape,
     for (uint64_t probe = 0; probe < layers[n].hashes && count > 1; ++probe) {
       if (++rounds > kMaxPrefetchedProbes) return;
       for (size_t i = 0; i < count; ++i) bits[i] = searches[i].Bit(layers[n], probe);
-      BitPages(view, id).Peek(std::span(bits).first(count), values.data());
+      PagesOf(view, header).Peek(std::span(bits).first(count), values.data());
       size_t kept = 0;
       for (size_t i = 0; i < count; ++i) {
         searches[kept] = searches[i];

@@ -7,8 +7,7 @@
 #include <span>
 #include <string_view>
 
-#include "features/bloom/bit_pages.h"
-#include "features/bloom/shape.h"
+#include "features/bloom/filter.h"
 
 namespace metastore::bloom {
 
@@ -16,8 +15,8 @@ namespace metastore::bloom {
 inline constexpr size_t kPrefetchedItems = BitPages::kMaxPeekedBits;
 
 // Loads the bits that adding or testing the items will read into the processor's cache. It counts
-// as no work and never reads from the disk. `id` is 0 for a packed filter.
-void PrefetchItems(const engine::View& view, uint64_t id, const Shape& shape,
-                   std::span<const std::string_view> items, bool adds);
+// as no work and never reads from the disk.
+void PrefetchItems(const engine::View& view, const types::CollectionHeader& header,
+                   const Shape& shape, std::span<const std::string_view> items, bool adds);
 
 }  // namespace metastore::bloom

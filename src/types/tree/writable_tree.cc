@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/dry_run.h"
 #include "base/memory_budget.h"
+#include "engine/core/page_patch.h"
 
 namespace metastore::types {
 
@@ -106,6 +107,13 @@ void WritableTree::SetHead(std::string_view key, std::string_view head) {
   const size_t bytes =
       Edit(path.row.number, {PageEdit::kSetValue, path.row.index, 1, changed.Encode()});
   if (bytes > kMaxLeafBytes) SplitUpwards(path, End::kNone);
+}
+
+void WritableTree::Patch(std::string_view key, uint64_t offset, std::string_view bytes) {
+  Path path;
+  if (!Find(key, &path)) return;
+  CHECK(path.Holds(key));
+  Edit(path.row.number, engine::PatchValue(path.row.index, offset, bytes));
 }
 
 void WritableTree::Append(std::span<const Page::Entry> rows) {

@@ -35,6 +35,8 @@ class WritableTree : public Tree {
   bool Put(std::string_view key, std::string_view value, size_t head_bytes = 0);
   // Replaces the head of an external value, which must exist, and leaves the rest unread.
   void SetHead(std::string_view key, std::string_view head);
+  // Overwrites a part of a value, which must exist and not be external.
+  void Patch(std::string_view key, uint64_t offset, std::string_view bytes);
   // Puts rows in ascending order above all present keys, with one edit per leaf.
   void Append(std::span<const engine::Page::Entry> rows);
   // False if there is no such row.

@@ -56,6 +56,20 @@ TEST_F(BloomTest, AHugeFilterCostsWhatItStores) {
   EXPECT_TRUE(txn_.table(engine::Family::kData).empty());
 }
 
+TEST_F(BloomTest, ABitOfAYoungFilterForABillionItemsTakesAFewBytes) {
+  constexpr int kItems = 2000, kHashes = 11;
+  Run({"BF.RESERVE", "f", "0.001", "1000000000"});
+  const int64_t empty = types::LogicalBytes(txn_);
+  for (int i = 0; i < kItems; i += 100) Run(WithItems({"BF.MADD", "f"}, i, i + 100));
+  EXPECT_LE(types::LogicalBytes(txn_) - empty, kItems * kHashes * 8);
+  EXPECT_LT(txn_.table(engine::Family::kData).size(), kItems * kHashes / 100u);
+  Run({"COPY", "f", "copy"});
+  EXPECT_EQ(DigestOf("copy"), DigestOf("f"));
+  const resp::Value found = Run(WithItems({"BF.MEXISTS", "copy"}, kItems - 50, kItems + 70));
+  EXPECT_EQ(std::ranges::count(found.children, Int(1)), 50);
+  EXPECT_EQ(Damage("copy"), "");
+}
+
 TEST_F(BloomTest, DumpRefusesAHugeFilterWithoutReadingIt) {
   Run({"BF.INSERT", "f", "CAPACITY", "6000000000", "ITEMS", "a"});
   const uint64_t before = txn_.work();

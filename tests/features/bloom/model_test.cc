@@ -121,10 +121,10 @@ TEST_F(BloomTest, FiltersMatchPlainBitmapsThroughGrowthAndRollbacks) {
 }
 
 // The range widens, so that the root gains one level after another.
-TEST_F(BloomTest, PagesMatchAMapOfBytesAtEveryHeight) {
-  constexpr uint64_t kId = 77, kSize = uint64_t{8} << 30;
+void ComparePagesWithAMapOfBytes(engine::Txn& txn, uint64_t id, bool listed) {
+  constexpr uint64_t kSize = uint64_t{8} << 30;
   Random random(Seed());
-  bloom::WritableBitPages pages(txn_, kId);
+  bloom::WritableBitPages pages(txn, id, listed);
   std::map<uint64_t, char> model;
   for (const uint64_t range : {uint64_t{20'000}, uint64_t{3} << 20, kSize - 6000}) {
     for (int step = 0; step < 100 * Rounds(); ++step) {
@@ -150,7 +150,7 @@ TEST_F(BloomTest, PagesMatchAMapOfBytesAtEveryHeight) {
       ASSERT_EQ(pages.Read(offset, 70), expected);
     }
     const types::TreeKind kinds[] = {types::TreeKind::kElements};
-    ASSERT_EQ(types::CheckTrees(txn_, kId, kinds, true).message(), "");
+    ASSERT_EQ(types::CheckTrees(txn, id, kinds, true).message(), "");
     ASSERT_EQ(pages.Check(kSize).message(), "");
   }
   std::map<uint64_t, char> stored;
@@ -161,6 +161,31 @@ TEST_F(BloomTest, PagesMatchAMapOfBytesAtEveryHeight) {
   });
   std::erase_if(model, [](const auto& byte) { return byte.second == 0; });
   EXPECT_TRUE(stored == model);
+}
+
+TEST_F(BloomTest, PagesMatchAMapOfBytesAtEveryHeight) {
+  ComparePagesWithAMapOfBytes(txn_, 77, /*listed=*/false);
+  ComparePagesWithAMapOfBytes(txn_, 78, /*listed=*/true);
+}
+
+TEST_F(BloomTest, AListedRowBecomesABitmapAsItFills) {
+  bloom::WritableBitPages pages(txn_, 77, /*listed=*/true);
+  const types::Tree tree(txn_, 77, types::TreeKind::kElements);
+  std::string expected(bloom::kRowBytes, '\0');
+  for (uint64_t count = 1; count <= 2 * bloom::kMaxListedBits; ++count) {
+    const uint64_t bit = count * 997 % (8 * bloom::kRowBytes);
+    ASSERT_TRUE(pages.Set(bit));
+    ASSERT_FALSE(pages.Set(bit));
+    bloom::SetBit(expected.data(), bit);
+    ASSERT_EQ(pages.Read(0, bloom::kRowBytes), expected);
+    ASSERT_EQ(tree.At(0).value_size(),
+              count <= bloom::kMaxListedBits ? 2 * count : bloom::kRowBytes);
+  }
+  pages.Write(0, std::string(bloom::kRowBytes, '\0'));
+  EXPECT_EQ(tree.size(), 0u);
+  types::WritableTree(txn_, 77, types::TreeKind::kElements)
+      .Put(FromHex("00000000"), FromHex("00020001"));
+  EXPECT_EQ(pages.Check(bloom::kRowBytes).message(), "a malformed or misplaced row of bits");
 }
 
 TEST_F(BloomTest, FalsePositivesStayNearTheErrorRate) {
