@@ -88,14 +88,23 @@ class SnapshotView final : public View {
     struct Pinned {
       std::shared_ptr<const SharedSnapshot> snapshot;  // keeps the database open
       rocksdb::PinnableSlice value;
+      std::unique_ptr<rocksdb::Iterator> unflushed;
       std::string_view bytes;
     };
     const auto pinned = std::make_shared<Pinned>();
     pinned->snapshot = shared_;
-    if (!shared_->database().Get(shared_->read_options(), family, key, &pinned->value)) {
+    // Get would copy a value out of the memtable, whereas an iterator points into it.
+    const Database& database = shared_->database();
+    rocksdb::ReadOptions options = shared_->read_options();
+    options.read_tier = rocksdb::kMemtableTier;
+    options.max_skippable_internal_keys = 16;  // after which it is invalid
+    pinned->unflushed.reset(database.db()->NewIterator(options, database.family(family)));
+    pinned->unflushed->Seek(ToSlice(key));
+    const bool unflushed = pinned->unflushed->Valid() && ToView(pinned->unflushed->key()) == key;
+    if (!unflushed && !database.Get(shared_->read_options(), family, key, &pinned->value)) {
       return nullptr;
     }
-    pinned->bytes = ToView(pinned->value);
+    pinned->bytes = ToView(unflushed ? pinned->unflushed->value() : pinned->value);
     return {pinned, &pinned->bytes};
   }
   PageRef GetPage(const PageId& id) const override { return FindPage(id, std::nullopt); }

@@ -72,10 +72,18 @@ TEST(PageReadsTest, APinnedValueOutlivesItsViewAndLaterWrites) {
   const PinnedBytes gathered = engine->txn().Pin(Family::kData, "row");
   engine->Commit();
   const PinnedBytes unflushed = engine->NewView(0)->Pin(Family::kData, "row");
+  // Neither reader has a copy of its own.
+  EXPECT_EQ(engine->NewView(0)->Pin(Family::kData, "row")->data(), unflushed->data());
+  EXPECT_EQ(engine->NewView(0)->Pin(Family::kData, "ro"), nullptr);
   ASSERT_TRUE(engine->Flush().ok());
   const PinnedBytes flushed = engine->NewView(0)->Pin(Family::kData, "row");
+  const auto before = engine->NewView(0);
+  engine->txn().Put(Family::kData, "row", "newer");
+  engine->Commit();
+  EXPECT_EQ(*engine->NewView(0)->Pin(Family::kData, "row"), "newer");
   engine->txn().Delete(Family::kData, "row");
   engine->Commit();
+  EXPECT_TRUE(*before->Pin(Family::kData, "row") == value);
   engine->DropCaches();
 
   EXPECT_EQ(engine->NewView(0)->Pin(Family::kData, "row"), nullptr);
