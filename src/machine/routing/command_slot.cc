@@ -125,12 +125,6 @@ bool IsReadable(const engine::View& view, const CommandSpec& spec, Args args) {
          shows_keys(engine::ReadClusterSettings(view).change_stream);
 }
 
-int SlotOfCommand(Args args, commands::CommandFinder find, std::string_view stream_key) {
-  Demand demand(find, stream_key);
-  demand.Add(args);
-  return demand.slot();
-}
-
 int SlotOfItem(const replica::Item& item, commands::CommandFinder find,
                std::string_view stream_key) {
   Demand demand(find, stream_key);

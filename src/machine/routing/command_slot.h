@@ -66,9 +66,7 @@ class Demand {
 // Whether the View shows all keys of a read. It may read the cluster's options from the View.
 bool IsReadable(const engine::View& view, const commands::CommandSpec& spec, commands::Args args);
 
-// Demand::slot of one command with its prefixes, and of a kWrite, kRead or kTransaction.
-int SlotOfCommand(commands::Args args, commands::CommandFinder find,
-                  std::string_view stream_key = {});
+// Demand::slot of a kWrite, kRead or kTransaction.
 int SlotOfItem(const replica::Item& item, commands::CommandFinder find,
                std::string_view stream_key = {});
 

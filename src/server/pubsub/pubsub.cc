@@ -176,11 +176,6 @@ size_t PubSub::SendTo(const Channel& channel, const engine::Origin& origin,
   return bytes;
 }
 
-size_t PubSub::Send(Session* session, std::string_view channel, std::string_view message) {
-  const std::initializer_list<std::string_view> parts = {"message", channel, message};
-  return Push(session, engine::Origin(), Encode(2, parts), Encode(3, parts));
-}
-
 size_t PubSub::Handle(const Event& event) {
   if (clients_.empty()) return 0;
   if (event.kind == EventKind::kLost) {

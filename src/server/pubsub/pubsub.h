@@ -53,9 +53,6 @@ class PubSub : public EventListener {
       std::function<bool(const Session& session, ChannelKind kind, std::string_view channel)>;
   std::vector<Session*> SubscribersWithout(const MayListen& may_listen) const;
 
-  // A message for a subscriber alone, as if it had come on that channel.
-  size_t Send(Session* session, std::string_view channel, std::string_view message);
-
   size_t Handle(const engine::Event& event) override;
 
  private:

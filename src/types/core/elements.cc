@@ -99,8 +99,6 @@ engine::InlineBytes ElementKey(std::string_view name) {
   return key;
 }
 
-void AppendElementKey(std::string_view name, std::string* key) { key->append(ElementKey(name)); }
-
 std::string_view ElementName(std::string_view key) {
   CHECK_GE(key.size(), kRowHead);
   return key.substr(kRowHead);

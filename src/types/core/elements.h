@@ -192,7 +192,6 @@ Status CheckElements(
 
 // The key of an element in the Rows of a spread set, hash or sorted set, and the reverse.
 engine::InlineBytes ElementKey(std::string_view name);
-void AppendElementKey(std::string_view name, std::string* key);
 std::string_view ElementName(std::string_view key);
 
 // For a detached row of a sorted set's scores. The member stays if it has been added again.
