@@ -213,7 +213,8 @@ Status RotatePassword(Members members, const Rotation& rotation) {
 int RunRotate(CommandLine* line) {
   Rotation rotation;
   std::string kind;
-  line->Add("--for USER", Into(&rotation.user), "whose password it is (default)");
+  line->Add("--for USER", Into(&rotation.user),
+            "the user whose password changes, if not \"default\"");
   line->Add("--overlap SECONDS", Into(&rotation.overlap_s),
             "how long both passwords work, for the applications to switch (60)");
   line->Add("--bundle DIR", Into(&rotation.bundle), "also update the directory that init wrote");

@@ -100,7 +100,7 @@ void PrintOutcome(cutover::Outcome outcome, const std::string& command, const st
                   "  {} --rollback\n"
                   "That stops the cluster's writes and brings the source up to date. The pause is "
                   "short if the\n"
-                  "source is a standby, which this command arranges with --standby, also later.",
+                  "source is a standby (see --standby).",
                   target, command));
 }
 

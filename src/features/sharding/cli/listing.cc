@@ -55,7 +55,7 @@ Status ListShards(ClusterLinks* links) {
     if (failure.ok()) failure = state.status();
   }
   const size_t pending = PendingSlots(links->map()).size();
-  if (pending > 0) PrintLine(fmt::format("Orders have yet to move {} slots.", pending));
+  if (pending > 0) PrintLine(fmt::format("{} slots have yet to move.", pending));
   if (links->map().detached) PrintLine("This shard is detached; run metaStore shard attach.");
   return failure.ok() ? CheckNoOpenGiveUp(links->map()) : failure;
 }

@@ -145,7 +145,7 @@ Status CarryOut(ClusterLinks* links, const std::vector<Transfer>& plan,
 Status CheckArrived(const shards::ShardMap& map, const std::vector<Transfer>& plan) {
   for (const Transfer& transfer : plan) {
     if (map.SlotsOf(transfer.to).ContainsAll(transfer.slots)) continue;
-    return Status::InvalidArgument("an order was cancelled or replaced before its slots had moved");
+    return Status::InvalidArgument("a move was cancelled or replaced before it had finished");
   }
   return Status::Ok();
 }
@@ -161,7 +161,7 @@ Status AwaitEarlierOrders(ClusterLinks* links, bool is_dry_run,
                           const SlotSet& slots = SlotSet::All()) {
   const SlotSet pending = PendingSlots(links->map(), slots);
   if (pending.empty()) return Status::Ok();
-  PrintLine(fmt::format("Earlier orders have yet to move {} slots; {}.", pending.size(),
+  PrintLine(fmt::format("Earlier moves have {} slots left; {}.", pending.size(),
                         is_dry_run ? "this plan does not include them" : "waiting for them"));
   if (is_dry_run) return Status::Ok();
   const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, pending);
@@ -256,8 +256,8 @@ Status Cancel(ClusterLinks* links, bool is_dry_run) {
   RETURN_IF_ERROR(LoadDirectory(links));
   const size_t pending = PendingSlots(links->map()).size();
   if (!is_dry_run) RETURN_IF_ERROR(Ask(links, kFirstShard, {"SHARD", "CANCEL"}).status());
-  PrintLine(fmt::format("{} the orders for {} slots. Slots that have moved stay where they are.",
-                        is_dry_run ? "Would withdraw" : "Withdrew", pending));
+  PrintLine(fmt::format("{} the moves of {} slots. Slots that have moved stay where they are.",
+                        is_dry_run ? "Would cancel" : "Cancelled", pending));
   return Status::Ok();
 }
 

@@ -37,7 +37,7 @@ constexpr int64_t kMaxBackoffMs = 5000;
 constexpr int64_t kOfferTimeoutMs = 1000;
 // After this long, one side of a move no longer waits for the other.
 constexpr int64_t kSilenceMs = 2000;
-constexpr char kWithdrawn[] = "the order was withdrawn";
+constexpr char kWithdrawn[] = "the move was cancelled";
 
 // A freeze spans a read and a write here, and the last steps and Prepare at the target.
 int64_t ExtraFreezeMs(Port& port, ShardId to) {
