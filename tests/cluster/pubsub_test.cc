@@ -154,7 +154,7 @@ TEST(PubSubTest, ClientsAreToldOfChangesThatOtherNodesTookAlsoAfterTheDeathOfThe
       ASSERT_TRUE(writer.Run({"SET", key, "later"}).ok());
       expect_told(key);
     }
-    ASSERT_FALSE(reader.Run({"SET", "brief", "v", "PX", "500"}).failed());
+    ASSERT_FALSE(reader.Run({"SET", "brief", "v", "PX", "2000"}).failed());
     ASSERT_FALSE(reader.Run({"GET", "brief"}).failed());
     expect_told("brief");
   }

@@ -46,8 +46,9 @@ async function ioredis(host, port) {
   for await (const keys of redis.scanStream({ match: 's:*', count: 100 })) keys.forEach((k) => found.add(k));
   assert.strictEqual(found.size, KEYS);
 
-  await redis.set('e', 'x', 'PX', 150);
+  await redis.set('e', 'x', 'PX', 600000);
   assert((await redis.pttl('e')) > 0);
+  await redis.pexpire('e', 150);
   await until(null, () => redis.get('e'));
 
   // Many commands at once on several connections: every reply comes to its own command.

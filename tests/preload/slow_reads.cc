@@ -72,7 +72,7 @@ void Wait(Control* control, size_t bytes) {
   }
   // Background work must not take a hang that is meant for a command.
   const bool in_background =
-      thread.starts_with("rocksdb") || thread == "jobs" || thread == "worker";
+      thread.starts_with("rocksdb") || thread == "jobs" || thread == "worker" || thread == "search";
   int64_t hangs = in_background ? 0 : control->hang_next.load();
   if (hangs > 0 && control->hang_next.compare_exchange_strong(hangs, hangs - 1)) {
     const int64_t releases = control->releases;
