@@ -91,21 +91,21 @@ class SnapshotView final : public View {
       std::unique_ptr<rocksdb::Iterator> unflushed;
       std::string_view bytes;
     };
-    const auto pinned = std::make_shared<Pinned>();
-    pinned->snapshot = shared_;
-    // Get would copy a value out of the memtable, whereas an iterator points into it.
+    const auto pin = std::make_shared<Pinned>();
+    pin->snapshot = shared_;
+    // Get would copy a value out of the memtable, whereas an iterator points into it. The iterator
+    // must not walk far over deleted rows. No caller asks for a row of a dead range.
     const Database& database = shared_->database();
     rocksdb::ReadOptions options = shared_->read_options();
     options.read_tier = rocksdb::kMemtableTier;
-    options.max_skippable_internal_keys = 16;  // after which it is invalid
-    pinned->unflushed.reset(database.db()->NewIterator(options, database.family(family)));
-    pinned->unflushed->Seek(ToSlice(key));
-    const bool unflushed = pinned->unflushed->Valid() && ToView(pinned->unflushed->key()) == key;
-    if (!unflushed && !database.Get(shared_->read_options(), family, key, &pinned->value)) {
-      return nullptr;
-    }
-    pinned->bytes = ToView(unflushed ? pinned->unflushed->value() : pinned->value);
-    return {pinned, &pinned->bytes};
+    options.max_skippable_internal_keys = 16;
+    options.ignore_range_deletions = true;
+    pin->unflushed.reset(database.db()->NewIterator(options, database.family(family)));
+    pin->unflushed->Seek(ToSlice(key));
+    const bool found = pin->unflushed->Valid() && ToView(pin->unflushed->key()) == key;
+    if (!found && !database.Get(shared_->read_options(), family, key, &pin->value)) return nullptr;
+    pin->bytes = ToView(found ? pin->unflushed->value() : pin->value);
+    return {pin, &pin->bytes};
   }
   PageRef GetPage(const PageId& id) const override { return FindPage(id, std::nullopt); }
   PageRef GetPageForKey(const PageId& id, std::string_view key) const override {

@@ -1,5 +1,6 @@
 // What reads of pages and large values decode, and what they leave in the caches.
 #include <gtest/gtest.h>
+#include <rocksdb/perf_context.h>
 
 #include <memory>
 #include <string>
@@ -62,6 +63,31 @@ TEST(PageReadsTest, APointLookupDecodesFewLeavesOnceThePageCacheIsFull) {
   uint64_t excerpts = 0;
   while (excerpts < kLeaves && !is_decoded(kLeaves - 1)) ++excerpts;
   EXPECT_LT(excerpts, PageCache::kMissesPerWantedLeaf);
+}
+
+TEST(PageReadsTest, PinningAFlushedValueDoesNotWalkTheDeletedRowsAfterIt) {
+  for (const bool as_range : {true, false}) {
+    const ScratchDirectory scratch;
+    const std::unique_ptr<Engine> engine = std::move(*Engine::Open({.directory = scratch.path()}));
+    Txn& txn = engine->txn();
+    txn.Put(Family::kData, "a", "value");
+    engine->Commit();
+    ASSERT_TRUE(engine->Flush().ok());
+    for (int i = 0; i < 2000; ++i) txn.Put(Family::kData, "b" + std::to_string(i), "dead");
+    engine->Commit();
+    if (as_range) txn.DeleteDeadRange(Family::kData, "b", "c");
+    for (int i = 0; i < 2000 && !as_range; ++i) txn.Delete(Family::kData, "b" + std::to_string(i));
+    engine->Commit();
+
+    const auto view = engine->NewView(0);
+    const rocksdb::PerfLevel level = rocksdb::GetPerfLevel();
+    rocksdb::SetPerfLevel(rocksdb::kEnableCount);
+    rocksdb::get_perf_context()->Reset();
+    EXPECT_EQ(*view->Pin(Family::kData, "a"), "value");
+    EXPECT_GT(rocksdb::get_perf_context()->seek_on_memtable_count, 0u);
+    EXPECT_LT(rocksdb::get_perf_context()->next_on_memtable_count, 100u);
+    rocksdb::SetPerfLevel(level);
+  }
 }
 
 TEST(PageReadsTest, APinnedValueOutlivesItsViewAndLaterWrites) {
