@@ -21,6 +21,9 @@ CXXFLAGS_release := -O2 -g1 -fno-plt
 CXXFLAGS_asan := -O1 -g1 -fsanitize=address,undefined -fno-sanitize=null,alignment -fno-sanitize-recover=all \
 	-fno-omit-frame-pointer
 CXXFLAGS_tsan := -O1 -g1 -fsanitize=thread
+# With sanitizers, g++ reports std::optional values as uninitialized that are not.
+CXXFLAGS_asan += -Wno-maybe-uninitialized
+CXXFLAGS_tsan += -Wno-maybe-uninitialized
 # Without optimization, g++ does not see that a failed CHECK never returns.
 CXXFLAGS_tsan0 := -O0 -g1 -fsanitize=thread -Wno-return-type
 # libFuzzer is clang's.
