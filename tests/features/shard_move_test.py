@@ -109,7 +109,7 @@ class SlotMoveTest(unittest.TestCase):
             pipeline.execute_command(*command)
         pipeline.execute()
         keys = self.source.execute_command("KEYS", tag + "*")
-        self.assertEqual(len(keys), 18)
+        self.assertEqual(len(keys), 19)
         before = describe(self.source, keys)
         for to, owner in (1, self.target), (0, self.source):
             self.cluster.move(0, 99, to)
