@@ -97,9 +97,10 @@ def render(figures: dict[str, Any], page: Page) -> None:
     rows, copied, imported = figures["writes"], figures["backup"], figures["import"]
     page.heading("ONCE, locks and the change stream")
     page.text(f"""Fifty clients write {SET.size}-byte values to the leader of three nodes.
-        [ONCE](../using/retries.md) tokens have 36 bytes; their later removal is not included. Each
-        [lock](../using/locks.md) is uncontended, and is acquired and released in one pipeline,
-        which counts as two requests. The [change stream](../using/change-stream.md) is limited to
+        [ONCE](../using/coordination.md#safe-retries) tokens have 36 bytes; their later removal is
+        not included. Each [lock](../using/coordination.md#locks) is uncontended, and is acquired
+        and released in one pipeline, which counts as two requests. The
+        [change stream](../using/messaging.md#change-stream) is limited to
         {STREAM_LENGTH:,} entries, so that the figures include its trimming.""")
     page.table(["Load", *(title for depth in DEPTHS
                           for title in (f"Requests/s, pipeline of {depth}", "Relative to SET"))],

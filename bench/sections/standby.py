@@ -82,8 +82,8 @@ def run(setup: Setup) -> dict[str, Any]:
 def render(figures: dict[str, Any], page: Page) -> None:
     rows, behind = figures["rows"], figures["lag"]
     page.text(f"""Fifty clients write {SET.size}-byte values to the leader of three nodes. {REDIS}
-        without persistence follows another node as a [standby](../operating/standby.md). It shares
-        the cores with the nodes, so the ratio includes its own work.""")
+        without persistence follows another node as a [standby](../operating/backup.md#standbys).
+        It shares the cores with the nodes, so the ratio includes its own work.""")
     page.table(["Pipeline", "Requests/s without a standby", "With one", "Ratio"],
                [[*row, row[2] / row[1]] for row in rows])
     page.text("""The lag is the time from a write's acknowledgement until a read on the standby
