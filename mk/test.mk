@@ -2,7 +2,8 @@
 
 # Neither RocksDB nor libstdc++ is instrumented: what they do for each other looks like a race.
 # A server must exit at its first report, because the cluster tests do not search its log.
-export TSAN_OPTIONS ?= suppressions=tests/support/tsan.supp:ignore_noninstrumented_modules=1:halt_on_error=1
+# The path is absolute, because some tests start servers in other directories.
+export TSAN_OPTIONS ?= suppressions='$(CURDIR)/tests/support/tsan.supp':ignore_noninstrumented_modules=1:halt_on_error=1
 .PHONY: test unit asan tsan unit-binaries run-unit cluster-test torture compat-test sim
 unit-binaries: $(UNIT_TESTS:%=$(BUILD)/tests/%_test)
 # As many at once as there are jobs, the longest first; what one prints comes whole at its end.
