@@ -1,4 +1,4 @@
-# Three nodes on one machine. Create the two secret files first: see docs/operating/installing.md.
+# Three nodes on one machine. Create the two secret files first: see docs/operating/installing.md#compose.
 name: metastore
 
 x-node: &node
