@@ -528,12 +528,13 @@ INSTANTIATE_TEST_SUITE_P(KnownLog, KnownLogScenarioTest, testing::ValuesIn(Scena
 
 TEST(KnownLogTest, TheScenariosApplyEveryReleasedKindOfItem) {
   std::set<ItemKind> kinds;
-  for (const char* name : {"upgrade", "live_import", "verdicts", "indexes", "slot_moves"}) {
+  for (const char* name :
+       {"upgrade", "live_import", "verdicts", "indexes", "slot_moves", "link_secret"}) {
     ScenarioRun run(kNewestReleased);
     run.Play(FileText(kScenarios + std::string(name) + ".txt"));
     kinds.insert(run.kinds().begin(), run.kinds().end());
   }
-  EXPECT_EQ(kinds.size(), 25u);
+  EXPECT_EQ(kinds.size(), 26u);
 }
 
 }  // namespace

@@ -4,6 +4,6 @@
 
 namespace metastore::server {
 
-inline constexpr int kNewestReleased = 10;
+inline constexpr int kNewestReleased = 11;
 
 }  // namespace metastore::server
