@@ -3,6 +3,7 @@
 A command is a line of a fenced block that starts with "$ ". The lines below it are its expected
 output, in which "…" matches anything. A command that starts a server keeps running, as in a
 terminal of its own. A client or server command without the "$ " is an error, so none is missed.
+Two examples of the manual run here too, because they need the same local clusters.
 """
 
 import contextlib
@@ -42,6 +43,11 @@ def commands(markdown):
         for step in re.split(r"^ *\$ ", block.replace("\\\n", " "), flags=re.M)[1:]:
             command, *output = step.splitlines()
             yield command, [line.strip() for line in output if line.strip()]
+
+
+def first_block(page, heading):
+    section = (ROOT / "docs" / page).read_text(encoding="utf-8").split(heading + "\n", 1)[1]
+    return re.search(r"^```\w*\n(.*?)^```", section, re.M | re.S)[1]
 
 
 def shows(output, expected):
@@ -129,6 +135,33 @@ class ReadmeTest(unittest.TestCase):
 
     def test_the_commands_of_the_tour_work_in_order(self):
         self.run_page(TOUR, ("make run", "curl", "ft.search", "--join", "make shards"))
+
+    def test_the_example_of_retries_and_locks_gets_its_replies(self):
+        block = first_block("using/coordination.md", "conditional writes")
+        steps = re.findall(r"^> (.*)\n(.*)", block, re.M)
+        self.assertEqual(2 * len(steps), len(block.splitlines()))
+        self.shell("make cluster")
+        for command, reply in steps:
+            self.assertEqual(self.shell(f"command redis-cli --no-raw {command}").strip(), reply)
+        self.shell("make stop-cluster")
+
+    def test_the_example_of_a_backup_of_shards_restores_every_key(self):
+        block = first_block("operating/sharding.md", "## Backups")
+        # The page gives shard N the addresses 10.0.N.x.
+        block = re.sub(r"10\.0\.(\d)\.\d+:6379", lambda m: f"{HOST}:{6379 + int(m[1])}", block)
+        backup, restore, attach = ("./" + line for line in block.splitlines())
+        numbers = [str(number) for number in range(30)]
+        for_each_key = f"for n in {' '.join(numbers)}; do command redis-cli -c %s; done"
+        self.shell("make shards")
+        self.shell(for_each_key % "set $n $n")
+        self.shell(backup)
+        self.shell("make stop-cluster")
+        self.shell(restore)
+        for shard in range(3):
+            self.start_server(f"./metaStore --data-dir restored/shard-{shard} --cluster-enabled yes"
+                              f" --port {shard + 1}2380 --redis-port {6379 + shard}", [])
+        self.shell(attach)
+        self.assertEqual(self.shell(for_each_key % "get $n").split(), numbers)
 
     def test_make_cluster_fails_and_cleans_up_when_a_port_is_taken(self):
         with socket.create_server((HOST, 6380)):
