@@ -30,7 +30,7 @@ help-all: help
 	@echo "make tsan-short    some cluster tests against a server with TSan"
 	@echo "make without-test  build and run the server without each feature"
 	@echo "make test-random   unit, cluster and client tests with new random seeds"
-	@echo "make upgrade-test  build the three releases and upgrade three nodes from each under load"
+	@echo "make upgrade-test  build the four releases and upgrade three nodes from each under load"
 	@echo "make browser-test  the status page in Chromium"
 	@echo "make alerts-test   the alert rules and dashboard queries, with promtool"
 	@echo "make arm64-test    cross-build for arm64; golden logs and a mixed cluster under qemu-user"

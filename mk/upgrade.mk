@@ -4,7 +4,8 @@
 RELEASE_6639289 ?= build/released-6639289/metaStore
 RELEASE_1ced316 ?= build/released-1ced316/metaStore
 RELEASE_d54eab06 ?= build/released-d54eab06/metaStore
-RELEASES = $(RELEASED_METASTORE) $(RELEASE_1ced316) $(RELEASE_d54eab06)
+RELEASE_11332d48 ?= build/released-11332d48/metaStore
+RELEASES = $(RELEASED_METASTORE) $(RELEASE_1ced316) $(RELEASE_d54eab06) $(RELEASE_11332d48)
 # The binary that a single run upgrades from.
 export RELEASED_METASTORE ?= $(RELEASE_6639289)
 
@@ -19,6 +20,7 @@ fixtures-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/upgrade/fixtures_test.py -v
 	$(PYTHON_TEST) tests/upgrade/version9_fixtures_test.py -v
 	$(PYTHON_TEST) tests/upgrade/version10_fixtures_test.py -v
+	$(PYTHON_TEST) tests/upgrade/version11_fixtures_test.py -v
 	$(PYTHON_TEST) tests/upgrade/wedged_test.py -v
 	$(PYTHON_TEST) tests/upgrade/sharding_test.py -v
 
@@ -30,10 +32,12 @@ upgrade-test: test-deps
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/mixed_commands_test.py
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/module_rules_test.py
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
+	RELEASED_METASTORE=$(RELEASE_11332d48) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
 	for released in $(RELEASES); do export RELEASED_METASTORE=$$released; \
 	  $(PYTHON_TEST) tests/upgrade/rolling_test.py && \
 	  $(PYTHON_TEST) tests/upgrade/sharding_test.py ShardingTest.convert_running_cluster || exit; done
 
+# The fixtures of 0.4.0 need the package datefudge.
 upgrade-fixtures: test-deps
 	+@$(AGAIN) $(RELEASES)
 	$(PYTHON_TEST) tests/upgrade/make_fixtures.py
@@ -42,3 +46,5 @@ upgrade-fixtures: test-deps
 	$(patsubst METASTORE=%,METASTORE=$(RELEASE_d54eab06),$(PYTHON_TEST)) \
 	  tests/upgrade/make_version10_fixtures.py
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/make_wedged_fixture.py
+	$(patsubst METASTORE=%,METASTORE=$(RELEASE_11332d48),$(PYTHON_TEST)) \
+	  tests/upgrade/make_version11_fixtures.py

@@ -18,7 +18,7 @@ from backup_support import await_backup  # noqa: E402
 from shard_support import Sharded, plain  # noqa: E402
 
 
-def record(archive, layout):
+def record(archive, layout, state):
     """Adds the files of a "single" node or of a "sharded" cluster, and returns what they hold."""
     binary, expected = metastore_binary(), {}
     with Nodes() as running:
@@ -32,7 +32,7 @@ def record(archive, layout):
             nodes, connect = [group[0] for group in cluster.groups], cluster.client
         else:
             nodes = [running.single(binary, root / "node", options)]
-            version10.create_index(nodes[0])
+            state.create_index(nodes[0])
 
             def connect():
                 return plain(nodes[0])
@@ -41,8 +41,8 @@ def record(archive, layout):
             for shard, node in enumerate(nodes):
                 archive.add(node.data, f"{layout}/{name}/{shard}")
 
-        version10.write(connect(), "flushed")
-        expected["flushed"] = version10.describe(nodes)
+        state.write(connect(), "flushed")
+        expected["flushed"] = state.describe(nodes)
         output_of([binary, "backup", "--url", f"redis://{HOST}:{nodes[0].port}",
                    "--output", root / "backup"])
         for node in nodes:
@@ -51,14 +51,14 @@ def record(archive, layout):
         add_directories("stopped")
 
         nodes[:] = [running.restart(node) for node in nodes]
-        until(lambda: version10.describe(nodes) == expected["flushed"], ignoring=redis.RedisError)
+        until(lambda: state.describe(nodes) == expected["flushed"], ignoring=redis.RedisError)
         if layout == "sharded":
             cluster.groups = [[node] for node in nodes]
-        version10.write(connect(), "tail")
+        state.write(connect(), "tail")
         version10.kill_a_script(nodes[0])
         if layout == "sharded":
             cluster.move(3300, 3300, 0)
-        expected["with_tail"] = version10.describe(nodes)
+        expected["with_tail"] = state.describe(nodes)
         for node in nodes:
             applied = int(info(node, "raft_applied_index"))
             until(lambda: plain(node).info("persistence")["log_archive_index"] >= applied)
@@ -71,13 +71,15 @@ def record(archive, layout):
     return expected
 
 
-def main():
-    with tarfile.open(FIXTURES / "version10.tar.xz", "w:xz") as archive:
+def write_fixtures(state):
+    """`state` is the module that writes and describes the data. The files are named after it."""
+    path = FIXTURES / state.__name__
+    with tarfile.open(path.with_suffix(".tar.xz"), "w:xz") as archive:
         archive.dereference = True
-        expected = {layout: record(archive, layout) for layout in ("single", "sharded")}
-    (FIXTURES / "version10.json").write_text(json.dumps(expected, indent=1, sort_keys=True) + "\n")
+        expected = {layout: record(archive, layout, state) for layout in ("single", "sharded")}
+    path.with_suffix(".json").write_text(json.dumps(expected, indent=1, sort_keys=True) + "\n")
 
 
 if __name__ == "__main__":
     end_on_signals()
-    main()
+    write_fixtures(version10)

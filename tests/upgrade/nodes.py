@@ -3,6 +3,7 @@
 import os
 import pathlib
 import re
+import time
 
 import servers
 from checks import output_of
@@ -10,10 +11,23 @@ from checks import output_of
 FIXTURES = pathlib.Path(__file__).parent / "fixtures"
 # The address stored in the fixtures. A single node never connects to it, and listens elsewhere.
 PEER_URL = "http://127.0.0.1:9021"
+YEAR_2090_S = 3_786_912_000
 
 
 def released_binary():
     return os.path.abspath(os.environ["RELEASED_METASTORE"])
+
+
+def run_servers_in_the_future():
+    """Sets the wall clock of all programs that start from now on to the year 2090.
+
+    Tokens expire after at most 30 days. A node whose clock is behind its data keeps the remaining
+    lifetimes, so the tokens, locks and TTLs of a fixture from the future are live in every run.
+    """
+    libraries = list(pathlib.Path("/usr/lib").glob("*/datefudge/datefudge.so"))
+    if not libraries:
+        raise SystemExit("datefudge is missing: run 'apt-get install datefudge'")
+    os.environ.update(LD_PRELOAD=str(libraries[0]), DATEFUDGE=str(int(time.time()) - YEAR_2090_S))
 
 
 def info(node, field):

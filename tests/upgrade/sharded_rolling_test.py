@@ -1,4 +1,4 @@
-"""Upgrades two shards of three nodes from 0.3.0, node by node, under load and while slots move."""
+"""Upgrades two shards of three nodes from 0.3.0 or later, under load and while slots move."""
 
 import os
 import pathlib
@@ -12,13 +12,14 @@ from unittest import mock
 import redis
 
 import version10
+import version11
 from nodes import Nodes, check, info, released_binary
 from rolling_test import newest_machine_version
 from servers import ask, end_on_signals, metastore_binary
 from waiting import leader_of, until
 
 sys.path.append(str(pathlib.Path(__file__).parents[1] / "features"))
-from shard_support import Sharded, slot_of  # noqa: E402
+from shard_support import Sharded, plain, slot_of  # noqa: E402
 
 BINARY = metastore_binary()
 MOVING_SLOT = slot_of(version10.TAGS[0])
@@ -31,6 +32,8 @@ class ShardedUpgradeTest(unittest.TestCase):
         self.running = self.enterContext(Nodes())
         with mock.patch.dict(os.environ, METASTORE=released_binary()):
             self.cluster = Sharded(self.running, shards=2, nodes=3)
+        # The tokens of version11.py must outlast a slow run.
+        plain(self.cluster.live()).config_set("once-retention", version11.DAY_S)
         self.cluster.move(0, 8191, 1)
         self.owner = 1  # of MOVING_SLOT
         self.counts = {f"{tag}count": 0 for tag in version10.TAGS}
@@ -85,9 +88,10 @@ class ShardedUpgradeTest(unittest.TestCase):
         return subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
 
     def test_upgrade(self):
-        version10.write(self.cluster.client(), "released")
-        expected = self.describe()
         (released,) = self.versions(0)
+        write = version10.write if released == 10 else version11.write_slots
+        write(self.cluster.client(), "released")
+        expected = self.describe()
         done = threading.Event()
         with ThreadPoolExecutor(1) as pool:
             writer = pool.submit(self.count_until, done)
@@ -95,7 +99,8 @@ class ShardedUpgradeTest(unittest.TestCase):
                 for shard in range(2):
                     for index in range(3):
                         self.assertEqual(self.versions(shard), {released})
-                        self.assertIn("upgrade all members", self.rotate_link_secret().stderr)
+                        if released == 10:
+                            self.assertIn("upgrade all members", self.rotate_link_secret().stderr)
                         self.upgrade(shard, index)
                         self.assertEqual(self.describe(), expected)
                 self.assertIn("All 6 nodes", self.rotate_link_secret().stdout)
@@ -103,6 +108,8 @@ class ShardedUpgradeTest(unittest.TestCase):
             finally:
                 done.set()
             writer.result()
+        if released > 10:
+            version11.assert_usable(self, self.cluster.client(), "released")
         nodes = [node for group in self.cluster.groups for node in group]
         for node in nodes:
             self.assertIn(info(node, "raft_state_differs"), ("", "0"))

@@ -13,13 +13,17 @@ TAGS = ("{b}", "{a}")  # the slots 3300 and 15495
 LONG = "redis.call('INCR', KEYS[1]) for i = 1, tonumber(ARGV[1]) do end"
 
 
+def shard_of(client, key):
+    """A plain client of the node that serves the key."""
+    if isinstance(client, redis.RedisCluster):
+        return client.get_node_from_key(key).redis_connection
+    return client
+
+
 def write(client, name):
     """`client` is a Redis or RedisCluster. Each of TAGS gets keys of every type."""
     for prefix in (tag + name for tag in TAGS):
-        node = client
-        if isinstance(client, redis.RedisCluster):
-            node = client.get_node_from_key(prefix).redis_connection
-        call = node.execute_command
+        call = shard_of(client, prefix).execute_command
         for command in dataset.values(prefix, dataset.SIZES["packed"]):
             call(*command)
         for n in range(3):
@@ -43,11 +47,11 @@ def kill_a_script(node):
         assert isinstance(script.exception(), redis.ResponseError)
 
 
-def describe(nodes):
+def describe(nodes, pattern="*"):
     """The keys that these shards serve, as a map of strings. None may be served twice."""
     facts = {}
     for call in map(dataset.connect, nodes):
-        keys = call("KEYS", "*")
+        keys = call("KEYS", pattern)
         for key in keys:
             assert key.decode() not in facts, key
             if call("TYPE", key) in dataset.READS:

@@ -16,25 +16,33 @@ sys.path += [str(pathlib.Path(__file__).parents[1] / name) for name in ("feature
 import private_network  # noqa: E402
 from shard_support import plain  # noqa: E402
 
-EXPECTED = json.loads((FIXTURES / "version10.json").read_text())
 BINARY = metastore_binary()
-# The shards' directories hold each other's addresses, so they need their original ports.
-HAS_OWN_PORTS = __name__ == "__main__" and private_network.enter()
 
 
 class Version10FixturesTest(unittest.TestCase):
     maxDiff = None
+    data = version10  # the module that wrote the fixtures
+    has_own_ports = False
 
     def setUp(self):
         self.running = self.enterContext(Nodes())
         self.root = self.running.directory
-        with tarfile.open(FIXTURES / "version10.tar.xz") as archive:
+        path = FIXTURES / self.data.__name__
+        self.expected = json.loads(path.with_suffix(".json").read_text())
+        with tarfile.open(path.with_suffix(".tar.xz")) as archive:
             archive.extractall(self.root)
 
-    def assert_serve(self, nodes, layout, state):
-        until(lambda: version10.describe(nodes) == EXPECTED[layout][state], ignoring=Exception)
+    def await_state(self, nodes, layout, state):
+        until(lambda: self.assertEqual(self.data.describe(nodes), self.expected[layout][state])
+              is None, ignoring=Exception)
+
+    def assert_writable(self, nodes, _state):
         self.assertEqual(plain(nodes[0]).execute_command("JSON.DEL", "doc:{a}flushed:1"), 1)
-        self.assertNotIn("doc:{a}flushed:1", repr(version10.describe(nodes)))
+        self.assertNotIn("doc:{a}flushed:1", repr(self.data.describe(nodes)))
+
+    def assert_serve(self, nodes, layout, state):
+        self.await_state(nodes, layout, state)
+        self.assert_writable(nodes, state)
         self.running.stop(nodes)
         for node in nodes:
             check(BINARY, node.data)
@@ -55,11 +63,12 @@ class Version10FixturesTest(unittest.TestCase):
                    "--redis-port", str(port), *map(str, options)]
         return self.running.restart(Server(f"shard{port}", None, int(port), 0, None, command))
 
-    @unittest.skipUnless(HAS_OWN_PORTS, "no network namespaces")
     def test_directories_of_shards(self):
+        if not self.has_own_ports:
+            self.skipTest("no network namespaces")
         for name, state in (("stopped", "flushed"), ("killed", "with_tail")):
             nodes = []
-            for shard, words in enumerate(EXPECTED["sharded"]["commands"]):
+            for shard, words in enumerate(self.expected["sharded"]["commands"]):
                 flags = dict(zip(words[::2], words[1::2]))
                 nodes.append(self.start_shard(
                     self.root / "sharded" / name / str(shard), flags["--redis-port"],
@@ -80,6 +89,12 @@ class Version10FixturesTest(unittest.TestCase):
             self.assert_serve(nodes, "sharded", state)
 
 
-if __name__ == "__main__":
+def main():
+    # The shards' directories hold each other's addresses, so they need their original ports.
+    Version10FixturesTest.has_own_ports = private_network.enter()
     end_on_signals()
     unittest.main()
+
+
+if __name__ == "__main__":
+    main()
