@@ -48,3 +48,4 @@ upgrade-fixtures: test-deps
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/make_wedged_fixture.py
 	$(patsubst METASTORE=%,METASTORE=$(RELEASE_11332d48),$(PYTHON_TEST)) \
 	  tests/upgrade/make_version11_fixtures.py
+	RELEASED_METASTORE=$(RELEASE_11332d48) $(PYTHON_TEST) tests/upgrade/make_killed_once_fixture.py
