@@ -21,6 +21,13 @@ build/clients-conda/%/installed: mk/clients.mk
 	micromamba create -q -y -p $(abspath $(@D)) --override-channels -c conda-forge $(CONDA_CLIENT_$*)
 	touch $@
 
+# BullMQ and ONCE transactions through SCRIPT KILLs, a leader kill and restarts. It needs npm.
+# With CONFIG=asan, it also fails on a sanitizer report.
+.PHONY: killed-transactions-test
+killed-transactions-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore
+	$(PYTHON_TEST) tests/clients/killed_transactions.py $(ARGS)
+
 # Random JSON and Bloom commands, compared with Kvrocks. It needs micromamba.
 .PHONY: kvrocks-test
 kvrocks-test: test-deps

@@ -25,6 +25,7 @@ help-all: help
 	@echo "make features-test import, backups, eviction, locks and the change stream, end to end"
 	@echo "make compat-test   client libraries, job queues and comparisons with Redis and Valkey"
 	@echo "make clients-test  GLIDE, redis-om, LangGraph and other libraries through a leader kill"
+	@echo "make killed-transactions-test  BullMQ and ONCE through SCRIPT KILLs, crashes and restarts"
 	@echo "make kvrocks-test  random JSON and Bloom commands, compared with Kvrocks"
 	@echo "make asan, tsan    unit and cluster tests under sanitizers"
 	@echo "make tsan-short    some cluster tests against a server with TSan"
