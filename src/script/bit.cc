@@ -54,7 +54,7 @@ int Hexadecimal(lua_State* lua) {
   const Word word = Operand(lua, 1);
   const int64_t width = lua_gettop(lua) < 2 ? kWordDigits : std::bit_cast<int32_t>(Operand(lua, 2));
   char digits[kWordDigits];
-  fmt::format_to(digits, fmt::runtime(width < 0 ? "{:08X}" : "{:08x}"), word);
+  fmt::format(fmt::runtime(width < 0 ? "{:08X}" : "{:08x}"), word).copy(digits, 8);
   const int64_t kept = std::min<int64_t>(std::abs(width), kWordDigits);
   lua_pushlstring(lua, digits + kWordDigits - kept, static_cast<size_t>(kept));
   return 1;
