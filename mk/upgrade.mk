@@ -22,6 +22,7 @@ fixtures-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/upgrade/version10_fixtures_test.py -v
 	$(PYTHON_TEST) tests/upgrade/version11_fixtures_test.py -v
 	$(PYTHON_TEST) tests/upgrade/wedged_test.py -v
+	$(PYTHON_TEST) tests/upgrade/killed_once_test.py -v
 	$(PYTHON_TEST) tests/upgrade/sharding_test.py -v
 
 upgrade-test: test-deps

@@ -5,6 +5,7 @@
 
 #include "base/dry_run.h"
 #include "base/last_words.h"
+#include "base/unwind.h"
 
 namespace metastore {
 namespace {
@@ -23,7 +24,7 @@ void SayLastWords(const std::string& line) {
 void SetCheckFailedSink(void (*sink)(const std::string& line)) { check_failed_sink = sink; }
 
 void CheckFailed(const char* file, int line, const std::string& message) {
-  if (DryRun::active()) throw DryRun::Missed();
+  if (DryRun::active()) throw unwind::DataMissing();
   SayLastWords(std::string(file) + ":" + std::to_string(line) + ": CHECK failed: " + message);
   std::abort();
 }

@@ -2,21 +2,20 @@
 // (engine/reads/dry_runner.h).
 //
 // Data that is not in memory looks absent in a dry run, so the state may contradict itself. A
-// failed CHECK therefore throws Missed instead of ending the process. Stored bytes are never made
-// up.
+// failed CHECK therefore throws DataMissing instead of ending the process. Stored bytes are never
+// made up.
 #pragma once
 
 #include <cstdint>
 #include <unordered_map>
 #include <unordered_set>
 
+#include "base/unwind.h"
+
 namespace metastore {
 
 class DryRun {
  public:
-  // The operation needs data that is not loaded yet.
-  struct Missed {};
-
   // One attempt at the work, on this thread.
   class Pass {
    public:
@@ -48,7 +47,7 @@ template <class Operation>
 auto UnlessMissed(const Operation& operation) {
   try {
     return operation();
-  } catch (const DryRun::Missed&) {
+  } catch (const unwind::DataMissing&) {
     return decltype(operation())();
   }
 }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <atomic>
 
+#include "base/unwind.h"
+
 namespace metastore {
 namespace {
 
@@ -25,7 +27,7 @@ void MemoryBudget::GrowOrThrow(uint64_t bytes) {
     }
   }
   exceeded_ = true;
-  throw Exceeded();
+  throw unwind::MemoryExceeded();
 }
 
 void MemoryBudget::ReturnToPool() const { drawn_bytes -= limit_bytes_ - kReadStepBytes; }

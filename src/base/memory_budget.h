@@ -4,21 +4,20 @@
 // the same point whatever its allocator and caches do. The Txn charges writes and resp::Writer
 // charges replies; code that gathers stored data charges what it keeps. Scanning is free.
 //
-// A charge past the limit throws Exceeded. Without a budget on the thread, charges do nothing. The
-// weights below and every charge made by a write command are part of the state machine's version.
+// A charge past the limit throws (unwind.h). Without a budget on the thread, charges do nothing.
+// The weights below and every charge of a write command are part of the state machine's version.
 #pragma once
 
 #include <cstdint>
 #include <utility>
 
+#include "base/unwind.h"
 #include "base/work_watch.h"
 
 namespace metastore {
 
 class MemoryBudget {
  public:
-  struct Exceeded {};
-
   // A write is held by the Txn, the WriteBatch and the memtable.
   static constexpr uint64_t kWriteCopies = 3;
   // A reply is copied when its buffer grows, and once more in a transaction.
@@ -104,17 +103,8 @@ class MemoryBudget {
     const uint64_t held_bytes_;
   };
 
-  // Takes the budget off the thread while its command's fiber is paused.
-  class Suspended {
-   public:
-    Suspended() : budget_(std::exchange(current_, nullptr)) {}
-    ~Suspended() { current_ = budget_; }
-    Suspended(const Suspended&) = delete;
-    Suspended& operator=(const Suspended&) = delete;
-
-   private:
-    MemoryBudget* const budget_;
-  };
+  // Replaces this thread's budget, for a fiber that pauses and for engine/core/uncharged.h.
+  static MemoryBudget* Exchange(MemoryBudget* budget) { return std::exchange(current_, budget); }
 
  private:
   // A read gets this much without touching the pool, and draws at least this much at a time.

@@ -2,8 +2,8 @@
 // that work by throwing. Without a watch on the thread, the static methods cost one branch.
 //
 // Replicas must agree on whether a command is long, so the weight counts what is asked for and not
-// where it is found. Work that only some replicas do must run under Suspended. A unit is about
-// 10 ns, and all weights are constants of state machine 11.
+// where it is found. Work that only some replicas do must run under engine::NodeLocalWork. A unit
+// is about 10 ns, and all weights are constants of state machine 11.
 #pragma once
 
 #include <xxhash.h>
@@ -17,9 +17,6 @@ namespace metastore {
 
 class WorkWatch {
  public:
-  // What a poll throws inside a script or a read.
-  struct Interrupted {};
-
   static constexpr uint64_t kLongWeight = 16'000'000;
   static constexpr uint64_t kRowWeight = 48;
   static constexpr uint64_t kBytesPerWeight = 8;
@@ -61,6 +58,8 @@ class WorkWatch {
     if (current_ != nullptr) current_->OnKeep();
   }
 
+  static uint64_t CurrentWeight() { return current_ == nullptr ? 0 : current_->weight(); }
+
   // Sets this thread's watch until it is destroyed.
   class Scope {
    public:
@@ -71,9 +70,6 @@ class WorkWatch {
 
    private:
     WorkWatch* const outer_;
-  };
-  struct Suspended : Scope {
-    Suspended() : Scope(nullptr) {}
   };
 
  protected:

@@ -283,7 +283,8 @@ constexpr CommandSpec BitfieldRow() {
           {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate | kKeyVariableFlags,
            "GET operations read the key; SET and INCRBY operations also write it"},
           "3.2.0", "O(1) for each field that is read, and O(N) in the new value if one is written.",
-          "Reads, sets and increments integers of any width within a string.");
+          "Reads, sets and increments integers of any width within a string.")
+          .Sends(StandbyForm::kUnchanged);
   row.find_keys = FindBitfieldKeys;
   return row;
 }
@@ -291,7 +292,8 @@ constexpr CommandSpec BitfieldRow() {
 constexpr CommandSpec kTable[] = {
     Row("setbit key offset value:integer", 4, kWrite | kDenyOom, SetBit, kChanges, "2.2.0",
         "O(N) in the length of the new value.",
-        "Sets or clears one bit of a string and returns its previous value."),
+        "Sets or clears one bit of a string and returns its previous value.")
+        .Sends(StandbyForm::kUnchanged),
     Row("getbit key offset", 3, kReadonly | kFast, GetBit, kReads, "2.2.0", "O(1)",
         "Returns the bit at an offset in a string."),
     BitfieldRow(),

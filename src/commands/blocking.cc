@@ -2,17 +2,17 @@
 
 #include <set>
 
-#include "base/algorithms/float80.h"
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "commands/stream_arguments.h"
+#include "types/core/numbers.h"
 #include "types/stream.h"
 
 namespace metastore::commands {
 
-Result<int64_t> ParseTimeout(std::string_view text) {
-  const std::optional<Float80> seconds = Float80::Parse(text);
+Result<int64_t> ParseTimeout(std::string_view text, uint8_t machine_version) {
+  const std::optional<Float80> seconds = types::ParseFloat(text, machine_version);
   if (!seconds) return errors::Custom("ERR timeout is not a float or out of range");
   const auto ms = static_cast<int64_t>(ceil(*seconds * 1000));
   if (ms < 0) return errors::Custom("ERR timeout is negative");
@@ -56,7 +56,8 @@ std::optional<int64_t> TimeoutMs(const Blocking& blocking, Args args) {
   const size_t at = blocking.timeout_at > 0
                         ? static_cast<size_t>(blocking.timeout_at)
                         : args.size() - static_cast<size_t>(-blocking.timeout_at);
-  Result<int64_t> ms = ParseTimeout(args[at]);
+  // The handler refuses what is too long, so that never waits.
+  Result<int64_t> ms = ParseTimeout(args[at], engine::kOldestMachineVersion);
   if (!ms.ok()) return {};
   return *ms;
 }

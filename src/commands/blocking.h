@@ -20,7 +20,7 @@ namespace metastore::commands {
 inline constexpr int64_t kMaxTimeoutMs = INT64_MAX - (int64_t{1} << 42);
 
 // "timeout" of BLPOP and its like, in seconds, as milliseconds. Redis's errors.
-Result<int64_t> ParseTimeout(std::string_view text);
+Result<int64_t> ParseTimeout(std::string_view text, uint8_t machine_version);
 // The timeout of WAIT and WAITAOF.
 Status ParseTimeoutMs(std::string_view text, int64_t* timeout_ms);
 

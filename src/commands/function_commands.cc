@@ -198,12 +198,14 @@ constexpr CommandSpec kSubcommands[] = {
     ScriptRow("delete library-name", 3, kChange, FunctionDelete, "7.0.0", "O(1)",
               "Unloads one library, with all functions that it registered.")
         .With(Trait::kDeletesLibrary)
-        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+        .Tips("request_policy:all_shards response_policy:all_succeeded")
+        .Sends(StandbyForm::kLibraries),
     ScriptRow("dump", 2, kNoscript, FunctionDump, "7.0.0", "O(N) in the libraries.",
               "Returns a payload from which FUNCTION RESTORE recreates all libraries."),
     ScriptRow("flush [flush-type(ASYNC|SYNC)]", -2, kChange, FunctionFlush, "7.0.0",
               "O(N) in the functions.", "Unloads every function library.")
-        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+        .Tips("request_policy:all_shards response_policy:all_succeeded")
+        .Sends(StandbyForm::kLibraries),
     ScriptRow("help", 2, kLoading | kStale, WriteHelp, "7.0.0", "O(1)",
               "Lists the subcommands with their syntax."),
     ScriptRow("kill", 2, kNoscript | kAllowBusy, KillHandler(), "7.0.0", "O(1)",
@@ -217,13 +219,15 @@ constexpr CommandSpec kSubcommands[] = {
               "O(N) in the code's length.",
               "Loads a function library, whose first line must be #!lua name=<library>.")
         .With(Trait::kLoadsLibrary)
-        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+        .Tips("request_policy:all_shards response_policy:all_succeeded")
+        .Sends(StandbyForm::kLibraries),
     ScriptRow("restore serialized-value [policy(FLUSH|APPEND|REPLACE)]", -3, kChange | kDenyOom,
               FunctionRestore, "7.0.0", "O(N) in the libraries of the payload.",
               "Loads the libraries in a FUNCTION DUMP payload. APPEND, the default, adds them; "
               "REPLACE overwrites those of the same name; FLUSH first deletes all others.")
         .With(Trait::kRestoresLibraries)
-        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+        .Tips("request_policy:all_shards response_policy:all_succeeded")
+        .Sends(StandbyForm::kLibraries),
     ScriptRow("stats", 2, kNoscript | kAllowBusy, FunctionStats, "7.0.0", "O(N) in the libraries.",
               "Counts libraries and functions.")
         .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),

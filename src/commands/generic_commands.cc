@@ -395,10 +395,12 @@ constexpr CommandSpec kObjectSubcommands[] = {
 constexpr CommandSpec kTable[] = {
     KeyRow("del key...", -2, kWrite, Del, {kAll, KeyAccess::kRM, kKeyDelete}, "1.0.0", kPerKey,
            "Deletes the given keys, of any type, and returns how many existed.")
-        .Tips("request_policy:multi_shard response_policy:agg_sum"),
+        .Tips("request_policy:multi_shard response_policy:agg_sum")
+        .Sends(StandbyForm::kUnchanged),
     KeyRow("unlink key...", -2, kWrite | kFast, Del, {kAll, KeyAccess::kRM, kKeyDelete}, "4.0.0",
            kPerKey, "Works like DEL; neither takes longer for a large value.")
-        .Tips("request_policy:multi_shard response_policy:agg_sum"),
+        .Tips("request_policy:multi_shard response_policy:agg_sum")
+        .Sends(StandbyForm::kUnchanged),
     KeyRow("exists key...", -2, kReadonly | kFast, Exists, {kAll, KeyAccess::kRO, 0}, "1.0.0",
            kPerKey, "Counts how many of the given keys exist.")
         .With(Trait::kInternalToHttp, Trait::kCountsKeys)
@@ -411,16 +413,20 @@ constexpr CommandSpec kTable[] = {
            "Returns a key's data type, or none if the key does not exist."),
     KeyRow("expire key seconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast,
            Bind<SetExpiry, kSeconds, Name("expire")>(), kUpdates, "1.0.0", "O(1)",
-           "Sets a key's TTL in seconds."),
+           "Sets a key's TTL in seconds.")
+        .Sends(StandbyForm::kDeadlines),
     KeyRow("pexpire key milliseconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast,
            Bind<SetExpiry, kMilliseconds, Name("pexpire")>(), kUpdates, "2.6.0", "O(1)",
-           "Sets a key's TTL in milliseconds."),
+           "Sets a key's TTL in milliseconds.")
+        .Sends(StandbyForm::kDeadlines),
     KeyRow("expireat key unix-time-seconds [condition(NX|XX|GT|LT)@7.0.0]", -3, kWrite | kFast,
            Bind<SetExpiry, kUnixSeconds, Name("expireat")>(), kUpdates, "1.2.0", "O(1)",
-           "Sets a key to expire at a Unix time in seconds."),
+           "Sets a key to expire at a Unix time in seconds.")
+        .Sends(StandbyForm::kDeadlines),
     KeyRow("pexpireat key unix-time-milliseconds [condition(NX|XX|GT|LT)@7.0.0]", -3,
            kWrite | kFast, Bind<SetExpiry, kUnixMilliseconds, Name("pexpireat")>(), kUpdates,
-           "2.6.0", "O(1)", "Sets a key to expire at a Unix time in milliseconds."),
+           "2.6.0", "O(1)", "Sets a key to expire at a Unix time in milliseconds.")
+        .Sends(StandbyForm::kDeadlines),
     KeyRow("ttl key", 2, kReadonly | kFast, Bind<ShowExpiry, kSeconds>(), kReads, "1.0.0", "O(1)",
            "Returns the seconds until a key expires.")
         .Tips("nondeterministic_output"),
@@ -432,21 +438,25 @@ constexpr CommandSpec kTable[] = {
     KeyRow("pexpiretime key", 2, kReadonly | kFast, Bind<ShowExpiry, kUnixMilliseconds>(), kReads,
            "7.0.0", "O(1)", "Returns the Unix time in milliseconds at which a key expires."),
     KeyRow("persist key", 2, kWrite | kFast, Persist, kUpdates, "2.2.0", "O(1)",
-           "Removes a key's TTL."),
+           "Removes a key's TTL.")
+        .Sends(StandbyForm::kDeadlines),
     KeyRow("rename key newkey#1", 3, kWrite, Bind<RenameUnless, /*keep_existing=*/false>(), kPops,
            {kSecond, KeyAccess::kOW, kKeyUpdate}, "1.0.0", "O(1)",
            "Changes a key's name, replacing any key that has the new name.")
-        .With(Trait::kBrief),
+        .With(Trait::kBrief)
+        .Sends(StandbyForm::kUnchanged),
     KeyRow("renamenx key newkey#1", 3, kWrite | kFast, Bind<RenameUnless, /*keep_existing=*/true>(),
            kPops, {kSecond, KeyAccess::kOW, kKeyInsert}, "1.0.0", "O(1)",
-           "Changes a key's name, unless a key with the new name exists."),
+           "Changes a key's name, unless a key with the new name exists.")
+        .Sends(StandbyForm::kUnchanged),
     KeyRow("copy source destination#1 [DB destination-db] [REPLACE]", -3, kWrite | kDenyOom, Copy,
            kReads, {kSecond, KeyAccess::kOW, kKeyUpdate}, "6.2.0", "O(N) in the size of the value.",
            "Copies a key and its TTL to another name or database.")
         .With(Trait::kNeedsOneGroup),
     KeyRow("move key db", 3, kWrite | kFast, Move, kChanges, "1.0.0", "O(1)",
            "Moves a key to another database unless it exists there.")
-        .With(Trait::kNeedsOneGroup),
+        .With(Trait::kNeedsOneGroup)
+        .Sends(StandbyForm::kUnchanged),
     Row("keys pattern", 2, kReadonly | kLargeReply, kAclKeyspace | kAclDangerous, Keys, "generic",
         "1.0.0", "O(N) in the number of keys of the database.",
         "Lists every key that matches a glob pattern, in a single reply.")
@@ -467,14 +477,17 @@ constexpr CommandSpec kTable[] = {
     Row("flushdb [flush-type(ASYNC@4.0.0|SYNC@6.2.0)]", -1, kWrite, kAclKeyspace | kAclDangerous,
         FlushDb, "server", "1.0.0", kFlushComplexity, "Empties the current database.")
         .With(Trait::kReplacesDatabase, Trait::kChangesAllSlots)
-        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+        .Tips("request_policy:all_shards response_policy:all_succeeded")
+        .Sends(StandbyForm::kUnchanged),
     Row("flushall [flush-type(ASYNC@4.0.0|SYNC@6.2.0)]", -1, kWrite, kAclKeyspace | kAclDangerous,
         FlushAll, "server", "1.0.0", kFlushComplexity, "Empties every database.")
         .With(Trait::kReplacesDatabase, Trait::kChangesAllSlots)
-        .Tips("request_policy:all_shards response_policy:all_succeeded"),
+        .Tips("request_policy:all_shards response_policy:all_succeeded")
+        .Sends(StandbyForm::kUnchanged),
     Row("swapdb index1 index2", 3, kWrite | kFast, kAclKeyspace | kAclDangerous, SwapDb, "server",
         "4.0.0", "O(1)", "Exchanges the contents of two databases.")
-        .With(Trait::kReplacesDatabase, Trait::kNeedsOneGroup)};
+        .With(Trait::kReplacesDatabase, Trait::kNeedsOneGroup)
+        .Sends(StandbyForm::kUnchanged)};
 
 }  // namespace
 

@@ -14,6 +14,7 @@
 #include "commands/core/rows.h"
 #include "commands/hash_arguments.h"
 #include "types/core/expiry_counts.h"
+#include "types/core/numbers.h"
 #include "types/hash.h"
 
 namespace metastore::commands {
@@ -215,7 +216,7 @@ Status HIncrBy(WriteContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status HIncrByFloat(WriteContext& ctx, Args args, resp::Writer& reply) {
-  const std::optional<Float80> delta = Float80::Parse(args[3]);
+  const std::optional<Float80> delta = types::ParseFloat(args[3], ctx.txn().machine_version());
   if (!delta) return Status(Code::kNotFloat);
   if (!delta->IsFinite()) return errors::Custom("ERR value is NaN or Infinity");
   Result<std::string> value =
@@ -439,11 +440,14 @@ constexpr RowMaker Row{kAclHash, "hash"};
 
 constexpr CommandSpec kTable[] = {
     Row("hset key data(field value)...", -4, kWrite | kDenyOom | kFast, HSet, kUpdates, "2.0.0",
-        kPerField, "Sets fields of a hash and returns how many are new."),
+        kPerField, "Sets fields of a hash and returns how many are new.")
+        .Sends(StandbyForm::kUnchanged),
     Row("hsetnx key field value", 4, kWrite | kDenyOom | kFast, HSetNx, kInserts, "2.0.0", "O(1)",
-        "Sets a hash field unless it already exists."),
+        "Sets a hash field unless it already exists.")
+        .Sends(StandbyForm::kElements),
     Row("hmset key data(field value)...", -4, kWrite | kDenyOom | kFast, HMSet, kUpdates, "2.0.0",
-        kPerField, "Works like HSET, but replies OK."),
+        kPerField, "Works like HSET, but replies OK.")
+        .Sends(StandbyForm::kUnchanged),
     Row("hget key field", 3, kReadonly | kFast, HGet, kReads, "2.0.0", "O(1)",
         "Reads one hash field."),
     Row("hmget key field...", -3, kReadonly | kLargeReply | kFast, HMGet, kReads, "2.0.0",
@@ -463,28 +467,34 @@ constexpr CommandSpec kTable[] = {
     Row("hexists key field", 3, kReadonly | kFast, HExists, kLooks, "2.0.0", "O(1)",
         "Returns 1 if a hash has the given field, otherwise 0."),
     Row("hdel key field...", -3, kWrite | kFast, HDel, kDeletes, "2.0.0", kPerField,
-        "Deletes hash fields; deleting the last field deletes the key."),
+        "Deletes hash fields; deleting the last field deletes the key.")
+        .Sends(StandbyForm::kUnchanged),
     Row("hgetdel key FIELDS fields(numfields field...)", -5, kWrite | kFast, HGetDel, kPops,
         "8.0.0", kPerField, "Reads hash fields and deletes them in the same step.")
-        .Since(engine::kCurrentRedis),
+        .Since(engine::kCurrentRedis)
+        .Sends(StandbyForm::kElements),
     Row("hgetex key [expiration(EX seconds|PX milliseconds|EXAT unix-time-seconds|PXAT "
         "unix-time-milliseconds|PERSIST)] FIELDS fields(numfields field...)",
         -5, kWrite | kFast, HGetEx,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate,
          "Counts as a write, since the options can set or remove an expiry time"},
         "8.0.0", kPerField, "Reads hash fields and sets or removes their TTL.")
-        .Since(engine::kCurrentRedis),
+        .Since(engine::kCurrentRedis)
+        .Sends(StandbyForm::kElements),
     Row("hsetex key [key-condition(NX|XX)] [condition(FNX|FXX)] [expiration(EX seconds|PX "
         "milliseconds|EXAT unix-time-seconds|PXAT unix-time-milliseconds|KEEPTTL)] FIELDS "
         "fields(numfields data(field value)...)",
         -6, kWrite | kDenyOom | kFast, HSetEx, kUpdates, "8.0.0", kPerField,
         "Sets hash fields, with optional conditions and a TTL.")
-        .Since(engine::kCurrentRedis),
+        .Since(engine::kCurrentRedis)
+        .Sends(StandbyForm::kElements),
     Row("hincrby key field increment", 4, kWrite | kDenyOom | kFast, HIncrBy, kChanges, "2.0.0",
-        "O(1)", "Adds an integer to a hash field; a missing field counts as 0."),
+        "O(1)", "Adds an integer to a hash field; a missing field counts as 0.")
+        .Sends(StandbyForm::kElements),
     Row("hincrbyfloat key field increment:double", 4, kWrite | kDenyOom | kFast, HIncrByFloat,
         kChanges, "2.6.0", "O(1)",
-        "Adds a floating-point number to a hash field; a missing field counts as 0."),
+        "Adds a floating-point number to a hash field; a missing field counts as 0.")
+        .Sends(StandbyForm::kElements),
     Row("hrandfield key [options(count [WITHVALUES])]", -2, kReadonly | kLargeReply, HRandField,
         kReads, "6.2.0", "O(N) in the number of fields returned.",
         "Picks hash fields at random, optionally with their values.")
@@ -495,18 +505,22 @@ constexpr CommandSpec kTable[] = {
         .Tips("nondeterministic_output"),
     Row("hexpire key seconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields field...)", -6,
         kWrite | kFast, Bind<ExpireFields, kSeconds, Name("hexpire")>(), kUpdates, "7.4.0",
-        kPerField, "Sets the TTL of hash fields in seconds."),
+        kPerField, "Sets the TTL of hash fields in seconds.")
+        .Sends(StandbyForm::kElements),
     Row("hpexpire key milliseconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields field...)", -6,
         kWrite | kFast, Bind<ExpireFields, kMilliseconds, Name("hpexpire")>(), kUpdates, "7.4.0",
-        kPerField, "Sets the TTL of hash fields in milliseconds."),
+        kPerField, "Sets the TTL of hash fields in milliseconds.")
+        .Sends(StandbyForm::kElements),
     Row("hexpireat key unix-time-seconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields "
         "field...)",
         -6, kWrite | kFast, Bind<ExpireFields, kUnixSeconds, Name("hexpireat")>(), kUpdates,
-        "7.4.0", kPerField, "Makes hash fields expire at a Unix time in seconds."),
+        "7.4.0", kPerField, "Makes hash fields expire at a Unix time in seconds.")
+        .Sends(StandbyForm::kElements),
     Row("hpexpireat key unix-time-milliseconds [condition(NX|XX|GT|LT)] FIELDS fields(numfields "
         "field...)",
         -6, kWrite | kFast, Bind<ExpireFields, kUnixMilliseconds, Name("hpexpireat")>(), kUpdates,
-        "7.4.0", kPerField, "Makes hash fields expire at a Unix time in milliseconds."),
+        "7.4.0", kPerField, "Makes hash fields expire at a Unix time in milliseconds.")
+        .Sends(StandbyForm::kElements),
     Row("httl key FIELDS fields(numfields field...)", -5, kReadonly | kFast,
         Bind<ShowDeadlines, kSeconds>(), kReads, "7.4.0", kPerField,
         "Returns the seconds until hash fields expire.")
@@ -522,7 +536,8 @@ constexpr CommandSpec kTable[] = {
         Bind<ShowDeadlines, kUnixMilliseconds>(), kReads, "7.4.0", kPerField,
         "Returns the Unix time in milliseconds at which fields expire."),
     Row("hpersist key FIELDS fields(numfields field...)", -5, kWrite | kFast, HPersist, kUpdates,
-        "7.4.0", kPerField, "Removes the TTL of hash fields.")};
+        "7.4.0", kPerField, "Removes the TTL of hash fields.")
+        .Sends(StandbyForm::kElements)};
 
 }  // namespace
 

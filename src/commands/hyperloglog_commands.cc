@@ -91,7 +91,8 @@ constexpr KeyRange kFromSecond{2, -1, 1};
 constexpr CommandSpec kTable[] = {
     Row("pfadd key [element...]", -2, kWrite | kDenyOom | kFast, kFirst, PfAdd,
         "O(1) for each element.", "Records elements in a HyperLogLog, creating it if needed.",
-        kInserts),
+        kInserts)
+        .Sends(StandbyForm::kUnchanged),
     Row("pfcount key...", -2, kReadonly, kAll, PfCount, "O(N) in the number of keys.",
         "Estimates the number of distinct elements in the union of HyperLogLogs.",
         {kAll, KeyAccess::kRW, kKeyAccess, "Declared as a write for compatibility with Redis"})

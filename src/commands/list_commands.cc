@@ -340,12 +340,12 @@ Status BLMove(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (!from.ok()) return from.status();
   Result<End> to = ParseEnd(args[4]);
   if (!to.ok()) return to.status();
-  RETURN_IF_ERROR(ParseTimeout(args[5]).status());
+  RETURN_IF_ERROR(ParseTimeout(args[5], ctx.txn().machine_version()).status());
   return Move(ctx, args, *from, *to, reply);
 }
 
 Status BRPopLPush(WriteContext& ctx, Args args, resp::Writer& reply) {
-  RETURN_IF_ERROR(ParseTimeout(args[3]).status());
+  RETURN_IF_ERROR(ParseTimeout(args[3], ctx.txn().machine_version()).status());
   return Move(ctx, args, End::kRight, End::kLeft, reply);
 }
 
@@ -368,14 +368,14 @@ Status PopFirst(WriteContext& ctx, Args keys, End end, std::optional<uint64_t> c
 }
 
 Status BlockingPop(WriteContext& ctx, Args args, End end, resp::Writer& reply) {
-  RETURN_IF_ERROR(ParseTimeout(args.back()).status());
+  RETURN_IF_ERROR(ParseTimeout(args.back(), ctx.txn().machine_version()).status());
   return PopFirst(ctx, args.subspan(1, args.size() - 2), end, std::nullopt, reply);
 }
 
 Status LMPop(WriteContext& ctx, Args args, bool blocking, resp::Writer& reply) {
   Result<MultiplePop> pop = ParseMultiplePop(args.subspan(blocking ? 2 : 1), "LEFT", "RIGHT");
   if (!pop.ok()) return pop.status();
-  if (blocking) RETURN_IF_ERROR(ParseTimeout(args[1]).status());
+  if (blocking) RETURN_IF_ERROR(ParseTimeout(args[1], ctx.txn().machine_version()).status());
   return PopFirst(ctx, pop->keys, pop->from_back ? End::kRight : End::kLeft, pop->count, reply);
 }
 
@@ -403,17 +403,23 @@ constexpr CommandSpec MoveRow(Signature signature, int arity, uint32_t flags, Ha
 constexpr CommandSpec kTable[] = {
     Row("lpush key element...", -3, kWrite | kDenyOom | kFast, Bind<Push, End::kLeft, false>(),
         kInserts, "1.0.0", kPushComplexity,
-        "Pushes elements onto the head of a list, one at a time."),
+        "Pushes elements onto the head of a list, one at a time.")
+        .Sends(StandbyForm::kUnchanged),
     Row("rpush key element...", -3, kWrite | kDenyOom | kFast, Bind<Push, End::kRight, false>(),
-        kInserts, "1.0.0", kPushComplexity, "Pushes elements onto the tail of a list."),
+        kInserts, "1.0.0", kPushComplexity, "Pushes elements onto the tail of a list.")
+        .Sends(StandbyForm::kUnchanged),
     Row("lpushx key element...", -3, kWrite | kDenyOom | kFast, Bind<Push, End::kLeft, true>(),
-        kInserts, "2.2.0", kPushComplexity, "Works like LPUSH, but only if the list exists."),
+        kInserts, "2.2.0", kPushComplexity, "Works like LPUSH, but only if the list exists.")
+        .Sends(StandbyForm::kUnchanged),
     Row("rpushx key element...", -3, kWrite | kDenyOom | kFast, Bind<Push, End::kRight, true>(),
-        kInserts, "2.2.0", kPushComplexity, "Works like RPUSH, but only if the list exists."),
+        kInserts, "2.2.0", kPushComplexity, "Works like RPUSH, but only if the list exists.")
+        .Sends(StandbyForm::kUnchanged),
     Row("lpop key [count@6.2.0]", -2, kWrite | kFast, Bind<Pop, End::kLeft, Name("lpop")>(), kPops,
-        "1.0.0", kPopComplexity, "Pops elements from the head of a list."),
+        "1.0.0", kPopComplexity, "Pops elements from the head of a list.")
+        .Sends(StandbyForm::kUnchanged),
     Row("rpop key [count@6.2.0]", -2, kWrite | kFast, Bind<Pop, End::kRight, Name("rpop")>(), kPops,
-        "1.0.0", kPopComplexity, "Pops elements from the tail of a list."),
+        "1.0.0", kPopComplexity, "Pops elements from the tail of a list.")
+        .Sends(StandbyForm::kUnchanged),
     Row("llen key", 2, kReadonly | kFast, LLen, kLooks, "1.0.0", "O(1)",
         "Counts a list's elements."),
     Row("lindex key index", 3, kReadonly, LIndex, kReads, "1.0.0",
@@ -421,17 +427,21 @@ constexpr CommandSpec kTable[] = {
         "Reads the list element at an index."),
     Row("lset key index element", 4, kWrite | kDenyOom, LSet, kUpdates, "1.0.0",
         "O(1); O(log N) in a large list that was edited in its middle.",
-        "Replaces the list element at an index."),
+        "Replaces the list element at an index.")
+        .Sends(StandbyForm::kUnchanged),
     Row("linsert key where(BEFORE|AFTER) pivot element", 5, kWrite | kDenyOom, LInsert, kInserts,
         "2.2.0", kEditComplexity,
-        "Adds an element to a list next to the first occurrence of a pivot value."),
+        "Adds an element to a list next to the first occurrence of a pivot value.")
+        .Sends(StandbyForm::kUnchanged),
     Row("lrange key start stop", 4, kReadonly | kLargeReply, LRange, kReads, "1.0.0",
         "O(N) in the elements returned.", "Returns the list elements between two indexes."),
     Row("lrem key count element", 4, kWrite, LRem, kDeletes, "1.0.0", kEditComplexity,
-        "Deletes occurrences of a value from a list, starting at either end."),
+        "Deletes occurrences of a value from a list, starting at either end.")
+        .Sends(StandbyForm::kListRemove),
     Row("ltrim key start stop", 4, kWrite, LTrim, kDeletes, "1.0.0",
         "O(log N); the removed elements are deleted in the background.",
-        "Keeps only the list elements between two indexes."),
+        "Keeps only the list elements between two indexes.")
+        .Sends(StandbyForm::kUnchanged),
     Row("lpos key element [RANK rank] [COUNT num-matches] [MAXLEN len]", -3, kReadonly, LPos,
         kReads, "6.0.6", "O(N) in the elements compared.",
         "Searches a list for a value and returns the indexes at which it occurs."),
@@ -439,42 +449,50 @@ constexpr CommandSpec kTable[] = {
         "lmove source destination#1 wherefrom(LEFT|RIGHT) whereto(LEFT|RIGHT)", 5, 0, LMove,
         "6.2.0",
         "Pops an element from either end of a list and pushes it onto the same or another list.")
-        .With(Trait::kBrief),
+        .With(Trait::kBrief)
+        .Sends(StandbyForm::kUnchanged),
     MoveRow("rpoplpush source destination#1", 3, 0, Bind<Move, End::kRight, End::kLeft>(), "1.2.0",
             "Moves the tail of a list to the head of the same or another list.")
-        .With(Trait::kBrief),
+        .With(Trait::kBrief)
+        .Sends(StandbyForm::kUnchanged),
     Row("lmpop numkeys key... where(LEFT|RIGHT) [COUNT count]", -4, kWrite | kMovableKeys,
         Bind<LMPop, /*blocking=*/false>(), CountedKeys(1, KeyAccess::kRW, kKeyAccess | kKeyDelete),
         "7.0.0", "O(N+M) for N keys and M elements removed.",
-        "Pops elements from the first non-empty list."),
+        "Pops elements from the first non-empty list.")
+        .Sends(StandbyForm::kPop),
     Row("blpop key... timeout", -3, kWrite | kBlocking, Bind<BlockingPop, End::kLeft>(), kPopsAny,
         "2.0.0", "O(N) in the number of keys.",
         "Pops the head of the first non-empty list, blocking until there is one or the timeout "
         "expires.")
         .With(Trait::kBrief)
-        .Blocks(&kPopsList),
+        .Blocks(&kPopsList)
+        .Sends(StandbyForm::kPop),
     Row("brpop key... timeout", -3, kWrite | kBlocking, Bind<BlockingPop, End::kRight>(), kPopsAny,
         "2.0.0", "O(N) in the number of keys.",
         "Pops the tail of the first non-empty list, blocking until there is one or the timeout "
         "expires.")
         .With(Trait::kBrief)
-        .Blocks(&kPopsList),
+        .Blocks(&kPopsList)
+        .Sends(StandbyForm::kPop),
     MoveRow("blmove source destination#1 wherefrom(LEFT|RIGHT) whereto(LEFT|RIGHT) timeout", 6,
             kBlocking, BLMove, "6.2.0",
             "Works like LMOVE, but blocks until the source has an element or the timeout expires.")
         .With(Trait::kBrief)
-        .Blocks(&kMoves),
+        .Blocks(&kMoves)
+        .Sends(StandbyForm::kMove),
     MoveRow(
         "brpoplpush source destination#1 timeout", 4, kBlocking, BRPopLPush, "2.2.0",
         "Works like RPOPLPUSH, but blocks until the source has an element or the timeout expires.")
         .With(Trait::kBrief)
-        .Blocks(&kMovesTail),
+        .Blocks(&kMovesTail)
+        .Sends(StandbyForm::kMove),
     Row("blmpop timeout numkeys key... where(LEFT|RIGHT) [COUNT count]", -5,
         kWrite | kBlocking | kMovableKeys, Bind<LMPop, /*blocking=*/true>(),
         CountedKeys(2, KeyAccess::kRW, kKeyAccess | kKeyDelete), "7.0.0",
         "O(N+M) for N keys and M elements removed.",
         "Works like LMPOP, but blocks until a list has an element or the timeout expires.")
-        .Blocks(&kPopsLists)};
+        .Blocks(&kPopsLists)
+        .Sends(StandbyForm::kPop)};
 
 }  // namespace
 

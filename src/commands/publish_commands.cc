@@ -45,7 +45,8 @@ constexpr CommandSpec Row(Signature signature, WriteHandler handler, std::string
 
 constexpr CommandSpec ShardRow() {
   CommandSpec spec = Row("spublish shardchannel message", SPublish, "7.0.0",
-                         "Delivers a message to a shard channel's subscribers on all nodes.");
+                         "Delivers a message to a shard channel's subscribers on all nodes.")
+                         .Sends(StandbyForm::kMessage);
   spec.keys = {1, 1, 1};
   spec.key_specs[0] = {{1, 1, 1}, KeyAccess::kNone, kKeyNotKey};
   return spec;
@@ -53,7 +54,8 @@ constexpr CommandSpec ShardRow() {
 
 constexpr CommandSpec kTable[] = {Row("publish channel message", Publish, "2.0.0",
                                       "Delivers a message to a channel's subscribers on all nodes.")
-                                      .With(Trait::kNamesChannels),
+                                      .With(Trait::kNamesChannels)
+                                      .Sends(StandbyForm::kMessage),
                                   ShardRow().With(Trait::kNamesChannels)};
 
 }  // namespace

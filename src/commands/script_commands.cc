@@ -126,7 +126,8 @@ constexpr CommandSpec kTable[] = {
             "Works like EVAL, but the script may not write.", kAnyRead),
     CallRow("evalsha_ro sha1 numkeys [key...] [arg...]", true,
             Handler(ReadHandler(EvalSha<ReadContext>)), "7.0.0", kDepends,
-            "Works like EVALSHA, but the script may not write."),
+            "Works like EVALSHA, but the script may not write.")
+        .With(Trait::kScriptBySha),
     ScriptContainer("script", "2.6.0", "Manages cached Lua scripts.", kSubcommands),
 };
 

@@ -37,10 +37,4 @@ class ScriptWatcher {
   virtual Status End(const ScriptProgress& progress, std::string_view limit_error) = 0;
 };
 
-// Thrown out of a write command whose script was aborted. Replicas stop at different points, so the
-// whole command is unwound, together with its save points and its memory budget.
-struct ScriptAborted {
-  Status error;
-};
-
 }  // namespace metastore::commands

@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
+#include "base/unwind.h"
 #include "base/work_watch.h"
 #include "commands/blocking.h"
 #include "commands/core/bounded_read.h"
@@ -22,6 +23,7 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/metered_view.h"
 #include "engine/core/save_point.h"
+#include "engine/core/uncharged.h"
 #include "engine/reads/disk_wait.h"
 #include "resp/value.h"
 #include "script/pinned_program.h"
@@ -118,10 +120,10 @@ struct Scripting::Compiled {
   std::string name;    // of a script: its SHA-1
   std::string image;   // for the shared Vm, until the program is pinned
   std::string source;  // only if EVAL_RO has run it
+  uint64_t flushes_before_source = 0;
   Flags flags;
   uint64_t making_steps = 0;
   bool was_kept = false;
-  bool had_trial = false;
   std::string text;                  // what pinning compiles
   uint64_t runs_before_pinning = 0;  // 0: it will not be pinned, or has been
   std::unique_ptr<script::PinnedProgram> pinned;
@@ -168,19 +170,19 @@ class Scripting::Caller final : public Host {
       // A reply lacks the parts that a dry run has skipped.
       if (std::string_view rest = *out; DryRun::active()) resp::TakeEncoded(&rest);
       return answer;
-    } catch (const MemoryBudget::Exceeded&) {
+    } catch (const unwind::MemoryExceeded&) {
       out->clear();
       resp::Writer(out, protocol).Error("OOM the script exceeds command-memory");
       return Answer::kStop;
-    } catch (const WorkExceeded& exceeded) {
+    } catch (const unwind::CommandStopped& exceeded) {
       out->clear();
       resp::Writer(out, protocol).Error(exceeded.error.message());
       return Answer::kStop;
-    } catch (const Interrupted&) {
+    } catch (const unwind::Interrupted&) {
       out->clear();
       resp::Writer(out, protocol).Error("ERR the script was interrupted");
       return Answer::kStop;
-    } catch (const engine::WouldWait&) {
+    } catch (const unwind::WouldWait&) {
       // The caller's NoDiskWait has noticed, and the script starts again on another thread.
       out->clear();
       resp::Writer(out, protocol).Error("ERR the script would wait for the disk");
@@ -258,8 +260,8 @@ class Scripting::Caller final : public Host {
       RunWhole(*spec, ctx, args, protocol, kMaxWholeReplyBytes, out);
       // Before what only the client's own node reads.
       polls = false;
-      const WorkWatch::Suspended unwatched;
       work_ = view.script_steps();
+      const engine::NodeLocalWork uncharged(view_);
       if (spec->Has(Trait::kComparesStrings)) work_ += Size(args[1]) * Size(args[2]) / 4;
       if (write_ != nullptr && write_->own()) NotifyMisses(ctx, *spec, args, &write_->events());
     }
@@ -278,7 +280,7 @@ class Scripting::Caller final : public Host {
   }
 
   Result<bool> MayCall(Args args) override {
-    const WorkWatch::Suspended unwatched;  // nothing may be thrown through Lua
+    const engine::UnpaidWork unpaid(view_);  // no poll may throw through Lua
     const NamedCommand command = Find(args);
     if (command.spec == nullptr) return Status::NotFound();
     return user_ == nullptr || user_->Check(command, args).ok();
@@ -295,15 +297,13 @@ class Scripting::Caller final : public Host {
   bool needs_log() const { return needs_log_; }
 
  private:
-  using Interrupted = WorkWatch::Interrupted;
-
   // See server/polling/trial_txn.h.
   bool IsTrial() const { return write_ != nullptr && !view_.in_apply(); }
 
   // Lets a read of many rows make its script long, and be ended in the middle.
   void PollInCommand() {
     call_weight_ += kWeightPerReadPoll;
-    if (!MayContinue(steps_)) throw Interrupted();
+    if (!MayContinue(steps_)) throw unwind::Interrupted();
   }
 
   NamedCommand Find(Args args) const {
@@ -419,6 +419,7 @@ Scripting::CompiledRef Scripting::KeptToRun(const std::string& key) {
   // One program must not displace all others.
   if (script::PinnedProgram::BytesFor(kept->image.size()) <=
       script::CompiledCache::Capacity() / 2) {
+    const engine::NodeLocalWork uncharged;
     kept->pinned = script::PinnedProgram::Make(dialect_, kept->kind, text);
   }
   if (kept->pinned != nullptr) std::string().swap(kept->image);
@@ -488,7 +489,7 @@ Result<Scripting::CompiledRef> Scripting::Find(const engine::View& view, const t
   if (source != nullptr) return Compile(id, *source, cause, keeps);
   std::optional<std::string> stored;
   {
-    const WorkWatch::Suspended unwatched;  // other replicas may have it cached
+    const engine::NodeLocalWork uncharged(view);  // other replicas may have it cached
     stored = types::ScriptSource(view, id);
   }
   if (!stored) return Error("NOSCRIPT No matching script. Please use EVAL.");
@@ -498,6 +499,7 @@ Result<Scripting::CompiledRef> Scripting::Find(const engine::View& view, const t
 std::shared_ptr<const std::string> Scripting::ReadOnlySource(const types::ScriptId& id) {
   CompiledRef kept = Kept(std::string(id.data(), id.size()));
   if (kept == nullptr || kept->source.empty()) return nullptr;
+  if (kept->flushes_before_source != types::ScriptFlushes()) return nullptr;
   return {kept, &kept->source};
 }
 
@@ -515,7 +517,7 @@ Result<script::End> Scripting::Run(const Compiled& compiled, const script::Call&
   script::End end = script::End::kStopped;
   try {
     end = run();
-  } catch (const MemoryBudget::Exceeded&) {
+  } catch (const unwind::MemoryExceeded&) {
     // The budget remains exceeded, so the command fails unless the watcher decides otherwise.
   }
   const script::Vm& used = pinned != nullptr ? pinned->vm() : vm();
@@ -535,7 +537,7 @@ Status Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const sc
   engine::SavePoint save_point(&ctx.txn());
   seeded.seed = ctx.txn().random().Next();
   const Result<script::End> end = Run(compiled, seeded, &caller, write_watcher_, reply);
-  if (!end.ok()) throw ScriptAborted{end.status()};
+  if (!end.ok()) throw unwind::CommandStopped{end.status()};
   if (caller.needs_log()) return Status(Code::kUnavailable);
   if (*end != script::End::kStopped) save_point.Keep();
   return Status::Ok();
@@ -556,7 +558,6 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   const Result<CompiledRef> compiled =
       Find(ctx.txn(), id, source, {source != nullptr, CompilerWatcher(ctx)}, keeps);
   if (!compiled.ok()) return compiled.status();
-  (*compiled)->had_trial |= !ctx.txn().in_apply();
   if (source != nullptr && !types::ScriptExists(ctx.txn(), id)) {
     types::StoreEvaluatedScript(ctx.txn(), id, *source, &oldest_script_);
   } else if (!keeps && !(*compiled)->was_kept) {
@@ -576,15 +577,15 @@ Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::s
   const Result<Parameters> parameters = SplitParameters(args, Status(Code::kNotInteger));
   if (!parameters.ok()) return parameters.status();
   if (source != nullptr) ChargeCompiling(ctx.view(), *source);
-  const Result<CompiledRef> compiled = Find(ctx.view(), id, source, {.reads = read_watcher_});
-  if (!compiled.ok()) return compiled.status();
-  // A trial must not keep a script alive that SCRIPT FLUSH has removed.
-  if (source == nullptr && (*compiled)->had_trial && (*compiled)->source.empty() &&
-      !types::ScriptExists(ctx.view(), id)) {
+  // This thread may have compiled a script that SCRIPT FLUSH has since removed.
+  if (source == nullptr && ReadOnlySource(id) == nullptr && !types::ScriptExists(ctx.view(), id)) {
     return Error("NOSCRIPT No matching script. Please use EVAL.");
   }
+  const Result<CompiledRef> compiled = Find(ctx.view(), id, source, {.reads = read_watcher_});
+  if (!compiled.ok()) return compiled.status();
   if ((*compiled)->flags.declared && !(*compiled)->flags.no_writes)
     return errors::Custom(kWriteInReadOnly);
+  if (source != nullptr) (*compiled)->flushes_before_source = types::ScriptFlushes();
   if (source != nullptr && (*compiled)->source.empty()) {
     (*compiled)->source = *source;
     Keep(std::string(id.data(), id.size()), *compiled);
@@ -650,7 +651,7 @@ Result<Scripting::CompiledRef> Scripting::FindLibrary(const engine::View& view,
   if (CompiledRef kept = KeptToRun(key)) return kept;
   std::optional<types::Library> library;
   {
-    const WorkWatch::Suspended unwatched;  // other replicas may have it cached
+    const engine::NodeLocalWork uncharged(view);  // other replicas may have it cached
     library = types::FindLibrary(view, place.library);
   }
   CHECK_MSG(library.has_value(), "a function without its library");

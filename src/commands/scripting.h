@@ -14,6 +14,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/unwind.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/compile_watch.h"
 #include "commands/script_trace.h"
@@ -42,7 +43,7 @@ class Scripting {
   void set_subscribers(const engine::SubscriberCounts* subscribers) { subscribers_ = subscribers; }
   ScriptTrace& trace() { return trace_; }
   // For scripts that may write, and for those that only read. Each is null or outlives its runs.
-  // With the first, a write command may throw ScriptAborted.
+  // With the first, a write command may throw unwind::CommandStopped.
   void set_write_watcher(ScriptWatcher* watcher) { write_watcher_ = watcher; }
   void set_read_watcher(ScriptWatcher* watcher) { read_watcher_ = watcher; }
 
@@ -50,7 +51,7 @@ class Scripting {
   // one that the state knows. A script that meets a limit has no effects.
   Status Eval(WriteContext& ctx, const types::ScriptId& id, const std::string_view* source,
               Args args, resp::Writer& reply);
-  // EVAL_RO and EVALSHA_RO. A source is known to this thread from then on.
+  // EVAL_RO and EVALSHA_RO. A source is known to this thread until the next SCRIPT FLUSH.
   Status Eval(ReadContext& ctx, const types::ScriptId& id, const std::string_view* source,
               Args args, resp::Writer& reply);
 

@@ -334,9 +334,11 @@ constexpr CommandSpec StoreRow(Signature signature, Handler handler, std::string
 
 constexpr CommandSpec kTable[] = {
     Row("sadd key member...", -3, kWrite | kDenyOom | kFast, SAdd, kInserts, "1.0.0", kPerMember,
-        "Adds members to a set and returns how many are new."),
+        "Adds members to a set and returns how many are new.")
+        .Sends(StandbyForm::kUnchanged),
     Row("srem key member...", -3, kWrite | kFast, SRem, kDeletes, "1.0.0", kPerMember,
-        "Deletes set members; deleting the last member deletes the key."),
+        "Deletes set members; deleting the last member deletes the key.")
+        .Sends(StandbyForm::kUnchanged),
     Row("smembers key", 2, kReadonly | kLargeReply, SMembers, kReads, "1.0.0",
         "O(N) in the size of the set.", "Reads a whole set.")
         .Tips("nondeterministic_output_order"),
@@ -348,14 +350,16 @@ constexpr CommandSpec kTable[] = {
         "Works like SISMEMBER for several members."),
     Row("spop key [count@3.2.0]", -2, kWrite | kFast, SPop, kPops, "1.0.0",
         "O(N) in the number of members returned.", "Pops randomly chosen members from a set.")
-        .Tips("nondeterministic_output"),
+        .Tips("nondeterministic_output")
+        .Sends(StandbyForm::kSetPop),
     Row("srandmember key [count@2.6.0]", -2, kReadonly | kLargeReply, SRandMember, kReads, "1.0.0",
         "O(N) in the number of members returned.",
         "Picks set members at random without removing them.")
         .Tips("nondeterministic_output"),
     Row("smove source destination#1 member", 4, kWrite | kFast, SMove, kPops, kInsertsSecond,
         "1.0.0", "O(1)",
-        "Atomically removes a member from the source set and adds it to the destination."),
+        "Atomically removes a member from the source set and adds it to the destination.")
+        .Sends(StandbyForm::kUnchanged),
     Row("sscan key cursor [MATCH pattern] [COUNT count]", -3, kReadonly, SScan, kReads, "2.8.0",
         "O(1) for every call, O(N) for a whole iteration.",
         "Reads a set in batches, using a cursor.")

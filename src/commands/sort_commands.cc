@@ -47,7 +47,9 @@ class Pattern {
   // What an element's key or field holds; none where there is no string.
   std::optional<std::string> Find(const engine::View& view, int db,
                                   std::string_view element) const {
-    if (text_ == "#") return std::string(element);
+    const bool ends_at_zero = view.machine_version() >= engine::kStrictNumbers;
+    if (text_.substr(0, ends_at_zero ? text_.find('\0') : text_.npos) == "#")
+      return std::string(element);
     if (!has_star()) return std::nullopt;
     const MemoryBudget::Temporaries temporaries;
     std::string key(text_.substr(0, star_));
@@ -172,12 +174,14 @@ struct Item {
   std::optional<std::string> weight;  // with ALPHA and BY
 };
 
-// What strtod makes of a whole text, as a C string: leading space and nothing at all are numbers,
-// and nothing behind a zero byte is looked at. False where Redis refuses it.
-bool ParseScore(const std::string& text, double* score) {
+// What strtod makes of a whole text, as a C string: leading space and nothing at all are numbers.
+// Before state machine 12, what follows a zero byte is ignored.
+bool ParseScore(const engine::View& view, const std::string& text, double* score) {
   char* end;
   errno = 0;
   *score = std::strtod(text.c_str(), &end);
+  if (end != text.c_str() + text.size() && view.machine_version() >= engine::kStrictNumbers)
+    return false;
   return *end == '\0' && errno != ERANGE && !std::isnan(*score);
 }
 
@@ -212,7 +216,7 @@ Status Weigh(const engine::View& view, int db, const Options& options, std::vect
       if (weight) MemoryBudget::Hold(weight->size());
       item.weight = std::move(weight);
     } else if (!options.by || weight) {
-      all_are_numbers &= ParseScore(weight ? *weight : item.element, &item.score);
+      all_are_numbers &= ParseScore(view, weight ? *weight : item.element, &item.score);
     }
   }
   if (all_are_numbers) return Status::Ok();

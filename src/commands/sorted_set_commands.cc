@@ -255,7 +255,7 @@ Status Pop(WriteContext& ctx, Args args, Direction direction, resp::Writer& repl
 
 // Acts at once: nothing to pop is what a timeout would reply.
 Status BlockingPop(WriteContext& ctx, Args args, Direction direction, resp::Writer& reply) {
-  RETURN_IF_ERROR(ParseTimeout(args.back()).status());
+  RETURN_IF_ERROR(ParseTimeout(args.back(), ctx.txn().machine_version()).status());
   Result<std::string_view> key = FirstOf(ctx, args.subspan(1, args.size() - 2));
   if (key.code() == Code::kNotFound) {
     reply.NullArray();
@@ -272,7 +272,7 @@ Status BlockingPop(WriteContext& ctx, Args args, Direction direction, resp::Writ
 Status ZMPop(WriteContext& ctx, Args args, bool blocking, resp::Writer& reply) {
   Result<MultiplePop> pop = ParseMultiplePop(args.subspan(blocking ? 2 : 1), "MIN", "MAX");
   if (!pop.ok()) return pop.status();
-  if (blocking) RETURN_IF_ERROR(ParseTimeout(args[1]).status());
+  if (blocking) RETURN_IF_ERROR(ParseTimeout(args[1], ctx.txn().machine_version()).status());
   Result<std::string_view> key = FirstOf(ctx, pop->keys);
   if (key.code() == Code::kNotFound) {
     reply.NullArray();
@@ -378,11 +378,14 @@ constexpr CommandSpec kTable[] = {
     Row("zadd key [condition(NX|XX)@3.0.2] [comparison(GT|LT)@6.2.0] [CH:change@3.0.2] "
         "[INCR:increment@3.0.2] data(score member)...",
         -4, kWrite | kDenyOom | kFast, ZAdd, kUpdates, "1.2.0", kPerMember,
-        "Sets the scores of sorted-set members, adding those that are new."),
+        "Sets the scores of sorted-set members, adding those that are new.")
+        .Sends(StandbyForm::kUnchanged),
     Row("zincrby key increment member", 4, kWrite | kDenyOom | kFast, ZIncrBy, kChanges, "1.2.0",
-        kLogarithmic, "Adds a number to a member's score; a missing member counts as 0."),
+        kLogarithmic, "Adds a number to a member's score; a missing member counts as 0.")
+        .Sends(StandbyForm::kUnchanged),
     Row("zrem key member...", -3, kWrite | kFast, ZRem, kDeletes, "1.2.0", kPerMember,
-        "Deletes sorted-set members; deleting the last member deletes the key."),
+        "Deletes sorted-set members; deleting the last member deletes the key.")
+        .Sends(StandbyForm::kUnchanged),
     Row("zscore key member", 3, kReadonly | kFast, ZScore, kReads, "1.2.0", "O(1)",
         "Reads one member's score."),
     Row("zmscore key member...", -3, kReadonly | kFast, ZMScore, kReads, "6.2.0",
@@ -424,39 +427,48 @@ constexpr CommandSpec kTable[] = {
         "Reads the sorted-set members between two ranks, highest score first."),
     Row("zremrangebyrank key start stop", 4, kWrite,
         Bind<RemoveRange, By::kRank, Name("zremrangebyrank")>(), kDeletes, "2.0.0", kRemovals,
-        "Deletes the sorted-set members between two ranks."),
+        "Deletes the sorted-set members between two ranks.")
+        .Sends(StandbyForm::kUnchanged),
     Row("zremrangebyscore key min:double max:double", 4, kWrite,
         Bind<RemoveRange, By::kScore, Name("zremrangebyscore")>(), kDeletes, "1.2.0", kRemovals,
-        "Deletes the sorted-set members between two scores."),
+        "Deletes the sorted-set members between two scores.")
+        .Sends(StandbyForm::kUnchanged),
     Row("zremrangebylex key min max", 4, kWrite,
         Bind<RemoveRange, By::kLex, Name("zremrangebylex")>(), kDeletes, "2.8.9", kRemovals,
-        "Deletes the sorted-set members between two strings, in byte order."),
+        "Deletes the sorted-set members between two strings, in byte order.")
+        .Sends(StandbyForm::kUnchanged),
     Row("zpopmin key [count]", -2, kWrite | kFast, Bind<Pop, Direction::kForward>(), kPops, "5.0.0",
-        kRemovals, "Pops a sorted set's lowest-scored members."),
+        kRemovals, "Pops a sorted set's lowest-scored members.")
+        .Sends(StandbyForm::kUnchanged),
     Row("zpopmax key [count]", -2, kWrite | kFast, Bind<Pop, Direction::kBackward>(), kPops,
-        "5.0.0", kRemovals, "Pops a sorted set's highest-scored members."),
+        "5.0.0", kRemovals, "Pops a sorted set's highest-scored members.")
+        .Sends(StandbyForm::kUnchanged),
     CountedRow("zmpop numkeys key... where(MIN|MAX) [COUNT count]", -4, kWrite,
                Bind<ZMPop, /*blocking=*/false>(),
                CountedKeys(1, KeyAccess::kRW, kKeyAccess | kKeyDelete), "7.0.0", kRemovals,
-               "Pops the lowest- or highest-scored members of the first non-empty sorted set."),
+               "Pops the lowest- or highest-scored members of the first non-empty sorted set.")
+        .Sends(StandbyForm::kPop),
     Row("bzpopmin key... timeout", -3, kWrite | kBlocking | kFast,
         Bind<BlockingPop, Direction::kForward>(),
         {kAllButLast, KeyAccess::kRW, kKeyAccess | kKeyDelete}, "5.0.0", kLogarithmic,
         "Pops the lowest-scored member of the first non-empty sorted set, blocking until there is "
         "one or the timeout expires.")
-        .Blocks(&kPopsMember),
+        .Blocks(&kPopsMember)
+        .Sends(StandbyForm::kPop),
     Row("bzpopmax key... timeout", -3, kWrite | kBlocking | kFast,
         Bind<BlockingPop, Direction::kBackward>(),
         {kAllButLast, KeyAccess::kRW, kKeyAccess | kKeyDelete}, "5.0.0", kLogarithmic,
         "Pops the highest-scored member of the first non-empty sorted set, blocking until there is "
         "one or the timeout expires.")
-        .Blocks(&kPopsMember),
+        .Blocks(&kPopsMember)
+        .Sends(StandbyForm::kPop),
     CountedRow(
         "bzmpop timeout numkeys key... where(MIN|MAX) [COUNT count]", -5, kWrite | kBlocking,
         Bind<ZMPop, /*blocking=*/true>(), CountedKeys(2, KeyAccess::kRW, kKeyAccess | kKeyDelete),
         "7.0.0", kRemovals,
         "Works like ZMPOP, but blocks until a sorted set has a member or the timeout expires.")
-        .Blocks(&kPopsMembers),
+        .Blocks(&kPopsMembers)
+        .Sends(StandbyForm::kPop),
     CountedRow("zunion numkeys key... [WEIGHTS weight...] [AGGREGATE "
                "aggregate(SUM|MIN|MAX|COUNT@8.8.0)] [WITHSCORES]",
                -3, kReadonly, Bind<ShowCombination, Algebra::kUnion, Name("zunion")>(),

@@ -459,7 +459,8 @@ constexpr CommandSpec SetRow() {
           {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate | kKeyVariableFlags,
            "SET reads the old value only if GET is given"},
           "1.0.0", "O(1)",
-          "Stores a string, replacing a value of any type, with optional conditions and a TTL.");
+          "Stores a string, replacing a value of any type, with optional conditions and a TTL.")
+          .Sends(StandbyForm::kSet);
   row.find_keys = FindSetKeys;
   return row;
 }
@@ -501,7 +502,8 @@ constexpr CommandSpec kTable[] = {
         -2, kWrite | kFast, GetEx,
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate,
          "Counts as a write, since the options can set or remove an expiry time"},
-        "6.2.0", "O(1)", "Reads a string and sets or removes its TTL."),
+        "6.2.0", "O(1)", "Reads a string and sets or removes its TTL.")
+        .Sends(StandbyForm::kDeadlines),
     Row("getdel key", 2, kWrite | kFast, GetDel, kPops, "6.2.0", "O(1)",
         "Reads a string and deletes its key in the same step."),
     Row("getset key value", 3, kWrite | kDenyOom | kFast, GetSet, kChanges, "1.0.0", "O(1)",
@@ -514,7 +516,8 @@ constexpr CommandSpec kTable[] = {
     Row("mset data(key value)...", -3, kWrite | kDenyOom, MSet,
         {kPairs, KeyAccess::kOW, kKeyUpdate}, "1.0.1", "O(N) in the number of keys.",
         "Stores several strings atomically.")
-        .Tips("request_policy:multi_shard response_policy:all_succeeded"),
+        .Tips("request_policy:multi_shard response_policy:all_succeeded")
+        .Sends(StandbyForm::kUnchanged),
     Row("msetnx data(key value)...", -3, kWrite | kDenyOom, MSetNx,
         {kPairs, KeyAccess::kOW, kKeyInsert}, "1.0.1", "O(N) in the number of keys.",
         "Stores several strings atomically, unless any of the keys exists."),
@@ -530,24 +533,30 @@ constexpr CommandSpec kTable[] = {
         "Stores a string with a TTL in milliseconds.")
         .With(Trait::kBrief),
     Row("append key value", 3, kWrite | kDenyOom | kFast, Append, kInserts, "2.0.0",
-        kRewriteComplexity, "Adds bytes to the end of a string and returns the new length."),
+        kRewriteComplexity, "Adds bytes to the end of a string and returns the new length.")
+        .Sends(StandbyForm::kUnchanged),
     Row("strlen key", 2, kReadonly | kFast, StrLen, kLooks, "2.2.0", "O(1)",
         "Returns a string's size in bytes."),
     Row("setrange key offset value", 4, kWrite | kDenyOom, SetRange, kUpdates, "2.2.0",
         kRewriteComplexity,
-        "Overwrites a string starting at an offset, padding any gap with zero bytes."),
+        "Overwrites a string starting at an offset, padding any gap with zero bytes.")
+        .Sends(StandbyForm::kUnchanged),
     Row("getrange key start end", 4, kReadonly, GetRange, kReads, "2.4.0", kRangeComplexity,
         "Reads the bytes of a string between two offsets."),
     Row("substr key start end", 4, kReadonly, GetRange, kReads, "1.0.0", kRangeComplexity,
         "Works like GETRANGE, of which it is the former name."),
     Row("incr key", 2, kWrite | kDenyOom | kFast, Bind<Increment, 1>(), kChanges, "1.0.0", "O(1)",
-        "Adds 1 to an integer; a missing key counts as 0."),
+        "Adds 1 to an integer; a missing key counts as 0.")
+        .Sends(StandbyForm::kUnchanged),
     Row("decr key", 2, kWrite | kDenyOom | kFast, Bind<Increment, -1>(), kChanges, "1.0.0", "O(1)",
-        "Subtracts 1 from an integer; a missing key counts as 0."),
+        "Subtracts 1 from an integer; a missing key counts as 0.")
+        .Sends(StandbyForm::kUnchanged),
     Row("incrby key increment", 3, kWrite | kDenyOom | kFast, IncrBy, kChanges, "1.0.0", "O(1)",
-        "Adds a number to an integer; a missing key counts as 0."),
+        "Adds a number to an integer; a missing key counts as 0.")
+        .Sends(StandbyForm::kUnchanged),
     Row("decrby key decrement", 3, kWrite | kDenyOom | kFast, DecrBy, kChanges, "1.0.0", "O(1)",
-        "Subtracts a number from an integer; a missing key counts as 0."),
+        "Subtracts a number from an integer; a missing key counts as 0.")
+        .Sends(StandbyForm::kUnchanged),
     Row("incrbyfloat key increment:double", 3, kWrite | kDenyOom | kFast, IncrByFloat, kChanges,
         "2.6.0", "O(1)",
         "Adds a floating-point number to a stored number; a missing key counts as 0."),

@@ -3,13 +3,13 @@
 #include <optional>
 #include <string>
 
-#include "base/algorithms/float80.h"
 #include "base/format.h"
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/expire_time.h"
 #include "commands/core/notify.h"
 #include "commands/string_handlers.h"
+#include "types/core/numbers.h"
 
 namespace metastore::commands {
 namespace {
@@ -24,7 +24,7 @@ struct IntegerArithmetic {
   static Number Lowest() { return INT64_MIN; }
   static Number Highest() { return INT64_MAX; }
   static bool Fits(Number number) { return number >= Lowest() && number <= Highest(); }
-  static std::optional<Number> Parse(std::string_view text) {
+  static std::optional<Number> Parse(std::string_view text, const engine::View& /*view*/) {
     int64_t number = 0;
     if (!ParseInt64(text, &number)) return std::nullopt;
     return number;
@@ -45,17 +45,19 @@ struct FloatArithmetic {
   static Number Lowest() { return -Highest(); }
   static Number Highest() { return ldexp(Float80(0x1p64) - 1, 16384 - 64); }
   static bool Fits(Number number) { return number.IsFinite(); }
-  static std::optional<Number> Parse(std::string_view text) { return Float80::Parse(text); }
+  static std::optional<Number> Parse(std::string_view text, const engine::View& view) {
+    return types::ParseFloat(text, view.machine_version());
+  }
   static std::string Format(Number number) { return number.ToString(); }
   static void Reply(Number number, resp::Writer& reply) { reply.DoubleDigits(Format(number)); }
 };
 
 // Leaves *number unchanged if there is no text.
 template <class Arithmetic>
-Status ParseOperand(std::string_view name, std::optional<std::string_view> text,
-                    typename Arithmetic::Number* number) {
+Status ParseOperand(const engine::View& view, std::string_view name,
+                    std::optional<std::string_view> text, typename Arithmetic::Number* number) {
   if (!text) return Status::Ok();
-  const auto parsed = Arithmetic::Parse(*text);
+  const auto parsed = Arithmetic::Parse(*text, view);
   if (!parsed) return errors::Custom(std::string("ERR ").append(name).append(Arithmetic::kInvalid));
   *number = *parsed;
   return Status::Ok();
@@ -72,7 +74,7 @@ struct IncrementOptions {
   bool keep_existing_deadline = false;  // ENX
 };
 
-Status ParseIncrementOptions(Args args, IncrementOptions* options) {
+Status ParseIncrementOptions(const engine::View& view, Args args, IncrementOptions* options) {
   for (size_t i = 2; i < args.size(); ++i) {
     const auto is = [word = args[i]](std::string_view name) {
       return EqualsIgnoreCase(word, name);
@@ -81,11 +83,11 @@ Status ParseIncrementOptions(Args args, IncrementOptions* options) {
     const bool has_increment = options->by_integer || options->by_float;
     const bool has_expiry = options->unit || options->persist;
     if (is("BYINT") && more && !has_increment) {
-      RETURN_IF_ERROR(
-          ParseOperand<IntegerArithmetic>("Increment", args[++i], &options->by_integer.emplace()));
+      RETURN_IF_ERROR(ParseOperand<IntegerArithmetic>(view, "Increment", args[++i],
+                                                      &options->by_integer.emplace()));
     } else if (is("BYFLOAT") && more && !has_increment) {
-      RETURN_IF_ERROR(
-          ParseOperand<FloatArithmetic>("Increment", args[++i], &options->by_float.emplace()));
+      RETURN_IF_ERROR(ParseOperand<FloatArithmetic>(view, "Increment", args[++i],
+                                                    &options->by_float.emplace()));
       if (!options->by_float->IsFinite()) {
         return errors::Custom("ERR BYFLOAT increment cannot be Infinity");
       }
@@ -126,8 +128,8 @@ Status ReadCounter(const types::WritableKey& key, typename Arithmetic::Number* n
   const types::Record* record = key.found();
   if (record == nullptr) return Status::Ok();
   if (record->header().type != types::Type::kString) return Status(Code::kWrongType);
-  RETURN_IF_ERROR(
-      ParseOperand<Arithmetic>("value", types::String(key.txn(), *record).ReadNumber(), number));
+  RETURN_IF_ERROR(ParseOperand<Arithmetic>(key.txn(), "value",
+                                           types::String(key.txn(), *record).ReadNumber(), number));
   return Arithmetic::Fits(*number) ? Status::Ok() : errors::Custom("ERR value cannot be Infinity");
 }
 
@@ -154,8 +156,8 @@ template <class Arithmetic, class Number = typename Arithmetic::Number>
 Status IncrementWithin(WriteContext& ctx, std::string_view name, Number increment,
                        const IncrementOptions& options, resp::Writer& reply) {
   Number lower = Arithmetic::Lowest(), upper = Arithmetic::Highest();
-  RETURN_IF_ERROR(ParseOperand<Arithmetic>("LBOUND", options.lower, &lower));
-  RETURN_IF_ERROR(ParseOperand<Arithmetic>("UBOUND", options.upper, &upper));
+  RETURN_IF_ERROR(ParseOperand<Arithmetic>(ctx.txn(), "LBOUND", options.lower, &lower));
+  RETURN_IF_ERROR(ParseOperand<Arithmetic>(ctx.txn(), "UBOUND", options.upper, &upper));
   if (lower > upper) return errors::Custom("ERR LBOUND can't be greater than UBOUND");
   std::optional<int64_t> deadline_ms;
   RETURN_IF_ERROR(ParseDeadline(options, ctx.txn(), &deadline_ms));
@@ -180,7 +182,7 @@ Status IncrementWithin(WriteContext& ctx, std::string_view name, Number incremen
 
 Status IncrEx(WriteContext& ctx, Args args, resp::Writer& reply) {
   IncrementOptions options;
-  RETURN_IF_ERROR(ParseIncrementOptions(args, &options));
+  RETURN_IF_ERROR(ParseIncrementOptions(ctx.txn(), args, &options));
   if (options.by_float) {
     return IncrementWithin<FloatArithmetic>(ctx, args[1], *options.by_float, options, reply);
   }

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
+#include "engine/core/uncharged.h"
 #include "engine/rocks.h"
 
 namespace metastore::engine {
@@ -111,7 +112,7 @@ class TxnIterator final : public Iterator {
         place_ = order == 0 ? Place::kBoth : Place::kOverlay;
         return;
       }
-      if (skips_ != nullptr && overlay_->IsRecent(*gathered_)) skips_->Skip(1);
+      if (overlay_->IsRecent(*gathered_)) skips_->Skip(1);
       if (order == 0) StepBase();
       StepGathered();
     }
@@ -123,7 +124,7 @@ class TxnIterator final : public Iterator {
   Overlay::Order::const_iterator next_;
   const Overlay::Write* gathered_ = nullptr;  // at next_, where that is within the bounds
   std::string lower_, upper_;
-  ReadMeter* const skips_;  // may be null
+  ReadMeter* const skips_;
   bool forward_ = true;
   Place place_ = Place::kNone;
 };
@@ -227,68 +228,58 @@ void TxnImpl::KeepSystem(std::string_view key, std::optional<std::string> value)
 std::unique_ptr<Iterator> TxnImpl::NewIterator(Family family, std::string_view lower,
                                                std::string_view upper) const {
   WorkWatch::Read(lower);
-  return OpenIterator(family, lower, upper, &meter_);
-}
-
-std::unique_ptr<Iterator> TxnImpl::OpenIterator(Family family, std::string_view lower,
-                                                std::string_view upper, ReadMeter* skips) const {
   if (base_ == nullptr) writer_->BeforeRead();
   std::unique_ptr<Iterator> it = base_ != nullptr
                                      ? base_->NewIterator(family, lower, upper)
                                      : database_->NewIterator(nullptr, family, lower, upper);
   if (!overlay(family).empty()) {
-    it = std::make_unique<TxnIterator>(std::move(it), &overlay(family), lower, upper, skips);
+    it = std::make_unique<TxnIterator>(std::move(it), &overlay(family), lower, upper, &meter_);
   }
   return std::make_unique<MeteredIterator>(std::move(it), in_save_point() ? &meter_ : &unused_);
 }
 
+// Replicas differ in what they have cached, so a search costs the same as TakeCached.
+template <class Seek>
+bool TxnImpl::Search(Family family, std::string_view lower, std::string_view upper, Seek seek,
+                     std::string* key, std::string* value) {
+  const bool found = [&] {
+    const NodeLocalWork uncharged;
+    const std::unique_ptr<Iterator> it = NewIterator(family, lower, upper);
+    seek(*it);
+    if (it->Valid()) *key = it->key(), *value = it->value();
+    return it->Valid();
+  }();
+  if (in_save_point()) meter_.Search(found ? key->size() : 0, found ? value->size() : 0);
+  return found;
+}
+
+bool TxnImpl::TakeCached(const SeekCache::Rows::value_type& row, std::string_view prefix,
+                         std::string* key, std::string* value) const {
+  const bool found = row.first.starts_with(prefix);
+  if (found) *key = row.first, *value = row.second.value;
+  meter_.Search(found ? key->size() : 0, found ? value->size() : 0);
+  return found;
+}
+
 bool TxnImpl::SeekOften(Family family, std::string_view from, std::string_view begin,
                         size_t prefix_bytes, std::string* key, std::string* value) {
-  const WorkWatch::Suspended unwatched;  // replicas differ in what they have cached
   const std::string_view prefix = from.substr(0, prefix_bytes);
-  if (const SeekCache::Rows::value_type* row = sought_.Find(family, from)) {
-    // The work must be that of a search on every replica.
-    meter_.Lookup(0);
-    if (!row->first.starts_with(prefix)) {
-      meter_.Move(0);
-      return false;
-    }
-    meter_.Move(row->second.value.size());
-    meter_.Compute(row->first.size() / kBytesPerScriptStep);
-    *key = row->first;
-    *value = row->second.value;
-    return true;
-  }
-  // A replica that has the row in its cache skips nothing, so none is charged for that.
-  const std::unique_ptr<Iterator> it = OpenIterator(family, prefix, PrefixEnd(prefix), nullptr);
-  it->Seek(std::max(from, begin));
-  if (!it->Valid()) return false;
-  *key = it->key();
-  *value = it->value();
+  if (const auto* row = sought_.Find(family, from)) return TakeCached(*row, prefix, key, value);
+  const auto seek = [&](Iterator& it) { it.Seek(std::max(from, begin)); };
+  if (!Search(family, prefix, PrefixEnd(prefix), seek, key, value)) return false;
   sought_.Found(family, from, *key, *value);
   return true;
 }
 
 bool TxnImpl::LastOften(Family family, std::string_view prefix, std::string_view end,
                         std::string* key, std::string* value) {
-  const WorkWatch::Suspended unwatched;
   const std::string behind = PrefixEnd(prefix);
-  if (const SeekCache::Rows::value_type* row = sought_.FindLast(family, behind);
-      row != nullptr && row->first.starts_with(prefix)) {
-    meter_.Lookup(0);
-    meter_.Move(row->second.value.size());
-    meter_.Compute(row->first.size() / kBytesPerScriptStep);
-    *key = row->first;
-    *value = row->second.value;
-    return true;
-  }
-  const std::string_view known = sought_.EmptyBefore(family, behind);
-  const std::unique_ptr<Iterator> it =
-      OpenIterator(family, prefix, std::min({std::string_view(behind), end, known}), nullptr);
-  it->SeekForPrev(behind);
-  if (!it->Valid()) return false;
-  *key = it->key();
-  *value = it->value();
+  const auto* row = sought_.FindLast(family, behind);
+  if (row != nullptr && row->first.starts_with(prefix)) return TakeCached(*row, prefix, key, value);
+  const std::string_view upper =
+      std::min({std::string_view(behind), end, sought_.EmptyBefore(family, behind)});
+  const auto seek = [&](Iterator& it) { it.SeekForPrev(behind); };
+  if (!Search(family, prefix, upper, seek, key, value)) return false;
   sought_.FoundLast(family, behind, *key, *value);
   return true;
 }

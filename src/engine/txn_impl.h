@@ -81,9 +81,12 @@ class TxnImpl final : public Txn {
   void SaveRows() override;
   void RollBackRows() override;
   void KeepRows() override;
-  // `skips` is charged for the rows that skipped_rows counts, unless it is null.
-  std::unique_ptr<Iterator> OpenIterator(Family family, std::string_view lower,
-                                         std::string_view upper, ReadMeter* skips) const;
+  // The two halves of SeekOften and LastOften.
+  template <class Seek>
+  bool Search(Family family, std::string_view lower, std::string_view upper, Seek seek,
+              std::string* key, std::string* value);
+  bool TakeCached(const SeekCache::Rows::value_type& row, std::string_view prefix, std::string* key,
+                  std::string* value) const;
   bool Find(Family family, std::string_view key, std::string* value) const;
   bool FindSystem(std::string_view key, std::string* value) const;
   void KeepSystem(std::string_view key, std::optional<std::string> value) const;

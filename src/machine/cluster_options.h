@@ -2,6 +2,7 @@
 #pragma once
 
 #include "commands/core/errors.h"
+#include "engine/core/uncharged.h"
 #include "machine/feature.h"
 #include "machine/settings_item.h"
 #include "machine/state_machine.h"
@@ -48,7 +49,7 @@ class ClusterOptions final : public Feature {
   void TellNode() const {
     const engine::Interest* interest = txn().events().listeners();
     if (interest == nullptr || !interest->settings_listener()) return;
-    const engine::Txn::Uncounted uncounted(txn());
+    const engine::NodeLocalWork uncharged;
     interest->settings_listener()(engine::ReadSettingValues(txn(), engine::kClusterSettingsKey));
   }
 

@@ -8,6 +8,7 @@
 
 #include "acl/user_store.h"
 #include "base/memory_budget.h"
+#include "base/unwind.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
 #include "commands/core/glob_meter.h"
@@ -36,11 +37,12 @@ uint64_t Fingerprint(const Item& item, CommandFinder find, uint64_t hash) {
   return hash;
 }
 
-// Whether a command was turned away before it had any effect, for a reason that the client is
+// Whether a command was refused or stopped without any effect, for a reason that the client is
 // expected to outwait or repair. Such a command does not use up its token.
-bool IsRefusal(const Status& status) {
+bool IsRefusal(const Status& status, const engine::Txn& txn) {
   if (status.ok()) return false;
   const std::string& message = status.message();
+  if (IsKillOrTimeout(message)) return txn.machine_version() >= engine::kEqualRoutes;
   return message.starts_with("OOM ") || message.starts_with("NOSCRIPT ") ||
          message.starts_with("READONLY ") || message == commands::errors::EntryTooLarge().message();
 }
@@ -64,6 +66,8 @@ void StateMachine::RunOnce(const Item& once, uint64_t fingerprint, std::string* 
   }
   const size_t start = out->size();
   storing_reply_ = true;
+  // This holds for state machine 11 too, where 0.4.0 refused every later ONCE until its next start.
+  engine_->txn().OnRollback([this] { storing_reply_ = false; });
   const bool uses_token = run();
   storing_reply_ = false;
   if (uses_token) host_.replies->Store(std::string_view(*out).substr(start));
@@ -102,7 +106,7 @@ void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool o
       return false;
     }
     RunCommand(inner, inner_spec, own, kMaxWholeReplyBytes, out);
-    return !IsRefusal(write_status_);
+    return !IsRefusal(write_status_, engine_->txn());
   });
 }
 
@@ -117,7 +121,7 @@ void StateMachine::RunGuardedTransaction(const Item& transaction, bool own, std:
   const CommandSpec* spec = take_guard();
   const auto run = [&] {
     for (; spec != nullptr; spec = take_guard()) {
-      if (!ConditionHolds(guard, *spec, out)) return !IsRefusal(write_status_);
+      if (!ConditionHolds(guard, *spec, out)) return !IsRefusal(write_status_, engine_->txn());
     }
     const size_t start = out->size();
     RunTransaction(transaction, own, out);
@@ -156,7 +160,7 @@ void StateMachine::RunStoredRead(const Item& item, const CommandSpec& spec, size
     MemoryBudget budget(settings_.command_memory_bytes == 0 ? UINT64_MAX
                                                             : settings_.command_memory_bytes);
     commands::RunWhole(spec, context, item.args, item.protocol, room_bytes, out);
-  } catch (const MemoryBudget::Exceeded&) {
+  } catch (const unwind::MemoryExceeded&) {
     out->resize(start);
     AppendError(
         commands::errors::Custom("OOM the read exceeds command-memory; read less at a time"), out);

@@ -8,6 +8,7 @@
 #include "base/dry_run.h"
 #include "base/glob.h"
 #include "base/last_words.h"
+#include "base/unwind.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
@@ -15,6 +16,7 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/save_point.h"
 #include "engine/core/system_keys.h"
+#include "engine/core/uncharged.h"
 #include "machine/prefix.h"
 #include "machine/routing/gate.h"
 #include "machine/settings_item.h"
@@ -153,7 +155,7 @@ void StateMachine::Apply(const raft::Entry& entry, std::vector<LaneReply>* repli
   const uint64_t own_seq = own_seq_;
   try {
     ApplyEntry(entry, replies);
-  } catch (const EntryAbandoned&) {
+  } catch (const unwind::Abandoned&) {
     own_seq_ = own_seq;  // its batches remain unanswered
     engine_->txn().Discard();
     engine_->txn().observers().Clear();
@@ -469,7 +471,7 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
   // Who is gone by now may do nothing.
   std::optional<commands::User> user;
   if (item.user) {
-    const WorkWatch::Suspended unwatched;  // only one node runs a read
+    const engine::NodeLocalWork uncharged(engine_->txn());  // only one node runs a read
     user = commands::FindUser(engine_->txn(), *item.user, find_command_);
     if (!user) user.emplace(std::string(*item.user));
   }
@@ -526,12 +528,8 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
   context.set_user(user);
   const bool full = txn.weight().bytes() >= engine::kMaxEntryWeight;
   const Status status = gate_.Run(RunKind::kCommand, spec.name, item.args.size(), [&] {
-    try {
-      return full ? commands::errors::EntryTooLarge()
-                  : budget_.RunWrite(spec, context, item.args, reply);
-    } catch (const commands::ScriptAborted& aborted) {
-      return aborted.error;
-    }
+    return full ? commands::errors::EntryTooLarge()
+                : budget_.RunWrite(spec, context, item.args, reply);
   });
   if (!status.ok()) {
     out->resize(start);

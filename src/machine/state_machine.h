@@ -12,6 +12,7 @@
 
 #include "base/clock.h"
 #include "base/random.h"
+#include "base/unwind.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/read_ahead.h"
@@ -89,7 +90,7 @@ class StateMachine {
   }
 
   // Without a referee, every script runs to its end, as if its verdict were a commit. With one,
-  // Apply may throw EntryAbandoned, after which only Reload on a new state may follow. `reads`
+  // Apply may throw unwind::Abandoned, after which only Reload on a new state may follow. `reads`
   // watches the read-only scripts of this node's transactions, and `read_commands` its other reads
   // in the log. Both may be null.
   void set_referee(Referee* referee, commands::ScriptWatcher* reads = nullptr,

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/memory_budget.h"
+#include "base/unwind.h"
 #include "script/arena.h"
 
 namespace metastore::script {
@@ -17,7 +18,7 @@ bool HeapLoan::Grow(Arena* arena, uint64_t bytes) {
   const uint64_t more = std::max(bytes - covered_bytes_, kStepBytes);
   try {
     MemoryBudget::Hold(more);
-  } catch (const MemoryBudget::Exceeded&) {
+  } catch (const unwind::MemoryExceeded&) {
     // Only Lua's own exceptions may unwind through Lua. The budget remembers the overrun.
     return false;
   }

@@ -3,7 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/memory_budget.h"
 #include "script/heap_loan.h"
 
 namespace metastore::script {
@@ -49,7 +48,6 @@ std::unique_ptr<PinnedProgram> PinnedProgram::Make(Dialect dialect, ProgramKind 
                                                    std::string_view text) {
   // An arena that cannot be mapped ends the process.
   if (!ArenaSpace::Probe(Limits().memory_bytes).ok()) return nullptr;
-  const MemoryBudget::Suspended uncharged;
   auto program = std::make_unique<PinnedProgram>(dialect);
   {
     const Use use(program.get());

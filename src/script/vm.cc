@@ -6,6 +6,7 @@
 #include "base/algorithms/x86_numbers.h"
 #include "base/check.h"
 #include "base/memory_budget.h"
+#include "base/unwind.h"
 #include "script/interface.h"
 #include "script/libraries.h"
 #include "script/lua_work.h"
@@ -138,7 +139,7 @@ void Interface::RunCall(lua_State* lua) {
   }
   try {
     WriteValue(lua, vm.protocol_, *vm.reply_);
-  } catch (const MemoryBudget::Exceeded&) {
+  } catch (const unwind::MemoryExceeded&) {
     // Only Lua's own exceptions may unwind through Lua.
     luaL_error(lua, "the reply exceeds command-memory");
   }

@@ -124,6 +124,7 @@ bool IsDense(std::string_view value) { return value[kEncodingAt] == kDense; }
 uint8_t DenseRank(std::string_view value, int index) {
   const size_t bit = static_cast<size_t>(index) * kRankBits;
   const size_t at = kHeaderBytes + bit / 8;
+  CHECK(at < value.size());
   unsigned two = static_cast<uint8_t>(value[at]);
   if (at + 1 < value.size()) two |= static_cast<unsigned>(static_cast<uint8_t>(value[at + 1])) << 8;
   return static_cast<uint8_t>(two >> bit % 8 & kRankMask);
@@ -135,6 +136,7 @@ void SetDenseRank(std::string* value, int index, int rank) {
   const unsigned mask = kRankMask << bit % 8;
   const unsigned bits = static_cast<unsigned>(rank) << bit % 8;
   auto set = [value](size_t place, unsigned of, unsigned to) {
+    CHECK(place < value->size());
     const unsigned kept = static_cast<uint8_t>((*value)[place]) & ~of;
     (*value)[place] = static_cast<char>(kept | to);
   };

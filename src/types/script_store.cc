@@ -3,6 +3,7 @@
 #include <openssl/evp.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cstring>
 #include <deque>
 #include <memory>
@@ -10,10 +11,12 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/dry_run.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
 #include "base/text/encodings.h"
 #include "engine/core/system_keys.h"
+#include "engine/core/uncharged.h"
 #include "types/core/copied_library.h"
 
 namespace metastore::types {
@@ -143,6 +146,8 @@ struct ScriptOrder {
 };
 
 // The caller changes the copy together with the rows. A rollback discards it.
+std::atomic<uint64_t> script_flushes = 0;
+
 ScriptOrder& ScriptOrderToChange(engine::Txn& txn) {
   auto& cached = txn.Attached<ScriptOrder>();
   txn.OnRollback([&cached] { cached.places.reset(); });
@@ -150,7 +155,7 @@ ScriptOrder& ScriptOrderToChange(engine::Txn& txn) {
 }
 
 std::deque<ScriptOrder::Place> ReadScriptOrder(const engine::Txn& txn, uint64_t oldest) {
-  const engine::Txn::Uncounted uncounted(txn);
+  const engine::NodeLocalWork uncharged;
   const std::string_view prefix = engine::kScriptOrderPrefix;
   std::deque<ScriptOrder::Place> places;
   auto it = txn.NewIterator(Family::kSystem, prefix, engine::PrefixEnd(prefix));
@@ -262,7 +267,12 @@ void StoreEvaluatedScript(engine::Txn& txn, const ScriptId& id, std::string_view
   txn.Put(Family::kSystem, OrderKey(order), std::string(id.data(), id.size()));
 }
 
-void ForgetScriptOrder(engine::Txn& txn) { txn.Attached<ScriptOrder>().places.reset(); }
+void ForgetScriptOrder(engine::Txn& txn) {
+  txn.Attached<ScriptOrder>().places.reset();
+  if (!DryRun::active()) ++script_flushes;
+}
+
+uint64_t ScriptFlushes() { return script_flushes; }
 
 void FlushScripts(engine::Txn& txn) {
   ForgetScriptOrder(txn);

@@ -44,6 +44,8 @@ void FlushScripts(engine::Txn& txn);
 // The order of the evaluated scripts is cached beside the Txn. Call this when the stored state has
 // been replaced.
 void ForgetScriptOrder(engine::Txn& txn);
+// Grows with each call of these two in this process. Any thread.
+uint64_t ScriptFlushes();
 
 struct FunctionInfo {
   std::string name;

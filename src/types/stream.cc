@@ -8,6 +8,7 @@
 #include "base/dry_run.h"
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
+#include "engine/core/uncharged.h"
 #include "types/core/element_observer.h"
 #include "types/stream_rows.h"
 
@@ -621,7 +622,7 @@ void WritableGroup::PutPending(StreamId id, const std::optional<PendingEntry>& o
   if (observer != nullptr &&
       (!old || old->consumer != pending.consumer || old->deliveries != pending.deliveries ||
        old->delivered_ms != pending.delivered_ms)) {
-    const Unaccounted unaccounted(stream_.txn());
+    const engine::NodeLocalWork uncharged;
     const auto known = consumers_.find(pending.consumer);
     const StreamConsumer owner =
         known != consumers_.end() ? known->second : stream_.GetConsumer(state_, pending.consumer);

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <cmath>
 
-#include "base/algorithms/float80.h"
 #include "base/format.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
 #include "base/work_watch.h"
+#include "types/core/numbers.h"
 
 namespace metastore::types {
 
@@ -131,9 +131,10 @@ Result<std::string> IncrementStringByFloat(Txn& txn, int db, std::string_view ke
   WritableKey target(txn, db, key);
   RETURN_IF_ERROR(CheckString(target.found()));
   const std::optional<Float80> value =
-      target.found() == nullptr ? Float80()
-                                : Float80::Parse(String(txn, *target.found()).ReadNumber());
-  const std::optional<Float80> increment = Float80::Parse(delta);
+      target.found() == nullptr
+          ? Float80()
+          : ParseFloat(String(txn, *target.found()).ReadNumber(), txn.machine_version());
+  const std::optional<Float80> increment = ParseFloat(delta, txn.machine_version());
   if (!value || !increment) return Status(Code::kNotFloat);
   const Float80 sum = *value + *increment;
   if (!sum.IsFinite()) return Status(Code::kNanOrInfinity);

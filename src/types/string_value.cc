@@ -184,10 +184,15 @@ void ChangeDeadline(WritableKey* key, std::optional<int64_t> deadline_ms) {
   Txn& txn = key->txn();
   const Header& header = key->found()->header();
   const std::string_view value = key->found()->payload();
-  // Most keys get one expiry, and are read faster from their record. PFADD would pack a
-  // HyperLogLog again.
+  // State machine 11 moves a renewed string to rows, from which it is read more slowly. Later ones
+  // move it back.
+  const std::optional<SpreadString> moved = SpreadOf(*key->found());
+  if (moved && txn.machine_version() >= engine::kPackedRenewals &&
+      moved->length < (moved->single_row() ? kMinSingleRow : kMaxPackedEdited + 1)) {
+    return PutString(key, String(txn, *key->found()).Read(), deadline_ms);
+  }
   if (header.type != Type::kString || value.size() < kMinRenewedBytes || !header.deadline_ms ||
-      txn.machine_version() < engine::kSmallWrites || value.starts_with("HYLL") ||
+      txn.machine_version() != engine::kSmallWrites || value.starts_with("HYLL") ||
       txn.Expired(deadline_ms)) {
     return key->SetDeadline(deadline_ms);
   }
@@ -242,6 +247,7 @@ void WritableString::Write(uint64_t offset, std::string_view bytes) {
   if (is_spread()) {
     WriteRows(key_.txn(), spread_, offset, bytes);
   } else {
+    CHECK_LE(offset + bytes.size(), value_.size());
     std::copy(bytes.begin(), bytes.end(), value_.begin() + static_cast<ptrdiff_t>(offset));
   }
 }

@@ -34,7 +34,7 @@ inline constexpr uint64_t kMinSingleRow = 16 << 10;
 // Of one that outgrows its record as it is changed in part:
 inline constexpr uint64_t kMaxPackedEdited = 8 << 10;
 inline constexpr uint64_t kEditedRowBytes = 2 << 10;
-// From state machine 11, one of this size leaves its record when its expiry is renewed.
+// In state machine 11, one of this size leaves its record when its expiry is renewed.
 inline constexpr uint64_t kMinRenewedBytes = 512;
 
 // What the record of a spread string holds.

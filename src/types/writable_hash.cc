@@ -9,6 +9,7 @@
 #include "base/parse.h"
 #include "types/core/element_observer.h"
 #include "types/core/expiry_counts.h"
+#include "types/core/numbers.h"
 #include "types/core/rows.h"
 #include "types/hash.h"
 #include "types/hash_rows.h"
@@ -318,7 +319,7 @@ Result<std::string> IncrementFieldByFloat(engine::Txn& txn, int db, std::string_
   if (!hash.ok()) return hash.status();
   std::string stored;
   const std::optional<Float80> value =
-      hash->Get(field, &stored) ? Float80::Parse(stored) : Float80();
+      hash->Get(field, &stored) ? ParseFloat(stored, txn.machine_version()) : Float80();
   if (!value) return Status(Code::kNotFloat);
   const Float80 sum = *value + delta;
   if (!sum.IsFinite()) return Status(Code::kNanOrInfinity);

@@ -256,5 +256,19 @@ TEST_F(ScriptCommandsTest, ArgumentsThatNoSubcommandTakesAreToldFirst) {
                   "HELP."));
 }
 
+TEST_F(ScriptCommandsTest, ScriptFlushAlsoRemovesWhatEvalShaRoCouldRun) {
+  const resp::Value missing = Error("NOSCRIPT No matching script. Please use EVAL.");
+  const std::string sha = Run({"SCRIPT", "LOAD", "return 7"}).text;
+  EXPECT_EQ(Run({"EVALSHA_RO", sha, "0"}), Int(7));
+  Run({"SCRIPT", "FLUSH"});
+  EXPECT_EQ(Run({"EVALSHA_RO", sha, "0"}), missing);
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_EQ(Run({"EVAL_RO", "return 7", "0"}), Int(7));
+    EXPECT_EQ(Run({"EVALSHA_RO", sha, "0"}), Int(7));
+    Run({"SCRIPT", "FLUSH"});
+    EXPECT_EQ(Run({"EVALSHA_RO", sha, "0"}), missing);
+  }
+}
+
 }  // namespace
 }  // namespace metastore::test

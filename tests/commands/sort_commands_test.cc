@@ -143,7 +143,7 @@ TEST_F(SortCommandTest, OneWeightFoundForEveryElementEndsSomewhere) {
   EXPECT_EQ(Run({"SORT", "many", "BY", "w_*", "ALPHA", "LIMIT", "0", "1"}), too_large);
   EXPECT_EQ(Run({"SORT_RO", "many", "BY", "w_*"}), too_large);
   Run({"LTRIM", "many", "0", "1"});
-  EXPECT_EQ(Run({"SORT", "many", "BY", "w_*"}), Bulks({"g", "g"}));
+  EXPECT_EQ(Run({"SORT", "many", "BY", "w_*", "ALPHA"}), Bulks({"g", "g"}));
 }
 
 TEST_F(SortCommandTest, MistakesAreToldBeforeTheKeyIsLookedAt) {
@@ -185,6 +185,13 @@ TEST_F(SortCommandTest, TheLastStoreIsTheKey) {
             Positions({1}));
   EXPECT_EQ(keys({"SORT", "k", "STORE"}), Positions({1}));
   EXPECT_EQ(keys({"SORT_RO", "k", "STORE", "d"}), Positions({1}));
+}
+
+TEST_F(SortCommandTest, ANumberWithAZeroByteIsRefusedFromVersion12) {
+  Run({"RPUSH", "k", std::string("2\0x", 3), "1"});
+  EXPECT_EQ(Run({"SORT", "k"}), Error("ERR One or more scores can't be converted into double"));
+  txn_.set_machine_version(engine::kStrictNumbers - 1);
+  EXPECT_EQ(Run({"SORT", "k"}), Bulks({"1", std::string("2\0x", 3)}));
 }
 
 }  // namespace

@@ -373,5 +373,21 @@ TEST_F(StringCommandTest, LcsOfStringsThatAreTooLongIsRefused) {
             Error("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"));
 }
 
+TEST_F(StringCommandTest, AFloatHasAtMost5119BytesFromVersion12) {
+  const std::string longest = std::string(5118, '0') + "1";
+  const std::string too_long = "0" + longest;
+  EXPECT_EQ(Run({"INCRBYFLOAT", "k", longest}), Bulk("1"));
+  EXPECT_EQ(Run({"INCRBYFLOAT", "k", too_long}), Error("ERR value is not a valid float"));
+  EXPECT_EQ(Run({"HINCRBYFLOAT", "h", "f", too_long}), Error("ERR value is not a valid float"));
+  EXPECT_EQ(Run({"INCREX", "k", "BYFLOAT", too_long}), Error("ERR Increment is not a valid float"));
+  EXPECT_EQ(Run({"BLPOP", "l", too_long}), Error("ERR timeout is not a float or out of range"));
+  Run({"SET", "k", too_long});
+  Run({"HSET", "h", "f", too_long});
+  EXPECT_EQ(Run({"INCRBYFLOAT", "k", "1"}), Error("ERR value is not a valid float"));
+  EXPECT_EQ(Run({"HINCRBYFLOAT", "h", "f", "1"}), Error("ERR hash value is not a float"));
+  txn_.set_machine_version(engine::kStrictNumbers - 1);
+  EXPECT_EQ(Run({"INCRBYFLOAT", "k", too_long}), Bulk("2"));
+}
+
 }  // namespace
 }  // namespace metastore::test

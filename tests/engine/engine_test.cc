@@ -133,7 +133,7 @@ TEST_F(EngineTest, TheWorkOfATxnFollowsFromWhatIsAskedNotFromWhereItIs) {
     Scan(txn(), Family::kMeta);
     const uint64_t work = txn().work() - before;
     {
-      const Txn::Uncounted uncounted(txn());
+      const engine::NodeLocalWork uncharged;
       Get(txn(), Family::kMeta, "a");
     }
     EXPECT_EQ(txn().work() - before, work);

@@ -194,7 +194,7 @@ class RunbookTest(unittest.TestCase):
     def test_the_page(self):
         self.follow("Upgrade from 0.3.0")
         self.verify()
-        self.assertEqual(self.client.call("INFO", "raft")["raft_state_machine_version"], 11)
+        self.assertEqual(self.client.call("INFO", "raft")["raft_state_machine_version"], 12)
         self.without_failures("Renew the certificates")
         self.rotate_password()
         self.without_failures("Rotate the cluster secret")

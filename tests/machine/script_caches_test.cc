@@ -5,10 +5,12 @@
 #include <string>
 #include <vector>
 
+#include "base/memory_budget.h"
 #include "base/random.h"
 #include "commands/core/command_table.h"
 #include "engine/core/save_point.h"
 #include "machine/state_machine.h"
+#include "script/heap_loan.h"
 #include "script/pinned_program.h"
 #include "tests/support/command_harness.h"
 #include "tests/support/memory_engine.h"
@@ -88,6 +90,22 @@ TEST_F(ScriptCachesTest, APinnedScriptIsRolledBackAtItsLimit) {
   scripting_.set_limits({.steps = 10'000});
   EXPECT_EQ(Run({"EVAL", source, "0", "spin"}), Error(script::StepLimitError(10'000)));
   EXPECT_EQ(Run({"EVAL", source, "0"}), Int(kRunsToPin + 1));
+}
+
+TEST_F(ScriptCachesTest, PinningChargesNothingToTheCommandThatCausesIt) {
+  LoadCounter("10");
+  ASSERT_EQ(Run({"FCALL", "count", "0"}), Int(11));
+  for (int i = 0; i < kRunsToPin && !IsPinned(); ++i) {
+    const MemoryBudget budget(1);
+    const script::HeapLoan loan;
+    // The library is found, and in the end pinned, before its run meets the limit.
+    try {
+      RunRaw({"FCALL", "count", "0"});
+    } catch (const unwind::MemoryExceeded&) {
+      EXPECT_TRUE(budget.exceeded());
+    }
+  }
+  EXPECT_TRUE(IsPinned());
 }
 
 TEST_F(ScriptCachesTest, NothingIsPinnedThatWouldFillTheCache) {

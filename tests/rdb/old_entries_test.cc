@@ -63,7 +63,7 @@ std::string OutcomeOf(const std::string& payload, Random& random) {
     const Result<std::string> dumped = DumpValue(txn, 0, "k", *record, {}, limit(300));
     for (uint64_t number : {txn.work(), txn.TakeReads(), BudgetLeft()}) note(number);
     return outcome + (dumped.ok() ? *dumped : "too long");
-  } catch (const MemoryBudget::Exceeded&) {
+  } catch (const unwind::MemoryExceeded&) {
     return outcome + "over budget";
   }
 }

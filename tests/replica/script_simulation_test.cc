@@ -112,7 +112,7 @@ class ScriptReplica final : private Referee {
     resumed_.acquire();
     try {
       machine.Apply(entry, &replies);
-    } catch (const EntryAbandoned&) {
+    } catch (const unwind::Abandoned&) {
       abandoned_ = true;
     }
     done_ = true;
@@ -227,7 +227,6 @@ class ScriptSimulation {
           {"FCALL", "f", "0"}, NextCommand(key + "-" + std::to_string(left)),
       };
       commands.push_back(choices[random_.Uniform(choices.size())]);
-      if (commands.back()[0] == "ONCE") commands.pop_back();
     }
     return Transaction(commands);
   }

@@ -371,7 +371,9 @@ class Simulation {
   Greeting GreetingOf(SimulatedNode& run, raft::NodeId to) const {
     Greeting greeting = run.role().GreetingTo(to);
     if (options_.collections && options_.seed % 2 == 1 && now_ns_ < 8'000'000'000) {
-      greeting.machine_version = engine::kMovesScores;
+      // State machine 11 stores renewed strings in rows.
+      const bool from_11 = options_.modules && options_.seed % 4 == 3;
+      greeting.machine_version = from_11 ? engine::kSmallWrites : engine::kMovesScores;
     }
     return greeting;
   }

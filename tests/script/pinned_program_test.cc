@@ -149,13 +149,6 @@ TEST_F(PinnedProgramTest, AReadThatReturnsItsHeapLeavesALargeImageIntact) {
   EXPECT_EQ(Run(*program, "look"), before);
 }
 
-TEST_F(PinnedProgramTest, PinningChargesNothingToTheCommandThatCausesIt) {
-  const MemoryBudget budget(1);
-  const HeapLoan loan;
-  EXPECT_NE(Pin(LibraryWith(3000)), nullptr);
-  EXPECT_FALSE(budget.exceeded());
-}
-
 TEST_F(PinnedProgramTest, OnlySoManyProgramsArePinnedAtOnce) {
   const auto pin = [] { return PinnedProgram::Make(Dialect::kRedis8, ProgramKind::kScript, ""); };
   std::vector<std::unique_ptr<PinnedProgram>> programs;

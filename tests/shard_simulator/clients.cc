@@ -38,7 +38,7 @@ void Clients::RunClient() {
   static constexpr void (Clients::*kOperations[])(Key*) = {
       &Clients::Append, &Clients::Append, &Clients::Append,       &Clients::Append,
       &Clients::Read,   &Clients::Read,   &Clients::ReadRevision, &Clients::TakeLock,
-      &Clients::Read,   &Clients::Read,   &Clients::WatchExpiry};
+      &Clients::Read,   &Clients::Read,   &Clients::WatchExpiry,  &Clients::AddToFilter};
   Random& random = world_.random();
   while (!stopping_ && !world_.tasks().stopped()) {
     Key* const key = &keys_[random.Uniform(keys_.size())];
@@ -187,6 +187,20 @@ void Clients::WatchExpiry(Key* key) {
     world_.tasks().Wait(4);
   }
   counts_.expiries += expired ? 1 : 0;
+}
+
+// A filter of this capacity lists its bits.
+void Clients::AddToFilter(Key* key) {
+  const std::string name = key->name + "filter";
+  const std::string item = NewToken();
+  resp::Value reply;
+  const Words words = {"BF.INSERT", name, "CAPACITY", "300000000", "ITEMS", item};
+  if (Write(key, words, &reply) != Outcome::kRan) return;
+  if (!key->filter_item.empty()) {
+    const std::optional<resp::Value> exists = Ask(key, {"BF.EXISTS", name, key->filter_item});
+    if (exists && exists->integer != 1) world_.Fail(name + " has lost an item");
+  }
+  key->filter_item = item;
 }
 
 void Clients::Judge() {

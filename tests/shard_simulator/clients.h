@@ -47,6 +47,7 @@ class Clients {
     size_t length = 0;          // the most that was acknowledged or read
     int64_t revision = 0;       // likewise
     int64_t fencing_token = 0;  // likewise
+    std::string filter_item;    // acknowledged
     std::map<std::string, size_t> placed;
     std::string seen;  // the longest value that was read
   };
@@ -58,6 +59,7 @@ class Clients {
   void ReadRevision(Key* key);
   void TakeLock(Key* key);
   void WatchExpiry(Key* key);
+  void AddToFilter(Key* key);
   void JudgeValue(Key* key, const std::string& value);
 
   // One attempt at one node.

@@ -24,7 +24,7 @@ class PartialView final : public engine::View {
     return !(may_miss && IsMissing(key)) && base_.Get(family, key, value);
   }
   engine::PageRef GetPage(const engine::PageId& id) const override {
-    if (IsMissing(id.Key())) throw DryRun::Missed();
+    if (IsMissing(id.Key())) throw unwind::DataMissing();
     return base_.GetPage(id);
   }
   std::unique_ptr<engine::Iterator> NewIterator(Family family, std::string_view lower,
@@ -54,7 +54,7 @@ void RunDryWithMissingData(const engine::View& view, const raft::Entry& entry, u
     try {
       replica::StateMachine::RunDry({1, server::FindCommandSpec, {entry}},
                                     PartialView(view, random.Next(), one_in), [] {});
-    } catch (const DryRun::Missed&) {
+    } catch (const unwind::DataMissing&) {
       continue;
     }
   }

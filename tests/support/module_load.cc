@@ -56,6 +56,7 @@ Words ChangeDocument(Random& random, uint64_t most_tags) {
 Words ChangeKey(Random& random) {
   const std::string key = Key(random);
   const std::string lifetime = std::to_string(1 + random.Uniform(CollectionLoad::kMaxNearMs));
+  const std::string number = std::to_string(random.Uniform(2));
   const std::vector<Words> choices = {
       {"DEL", key},
       {"PEXPIRE", key, lifetime},
@@ -67,6 +68,13 @@ Words ChangeKey(Random& random) {
       {"HPEXPIRE", key, lifetime, "FIELDS", "1", "n"},
       {"BF.INSERT", key, "CAPACITY", random.OneIn(2) ? "2" : "50000", "ITEMS", Number(random),
        lifetime, key},
+      // A filter that lists its bits, and a string that state machine 11 moves when it is renewed.
+      {"BF.INSERT", "listed:" + number, "CAPACITY", "300000000", "ITEMS", lifetime, key},
+      {"PEXPIRE", "listed:" + number, lifetime},
+      {"EVAL",
+       "redis.call('SET', KEYS[1], string.rep('s', 600), 'EX', 1000) "
+       "redis.call('EXPIRE', KEYS[1], 2000)",
+       "1", key},
       {"EVAL", "redis.call('COPY', KEYS[1], KEYS[2], 'REPLACE') while true do end", "2", key,
        Key(random)},
   };

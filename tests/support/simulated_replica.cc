@@ -3,36 +3,12 @@
 #include <algorithm>
 #include <bit>
 
-#include "cli/tools/check.h"
+#include "tests/support/state_check.h"
 
 namespace metastore::replica {
 namespace {
 
 constexpr int64_t kApplyCpuNs = 10'000'000;
-
-// Its records as the offline check reads them.
-class StoppedDisk : public engine::StoppedNode {
- public:
-  explicit StoppedDisk(const testing_support::MemoryEngine& engine)
-      : view_(engine.Share(), /*now_ms=*/0), tables_(engine.tables()) {}
-  bool is_backup() const override { return false; }
-  std::optional<engine::Identity> CheckIdentity() override { return std::nullopt; }
-  bool OpenDatabase() override { return true; }
-  bool ForEach(engine::Family family, const VisitRecord& visit) override {
-    for (const auto& [key, value] : tables_[family]) visit(key, value);
-    return true;
-  }
-  std::optional<std::string> Get(engine::Family family, std::string_view key) override {
-    std::string value;
-    if (!view_.Get(family, key, &value)) return std::nullopt;
-    return value;
-  }
-  const engine::View& view() const override { return view_; }
-
- private:
-  const testing_support::MemoryView view_;
-  const testing_support::Tables& tables_;
-};
 
 }  // namespace
 
@@ -62,13 +38,7 @@ void DrawLimits(Random& random, DriverOptions* options) {
 }
 
 std::string SimulatedDisk::Check(int64_t* keys) const {
-  StoppedDisk stopped(engine);
-  std::string first;
-  engine::Findings findings(1, [&first](const std::string& line) {
-    if (first.empty()) first = line;
-  });
-  *keys = CheckState(&stopped, &findings);
-  return first;
+  return test::DamageOf(testing_support::MemoryView(engine.Share(), /*now_ms=*/0), keys);
 }
 
 SimulatedReplica::SimulatedReplica(raft::NodeId id, SimulatedDisk* disk, CommandFinder find_command)

@@ -112,7 +112,34 @@ TEST_F(StringValueTest, AnExpiryChangeNeitherReadsNorWritesALargeValue) {
   }
 }
 
-TEST_F(StringValueTest, ARenewedStringLeavesItsRecordOnceAndStaysANumber) {
+TEST_F(StringValueTest, ARenewedStringStaysInItsRecordOrReturnsToIt) {
+  const auto renew = [this](uint8_t version) {
+    txn_.NextEntry(txn_.now_ms());
+    txn_.set_machine_version(version);
+    WritableKey key(txn_, 0, "k");
+    ChangeDeadline(&key, txn_.now_ms() + 1000);
+  };
+  for (const auto& [form, size] : {std::pair(StringForm::kPlain, kMinRenewedBytes),
+                                   std::pair(StringForm::kPlain, kMinSingleRow - 1),
+                                   std::pair(StringForm::kRaw, kMaxPackedEdited)}) {
+    const std::string value(size, 'v');
+    WritableKey created(txn_, 0, "k");
+    PutString(&created, value, txn_.now_ms() + 1, form);
+    renew(engine::kSmallWrites);
+    ASSERT_TRUE(IsSpread("k"));
+    for (int renewal = 0; renewal < 3; ++renewal) {
+      renew(engine::kPackedRenewals);
+      txn_.TakeReads();
+      EXPECT_EQ(Get("k"), value);
+      EXPECT_EQ(txn_.TakeReads(), 1u);
+    }
+    Reclaim(txn_);
+    EXPECT_EQ(Rows(), 0u);
+  }
+}
+
+TEST_F(StringValueTest, InVersion11ARenewedStringLeavesItsRecordOnceAndStaysANumber) {
+  txn_.set_machine_version(engine::kSmallWrites);
   for (const StringForm form : {StringForm::kPlain, StringForm::kRaw}) {
     for (const uint64_t size : {kMinRenewedBytes, uint64_t{5000}, kMinSingleRow - 1}) {
       SCOPED_TRACE(size);

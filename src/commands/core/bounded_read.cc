@@ -1,6 +1,7 @@
 #include "commands/core/bounded_read.h"
 
 #include "base/memory_budget.h"
+#include "base/unwind.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
 #include "types/core/key_uses.h"
@@ -14,19 +15,17 @@ constexpr size_t kShortBytes = 256;
 // From state machine 11, the rest of a reply that is built whole is charged to the MemoryBudget.
 constexpr size_t kUnchargedBytes = 1 << 20;
 
-struct HandlerLeft {};
-
 class Bound final : public resp::Sink {
  public:
   Bound(size_t start, size_t limit_bytes, bool in_a_moment)
       : start_(start), limit_bytes_(limit_bytes), in_a_moment_(in_a_moment) {}
   void Take(std::string* out) override {
     const size_t bytes = out->size() - start_;
-    if (bytes >= limit_bytes_ || limit_bytes_ <= kUnchargedBytes) throw HandlerLeft();
+    if (bytes >= limit_bytes_ || limit_bytes_ <= kUnchargedBytes) throw unwind::ReplyLeft();
     MemoryBudget::Require(MemoryBudget::kReplyCopies * bytes);
   }
   void Step() override {
-    if (in_a_moment_) throw HandlerLeft();
+    if (in_a_moment_) throw unwind::ReplyLeft();
   }
 
  private:
@@ -47,7 +46,7 @@ bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int pr
   try {
     *status = RunBudgetedRead(spec, context, args, writer, earlier_bytes);
     return true;
-  } catch (const HandlerLeft&) {
+  } catch (const unwind::ReplyLeft&) {
     if (in_a_moment) types::UseRecorder::Retract();  // the stream that follows counts them
     return false;
   }

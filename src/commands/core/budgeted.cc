@@ -6,6 +6,7 @@
 
 #include "base/dry_run.h"
 #include "base/memory_budget.h"
+#include "base/unwind.h"
 #include "base/work_watch.h"
 #include "commands/core/errors.h"
 #include "commands/core/write_rules.h"
@@ -34,12 +35,12 @@ template <class Function, class Context>
 Status RunUntilExceeded(Function handler, Context& context, Args args, resp::Writer& reply) {
   try {
     return handler(context, args, reply);
-  } catch (const MemoryBudget::Exceeded&) {
+  } catch (const unwind::MemoryExceeded&) {
     return Status::Ok();
   }
 }
 
-// In its scope WorkExceeded may be thrown.
+// In its scope unwind::CommandStopped may be thrown.
 class WorkLimit {
  public:
   explicit WorkLimit(const engine::Txn& txn) : rules_(RulesOf(txn)) {
@@ -84,7 +85,7 @@ Status RunBudgetedLocal(const CommandSpec& spec, server::LocalContext& context, 
 bool IsOverBudget(const Status& status) { return status.message().starts_with(kOverBudget); }
 
 Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Args args,
-                             resp::Writer& reply) {
+                             resp::Writer& reply) try {
   if (RulesOf(context.txn()).out_of_memory && (spec.flags & kDenyOom) != 0) {
     return errors::Custom(engine::kOutOfMemoryError);
   }
@@ -95,12 +96,10 @@ Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Arg
   MemoryBudget budget(limit_bytes_ == 0 ? UINT64_MAX : limit_bytes_ - written_bytes_);
   engine::SavePoint save_point(&context.txn());
   Status status;
-  try {
+  {
     const WorkLimit limit(context.txn());
     status =
         RunUntilExceeded(std::bind_front(RunWriteHandler, std::cref(spec)), context, args, reply);
-  } catch (const WorkExceeded& exceeded) {
-    return exceeded.error;
   }
   if (!budget.exceeded()) {
     const std::string_view objection = owner == nullptr ? std::string_view() : owner->Objection();
@@ -113,6 +112,8 @@ Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Arg
   if (written_bytes_ == 0) return OverBudget(limit_bytes_, "");
   return OverBudget(limit_bytes_, ", of which the writes just before it hold " +
                                       std::to_string(written_bytes_) + ", so a retry may succeed");
+} catch (const unwind::CommandStopped& stopped) {
+  return stopped.error;
 }
 
 }  // namespace metastore::commands

@@ -11,6 +11,7 @@
 #include "base/status.h"
 #include "commands/core/command_traits.h"
 #include "commands/core/context.h"
+#include "commands/core/standby_form.h"
 
 namespace metastore::commands {
 
@@ -206,6 +207,7 @@ struct CommandSpec : Signature {
   // The functions below set and explain the remaining fields.
   uint8_t machine_version = 0;
   uint8_t in_script_version = 0;
+  StandbyForm standby_form = StandbyForm::kKeys;
   uint64_t traits = 0;
   ScriptHandler in_script = nullptr;
   const Blocking* blocking = nullptr;
@@ -244,6 +246,10 @@ struct CommandSpec : Signature {
   // From `version` on, scripts may call this local command, and `run` answers them.
   constexpr CommandSpec InScripts(ScriptHandler run, uint8_t version = 0) const {
     return Set(&CommandSpec::in_script, run).Set(&CommandSpec::in_script_version, version);
+  }
+  // What a standby gets for this write, if not each key that it has touched.
+  constexpr CommandSpec Sends(StandbyForm form) const {
+    return Set(&CommandSpec::standby_form, form);
   }
   // How a command with kBlocking waits.
   constexpr CommandSpec Blocks(const Blocking* how) const {

@@ -6,6 +6,7 @@
 
 #include "commands/core/command_spec.h"
 #include "commands/core/context.h"
+#include "engine/core/uncharged.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::commands {
@@ -17,7 +18,7 @@ inline void Notify(WriteContext& ctx, engine::NotifyClass notify_class, std::str
 
 // For notices, which not every replica sends.
 inline bool ExistsForNotice(WriteContext& ctx, std::string_view key) {
-  const engine::Txn::Uncounted uncounted(ctx.txn());
+  const engine::NodeLocalWork uncharged;
   return types::Exists(ctx.txn(), ctx.db(), key);
 }
 

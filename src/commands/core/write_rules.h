@@ -15,13 +15,8 @@ class WriteRecorder {
   virtual void AddRecord(int slot, uint8_t tag, std::string_view record) = 0;
 };
 
-// Thrown by a feature for which the running command causes too much work. It is rolled back.
-struct WorkExceeded {
-  Status error;
-};
-
 struct WriteRules {
-  // WorkExceeded may be thrown. Background work must make progress instead.
+  // unwind::CommandStopped may be thrown. Background work must make progress instead.
   bool limits_work = false;
   // The steps that features have spent on following the writes of the running command.
   uint64_t upkeep_steps = 0;

@@ -431,19 +431,24 @@ constexpr CommandSpec kGroupSubcommands[] = {
     Row("create key group id-selector(id|$:new-id) [MKSTREAM] [ENTRIESREAD entriesread]", -5,
         kWrite | kDenyOom, XGroupCreate, kInsertsSecond, "5.0.0",
         "O(1); the first group of a small stream costs its entries.",
-        "Adds a consumer group that reads after the given ID; MKSTREAM creates a missing stream."),
+        "Adds a consumer group that reads after the given ID; MKSTREAM creates a missing stream.")
+        .Sends(StandbyForm::kUnchanged),
     Row("createconsumer key group consumer", 5, kWrite | kDenyOom, XGroupCreateConsumer,
-        kInsertsSecond, "6.2.0", "O(1)", "Adds a named consumer to an existing group."),
+        kInsertsSecond, "6.2.0", "O(1)", "Adds a named consumer to an existing group.")
+        .Sends(StandbyForm::kUnchanged),
     Row("delconsumer key group consumer", 5, kWrite, XGroupDelConsumer, kRemoveSecond, "5.0.0",
         "O(N) in the pending entries of the consumer.",
-        "Removes a consumer and discards its pending entries."),
+        "Removes a consumer and discards its pending entries.")
+        .Sends(StandbyForm::kUnchanged),
     Row("destroy key group", 4, kWrite, XGroupDestroy, kRemoveSecond, "5.0.0",
         "O(N) in the pending entries and consumers of the group.",
-        "Removes a group with its consumers and pending entries."),
+        "Removes a group with its consumers and pending entries.")
+        .Sends(StandbyForm::kUnchanged),
     HelpRow(),
     Row("setid key group id-selector(id|$:new-id) [ENTRIESREAD entriesread]", -5, kWrite,
         XGroupSetId, kUpdateSecond, "5.0.0", "O(1)",
-        "Moves a group's read position to the given ID."),
+        "Moves a group's read position to the given ID.")
+        .Sends(StandbyForm::kUnchanged),
 };
 
 constexpr std::string_view kPerIdAndGroup =
@@ -457,7 +462,8 @@ constexpr CommandSpec kTable[] = {
         -5, kWrite | kDenyOom | kFast, XAdd,
         {kFirst, KeyAccess::kRW, kKeyUpdate, "MAXLEN and MINID can delete existing entries"},
         "5.0.0", "O(1), and O(N) in the entries that it trims.", "Appends an entry to a stream.")
-        .Tips("nondeterministic_output"),
+        .Tips("nondeterministic_output")
+        .Sends(StandbyForm::kElements),
     Row("xlen key", 2, kReadonly | kFast, XLen, kLooks, "5.0.0", "O(1)",
         "Counts a stream's entries."),
     Row("xrange key start:string end:string [COUNT count]", -4, kReadonly | kLargeReply,
@@ -475,21 +481,26 @@ constexpr CommandSpec kTable[] = {
                "[CLAIM min-idle-time:integer] [NOACK] STREAMS streams(key... id...)",
                -7, kWrite, XReadGroup, "O(N) in the entries returned.",
                "Delivers new entries to a group's consumer, or rereads its unacknowledged ones.")
-        .Blocks(&kReadsAsGroup),
+        .Blocks(&kReadsAsGroup)
+        .Sends(StandbyForm::kElements),
     Row("xdel key id...", -3, kWrite | kFast, XDel, kDeletes, "5.0.0", "O(1) for each id.",
-        "Deletes stream entries by ID."),
+        "Deletes stream entries by ID.")
+        .Sends(StandbyForm::kUnchanged),
     Row("xtrim key trim(strategy(MAXLEN|MINID@6.2.0) [operator(=:equal|~:approximately)] threshold "
         "[LIMIT count@6.2.0] [condition(KEEPREF|DELREF|ACKED)])",
         -4, kWrite, XTrim, kDeletes, "5.0.0", "O(N) in the entries deleted.",
         "Deletes the oldest entries of a stream.")
-        .Tips("nondeterministic_output"),
+        .Tips("nondeterministic_output")
+        .Sends(StandbyForm::kElements),
     Row("xsetid key last-id [ENTRIESADDED entries-added@7.0.0] [MAXDELETEDID max-deleted-id@7.0.0]",
         -3, kWrite | kDenyOom | kFast, XSetId, kUpdates, "5.0.0", "O(1)",
-        "Overwrites the ID that a stream records as its latest."),
+        "Overwrites the ID that a stream records as its latest.")
+        .Sends(StandbyForm::kUnchanged),
     Container("xinfo", "Inspects a stream, its groups or their consumers.", kInfoSubcommands),
     Container("xgroup", "Changes the groups of a stream or their consumers.", kGroupSubcommands),
     Row("xack key group id...", -4, kWrite | kFast, XAck, kUpdates, "5.0.0", "O(1) for each id.",
-        "Acknowledges entries, removing them from a group's pending list."),
+        "Acknowledges entries, removing them from a group's pending list.")
+        .Sends(StandbyForm::kUnchanged),
     Row("xpending key group [filters([IDLE min-idle-time:integer@6.2.0] start:string end:string "
         "count [consumer])]",
         -3, kReadonly, XPending, kReads, "5.0.0",
@@ -500,31 +511,38 @@ constexpr CommandSpec kTable[] = {
         "[RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
         -6, kWrite | kFast, XClaim, kUpdates, "5.0.0", "O(1) for each id.",
         "Reassigns the given pending entries to a consumer.")
-        .Tips("nondeterministic_output"),
+        .Tips("nondeterministic_output")
+        .Sends(StandbyForm::kElements),
     Row("xautoclaim key group consumer min-idle-time start:string [COUNT count] [JUSTID]", -6,
         kWrite | kFast, XAutoClaim, kDeletes, "6.2.0", "O(COUNT)",
         "Scans a group's pending entries and reassigns those idle for long enough to a consumer.")
-        .Tips("nondeterministic_output"),
+        .Tips("nondeterministic_output")
+        .Sends(StandbyForm::kElements),
     Row("xdelex key [condition(KEEPREF|DELREF|ACKED)] IDS ids(numids:integer id...)", -5,
         kWrite | kFast, XDelEx, kDeletes, "8.2.0", kPerIdAndGroup,
         "Deletes entries, with a policy for those that groups reference.")
-        .Since(engine::kCurrentRedis),
+        .Since(engine::kCurrentRedis)
+        .Sends(StandbyForm::kElements),
     Row("xackdel key group [condition(KEEPREF|DELREF|ACKED)] IDS ids(numids:integer id...)", -6,
         kWrite | kFast, XAckDel, {kFirst, KeyAccess::kRW, kKeyUpdate | kKeyDelete}, "8.2.0",
         kPerIdAndGroup, "Acknowledges entries and deletes them.")
-        .Since(engine::kCurrentRedis),
+        .Since(engine::kCurrentRedis)
+        .Sends(StandbyForm::kElements),
     Row("xnack key group mode(SILENT|FAIL|FATAL) IDS ids(numids:integer id...) [RETRYCOUNT count] "
         "[FORCE]",
         -7, kWrite | kFast, XNack, kUpdates, "8.8.0", "O(1) for each id.",
         "Releases pending entries, so that any consumer can claim them at once.")
-        .Since(engine::kCurrentRedis),
+        .Since(engine::kCurrentRedis)
+        .Sends(StandbyForm::kRelease),
     Row("xcfgset key [IDMP-DURATION idmp-duration:integer] [IDMP-MAXSIZE idmp-maxsize:integer]", -2,
         kWrite | kFast, XCfgSet, kUpdates, "8.6.0", "O(1)",
         "Sets how many idempotent IDs a stream remembers, and for how long.")
-        .Since(engine::kCurrentRedis),
+        .Since(engine::kCurrentRedis)
+        .Sends(StandbyForm::kProducers),
     Row("xidmprecord key pid iid stream-id", 5, kWrite | kDenyOom | kFast, XIdmpRecord, kUpdates,
         "8.6.2", "O(1)", "Records the idempotent ID of an existing entry.")
-        .Since(engine::kCurrentRedis),
+        .Since(engine::kCurrentRedis)
+        .Sends(StandbyForm::kProducers),
 };
 
 }  // namespace

@@ -9,6 +9,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/unwind.h"
+
 namespace metastore::types {
 struct Header;
 }
@@ -25,7 +27,7 @@ class KeyObserver {
   virtual void OnTouch(int /*db*/, std::string_view /*key*/) {}
   virtual void OnTouchDatabase(int /*db*/) {}
 
-  // These follow the change and say what it was. They may throw MemoryBudget::Exceeded.
+  // These follow the change and say what it was. They may throw unwind::MemoryExceeded.
   virtual void OnPut(int /*db*/, std::string_view /*key*/, const types::Header& /*header*/,
                      std::string_view /*payload*/) {}
   virtual void OnRemove(int /*db*/, std::string_view /*key*/, Removal /*cause*/) {}

@@ -54,9 +54,17 @@ inline constexpr uint8_t kRuleSets = kFullBudget;
 inline constexpr uint8_t kReadOnlyOption = kFullBudget;
 // Indexes have TEXT, GEO and VECTOR fields and aliases, and the leader finds the keys of a build.
 inline constexpr uint8_t kFullSearch = kFullBudget;
-// A renewed expiry leaves a string alone, and a huge Bloom filter lists its first bits.
+// A renewed expiry moves a string to rows, and a huge Bloom filter lists its first bits.
 inline constexpr uint8_t kSmallWrites = kFullBudget;
-inline constexpr uint8_t kMachineVersion = kFullBudget;
+
+// A command that is stopped leaves no ONCE token, and work that it does not pay for takes none of
+// its memory.
+inline constexpr uint8_t kEqualRoutes = 12;
+// A renewed expiry leaves a small string in its record.
+inline constexpr uint8_t kPackedRenewals = kEqualRoutes;
+// Floats with over 5,119 bytes, and weights of SORT with a zero byte, are refused as in Redis.
+inline constexpr uint8_t kStrictNumbers = kEqualRoutes;
+inline constexpr uint8_t kMachineVersion = kEqualRoutes;
 
 // No release wrote versions 4 to 8, and this binary cannot compute them.
 constexpr bool IsUnreleasedVersion(int version) {

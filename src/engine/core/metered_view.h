@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/work_watch.h"
+#include "engine/core/uncharged.h"
 #include "engine/core/view.h"
 
 namespace metastore::engine {
@@ -30,20 +31,30 @@ class ReadMeter {
   }
   uint64_t skipped_rows() const { return skipped_rows_; }
   void Lookup(size_t bytes) {
+    if (Uncharged::active()) return;
     WorkWatch::Weigh(bytes / WorkWatch::kBytesPerWeight);
     steps_ += 200 + bytes / 16;
     redis_steps_ += 6 + bytes / kBytesPerScriptStep;
   }
   void Move(size_t bytes) {
+    if (Uncharged::active()) return;
     WorkWatch::Weigh(bytes / WorkWatch::kBytesPerWeight);
     steps_ += 20 + bytes / 16;
     redis_steps_ += 3 + bytes / kBytesPerScriptStep;
   }
   void Compute(uint64_t steps) {
+    if (Uncharged::active()) return;
     WorkWatch::Weigh(steps * WorkWatch::kStepWeight);
     computed_steps_ += steps;
   }
-  void Skip(uint64_t rows) { skipped_rows_ += rows; }
+  void Skip(uint64_t rows) { skipped_rows_ += Uncharged::active() ? 0 : rows; }
+  // For a row that a cache may have had: the steps of a new iterator and one seek, without weight.
+  void Search(size_t key_bytes, size_t value_bytes) {
+    const WorkWatch::Scope unwatched(nullptr);
+    Lookup(0);
+    Move(value_bytes);
+    Compute(key_bytes / kBytesPerScriptStep);
+  }
 
  private:
   static constexpr uint64_t kStepsPerSkippedRow = 1;

@@ -19,6 +19,7 @@ void Txn::BeginEntry(uint64_t index, int64_t now_ms, uint64_t seed) {
 }
 
 uint64_t Txn::NewVersion() {
+  CHECK_MSG(next_version_ != 0, "a new ID outside an entry");
   const uint64_t entry = EntryOf(next_version_);
   if (entry > entry_index_ && entry >= first_unborrowed_entry_) [[unlikely]] {
     first_unborrowed_entry_ = entry + 1;

@@ -120,20 +120,6 @@ class Txn : public View {
   void CountMade(size_t bytes) const override { meter_.Move(bytes); }
   void CountSteps(uint64_t steps) const override { meter_.Compute(steps); }
   uint64_t skipped_rows() const override { return meter_.skipped_rows(); }
-  // While one lives nothing counts: of what a node reads for its own clients alone, other replicas
-  // know nothing.
-  class Uncounted {
-   public:
-    explicit Uncounted(const Txn& txn) : txn_(txn), before_(txn.meter_) {}
-    ~Uncounted() { txn_.meter_ = before_; }
-    Uncounted(const Uncounted&) = delete;
-    Uncounted& operator=(const Uncounted&) = delete;
-
-   private:
-    const Txn& txn_;
-    const ReadMeter before_;
-    const WorkWatch::Suspended unwatched_;
-  };
 
   virtual void SetDatabases(const DatabaseMap& map) = 0;
   // The counters of a physical prefix.

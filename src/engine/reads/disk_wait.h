@@ -8,6 +8,8 @@
 #include <functional>
 #include <utility>
 
+#include "base/unwind.h"
+
 namespace metastore::engine {
 
 class DiskWait {
@@ -117,10 +119,6 @@ void ReadFiles(const Read& read) {
   ReadFiles(read, read);
 }
 
-// Thrown out of a View or an Iterator under NoDiskWait. The View stays usable; the Iterator must be
-// destroyed.
-struct WouldWait {};
-
 // For work that has no effects and can start again elsewhere. In force during its lifetime.
 class NoDiskWait final : private DiskWait {
  public:
@@ -132,7 +130,7 @@ class NoDiskWait final : private DiskWait {
  private:
   void Await(const std::function<void()>& /*read*/) override {
     missed_ = true;
-    throw WouldWait();
+    throw unwind::WouldWait();
   }
 
   const Scope scope_;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/dry_run.h"
+#include "base/unwind.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/txn_impl.h"
 
@@ -22,8 +23,6 @@ constexpr int64_t kMaxLossNs = 250'000'000;
 constexpr uint64_t kReadsPerPoll = 256;
 // What a load adds to the caches at least.
 constexpr size_t kBlockBytes = 4 << 10;
-
-struct LimitReached {};
 
 // A page, unless its collection is 0.
 struct Place {
@@ -92,7 +91,7 @@ class DryRunner::Misses {
     try {
       const NoDiskWait no_wait;
       return read(), true;
-    } catch (const WouldWait&) {
+    } catch (const unwind::WouldWait&) {
       known->second = pass_;
       places_.push_back(place());
       ++DryRun::misses();
@@ -107,7 +106,7 @@ class DryRunner::Misses {
  private:
   void CheckLimits() const {
     if (ended_ || places_.size() >= max_misses_ || missed_in_.size() >= kMaxRememberedReads) {
-      throw LimitReached();
+      throw unwind::Abandoned();
     }
   }
 
@@ -137,7 +136,7 @@ class DryRunner::NotingView final : public View {
   PageRef GetPage(const PageId& id) const override {
     PageRef page;
     const auto read = [&] { page = base_.GetPage(id); };
-    if (!misses_->Attempt(id.Hash(), read, [&] { return Place{id}; })) throw DryRun::Missed();
+    if (!misses_->Attempt(id.Hash(), read, [&] { return Place{id}; })) throw unwind::DataMissing();
     return page;
   }
   std::unique_ptr<Iterator> NewIterator(Family family, std::string_view lower,

@@ -1,9 +1,9 @@
 // DryRunner: loads what some work will read, with many disk reads in flight. Any thread.
 //
 // It runs the work on a View that never waits for a record, row or page, but notes it: a record or
-// row looks absent, and a page throws DryRun::Missed. It loads the noted ones together, and repeats
-// both until nothing is missing. Dry runs have their own threads, so all that they share with the
-// real work is the caches.
+// row looks absent, and a page throws unwind::DataMissing. It loads the noted ones together, and
+// repeats both until nothing is missing. Dry runs have their own threads, so all that they share
+// with the real work is the caches.
 #pragma once
 
 #include <atomic>

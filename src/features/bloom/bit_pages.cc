@@ -84,7 +84,7 @@ std::string_view Expand(std::string_view value, RowBuffer* buffer) {
   buffer->fill('\0');
   for (size_t at = 0; at + 1 < value.size(); at += 2) {
     const uint64_t high = static_cast<uint8_t>(value[at]);
-    SetBit(buffer->data(), (high << 8 | static_cast<uint8_t>(value[at + 1])) % kRowBits);
+    SetBit(*buffer, (high << 8 | static_cast<uint8_t>(value[at + 1])) % kRowBits);
   }
   return {buffer->data(), kRowBytes};
 }
@@ -216,14 +216,14 @@ bool WritableBitPages::Set(uint64_t bit) {
   const uint64_t row = bit / kRowBits, bit_in_row = bit % kRowBits;
   const RowPlace place = FindRow(leaf.get(), row);
   if (place.Has(bit)) return false;
-  if (!place.value.empty()) {
+  if (!place.value.empty()) {  // Has has checked its size
     char byte = place.value[bit_in_row / 8];
-    SetBit(&byte, bit % 8);
+    SetBit({&byte, 1}, bit % 8);
     txn_.EditPage(id, engine::PatchValue(place.index, bit_in_row / 8, {&byte, 1}));
     return true;
   }
   RowBuffer value{};
-  SetBit(value.data(), bit_in_row);
+  SetBit(value, bit_in_row);
   const engine::InlineBytes entry = EncodeEntry(row, {value.data(), value.size()});
   txn_.EditPage(id, leaf == nullptr ? PageEdit{PageEdit::kCreate, 0, 0, entry}
                                     : PageEdit{PageEdit::kSplice, place.index, 0, entry});
@@ -248,7 +248,7 @@ bool WritableBitPages::SetListed(uint64_t row, uint64_t bit) {
   const std::string_view bytes = Expand(old.value, &buffer);
   if (TestBit(bytes, bit)) return false;
   char& byte = buffer[bit / 8] = bytes[bit / 8];
-  SetBit(&byte, bit % 8);
+  SetBit({&byte, 1}, bit % 8);
   if (old.value.size() == kRowBytes) {
     writable_tree().Patch(RowKey(row).bytes(), bit / 8, {&byte, 1});
   } else {

@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/check.h"
 #include "base/status.h"
 #include "types/tree/writable_tree.h"
 
@@ -33,9 +34,11 @@ inline bool AllZero(std::string_view bytes) {
   return bytes.find_first_not_of('\0') == std::string_view::npos;
 }
 inline bool TestBit(std::string_view bytes, uint64_t bit) {
+  CHECK(bit / 8 < bytes.size());
   return (static_cast<uint8_t>(bytes[bit / 8]) >> bit % 8 & 1) != 0;
 }
-inline void SetBit(char* bytes, uint64_t bit) {
+inline void SetBit(std::span<char> bytes, uint64_t bit) {
+  CHECK(bit / 8 < bytes.size());
   bytes[bit / 8] = static_cast<char>(bytes[bit / 8] | 1 << bit % 8);
 }
 

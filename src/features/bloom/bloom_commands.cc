@@ -354,15 +354,19 @@ constexpr commands::CommandSpec Row(commands::Signature signature, int arity, ui
 constexpr commands::CommandSpec kTable[] = {
     Row("bf.reserve key error_rate:double capacity:integer [EXPANSION expansion:integer] "
         "[NONSCALING]",
-        -4, kQuickWrite, Reserve, commands::kInserts, "O(1)", "Creates an empty Bloom filter."),
+        -4, kQuickWrite, Reserve, commands::kInserts, "O(1)", "Creates an empty Bloom filter.")
+        .Sends(commands::StandbyForm::kFilter),
     Row("bf.add key item", 3, kQuickWrite, Add, commands::kInserts, kPerItem,
-        "Adds an item to a Bloom filter, creating the filter if needed."),
+        "Adds an item to a Bloom filter, creating the filter if needed.")
+        .Sends(commands::StandbyForm::kFilter),
     Row("bf.madd key item...", -3, kQuickWrite, MAdd, commands::kInserts, kPerItem,
-        "Adds items to a Bloom filter, creating the filter if needed."),
+        "Adds items to a Bloom filter, creating the filter if needed.")
+        .Sends(commands::StandbyForm::kFilter),
     Row("bf.insert key [CAPACITY capacity:integer] [ERROR error:double] "
         "[EXPANSION expansion:integer] [NOCREATE] [NONSCALING] ITEMS item...",
         -4, kQuickWrite, Insert, commands::kInserts, kPerItem,
-        "Adds items to a Bloom filter, creating the filter with the given options if needed."),
+        "Adds items to a Bloom filter, creating the filter with the given options if needed.")
+        .Sends(commands::StandbyForm::kFilter),
     Row("bf.exists key item", 3, kQuickRead, Exists, commands::kReads, kPerItem,
         "Tests whether an item may have been added to a Bloom filter."),
     Row("bf.mexists key item...", -3, kQuickRead, MExists, commands::kReads, kPerItem,
@@ -374,7 +378,8 @@ constexpr commands::CommandSpec kTable[] = {
     Row("bf.scandump key cursor", 3, commands::kReadonly, ScanDump, commands::kReads,
         "O(N) in the size of the chunk.", "Returns the next chunk of a Bloom filter's contents."),
     Row("bf.loadchunk key cursor data", 4, kGrows, LoadChunk, commands::kUpdates,
-        "O(N) in the size of the chunk.", "Restores a chunk that BF.SCANDUMP returned.")};
+        "O(N) in the size of the chunk.", "Restores a chunk that BF.SCANDUMP returned.")
+        .Sends(commands::StandbyForm::kFilter)};
 
 }  // namespace
 

@@ -151,7 +151,7 @@ bool WritableFilter::SetBits(const Layer& layer, const ItemHash& hash) {
       any_new |= Pages().Set(bit);
     } else {
       any_new |= !TestBit(packed_, bit);
-      SetBit(packed_.data(), bit);
+      SetBit(packed_, bit);
     }
   }
   return any_new;

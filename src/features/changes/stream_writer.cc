@@ -222,7 +222,7 @@ void StreamWriter::OnAllRevised() {
 
 bool StreamWriter::StreamIsIntact() {
   if (!stream_was_written_) return true;
-  const MemoryBudget::Suspended unbudgeted;
+  const MemoryBudget unlimited(UINT64_MAX);  // the command can no longer fail for its memory
   const std::optional<types::Stream> stream = FindLastingStream(*txn_, settings_.key);
   return stream && stream->info().last_id == last_id_;
 }

@@ -1,6 +1,7 @@
 #include "features/eviction/eviction.h"
 
 #include "commands/core/write_rules.h"
+#include "engine/core/uncharged.h"
 #include "features/eviction/limit.h"
 
 namespace metastore::evict {
@@ -25,7 +26,7 @@ void Eviction::Apply(const replica::Item& item, bool /*own*/, std::string* /*rep
   const engine::ClusterSettings& settings = engine::SettingsOf(txn());
   const int64_t bytes_before = UsedBytes(txn(), settings);
   const uint64_t keys = ApplyEvictItem(txn(), item.args);
-  const engine::Txn::Uncounted uncounted(txn());
+  const engine::NodeLocalWork uncharged;
   if (node_ != nullptr) node_->CountEvicted(keys, bytes_before - UsedBytes(txn(), settings));
 }
 
@@ -98,7 +99,7 @@ bool Eviction::DeleteExpiredFirst() {
 
 void Eviction::Publish() {
   if (node_ == nullptr) return;
-  const engine::Txn::Uncounted uncounted(txn());
+  const engine::NodeLocalWork uncharged;
   uses_.Flush();
   node_->Publish(txn(), std::exchange(host().size_rebased, false));
   if (node_->out_of_memory) node_->expiry_floor_ms = expired_first_.FloorMs(txn());

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/status.h"
+#include "base/unwind.h"
 #include "base/work_watch.h"
 #include "engine/core/view.h"
 #include "features/json/rules.h"
@@ -40,18 +41,15 @@ inline Status Error(std::string line) { return {Code::kReply, std::move(line)}; 
 inline Status TooDeep() { return Error("ERR recursion limit exceeded"); }
 inline Status TooLarge() { return Error("ERR the JSON document would exceed the limit of 64 MB"); }
 
-// Any access to a document can reach a limit. Like MemoryBudget::Exceeded, this is therefore
-// thrown, and WithinLimits turns it into a Status.
-struct LimitReached {
-  Status status;
-};
+// Any access to a document can reach a limit, so these are thrown.
+using unwind::LimitReached;
 
 template <class Function>
 auto WithinLimits(Function function) -> decltype(function()) {
   try {
     return function();
   } catch (LimitReached& reached) {
-    return std::move(reached.status);
+    return std::move(reached.error);
   }
 }
 

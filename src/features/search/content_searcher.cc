@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/memory_budget.h"
+#include "base/unwind.h"
 #include "features/search/derived/follower.h"
 #include "features/search/query_run.h"
 
@@ -22,8 +23,6 @@ constexpr uint64_t kFreshForStatistics = 4096;
 // share.
 constexpr uint64_t kListedCandidates = 1024;
 constexpr uint64_t kSlotsPerListed = 64;
-
-struct LimitReached {};
 
 // A document under examination. What is costly to know is filled in when it is needed.
 struct Subject {
@@ -48,14 +47,14 @@ class ContentSearcher : public QueryRun {
       const auto unbuilt = [this](std::string_view key, Document document) {
         ExamineChanged(key, std::move(document));
       };
-      if (cursor && !VisitUnbuilt(*cursor, unbuilt)) throw LimitReached();
+      if (cursor && !VisitUnbuilt(*cursor, unbuilt)) throw unwind::LimitReached();
       ExamineFresh(&allowed);
       ExamineSlots(Bound(condition_, allowed, /*is_positive=*/true, /*scans=*/true));
       for (Subject& subject : kept_) Offer(subject);
       std::vector<Match> page = page_.Take(request_.offset, step_);
       if (orders_by_score_) std::ranges::for_each(page, [this](Match& each) { NameMatch(&each); });
       return Matches{total_, std::move(page)};
-    } catch (const LimitReached&) {
+    } catch (const unwind::LimitReached&) {
       return OverLimit(cursor);
     }
   }
@@ -65,7 +64,7 @@ class ContentSearcher : public QueryRun {
     if ((uncounted_ += steps) < kStepsPerCall) return;
     view_.CountSteps(uncounted_);
     for (; uncounted_ >= kStepsPerCall; uncounted_ -= kStepsPerCall) {
-      if (!Step()) throw LimitReached();
+      if (!Step()) throw unwind::LimitReached();
     }
     uncounted_ = 0;
   }
@@ -167,7 +166,7 @@ class ContentSearcher : public QueryRun {
           ExamineStored(key, std::move(stored));
         }
       };
-      if (!VisitCandidates(visit)) throw LimitReached();
+      if (!VisitCandidates(visit)) throw unwind::LimitReached();
       *allowed = std::move(listed);
     } else if (!candidates.all_documents) {
       selectivity_ =

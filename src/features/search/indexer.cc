@@ -5,7 +5,9 @@
 #include <utility>
 
 #include "base/memory_budget.h"
+#include "base/unwind.h"
 #include "commands/core/write_rules.h"
+#include "engine/core/uncharged.h"
 #include "features/search/arguments.h"
 #include "features/search/index_trees.h"
 #include "features/search/timeless_view.h"
@@ -15,9 +17,9 @@ namespace metastore::search {
 namespace {
 
 // Before state machine 11, an index never made a deletion fail.
-std::optional<MemoryBudget::Suspended> UnchargedDeletion(const engine::Txn& txn) {
+std::optional<MemoryBudget> UnchargedDeletion(const engine::Txn& txn) {
   if (txn.machine_version() >= engine::kFullBudget) return std::nullopt;
-  return std::optional<MemoryBudget::Suspended>(std::in_place);
+  return std::optional<MemoryBudget>(std::in_place, UINT64_MAX);
 }
 
 }  // namespace
@@ -32,8 +34,7 @@ const std::vector<Indexer::Cached>& Indexer::indexes() {
   if (!stale_) return indexes_;
   // Replicas fill the cache at different points, so it must not be charged to a command.
   // kMaxIndexes, kMaxDefinitionBytes and kMaxKeptPathBytes bound it.
-  const engine::Txn::Uncounted uncounted(*txn_);
-  const MemoryBudget::Suspended unbudgeted;
+  const engine::NodeLocalWork uncharged;
   std::vector<Cached> before = std::exchange(indexes_, {});
   for (Index& index : MaintainedIndexes(*txn_)) {
     // Compiling paths is the costly part, and a change of the catalog pays only for its own.
@@ -99,7 +100,7 @@ void Indexer::UpdateIndexesOf(std::string_view key, Update update) {
   for (const Cached& each : indexes()) {
     if (!each.index.definition.Covers(key)) continue;
     if (rules.limits_work && rules.upkeep_steps > kMaxUpkeepSteps) {
-      throw commands::WorkExceeded{
+      throw unwind::CommandStopped{
           Refusal("ERR updating the indexes exceeds the limit of {} steps, so the command had no "
                   "effect. Change fewer keys or paths at a time",
                   kMaxUpkeepSteps)};

@@ -4,6 +4,7 @@
 
 #include "commands/blocking.h"
 #include "commands/core/bounded_read.h"
+#include "engine/core/uncharged.h"
 #include "machine/routing/command_slot.h"
 
 namespace metastore::replica {
@@ -42,7 +43,7 @@ void StreamReaders::OnTouch(int db, std::string_view key) {
 }
 
 void StreamReaders::Serve(engine::Txn& txn) {
-  const engine::Txn::Uncounted uncounted(txn);
+  const engine::NodeLocalWork uncharged;
   for (const auto& [id, reader] : std::exchange(woken_, {})) {
     const Wait& wait = reader->wait;
     if (!routing::IsReadable(txn, *wait.spec, wait.Args())) continue;

@@ -30,10 +30,6 @@ struct Ruling {
   bool abandons = false;
 };
 
-// Thrown out of StateMachine::Apply for Ruling::abandons. The Txn holds part of the entry and must
-// never be committed.
-struct EntryAbandoned {};
-
 // The calls are those of commands::ScriptWatcher. Apply role.
 class Referee {
  public:

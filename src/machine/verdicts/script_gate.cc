@@ -1,5 +1,6 @@
 #include "machine/verdicts/script_gate.h"
 
+#include "base/unwind.h"
 #include "commands/core/errors.h"
 #include "engine/core/machine_version.h"
 
@@ -26,6 +27,7 @@ void ScriptGate::BeginEntry(uint64_t index, uint8_t machine_version) {
   part_ = 0;
   abortable_ = machine_version >= engine::kBoundedWork;
   stoppable_ = machine_version >= engine::kStoppableCommands;
+  leaves_tokens_ = machine_version == engine::kStoppableCommands;
   announced_ = in_script_ = false;  // the last entry may have been abandoned
   kind_ = RunKind::kBackground;
   Switch(kind_, {});
@@ -64,24 +66,27 @@ void ScriptGate::Conclude() {
 }
 
 void ScriptGate::Enforce(const Ruling& ruling) {
-  if (ruling.abandons) throw EntryAbandoned();
+  if (ruling.abandons) throw unwind::Abandoned();
   if (ruling.error.empty()) return;
   // Replicas differ in how many scripts they have started by now.
   next_.number = part_ << kPartShift;
   Restart();
-  throw Aborted{commands::errors::Custom(ruling.error)};
+  throw unwind::RunAborted{commands::errors::Custom(ruling.error)};
 }
 
 void ScriptGate::OnPoll() {
   if (!read_name_.empty()) {
     if (reads_ == nullptr) return;
     if (!std::exchange(read_is_listed_, true)) reads_->Begin(read_name_, /*is_function=*/false);
-    if (!reads_->MayContinue({})) throw Interrupted();
+    if (!reads_->MayContinue({})) throw unwind::Interrupted();
   } else if (in_script_) {
-    if (!MayContinue(progress_)) throw Interrupted();
+    if (!MayContinue(progress_)) throw unwind::Interrupted();
   } else {
     if (!announced_) Announce();
-    if (!referee_->MayContinue({0, IsLong()})) Conclude();
+    // In state machine 11 the ONCE tokens depend on where a transaction stops. A replay knows the
+    // abort in advance, and must get about as far as the first run did.
+    const bool must_go_on = leaves_tokens_ && kind_ == RunKind::kTransaction && !IsLong();
+    if (!referee_->MayContinue({0, IsLong()}) && !must_go_on) Conclude();
   }
 }
 
@@ -131,7 +136,7 @@ Status ScriptGate::End(const commands::ScriptProgress& progress, std::string_vie
     return Status::Ok();
   }
   Ruling ruling = referee_->End(progress_, limit_error);
-  if (ruling.abandons) throw EntryAbandoned();
+  if (ruling.abandons) throw unwind::Abandoned();
   dropped_.Add(std::move(ruling.drops));
   if (progress_.is_long || !ruling.error.empty()) BeginPart();
   // A transaction of many endless scripts would otherwise need a kill for each.

@@ -10,6 +10,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/unwind.h"
 #include "base/work_watch.h"
 #include "commands/script_watcher.h"
 #include "machine/batch.h"
@@ -51,7 +52,7 @@ class ScriptGate final : public commands::ScriptWatcher, public WorkWatch {
     try {
       status = body();
       Settle();
-    } catch (Aborted& aborted) {
+    } catch (unwind::RunAborted& aborted) {
       status = std::move(aborted.error);
     }
     Switch(RunKind::kBackground, {});
@@ -72,7 +73,7 @@ class ScriptGate final : public commands::ScriptWatcher, public WorkWatch {
       std::swap(tally(), read_tally_);
       try {
         body();
-      } catch (const Interrupted&) {
+      } catch (const unwind::Interrupted&) {
         read_error_ = EndReads();
       }
       std::swap(tally(), read_tally_);
@@ -89,10 +90,6 @@ class ScriptGate final : public commands::ScriptWatcher, public WorkWatch {
   Status End(const commands::ScriptProgress& progress, std::string_view limit_error) override;
 
  private:
-  struct Aborted {
-    Status error;
-  };
-
   void OnPoll() override;
   void OnKeep() override {
     if (kind_ == RunKind::kCommand) Settle();
@@ -118,6 +115,7 @@ class ScriptGate final : public commands::ScriptWatcher, public WorkWatch {
   uint64_t part_ = 0;       // of the entry's commands and transactions
   bool abortable_ = false;  // scripts are
   bool stoppable_ = false;  // commands and transactions are
+  bool leaves_tokens_ = false;
 
   ItemKind item_ = ItemKind::kWrite;
   RunKind kind_ = RunKind::kBackground;

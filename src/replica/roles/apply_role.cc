@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/last_words.h"
 #include "base/log.h"
+#include "base/unwind.h"
 #include "engine/core/system_keys.h"
 #include "machine/prefix.h"
 #include "machine/presence/items.h"
@@ -292,7 +293,7 @@ void ApplyRole::Do(std::vector<raft::Entry>& entries) {
     try {
       const engine::SlowReadListener::Scope listening(&prefetcher_);
       state_machine_.Apply(entry, &replies_);
-    } catch (const EntryAbandoned&) {
+    } catch (const unwind::Abandoned&) {
       log::info("leaving entry {} unfinished", entry.index);
       replies_.clear();
       abandoned_ = true;

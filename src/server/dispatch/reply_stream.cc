@@ -5,15 +5,11 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
+#include "base/unwind.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
 
 namespace metastore::server {
-namespace {
-
-struct HandlerLeft {};
-
-}  // namespace
 
 ReplyStream::ReplyStream(const QueuedRead& read, commands::Args args,
                          std::shared_ptr<const engine::View> view,
@@ -79,7 +75,7 @@ void ReplyStream::Write() {
       chunk_.clear();
       commands::WriteError(status, writer);
     }
-  } catch (const HandlerLeft&) {
+  } catch (const unwind::ReplyLeft&) {
     return;
   }
   reply_bytes_ += chunk_.size();
@@ -102,9 +98,10 @@ void ReplyStream::Step() {
 }
 
 void ReplyStream::Pause() {
-  const MemoryBudget::Suspended suspended;
+  MemoryBudget* const budget = MemoryBudget::Exchange(nullptr);
   fiber_.Pause();
-  if (left_) throw HandlerLeft();
+  MemoryBudget::Exchange(budget);
+  if (left_) throw unwind::ReplyLeft();
 }
 
 }  // namespace metastore::server

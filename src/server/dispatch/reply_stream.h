@@ -2,8 +2,8 @@
 // on a fiber and is paused wherever the client has enough to receive, so the node holds a few
 // hundred KB of the reply and never the whole.
 //
-// If nobody wants the rest of the reply, the writer's sink throws HandlerLeft. That unwinds the
-// handler, destroys its iterators, and is caught where the handler was called. The fiber also
+// If nobody wants the rest of the reply, the writer's sink throws unwind::ReplyLeft. That unwinds
+// the handler, destroys its iterators, and is caught where the handler was called. The fiber also
 // pauses while one of its reads waits for the disk. io role.
 #pragma once
 

@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "base/mutex.h"
+#include "base/unwind.h"
 #include "engine/core/view.h"
 #include "engine/reads/disk_wait.h"
 
@@ -29,7 +30,7 @@ bool FromMemory(const Read& read) {
   const engine::NoDiskWait no_wait;
   try {
     read();
-  } catch (const engine::WouldWait&) {
+  } catch (const unwind::WouldWait&) {
     return false;
   }
   return !no_wait.missed();

@@ -167,10 +167,6 @@ void ReadJob::RunReads() {
     if (const replica::PresenceStatus* presence = replica_->presence()) {
       scripting->set_subscribers(&presence->subscribers());
     }
-    for (const std::string& source : input_.sources) {
-      // If it fails to compile now, the command that needs it reports that.
-      static_cast<void>(scripting->Check(types::ScriptIdOf(source), source).ok());
-    }
   }
   types::UseRecorder uses(replica_->space_limit().uses());
   uses.Begin(clock_->BootNs());

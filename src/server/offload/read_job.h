@@ -68,7 +68,6 @@ class ReadJob {
     bool counts_uses = true;
     std::shared_ptr<const commands::User> user;  // null: anything is allowed
     Limits limits;
-    std::vector<std::string> sources;  // of scripts that only the I/O thread knows
     commands::Scripting::Finder find_command;
     std::optional<SlowScript> slow_script;
     engine::DryRunner* dry_runner = nullptr;

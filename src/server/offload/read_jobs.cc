@@ -81,12 +81,13 @@ ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) 
       read.max_staleness == kLinearizable ? server_->replica().NewView() : NewLocalView(*server_);
   const auto add = [&](const commands::CommandSpec* spec, int db, commands::Args words) {
     input.reads.push_back({spec, db, {words.begin(), words.end()}});
-    if ((spec->categories & commands::kAclScripting) == 0 || words.size() < 2) return;
+    if (!spec->Has(commands::Trait::kScriptBySha)) return;
     const std::optional<types::ScriptId> id = types::ParseScriptId(words[1]);
     const auto source = id ? scripting_->ReadOnlySource(*id) : nullptr;
-    if (source != nullptr && std::ranges::count(input.sources, *source) == 0) {
-      input.sources.push_back(*source);
-    }
+    if (source == nullptr) return;
+    // Only this thread knows the script.
+    input.reads.back().spec = find_command_("eval_ro");
+    input.reads.back().args[1] = *source;
   };
   if (!input.is_transaction) {
     add(read.command->spec, read.db, args);

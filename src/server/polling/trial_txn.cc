@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "base/memory_budget.h"
+#include "base/unwind.h"
 #include "commands/core/errors.h"
 #include "commands/script_watcher.h"
 #include "engine/core/cluster_settings.h"
@@ -15,7 +16,8 @@ namespace metastore::server {
 TrialTxn::TrialTxn(const engine::View& view, const engine::Interest& interest, uint64_t seed)
     : view_(view, [this] { GiveUp(); }) {
   ShareTimeOf(view);
-  random() = Random(seed);
+  // A command may use a new ID before its first write, so none may belong to a stored collection.
+  BeginEntry(kEntryAfterAll, view.now_ms(), seed);
   // Events such as a key miss or a denied call must come from the log, so they are gathered.
   events().set_interest(&interest);
   events().set_origin({.lane = 0});
@@ -24,7 +26,7 @@ TrialTxn::TrialTxn(const engine::View& view, const engine::Interest& interest, u
 
 void TrialTxn::GiveUp() {
   gave_up_ = true;
-  throw commands::WorkExceeded{commands::errors::Custom("ERR the command needs the log")};
+  throw unwind::CommandStopped{commands::errors::Custom("ERR the command needs the log")};
 }
 
 Status TrialTxn::Run(const commands::CommandSpec& spec, commands::WriteContext& context,
@@ -45,11 +47,9 @@ bool TrialTxn::Try(const commands::CommandSpec& spec, commands::WriteContext& co
     engine::LoadClusterSettings(*this);
     const Status status = spec.handler.write(context, args, reply);
     return status.ok() && !gave_up_ && !budget.exceeded() && events().size() == 0;
-  } catch (const commands::WorkExceeded&) {
+  } catch (const unwind::CommandStopped&) {
     return false;
-  } catch (const commands::ScriptAborted&) {
-    return false;
-  } catch (const MemoryBudget::Exceeded&) {
+  } catch (const unwind::MemoryExceeded&) {
     return false;
   }
 }

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/unwind.h"
 #include "commands/core/write_rules.h"
 #include "engine/core/metered_view.h"
 #include "engine/core/txn.h"
@@ -32,7 +33,7 @@ class TrialTxn final : public engine::Txn, private commands::WriteRecorder {
   }
 
   // Runs the command in a context of this Txn. False: the trial has failed, and the caller
-  // discards the reply. It may throw engine::WouldWait.
+  // discards the reply. It may throw unwind::WouldWait.
   bool Try(const commands::CommandSpec& spec, commands::WriteContext& context, commands::Args args,
            resp::Writer& reply);
 
@@ -51,6 +52,9 @@ class TrialTxn final : public engine::Txn, private commands::WriteRecorder {
   size_t bytes() const override { return 0; }
 
  private:
+  static constexpr uint64_t kEntryAfterAll =
+      (uint64_t{1} << (64 - engine::kVersionCounterBits)) - 1;
+
   [[noreturn]] void GiveUp();
 
   // Scripts call their write commands through this.

@@ -6,9 +6,7 @@
 #include <optional>
 #include <string_view>
 
-#include "base/memory_budget.h"
 #include "engine/core/txn.h"
-#include "types/core/key_uses.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::types {
@@ -51,17 +49,6 @@ class ElementObserver {
   struct Slot {
     ElementObserver* observer = nullptr;
   };
-};
-
-// In its scope reads are not charged to the running command, as other replicas do not make them.
-class Unaccounted {
- public:
-  explicit Unaccounted(const engine::Txn& txn) : uncounted_(txn) {}
-
- private:
-  const engine::Txn::Uncounted uncounted_;
-  const MemoryBudget::Suspended unbudgeted_;
-  const UseRecorder::Scope unused_{nullptr, false};
 };
 
 }  // namespace metastore::types

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/coding.h"
+#include "engine/core/uncharged.h"
 
 namespace metastore::types {
 
@@ -86,7 +87,8 @@ class UseRecorder {
   };
 
   static void Note(std::string_view meta_key, Use::Kind kind, uint32_t value = 0) {
-    if (current_ != nullptr && current_->counts_) current_->Add({UsageId(meta_key), kind, value});
+    if (current_ == nullptr || !current_->counts_ || engine::Uncharged::is_node_local()) return;
+    current_->Add({UsageId(meta_key), kind, value});
   }
   // For a command that will run again from its start: drops its uses that are still buffered.
   static void Retract() {

@@ -10,6 +10,7 @@
 #include "base/memory_budget.h"
 #include "engine/core/slot_states.h"
 #include "engine/core/system_keys.h"
+#include "engine/core/uncharged.h"
 #include "types/core/database_change.h"
 #include "types/core/expiry_counts.h"
 #include "types/core/key_uses.h"
@@ -244,7 +245,10 @@ WritableKey::WritableKey(Txn& txn, int db, std::string_view key)
     Expire();
     CountExpired(txn_, {.keys = 1});
   }
-  if (exists_ && db_ != kStagingDb) UseRecorder::Note(meta_key_, Use::kWrite);
+  // Only this node sees a trial, so it must report the use as it reports a read.
+  if (exists_ && db_ != kStagingDb) {
+    UseRecorder::Note(meta_key_, txn_.in_apply() ? Use::kWrite : Use::kRead);
+  }
 }
 
 WritableKey::WritableKey(Txn& txn, InlineBytes meta_key, int db)
@@ -323,7 +327,7 @@ void WritableKey::Put(const Header& header, std::string_view payload) {
                        ? kRevisionBit | txn_.NewRevision()
                        : txn_.NewVersion();
   if (txn_.machine_version() >= engine::kCurrentRedis) {
-    const Txn::Uncounted uncounted(txn_);
+    const engine::UnpaidWork unpaid(txn_);
     stored.tree_bytes = id == 0 ? 0 : WeightOf(txn_, header, payload);
     Count(LogicalBytes(UserKeyOf(meta_key_), stored, payload));
   }

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "engine/core/system_keys.h"
+#include "engine/core/uncharged.h"
 #include "types/core/keyspace_rows.h"
 #include "types/legacy/conversion.h"
 #include "types/tree/list_tree.h"
@@ -148,7 +149,7 @@ std::optional<Census> Census::Load(const engine::View& view) {
 int64_t CountedBytes(const Txn& txn, std::string_view meta_key, const Record& record) {
   if (txn.machine_version() < engine::kCurrentRedis) return 0;
   if (txn.Attached<CensusState>().running) {
-    const Txn::Uncounted uncounted(txn);
+    const engine::UnpaidWork unpaid(txn);
     if (!Census::Load(txn)->HasCounted(meta_key, record.header())) return 0;
   }
   return LogicalBytes(UserKeyOf(meta_key), record.header(), record.payload());

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "engine/core/system_keys.h"
+#include "engine/core/uncharged.h"
 #include "types/core/collection.h"
 #include "types/core/keyspace_rows.h"
 #include "types/tree/writable_tree.h"
@@ -52,7 +53,7 @@ void CopyRow(Txn& txn, const Conversion& state, Family family, std::string_view 
 void Mirror(Txn& txn, Family family, std::string_view key, const std::string* value) {
   if (txn.machine_version() < engine::kPagedCollections) return;
   // A script that fitted its steps before the upgrade must fit them during the conversion.
-  const Txn::Uncounted uncounted(txn);
+  const engine::UnpaidWork unpaid(txn);
   if (const std::optional<Conversion> state = Load(txn)) CopyRow(txn, *state, family, key, value);
 }
 

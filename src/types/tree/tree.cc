@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/unwind.h"
 
 namespace metastore::types {
 
@@ -47,7 +48,7 @@ PageRef Tree::ReadChild(uint64_t number, const Page& parent, size_t child,
     PageRef page = view_->GetPageForKey(IdOf(parent.ChildNumber(child)), *only_key);
     CHECK_MSG(page != nullptr, "a page of a collection is missing");
     return page;
-  } catch (const DryRun::Missed&) {
+  } catch (const unwind::DataMissing&) {
     NoteNeighbours(number, parent, child);
     throw;
   }
@@ -177,7 +178,7 @@ bool TreeCursor::LoadLeaf() {
       child = leaf_->ChildAt(&index);
       leaf_ = tree_.ReadChild(std::exchange(number, leaf_->ChildNumber(child)), *leaf_, child);
     }
-  } catch (const DryRun::Missed&) {
+  } catch (const unwind::DataMissing&) {
     if (const PageRef parent = std::exchange(leaf_, nullptr)) NoteLeavesAhead(*parent, child);
     throw;
   }
@@ -206,7 +207,7 @@ std::string_view TreeCursor::External() const {
   if (external_rank_ == rank_) return external_;
   try {
     tree_.ReadExternal(entry_.value, &external_);
-  } catch (const DryRun::Missed&) {
+  } catch (const unwind::DataMissing&) {
     NoteValuesAhead();
     external_rank_ = UINT64_MAX;
     throw;

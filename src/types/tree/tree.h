@@ -19,6 +19,7 @@
 #include <string_view>
 
 #include "base/dry_run.h"
+#include "base/unwind.h"
 #include "engine/core/page.h"
 #include "engine/core/view.h"
 
@@ -139,7 +140,7 @@ class TreeCursor {
   const engine::Page::Entry& entry() const {
     // In a dry run, a tree may have fewer rows than its record counts.
     if (leaf_ == nullptr && DryRun::active()) [[unlikely]]
-      throw DryRun::Missed();
+      throw unwind::DataMissing();
     return entry_;
   }
   bool LoadLeaf();

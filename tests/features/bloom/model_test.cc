@@ -176,7 +176,7 @@ TEST_F(BloomTest, AListedRowBecomesABitmapAsItFills) {
     const uint64_t bit = count * 997 % (8 * bloom::kRowBytes);
     ASSERT_TRUE(pages.Set(bit));
     ASSERT_FALSE(pages.Set(bit));
-    bloom::SetBit(expected.data(), bit);
+    bloom::SetBit(expected, bit);
     ASSERT_EQ(pages.Read(0, bloom::kRowBytes), expected);
     ASSERT_EQ(tree.At(0).value_size(),
               count <= bloom::kMaxListedBits ? 2 * count : bloom::kRowBytes);
@@ -186,6 +186,14 @@ TEST_F(BloomTest, AListedRowBecomesABitmapAsItFills) {
   types::WritableTree(txn_, 77, types::TreeKind::kElements)
       .Put(FromHex("00000000"), FromHex("00020001"));
   EXPECT_EQ(pages.Check(bloom::kRowBytes).message(), "a malformed or misplaced row of bits");
+}
+
+TEST(BloomBitsTest, ABitOutsideItsBufferStopsTheProcess) {
+  std::string bytes(2, '\0');
+  bloom::SetBit(bytes, 15);
+  EXPECT_TRUE(bloom::TestBit(bytes, 15));
+  EXPECT_DEATH(bloom::SetBit(bytes, 16), "CHECK failed");
+  EXPECT_DEATH(bloom::TestBit(bytes, 16), "CHECK failed");
 }
 
 TEST_F(BloomTest, FalsePositivesStayNearTheErrorRate) {

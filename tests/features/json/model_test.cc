@@ -205,7 +205,7 @@ class JsonModelTest : public JsonTest {
       commands::WriteContext context(txn_, db_);
       try {
         std::ignore = FindSpec(words)->handler.write(context, words, reply);
-      } catch (const MemoryBudget::Exceeded&) {
+      } catch (const unwind::MemoryExceeded&) {
         ++over_budget_;
       }
     }

@@ -293,7 +293,9 @@ class SlotCopyTest : public testing::Test {
       for (const slot_copy::SlotKey& each : batch.keys) {
         const std::string key(each.name());
         contents[key] = std::to_string(types::RevisionOf(*view, 0, key));
-        for (const Command& read : {Command{"DUMP", key}, Command{"PEXPIRETIME", key},
+        // The dump of a listed Bloom filter has hundreds of megabytes.
+        const char* const value = key.find("listed:") == std::string::npos ? "DUMP" : "BF.CARD";
+        for (const Command& read : {Command{value, key}, Command{"PEXPIRETIME", key},
                                     Command{"OBJECT", "ENCODING", key}}) {
           const resp::Value reply = CollectionLoad::Ask(*view, 0, read);
           contents[key] += reply.text + std::to_string(reply.integer);

@@ -39,7 +39,7 @@ class Replayer {
     Commit();  // any entry may be abandoned
     try {
       machine_.Apply(entry, &no_replies);
-    } catch (const replica::EntryAbandoned&) {
+    } catch (const unwind::Abandoned&) {
       if (referee_.read_status().code() == Code::kNotFound) return Status::NotFound();
       return Status::Corruption(
           fmt::format("the outcome of a script or command in entry {} is unknown: {}. Add another "

@@ -218,7 +218,7 @@ constexpr CommandSpec LockRow(commands::Signature signature, int arity, uint32_t
                               commands::Handler handler, std::string_view summary) {
   CommandSpec spec = Row(signature, arity, flags, {2, 2, 1}, handler, summary);
   spec.complexity = "O(log N) in the holders and waiters of all locks.";
-  return spec.With(commands::Trait::kNamesLock);
+  return spec.With(commands::Trait::kNamesLock).Sends(commands::StandbyForm::kNothing);
 }
 
 constexpr CommandSpec PrefixRow(commands::Signature signature, uint8_t inner_at,
@@ -265,7 +265,8 @@ constexpr CommandSpec kSpecs[] = {
                  "Runs a write only while a lock is held with the given fencing token.")
         .With(commands::Trait::kNamesLock),
     ConditionRow("ifrev key revision:integer [call(command [arg...])]", IfRevision,
-                 "Runs a write only if a key has the given revision."),
+                 "Runs a write only if a key has the given revision.")
+        .Sends(commands::StandbyForm::kElements),
     ContainerSpec("lock", kGroup, kSince, "Fair locks with fencing tokens.", kLockSpecs)
         .Since(engine::kCoordination)
         .With(commands::Trait::kBrief),

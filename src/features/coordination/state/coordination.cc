@@ -41,6 +41,7 @@ void Coordination::Load() {
 }
 
 void Coordination::BeginEntry() {
+  if (!DryRun::active()) tokens_->BeginEntry(txn());
   item_ = nullptr;
   if (engine::SlotStatesOf(txn()) != nullptr) WatchItems();
 }

@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "commands/core/errors.h"
 #include "engine/core/system_keys.h"
+#include "engine/core/uncharged.h"
 #include "features/coordination/state/lock_rows.h"
 #include "types/tree/whole_trees.h"
 #include "types/tree/writable_tree.h"
@@ -131,7 +132,7 @@ Status WritableLock::Adopt(const Claim& claim, bool is_holder) {
 uint64_t WritableLock::NewTicket() {
   const uint64_t version = txn_.NewVersion();
   if (txn_.machine_version() < engine::kSharding) return version;
-  const engine::Txn::Uncounted uncounted(txn_);
+  const engine::UnpaidWork unpaid(txn_);
   const std::string queue = Key(kQueueRow);
   const uint64_t end = claims_.Rank(engine::PrefixEnd(queue));
   if (end == 0) return version;

@@ -64,12 +64,12 @@ template <class Visit>
 bool ForEachToken(std::string_view chunk, Visit visit) {
   uint64_t time_ms = 0;
   if (!TakeBig64(&chunk, &time_ms)) return false;
-  do {
+  while (!chunk.empty()) {
     StoredToken record;
     record.time_ms = static_cast<int64_t>(time_ms);
     if (!TakeToken(&chunk, &record)) return false;
     visit(record);
-  } while (!chunk.empty());
+  }
   return true;
 }
 

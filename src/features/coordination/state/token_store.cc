@@ -2,6 +2,7 @@
 
 #include <tuple>
 #include <utility>
+#include <vector>
 
 #include "base/check.h"
 #include "base/coding.h"
@@ -9,6 +10,7 @@
 #include "engine/core/slot_states.h"
 #include "engine/core/system_keys.h"
 #include "engine/core/table_hash.h"
+#include "engine/core/uncharged.h"
 #include "features/coordination/state/token_moves.h"
 #include "features/coordination/state/token_rows.h"
 #include "machine/fields.h"
@@ -41,23 +43,41 @@ std::optional<TokenQueue> TryReadQueue(const engine::View& view) {
   return complete && rest.empty() ? std::optional(queue) : std::nullopt;
 }
 
-// Visits the records of all chunks from the key `from` on. False unless they match the queue.
+// A missing chunk has no records, and the earliest time.
+void ReadStoredChunk(const engine::View& view, uint64_t number, std::string* chunk) {
+  if (!view.Get(Family::kSystem, TokenChunkKey(number), chunk)) chunk->assign(sizeof number, '\0');
+}
+
+// Visits the records of the queue, and returns it with their counts. Nothing if a chunk is
+// malformed or lies after its end.
 template <class Visit>
-bool ScanChunks(const engine::View& view, const TokenQueue& queue, const std::string& from,
-                Visit visit) {
-  uint64_t number = queue.first, tokens = 0, slotted = 0, bytes = 0;
-  const auto count = [&](const StoredToken& record) {
-    ++tokens;
-    if (record.request.slot) ++slotted;
-    bytes += record.counted_bytes;
-    visit(number, record);
-  };
-  const auto it = view.NewIterator(Family::kSystem, from, engine::PrefixEnd(kTokensPrefix));
-  for (it->Seek(from); it->Valid(); it->Next(), ++number) {
-    if (it->key() != TokenChunkKey(number) || !ForEachToken(it->value(), count)) return false;
+std::optional<TokenQueue> Recount(const engine::View& view, TokenQueue queue, Visit visit) {
+  queue.tokens = queue.slotted = queue.bytes = 0;
+  const std::string first = TokenChunkKey(queue.first);
+  const auto it = view.NewIterator(Family::kSystem, first, engine::PrefixEnd(kTokensPrefix));
+  for (it->Seek(first); it->Valid(); it->Next()) {
+    if (it->key().size() != first.size() || it->key() >= TokenChunkKey(queue.next)) return {};
+    const auto count = [&](const StoredToken& record) {
+      ++queue.tokens;
+      if (record.request.slot) ++queue.slotted;
+      queue.bytes += record.counted_bytes;
+      visit(ReadBig64(it->key().data() + kTokensPrefix.size()), record);
+    };
+    if (!ForEachToken(it->value(), count)) return {};
   }
-  return number == queue.next && tokens == queue.tokens && slotted == queue.slotted &&
-         bytes == queue.bytes;
+  return queue;
+}
+
+// Those whose deletion was rolled back.
+std::vector<std::string> ChunksBefore(const engine::View& view, const TokenQueue& queue) {
+  std::vector<std::string> keys;
+  const auto it = view.NewIterator(Family::kSystem, TokenChunkKey(0), TokenChunkKey(queue.first));
+  for (it->Seek(TokenChunkKey(0)); it->Valid(); it->Next()) keys.emplace_back(it->key());
+  return keys;
+}
+
+bool MayBeMiscounted(const engine::View& view) {
+  return engine::ReadEntrySettings(view).machine_version == engine::kStoppableCommands;
 }
 
 bool IsValidInBothProtocols(std::string_view reply) {
@@ -105,9 +125,12 @@ TokenQueue TokenQueue::Read(const engine::View& view) {
 int64_t TokenQueue::LastSlotlessMs(const engine::View& view) const {
   if (slotted > 0) return slotless_ms;
   std::string chunk;
-  CHECK_MSG(view.Get(Family::kSystem, TokenChunkKey(next - 1), &chunk),
-            std::string(kDamagedTokens));
-  return static_cast<int64_t>(ReadBig64(chunk.data()));
+  for (uint64_t number = next; number-- > first;) {
+    if (view.Get(Family::kSystem, TokenChunkKey(number), &chunk)) {
+      return static_cast<int64_t>(ReadBig64(chunk.data()));
+    }
+  }
+  return 0;
 }
 
 void TokenStore::Load(const engine::View& view) {
@@ -116,14 +139,32 @@ void TokenStore::Load(const engine::View& view) {
   const auto index = [this](uint64_t chunk, const StoredToken& record) {
     index_.Insert(HashOf(record.request), static_cast<uint32_t>(chunk));
   };
-  CHECK_MSG(ScanChunks(view, queue_, TokenChunkKey(queue_.first), index),
-            std::string(kDamagedTokens));
+  const std::optional<TokenQueue> counted = Recount(view, queue_, index);
+  may_be_miscounted_ = MayBeMiscounted(view);
+  CHECK_MSG(counted && (may_be_miscounted_ || counted == queue_), std::string(kDamagedTokens));
+}
+
+void TokenStore::BeginEntry(engine::Txn& txn) {
+  const bool is_old = txn.machine_version() == engine::kStoppableCommands;
+  if (!std::exchange(may_be_miscounted_, is_old) || is_old) return;
+  for (const std::string& key : ChunksBefore(txn, queue_)) txn.Delete(Family::kSystem, key);
+  const TokenQueue counted = Recount(txn, queue_, [](uint64_t, const StoredToken&) {}).value();
+  queue_changed_ |= std::exchange(queue_, counted) != counted;
+}
+
+template <class Undo>
+void TokenStore::Change(engine::Txn& txn, Undo undo) {
+  const bool was_changed = std::exchange(queue_changed_, true);
+  if (txn.machine_version() < engine::kEqualRoutes) return;
+  txn.OnRollback([this, was_changed, queue = queue_, bytes = entry_bytes_, undo = std::move(undo)] {
+    std::tie(queue_changed_, queue_, entry_bytes_) = std::tie(was_changed, queue, bytes);
+    undo();
+  });
 }
 
 std::string_view TokenStore::ReadChunk(const engine::View& view, uint64_t number) {
   if (number == queue_.next) return open_chunk_;
-  CHECK_MSG(view.Get(Family::kSystem, TokenChunkKey(number), &read_chunk_),
-            std::string(kDamagedTokens));
+  ReadStoredChunk(view, number, &read_chunk_);
   return read_chunk_;
 }
 
@@ -132,6 +173,7 @@ std::string_view TokenStore::ReadChunk(const engine::View& view, uint64_t number
 // between replicas, so the chunk number breaks ties.
 std::optional<StoredToken> TokenStore::Find(const engine::View& view, const TokenLimits& limits,
                                             const OnceRequest& request) {
+  const engine::NodeLocalWork uncharged;  // the candidates depend on this process's hash function
   std::optional<StoredToken> best;
   std::tuple<bool, int64_t, uint64_t> best_rank;
   index_.Find(HashOf(request), [&](uint32_t low_bits) {
@@ -154,8 +196,7 @@ std::optional<StoredToken> TokenStore::Find(const engine::View& view, const Toke
 
 Result<std::string_view> TokenStore::Admit(engine::Txn& txn, const TokenLimits& limits,
                                            const OnceRequest& request) {
-  // Which chunks are read depends on this process's hash function.
-  const engine::Txn::Uncounted uncounted(txn);
+  const engine::UnpaidWork unpaid(txn);
   // A request adds at most one chunk, so expiry keeps up with any load.
   DropOldestIfExpired(txn, limits);
 
@@ -185,7 +226,7 @@ void TokenStore::Add(engine::Txn& txn, const OnceRequest& request, std::string_v
 }
 
 bool TokenStore::Adopt(engine::Txn& txn, const TokenLimits& limits, const StoredToken& token) {
-  const engine::Txn::Uncounted uncounted(txn);
+  const engine::UnpaidWork unpaid(txn);
   DropOldestIfExpired(txn, limits);
   const std::optional<StoredToken> known = Find(txn, limits, token.request);
   if (known && known->request.slot == token.request.slot && known->time_ms >= token.time_ms) {
@@ -198,13 +239,18 @@ bool TokenStore::Adopt(engine::Txn& txn, const TokenLimits& limits, const Stored
 
 uint64_t TokenStore::Append(engine::Txn& txn, const StoredToken& token) {
   const auto now_ms = static_cast<uint64_t>(txn.now_ms());
+  const uint64_t hash = HashOf(token.request);
+  Change(txn, [this, hash, size = open_chunk_.size()] {
+    index_.Erase(hash, static_cast<uint32_t>(queue_.next));
+    open_chunk_.resize(size);
+  });
   if (queue_.tokens == 0) queue_.oldest_ms = now_ms;
   if (!token.request.slot) {
     queue_.slotless_ms = txn.now_ms();
   } else {
     if (queue_.slotted == 0) {
       // The stored queue has no slotless_ms so far.
-      const engine::Txn::Uncounted uncounted(txn);
+      const engine::UnpaidWork unpaid(txn);
       const bool is_written = queue_.tokens > 0 && open_chunk_.empty();
       queue_.slotless_ms = is_written ? queue_.LastSlotlessMs(txn) : txn.now_ms();
     }
@@ -214,16 +260,18 @@ uint64_t TokenStore::Append(engine::Txn& txn, const StoredToken& token) {
   const size_t before = open_chunk_.size();
   PutToken(&open_chunk_, token);
 
-  index_.Insert(HashOf(token.request), static_cast<uint32_t>(queue_.next));
+  index_.Insert(hash, static_cast<uint32_t>(queue_.next));
   const uint64_t bytes = open_chunk_.size() - before + kTokenOverheadBytes;
   ++queue_.tokens;
   queue_.bytes += bytes;
-  queue_changed_ = true;
   if (open_chunk_.size() >= kChunkBytes) CloseChunk(txn);
   return bytes;
 }
 
 void TokenStore::CloseChunk(engine::Txn& txn) {
+  if (txn.machine_version() >= engine::kEqualRoutes) {
+    txn.OnRollback([this, chunk = open_chunk_] { open_chunk_ = chunk; });
+  }
   txn.Put(Family::kSystem, TokenChunkKey(queue_.next++), open_chunk_);
   open_chunk_.clear();
 }
@@ -231,11 +279,13 @@ void TokenStore::CloseChunk(engine::Txn& txn) {
 void TokenStore::DropOldestIfExpired(engine::Txn& txn, const TokenLimits& limits) {
   if (!queue_.MayHaveExpired(txn.now_ms(), limits)) return;
   const std::string_view chunk = ReadChunk(txn, queue_.first);
+  Change(txn, [] {});
   queue_.oldest_ms = ReadBig64(chunk.data());
-  queue_changed_ = true;
   if (!queue_.MayHaveExpired(txn.now_ms(), limits)) return;
-  const auto forget = [this](const StoredToken& record) {
-    index_.Erase(HashOf(record.request), static_cast<uint32_t>(queue_.first));
+  const auto forget = [&](const StoredToken& record) {
+    const uint64_t hash = HashOf(record.request);
+    Change(txn, [this, hash] { index_.Insert(hash, static_cast<uint32_t>(queue_.first)); });
+    index_.Erase(hash, static_cast<uint32_t>(queue_.first));
     --queue_.tokens;
     if (record.request.slot) --queue_.slotted;
     queue_.bytes -= record.counted_bytes;
@@ -273,8 +323,7 @@ uint64_t CountTokensToSweep(const engine::View& view) {
   std::string chunk;
   for (uint64_t high = queue.next; low < high;) {
     const uint64_t middle = low + (high - low) / 2;
-    CHECK_MSG(view.Get(Family::kSystem, TokenChunkKey(middle), &chunk),
-              std::string(kDamagedTokens));
+    ReadStoredChunk(view, middle, &chunk);
     if (now_ms - static_cast<int64_t>(ReadBig64(chunk.data())) > limits.retention_ms) {
       low = middle + 1;
     } else {
@@ -287,8 +336,10 @@ uint64_t CountTokensToSweep(const engine::View& view) {
 
 Status CheckTokens(const engine::View& view) {
   const std::optional<TokenQueue> queue = TryReadQueue(view);
-  const std::string after_queue = std::string(kTokensPrefix) + '\0';
-  if (queue && ScanChunks(view, *queue, after_queue, [](uint64_t, const StoredToken&) {}))
+  const std::optional<TokenQueue> counted =
+      queue ? Recount(view, *queue, [](uint64_t, const StoredToken&) {}) : std::nullopt;
+  if (counted &&
+      (MayBeMiscounted(view) || (counted == queue && ChunksBefore(view, *queue).empty())))
     return Status::Ok();
   return Status::Corruption(std::string(kDamagedTokens));
 }

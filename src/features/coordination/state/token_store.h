@@ -1,8 +1,11 @@
 // TokenStore: the tokens of ONCE and their replies. Apply role.
 //
 // Tokens expire in the order of their arrival and are rarely read, so they are stored as a queue of
-// chunks. A new token costs an append and a probe of an index in memory, which Load rebuilds. That
-// index cannot roll back: do not change the store under a save point.
+// chunks. A new token costs an append and a probe of an index in memory, which Load rebuilds.
+//
+// In state machine 11 an aborted transaction rolls back the stored chunks but not the queue. A
+// chunk may then be missing, which counts as empty, and the counts may be too high or too low. The
+// first entry of state machine 12 corrects them.
 //
 //   'o'             value := first:varint next:varint tokens:varint bytes:varint oldest_ms:varint
 //                            [slotted:varint slotless_ms:varint]
@@ -81,6 +84,7 @@ struct TokenQueue {
   static TokenQueue Read(const engine::View& view);
   // Some token must be without a slot, and no chunk may be open.
   int64_t LastSlotlessMs(const engine::View& view) const;
+  bool operator==(const TokenQueue&) const = default;
   bool MayHaveExpired(int64_t now_ms, const TokenLimits& limits) const {
     return first < next && now_ms - static_cast<int64_t>(oldest_ms) > limits.retention_ms;
   }
@@ -99,6 +103,8 @@ class TokenStore {
   // Stores a token of another shard, unless it is here already. False: the store is full.
   bool Adopt(engine::Txn& txn, const TokenLimits& limits, const StoredToken& token);
 
+  // Corrects what state machine 11 has left, once an entry of a later one begins.
+  void BeginEntry(engine::Txn& txn);
   // Removes a bounded number of expired tokens.
   void Sweep(engine::Txn& txn, const TokenLimits& limits);
   // Writes what is still buffered.
@@ -112,10 +118,14 @@ class TokenStore {
   // Returns the counted bytes.
   uint64_t Append(engine::Txn& txn, const StoredToken& token);
   void CloseChunk(engine::Txn& txn);
+  // Call it before each change. A rollback restores the queue and then calls `undo`.
+  template <class Undo>
+  void Change(engine::Txn& txn, Undo undo);
   void DropOldestIfExpired(engine::Txn& txn, const TokenLimits& limits);
 
   TokenQueue queue_;
   bool queue_changed_ = false;
+  bool may_be_miscounted_ = false;
   TokenIndex index_;
   std::string open_chunk_;  // its number is queue_.next
   std::string read_chunk_;

@@ -290,7 +290,8 @@ constexpr CommandSpec kClusterSubcommands[] = {
     CurrentRow("flushslot slot [flush-type(ASYNC|SYNC)]", -3, kWrite | kAdmin | kNoAsyncLoading,
                ClusterFlushSlot, "9.0.0", "Deletes the keys of a slot.",
                "O(N) in the keys of the slot.", kAclKeyspace)
-        .With(commands::Trait::kNamesSlot),
+        .With(commands::Trait::kNamesSlot)
+        .Sends(commands::StandbyForm::kRestart),
     CurrentRow("forget node-id", 3, kAdminister, ClusterForget, "3.0.0",
                "Always fails; remove a member with RAFT REMOVE."),
     CurrentRow("meet ip port:integer [cluster-bus-port:integer@4.0.0]", -4, kAdminister,

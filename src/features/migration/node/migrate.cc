@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/memory_budget.h"
+#include "base/unwind.h"
 #include "base/window.h"
 #include "commands/core/errors.h"
 #include "engine/core/slot_states.h"
@@ -160,7 +161,7 @@ class Transfer {
     try {
       return types::DumpValue(view, migration_.db, key, record, types::kDefaultEncodingLimits,
                               types::kMaxPayloadBytes, rdb_version_);
-    } catch (const MemoryBudget::Exceeded&) {
+    } catch (const unwind::MemoryExceeded&) {
       return Status(Code::kStringTooLong);
     }
   }

@@ -179,7 +179,8 @@ constexpr CommandSpec kImportSubcommands[] = {
     TransferRow("chunk id:string number:integer existing(KEEP|REPLACE) data:string", 6,
                 kImports | commands::kDenyOom, ImportChunk, "7.0.0",
                 "O(N) in the size of the chunk.",
-                "Stores the next chunk of an import; a repeated chunk is ignored."),
+                "Stores the next chunk of an import; a repeated chunk is ignored.")
+        .Sends(commands::StandbyForm::kLibraries),
     TransferRow("end id:string", 3, kImports, ImportEnd, "7.0.0", "O(1)",
                 "Ends an import and discards its incomplete key, if any."),
     TransferRow("help", 2, kAnyTime, WriteHelp, "7.0.0", "O(1)",

@@ -5,6 +5,7 @@
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
+#include "engine/core/uncharged.h"
 #include "features/migration/state/requests.h"
 #include "features/migration/state/slot_rules.h"
 #include "machine/feature.h"
@@ -29,7 +30,7 @@ class LiveImport final : public replica::Feature, public shards::Participant {
         IsFollowing(txn()) || engine::SettingsOf(txn()).read_only;
   }
   void OnSettingsChanged() override {
-    const engine::Txn::Uncounted uncounted(txn());
+    const engine::UnpaidWork unpaid(txn());
     if (txn().machine_version() >= engine::kReadOnlyOption) Load();
   }
 

@@ -4,6 +4,7 @@
 
 #include "base/dry_run.h"
 #include "base/memory_budget.h"
+#include "base/unwind.h"
 #include "features/search/aggregate/pipeline.h"
 #include "features/search/replies.h"
 
@@ -11,8 +12,6 @@ namespace metastore::search {
 namespace {
 
 constexpr uint64_t kStepsPerPause = 64;
-
-struct TooMuchWork {};
 
 class Collector final : public Stage {
  public:
@@ -83,7 +82,7 @@ Status Pipeline::Run(const engine::View& view, Matches matches, resp::Writer& re
   uint64_t steps = 0, paused_at = 0;
   const Pace pace = [&](uint64_t taken) {
     view.CountSteps(taken);
-    if ((steps += taken) > request.limits.steps) throw TooMuchWork();
+    if ((steps += taken) > request.limits.steps) throw unwind::LimitReached();
     for (; paused_at + kStepsPerPause <= steps; paused_at += kStepsPerPause) reply.Step();
   };
   Collector results;
@@ -105,7 +104,7 @@ Status Pipeline::Run(const engine::View& view, Matches matches, resp::Writer& re
       if (!pushed.ok() && !DryRun::active()) return pushed;
     }
     for (const std::unique_ptr<Stage>& stage : stages) RETURN_IF_ERROR(stage->Finish());
-  } catch (const TooMuchWork&) {
+  } catch (const unwind::LimitReached&) {
     return Refusal("ERR FT.AGGREGATE would take more than {} steps. Add a more selective condition",
                    request.limits.steps);
   }

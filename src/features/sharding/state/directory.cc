@@ -8,6 +8,7 @@
 
 #include "engine/core/cluster_settings.h"
 #include "engine/core/machine_version.h"
+#include "engine/core/uncharged.h"
 #include "features/backup/state/records.h"
 #include "features/coordination/state/lock.h"
 #include "features/sharding/state/directory_edits.h"
@@ -159,7 +160,7 @@ void Directory::Apply(const replica::Item& item, bool /*own*/, std::string* repl
 // `cluster-strict` can be turned off only when no other shard is left (strict_setting.h). Shards
 // that are added afterwards get the same numbers, so nothing of the old ones may remain.
 void Directory::OnSettingsChanged() {
-  const engine::Txn::Uncounted uncounted(txn());
+  const engine::UnpaidWork unpaid(txn());
   if (txn().machine_version() < engine::kShardRepairs || engine::SlotStatesOf(txn()) != nullptr ||
       !ReadShardMap(txn())) {
     return;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "engine/core/uncharged.h"
 #include "machine/spool_queue.h"
 #include "rdb/rdb.h"
 #include "rdb/rdb_format.h"
@@ -98,7 +99,7 @@ std::string Effects::WallTime(int64_t deadline_ms) const {
 }
 
 void Effects::AddKey(KeyPlace place) {
-  const types::Unaccounted unaccounted(txn_);
+  const engine::NodeLocalWork uncharged;
   std::optional<types::Record> record = types::Peek(txn_, place.db, place.key);
   if (!record) return Add(place.db, {"DEL", place.key});
   const std::optional<int64_t> deadline_ms = record->header().deadline_ms;
@@ -126,7 +127,7 @@ void Effects::AddKey(KeyPlace place) {
 }
 
 void Effects::AddDeadline(KeyPlace place) {
-  const types::Unaccounted unaccounted(txn_);
+  const engine::NodeLocalWork uncharged;
   const std::optional<types::Record> record = types::Peek(txn_, place.db, place.key);
   if (!record) return Add(place.db, {"DEL", place.key});
   const std::optional<int64_t> deadline_ms = record->header().deadline_ms;
@@ -135,7 +136,7 @@ void Effects::AddDeadline(KeyPlace place) {
 }
 
 void Effects::AddLibraries() {
-  const types::Unaccounted unaccounted(txn_);
+  const engine::NodeLocalWork uncharged;
   std::vector<std::string> codes;
   for (const types::Library& library : types::AllLibraries(txn_)) codes.push_back(library.code);
   const std::string payload = types::DumpLibraries(codes);
@@ -168,7 +169,7 @@ void Effects::OnMessage(KeyPlace place, const types::ProducerMessage& message) {
 
 void Effects::BeforeErase(KeyPlace place, const types::Stream& stream, StreamId first,
                           uint64_t count) {
-  const types::Unaccounted unaccounted(txn_);
+  const engine::NodeLocalWork uncharged;
   const auto erase = [&](StreamId id, types::StreamFields /*fields*/) {
     Add(place.db, {"XDEL", place.key, id.ToString()});
     return --count > 0;
@@ -206,7 +207,7 @@ void Effects::OnAcknowledged(KeyPlace place, std::string_view group, StreamId id
 
 void Effects::BeforeGroupSave(KeyPlace place, const types::Stream& stream, std::string_view name,
                               const types::StreamGroup& group) {
-  const types::Unaccounted unaccounted(txn_);
+  const engine::NodeLocalWork uncharged;
   const std::optional<types::StreamGroup> old = stream.FindGroup(name);
   if (old && old->last_id == group.last_id && old->entries_read == group.entries_read) return;
   Add(place.db, {"XGROUP", "SETID", place.key, name, group.last_id.ToString(), "ENTRIESREAD",

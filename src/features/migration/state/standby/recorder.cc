@@ -140,27 +140,26 @@ void Recorder::Listen(std::optional<Form> form) {
   types::ElementObserver::Of(txn()) = wants_elements ? &*effects_ : nullptr;
 }
 
-Form Recorder::Classify(const commands::CommandSpec& spec, Args args) {
+Recorder::Form Recorder::Classify(const commands::CommandSpec& spec, Args args) {
   // Only a live import runs these while clients may not write. Its commands see no expiry.
   if (spec.name.empty() ||
       (commands::RulesOf(txn()).follows_source && (spec.flags & commands::kWrite) != 0)) {
     return Form::kRestart;
   }
-  auto [known, is_new] = forms_.try_emplace(&spec);
-  if (is_new) known->second = FormOf(ToLower(args[0])).value_or(Form::kKeys);
+  const Form form = spec.standby_form;
   const Abilities& abilities = effects_->abilities();
-  if (known->second == Form::kFilter) return abilities.has_modules ? Form::kUnchanged : Form::kKeys;
-  if (known->second == Form::kSet) return args.size() == 3 ? Form::kUnchanged : Form::kKeys;
-  if (known->second == Form::kListRemove) {
+  if (form == Form::kFilter) return abilities.has_modules ? Form::kUnchanged : Form::kKeys;
+  if (form == Form::kSet) return args.size() == 3 ? Form::kUnchanged : Form::kKeys;
+  if (form == Form::kListRemove) {
     return args[2] == "-9223372036854775808" ? Form::kKeys : Form::kUnchanged;
   }
-  if (known->second == Form::kJson) {
+  if (form == Form::kJson) {
     const bool has_same_rules = abilities.has_modules &&
                                 abilities.rdb_version == rdb::kReleasedEntriesVersion &&
                                 commands::RuleSetOf(txn()) == commands::RuleSet::kRedis88;
     return has_same_rules ? Form::kUnchanged : Form::kKeys;
   }
-  return known->second;
+  return form;
 }
 
 Status Recorder::Run(const commands::CommandSpec& spec, commands::WriteContext& ctx, Args args,

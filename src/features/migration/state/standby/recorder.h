@@ -6,12 +6,10 @@
 #include <optional>
 #include <set>
 #include <string>
-#include <unordered_map>
 #include <utility>
 
 #include "commands/core/write_rules.h"
 #include "features/migration/state/standby/effects.h"
-#include "features/migration/state/standby/forms.h"
 #include "machine/feature.h"
 #include "machine/spool_queue.h"
 
@@ -37,6 +35,7 @@ class Recorder final : public replica::Feature,
   void EndEntry() override;
 
  private:
+  using Form = commands::StandbyForm;
   class Running;
 
   Status Run(const commands::CommandSpec& spec, commands::WriteContext& ctx, commands::Args args,
@@ -56,8 +55,7 @@ class Recorder final : public replica::Feature,
   uint64_t id_ = 0;                 // of the recording that effects_ belongs to
   std::optional<Effects> effects_;
   std::string change_stream_;  // its key when the recording began
-  std::unordered_map<const commands::CommandSpec*, Form> forms_;
-  std::optional<Form> form_;  // of the running command
+  std::optional<Form> form_;   // of the running command
   std::set<std::pair<int, std::string>> touched_;
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "engine/core/propagated_names.h"
+#include "engine/core/uncharged.h"
 #include "features/changes/stream_writer.h"
 #include "features/sharding/state/shared_state/code.h"
 #include "machine/cluster_options.h"
@@ -53,7 +54,7 @@ Result<std::string> SharedState::Change(Request request, std::string_view body, 
   Result<std::string> reply =
       request == Request::kChangeUsers ? ChangeUsers(body) : ChangeOptions(body);
   if (!reply.ok() || !own) return reply;
-  const engine::Txn::Uncounted uncounted(txn());
+  const engine::NodeLocalWork uncharged;
   return shards::EncodeFields(*reply) + Copy::Of(txn()).Encode();
 }
 

@@ -3,16 +3,14 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
-#include <string_view>
 
-namespace metastore::standby {
+namespace metastore::commands {
 
-enum class Form : uint8_t {
+enum class StandbyForm : uint8_t {
+  kKeys,  // SET, RESTORE or DEL for each key that it touched; right for any command
   kUnchanged,
   kMessage,     // unchanged, although it changes no data
-  kNothing,     // what it changes stays in the cluster, or is sent by the commands that it runs
-  kKeys,        // SET, RESTORE or DEL for each key that it touched
+  kNothing,     // it changes no key, although it wakes clients by a name
   kDeadlines,   // PEXPIREAT, PERSIST or DEL for each
   kElements,    // one command for each change inside a hash or stream
   kLibraries,   // all function libraries if they have changed, and otherwise as kKeys
@@ -28,7 +26,4 @@ enum class Form : uint8_t {
   kRestart,     // only a new snapshot can tell
 };
 
-// `name` is in lower case. Nothing: the command is not listed.
-std::optional<Form> FormOf(std::string_view name);
-
-}  // namespace metastore::standby
+}  // namespace metastore::commands
