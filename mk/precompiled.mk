@@ -19,6 +19,11 @@ FLAGS_release_cold := -O1
 FLAGS_release_test := -O0
 FLAGS_release_simulation := -O1
 FLAGS_asan_test := -O0 -fno-sanitize=undefined
+# What the shared test code covers must not guide a fuzzer.
+ifeq ($(CONFIG),fuzz)
+$(BUILD)/tests/routes/%.o $(BUILD)/tests/support/%.o: PROFILE := fixture
+FLAGS_fuzz_fixture := -fno-sanitize=undefined,fuzzer-no-link
+endif
 PROFILE_FLAGS = $(FLAGS_$(CONFIG)_$(PROFILE))
 
 # The libraries' headers that most files include. None is the project's own, so that an edit rebuilds only what

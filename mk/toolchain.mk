@@ -27,7 +27,8 @@ CXXFLAGS_tsan += -Wno-maybe-uninitialized
 # Without optimization, g++ does not see that a failed CHECK never returns.
 CXXFLAGS_tsan0 := -O0 -g1 -fsanitize=thread -Wno-return-type
 # libFuzzer is clang's.
-CXXFLAGS_fuzz := -O1 -g1 -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all -fno-omit-frame-pointer
+CXXFLAGS_fuzz := -O1 -g1 -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all -fno-omit-frame-pointer \
+	-D_GLIBCXX_ASSERTIONS
 ifeq ($(CONFIG),fuzz)
 CXX := clang++-14
 endif
