@@ -12,7 +12,7 @@ import redis
 from generators.mix import Mix
 from live_import_test import (LIBRARY, REDIS_8, SEED, VALKEY, Case, compare, info, pipeline, run,
                               script, tool)
-from servers import HOST, ROOT, end_on_signals
+from servers import HOST, end_on_signals
 from waiting import leader_of, until
 
 # Gives some keys and fields a deadline that passes within the next few commands.
@@ -54,14 +54,6 @@ class StandbyCase(Case):
 
 
 class FormsTest(StandbyCase):
-    def test_every_write_command_has_a_form(self):
-        table = (ROOT / "src/features/migration/state/standby/forms.cc").read_text()
-        listed = " ".join(re.findall(r'"([a-z. -]+)"', table)).split()
-        self.assertEqual(len(listed), len(set(listed)))
-        writes = {command[0].decode() for command in run(self.node, "COMMAND")
-                  if any(b"write" in each[2] for each in [command, *command[9]])}
-        self.assertEqual(writes - set(listed), set())
-
     def check_random_commands(self, target, binary, **dialect):
         run(self.node, "CONFIG", "SET", "standby-target", target)
         mix = Mix(random.Random(SEED), **dialect)

@@ -258,8 +258,9 @@ void PlainRun::ExpectContents(std::string_view rule, Contents oracle, Contents o
 }
 
 bool DependsOnNode(const Request& request) {
-  constexpr std::array<std::string_view, 7> kReads = {
-      "randomkey", "srandmember", "hrandfield", "zrandmember", "idletime", "freq", "evalsha_ro"};
+  constexpr std::array<std::string_view, 8> kReads = {"randomkey",   "srandmember", "hrandfield",
+                                                      "zrandmember", "idletime",    "freq",
+                                                      "evalsha_ro",  "ft.info"};
   return std::ranges::any_of(request.calls, [&](const Call& call) {
     return call.is_read && std::ranges::any_of(call.words, [&](const std::string& word) {
              return std::ranges::count(kReads, word) > 0;

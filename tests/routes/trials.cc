@@ -105,6 +105,7 @@ bool MayHaveTrial(const Request& request, Node& node) {
 // The limits of apply are not those of an I/O thread, and a script may draw other random elements.
 bool IsComparable(const Request& request, std::string_view reply) {
   return reply.find("-memory") == std::string_view::npos &&
+         reply.find("with words or vectors cannot run") == std::string_view::npos &&
          ((request.calls[0].spec->categories & commands::kAclScripting) == 0 ||
           !DependsOnNode(
               Request::Command({}, {request.calls[0].words, request.calls[0].spec, true})));

@@ -368,7 +368,7 @@ Status XClaim(WriteContext& ctx, Args args, resp::Writer& reply) {
   reply.ArrayAt(position, claimed);
   if (claimed > 0) group->consumer(consumer).active_ms = now_ms;
   group->Save();
-  ClaimTimesOf(ctx.txn()).moved_forward = true;
+  ClaimTimesOf(ctx.txn()).moved_forward |= claimed > 0;
   return Status::Ok();
 }
 
