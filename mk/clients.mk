@@ -28,6 +28,13 @@ killed-transactions-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/clients/killed_transactions.py $(ARGS)
 
+# BullMQ, Sidekiq, Celery and RQ work off large backlogs on three small nodes, and on Redis. It needs
+# npm and micromamba.
+.PHONY: outage-test
+outage-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/tests/small_machine.so build/peers/redis
+	$(PYTHON_TEST) tests/clients/outage.py $(ARGS)
+
 # Random JSON and Bloom commands, compared with Kvrocks. It needs micromamba.
 .PHONY: kvrocks-test
 kvrocks-test: test-deps

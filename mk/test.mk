@@ -84,6 +84,7 @@ features-test: $(BUILD)/metaStore
 $(FEATURE_RUNS): run-feature-%:
 	$(PYTHON_TEST) tests/features/$*_test.py -v
 run-feature-local_reads run-feature-shard_state: $(BUILD)/tests/shifted_clock.so
+run-feature-backlog: $(BUILD)/tests/small_machine.so
 $(filter run-feature-slow_disk_%,$(FEATURE_RUNS)): $(BUILD)/tests/slow_reads.so
 
 # `make test-all` uses fixed seeds. This target and `make torture` use new ones, and print them.

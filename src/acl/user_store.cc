@@ -55,10 +55,10 @@ std::vector<User> AllUsers(const engine::View& view, CommandFinder find) {
 Status StoreUser(engine::Txn& txn, const User& user) {
   std::string value = user.Encode();
   if (user.name().size() > kMaxUserNameBytes) {
-    return errors::Custom("ERR a user's name may have at most 1024 bytes");
+    return errors::Limit("ERR a user's name may have at most 1024 bytes");
   }
   if (value.size() > kMaxUserBytes) {
-    return errors::Custom("ERR the rules of a user may take at most 64 KB");
+    return errors::Limit("ERR the rules of a user may take at most 64 KB");
   }
   size_t others = 0;
   size_t bytes = value.size();
@@ -68,7 +68,7 @@ Status StoreUser(engine::Txn& txn, const User& user) {
     bytes += name.size() + old.size();
   });
   if (others >= kMaxUsers || bytes > kMaxUsersBytes) {
-    return errors::Custom("ERR there may be at most 10000 users, whose rules take 16 MB together");
+    return errors::Limit("ERR there may be at most 10000 users, whose rules take 16 MB together");
   }
   txn.Put(Family::kSystem, KeyOf(user.name()), std::move(value));
   txn.events().TouchUsers();

@@ -4,11 +4,19 @@
 // the same point whatever its allocator and caches do. The Txn charges writes and resp::Writer
 // charges replies; code that gathers stored data charges what it keeps. Scanning is free.
 //
+// A write has two peaks. While it runs, memory holds its temporaries and what it has `written`.
+// While it is committed, the temporaries are gone and what it has `stored` exists twice, in the
+// WriteBatch and in the memtable. Each peak must fit in the budget.
+//
 // A charge past the limit throws (unwind.h). Without a budget on the thread, charges do nothing.
 // The weights below and every charge of a write command are part of the state machine's version.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
+#include <functional>
+#include <memory>
+#include <string_view>
 #include <utility>
 
 #include "base/unwind.h"
@@ -18,85 +26,123 @@ namespace metastore {
 
 class MemoryBudget {
  public:
-  // A write is held by the Txn, the WriteBatch and the memtable.
+  // Before state machine 12, both peaks are charged together as this many copies of a write.
   static constexpr uint64_t kWriteCopies = 3;
   // A reply is copied when its buffer grows, and once more in a transaction.
   static constexpr uint64_t kReplyCopies = 2;
   // The place of one element in a growing container.
   static constexpr uint64_t kElementBytes = 96;
 
+  // What a budget has been charged. A rollback restores it.
+  struct Charges {
+    uint64_t held_bytes = 0;
+    uint64_t written_bytes = 0;
+    uint64_t stored_bytes = 0;
+  };
+
   // The budget of a write. It is in force on this thread until it is destroyed.
-  explicit MemoryBudget(uint64_t limit_bytes) : MemoryBudget(limit_bytes, false) {}
+  explicit MemoryBudget(uint64_t limit_bytes) : MemoryBudget(limit_bytes, {0, 0, 0}, false) {}
+  // The same after `earlier` writes of the entry. `has_two_peaks` holds from state machine 12.
+  MemoryBudget(uint64_t limit_bytes, const Charges& earlier, bool has_two_peaks)
+      : outer_(std::exchange(current_, this)),
+        limit_bytes_(limit_bytes),
+        granted_bytes_(std::min(limit_bytes, (PeakOf(earlier) / kLargeBytes + 1) * kLargeBytes)),
+        charges_(earlier),
+        tracks_from_bytes_(earlier.written_bytes + kUntrackedBytes),
+        has_two_peaks_(has_two_peaks) {}
   // The budget of a read. All running reads of the process draw on one pool, so no replicated
   // state may depend on the outcome.
-  static MemoryBudget ForRead() { return {kReadStepBytes, true}; }
-  // The size of that pool; unlimited at first. Any thread.
-  static void SetReadPoolBytes(uint64_t bytes);
-  static uint64_t ReadPoolBytes();
+  static MemoryBudget ForRead() { return {}; }
 
   ~MemoryBudget() {
     current_ = outer_;
-    if (pooled_ && limit_bytes_ > kReadStepBytes) ReturnToPool();
+    if (pooled_ && granted_bytes_ > kReadStepBytes) ReturnToPool();
   }
   MemoryBudget(const MemoryBudget&) = delete;
   MemoryBudget& operator=(const MemoryBudget&) = delete;
 
   // Stays true even if a script has caught the exception.
-  bool exceeded() const { return exceeded_; }
-  uint64_t written_bytes() const { return written_bytes_; }
+  bool exceeded() const { return wanted_bytes_ != 0; }
+  // The size of the budget that would have admitted the refused charge.
+  uint64_t wanted_bytes() const { return wanted_bytes_; }
+  const Charges& charges() const { return charges_; }
+  static uint64_t PeakOf(const Charges& charges) {
+    return std::max(charges.held_bytes + charges.written_bytes, 2 * charges.stored_bytes);
+  }
 
   // For a write that can choose a method that needs less memory.
-  static bool Fits(uint64_t bytes) { return current_ == nullptr || bytes <= current_->left(); }
+  static bool Fits(uint64_t bytes) {
+    return current_ == nullptr || bytes <= current_->limit_bytes_ - PeakOf(current_->charges_);
+  }
+  // For a command that may return a shorter page, and has been charged `page_bytes` for it so far.
+  // True once less than that is left, so that a page takes about half of the memory.
+  static bool IsPageFull(uint64_t page_bytes);
+  // In its scope no page is full. It is for a command whose client does not see the page before
+  // the next command acts on it.
+  class WholePages {
+   public:
+    WholePages();
+    ~WholePages();
+    WholePages(const WholePages&) = delete;
+    WholePages& operator=(const WholePages&) = delete;
+  };
+  // For a read that may run long without a charge. If it holds memory that a large write now needs,
+  // its budget counts as exceeded and it must stop.
+  static bool GivesWay();
   // For memory that is freed before the next charge.
   static void Require(uint64_t bytes) {
-    if (!Fits(bytes)) [[unlikely]] {
-      current_->GrowOrThrow(bytes);
+    if (current_ != nullptr && bytes > current_->left()) [[unlikely]] {
+      current_->GrowOrThrow(bytes, 0);
     }
   }
   // For memory that is kept until the command or the innermost Temporaries ends.
   static void Hold(uint64_t bytes) {
     Require(bytes);
-    if (current_ != nullptr) current_->held_bytes_ += bytes;
+    if (current_ != nullptr) current_->charges_.held_bytes += bytes;
+  }
+  // Takes back a Hold.
+  static void Release(uint64_t bytes) {
+    if (current_ != nullptr) current_->charges_.held_bytes -= bytes;
   }
   static void HoldElement(uint64_t bytes) { Hold(kElementBytes + bytes); }
-  // For a write that changes the weight of its entry (engine/core/entry_weight.h).
-  static void Write(uint64_t weight_before, uint64_t weight_after) {
+  // For a write that changes the weight of its entry (engine/core/entry_weight.h). With a `key`,
+  // the write replaces the command's earlier ones of that key.
+  static void Write(uint64_t weight_before, uint64_t weight_after, std::string_view key = {}) {
     WorkWatch::Add(WorkWatch::kRowWeight);
-    if (current_ == nullptr || weight_after <= weight_before) return;
-    const uint64_t bytes = kWriteCopies * (weight_after - weight_before);
-    Require(bytes);
-    current_->written_bytes_ += bytes;
+    if (current_ != nullptr && weight_after > weight_before) {
+      current_->ChargeRow(weight_after - weight_before, key);
+    }
+  }
+  // For an edit of a page with `bytes` of data. `only_counts`: it adjusts the counts of a branch.
+  static void EditPage(uint64_t weight, uint64_t page_hash, uint64_t bytes, bool only_counts) {
+    WorkWatch::Add(WorkWatch::kRowWeight);
+    if (current_ != nullptr) current_->ChargeEdit(weight, page_hash, bytes, only_counts);
+  }
+  // Bytes that were charged as stored have moved to another page, which was charged for them too.
+  static void Unstore(uint64_t bytes) {
+    if (current_ == nullptr) return;
+    current_->charges_.stored_bytes -= std::min(bytes, current_->charges_.stored_bytes);
   }
   // An upper bound on the charge for gathering `rows` rows of at most `row_bytes` and writing them.
   static constexpr uint64_t RewriteBytes(uint64_t rows, uint64_t row_bytes) {
     return rows * (1 + kWriteCopies) * (kElementBytes + row_bytes);
   }
-  static bool CurrentIsExceeded() { return current_ != nullptr && current_->exceeded_; }
+  static bool CurrentIsExceeded() { return current_ != nullptr && current_->exceeded(); }
 
-  // What the current budget has been charged. A rollback restores it.
-  struct Charges {
-    uint64_t held_bytes = 0;
-    uint64_t written_bytes = 0;
-  };
   static Charges CurrentCharges() {
-    if (current_ == nullptr) return {0, 0};
-    return {current_->held_bytes_, current_->written_bytes_};
+    return current_ == nullptr ? Charges{0, 0, 0} : current_->charges_;
   }
-  static void RestoreCharges(const Charges& charges) {
-    if (current_ == nullptr) return;
-    current_->held_bytes_ = charges.held_bytes;
-    current_->written_bytes_ = charges.written_bytes;
-  }
+  static void RestoreCharges(const Charges& charges);
 
   // Releases what was held during its lifetime. Writes stay charged.
   class Temporaries {
    public:
-    Temporaries() : held_bytes_(current_ == nullptr ? 0 : current_->held_bytes_) {}
+    Temporaries() : held_bytes_(CurrentCharges().held_bytes) {}
     ~Temporaries() { Release(); }
     Temporaries(const Temporaries&) = delete;
     Temporaries& operator=(const Temporaries&) = delete;
     void Release() const {
-      if (current_ != nullptr) current_->held_bytes_ = held_bytes_;
+      if (current_ != nullptr) current_->charges_.held_bytes = held_bytes_;
     }
 
    private:
@@ -106,24 +152,59 @@ class MemoryBudget {
   // Replaces this thread's budget, for a fiber that pauses and for engine/core/uncharged.h.
   static MemoryBudget* Exchange(MemoryBudget* budget) { return std::exchange(current_, budget); }
 
+  // The rest concerns the memory of the whole process. Any thread may call it.
+
+  // Reads can always share `bytes`, which is unlimited at first. They can share up to
+  // `most_bytes` as far as no large write needs that memory.
+  static void SetReadPoolBytes(uint64_t bytes, uint64_t most_bytes = 0);
+  static uint64_t ReadPoolBytes();
+  static uint64_t MostReadBytes();
+  // Whether running reads hold memory that a large write now needs.
+  static bool ReadsHoldTooMuch();
+  // Called on the command's thread before a large command takes `bytes` more. It must not throw.
+  // Set it while no command runs.
+  using MakeRoom = std::function<void(uint64_t bytes, bool is_write)>;
+  static void SetMakeRoom(MakeRoom make_room);
+  static bool HasLargeWrite();
+  static bool HasLargeCommand();
+  // The writes so far are committed.
+  static void EndLargeWrite();
+
  private:
   // A read gets this much without touching the pool, and draws at least this much at a time.
   static constexpr uint64_t kReadStepBytes = 256 << 10;
+  // A command is large beyond this size, and then grows in steps of it.
+  static constexpr uint64_t kLargeBytes = 16 << 20;
+  // After writing this much, a command remembers which rows and pages it has changed recently.
+  static constexpr uint64_t kUntrackedBytes = 64 << 10;
+  struct RecentWrite {
+    uint64_t hash = 0;
+    uint64_t bytes = 0;
+  };
 
-  MemoryBudget(uint64_t limit_bytes, bool pooled)
-      : outer_(std::exchange(current_, this)), limit_bytes_(limit_bytes), pooled_(pooled) {}
-  uint64_t left() const { return limit_bytes_ - held_bytes_ - written_bytes_; }
-  void GrowOrThrow(uint64_t bytes);
+  MemoryBudget() : MemoryBudget(kReadStepBytes) { pooled_ = true; }
+  uint64_t left() const { return granted_bytes_ - charges_.held_bytes - charges_.written_bytes; }
+  bool PoolHas(uint64_t bytes) const;
+  void ChargeRow(uint64_t weight, std::string_view key);
+  void ChargeEdit(uint64_t weight, uint64_t page_hash, uint64_t bytes, bool only_counts);
+  void ChargeWrite(uint64_t written_bytes, uint64_t stored_bytes);
+  // Returns the most that a recent write with this hash was charged, or 0.
+  uint64_t Remember(uint64_t hash, uint64_t bytes);
+  void GrowOrThrow(uint64_t bytes, uint64_t stored_bytes);
+  bool DrawFromPool(uint64_t bytes);
   void ReturnToPool() const;
 
   static constinit inline thread_local MemoryBudget* current_ = nullptr;
 
   MemoryBudget* const outer_;
-  uint64_t limit_bytes_;
-  uint64_t held_bytes_ = 0;
-  uint64_t written_bytes_ = 0;
-  const bool pooled_;
-  bool exceeded_ = false;
+  uint64_t limit_bytes_;    // of a read: what it has drawn so far
+  uint64_t granted_bytes_;  // the part of the limit for which the node has made room
+  Charges charges_;
+  uint64_t wanted_bytes_ = 0;
+  const uint64_t tracks_from_bytes_;
+  std::unique_ptr<RecentWrite[]> recent_;
+  const bool has_two_peaks_;
+  bool pooled_ = false;
 };
 
 }  // namespace metastore

@@ -15,5 +15,7 @@ struct ScriptRedisVersion {
 };
 inline constexpr ScriptRedisVersion kFirstScriptRedisVersion = {"7.2.4", 0x00070204};
 inline constexpr ScriptRedisVersion kScriptRedisVersion = {"8.8.0", 0x00080800};  // from version 9
+inline constexpr ScriptRedisVersion kScriptValkeyVersion = {"9.1.0",
+                                                            0x00090100};  // from version 12
 
 }  // namespace metastore

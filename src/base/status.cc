@@ -46,6 +46,8 @@ std::string_view CodeName(Code code) {
       return "CorruptHyperloglog";
     case Code::kReply:
       return "Reply";
+    case Code::kLimit:
+      return "Limit";
   }
   return "Unknown";
 }

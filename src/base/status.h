@@ -39,6 +39,7 @@ enum class Code : uint8_t {
   kNotHyperloglog,
   kCorruptHyperloglog,
   kReply,  // message is the error line itself, prefix included, without "-" and CRLF
+  kLimit,  // the same, for a limit that Redis does not have
 };
 
 // The name of a code, for logs and test failures.

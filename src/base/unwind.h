@@ -19,7 +19,7 @@ struct LimitReached {
 
 // A write must have no effect: its indexes take too many steps, its script was aborted, or a trial
 // tries to change something. EntryBudget::RunWrite or TrialTxn::Try catches it. The whole command
-// is rolled back, but not the transaction around it.
+// is rolled back, and from state machine 12 the transaction around it too.
 struct CommandStopped {
   Status error;
 };

@@ -20,7 +20,6 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/memory.h"
-#include "base/memory_budget.h"
 #include "base/ticker.h"
 #include "base/version.h"
 #include "cli/founding.h"
@@ -50,7 +49,6 @@
 #include "replica/recovery.h"
 #include "replica/threaded_replica.h"
 #include "script/arena_space.h"
-#include "script/compiled_cache.h"
 #include "server/commands/client_scope.h"
 #include "server/commands/cluster_options.h"
 #include "server/node/declared_users.h"
@@ -125,8 +123,7 @@ size_t WithinMemory(std::string_view option, int64_t bytes) {
 }
 
 void SetMemoryBudgets(const server::Settings& settings) {
-  MemoryBudget::SetReadPoolBytes(static_cast<uint64_t>(settings.command_memory_bytes));
-  script::CompiledCache::SetCapacity(server::CompiledScriptBytes(settings));
+  server::SetCommandMemory(settings);
   const std::string warning = server::MemoryTotalWarning(settings, server::MemoryLimit());
   if (!warning.empty()) log::warn("{}", warning);
 }
@@ -486,7 +483,7 @@ int Serve(Node* node) {
   const net::IoOptions io_options = MakeIoOptions(node);
   net::IoLoops loops(&server, io_options);
   const Services services = MakeServices(node, &server);
-  const MemoryWatch memory_watch(config);
+  MemoryWatch memory_watch(config, node->engine.get(), replica);
   Status started = replica->Start();
   if (started.ok()) started = loops.Start();
   if (!started.ok()) {
@@ -495,6 +492,8 @@ int Serve(Node* node) {
   }
   for (const auto& service : services) service->Start();
   replica->peer_calls()->Start(std::bind_front(server::AnswerPeerCall, &server));
+  const Ticker budget_watch("budget", std::chrono::seconds(1),
+                            [&] { memory_watch.OfferCommandMemory(); });
   int64_t logged_expiry_s = 0;
   const Ticker throughput_watch("throughput", std::chrono::seconds(1), [&] {
     const int64_t expiry_s = node->tls.ExpiryTimeS();

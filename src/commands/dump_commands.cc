@@ -23,7 +23,8 @@ Status Dump(ReadContext& ctx, Args args, resp::Writer& reply) {
   }
   Result<std::string> payload =
       types::DumpValue(ctx.view(), ctx.db(), args[1], *record, ctx.encoding_limits());
-  if (!payload.ok()) return Error("ERR the value is too large to be dumped: more than 512 MB");
+  if (!payload.ok())
+    return errors::Limit("ERR the value is too large to be dumped: more than 512 MB");
   reply.Bulk(*payload);
   return Status::Ok();
 }
@@ -80,7 +81,8 @@ Status Restore(WriteContext& ctx, Args args, resp::Writer& reply) {
   Result<types::DumpedValue> value =
       types::DumpedValue::Parse(args[3], types::kMaxRestoredBytes, machine_version);
   if (value.code() == Code::kStringTooLong) {
-    return Error("ERR the value is too large to be restored: more than 1 GB with its elements");
+    return errors::Limit(
+        "ERR the value is too large to be restored: more than 1 GB with its elements");
   }
   if (value.code() == Code::kInvalidArgument) {
     return Error("ERR key " + rdb::QuoteName(key) +

@@ -162,7 +162,7 @@ Status FunctionRestore(WriteContext& ctx, Args args, resp::Writer& reply) {
     steps += ctx.scripting().steps();
     // Together they may take what one may.
     if (steps > script::Limits().steps) {
-      added = errors::Custom("ERR the libraries take too long to load; restore fewer at once");
+      added = errors::Limit("ERR the libraries take too long to load; restore fewer at once");
     } else if (library.ok()) {
       const std::string exists = "ERR Library " + library->name + " already exists";
       added = Add(ctx.txn(), std::move(*library), policy == Policy::kReplace, exists);
@@ -244,7 +244,8 @@ constexpr CommandSpec kTable[] = {
     CallRow("fcall_ro function numkeys [key...] [arg...]", true,
             Handler(ReadHandler(FCall<ReadContext>)), "7.0.0", kDepends,
             "Works like FCALL, but the function may not write.",
-            "The script may read any of its declared keys"),
+            "The script may read any of its declared keys")
+        .With(Trait::kScriptByName),
     ScriptContainer("function", "7.0.0", "Manages function libraries.", kSubcommands),
 };
 

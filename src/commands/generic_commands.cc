@@ -236,7 +236,7 @@ Status Scan(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (!cursor.ok()) return cursor.status();
   Result<ScanOptions> options = ParseScanOptions(args.subspan(2), ScanExtra::kType);
   if (!options.ok()) return options.status();
-  std::vector<std::string> keys;
+  ScanPage page(ctx, &*options);
   const uint64_t next = types::ScanSlot(
       ctx.view(), ctx.db(), ScannedSlot(ctx, options->pattern.value_or("*")), *cursor,
       options->count, [&](std::string_view key, const Header& header) {
@@ -244,13 +244,9 @@ Status Scan(ReadContext& ctx, Args args, resp::Writer& reply) {
         if (options->type && !EqualsIgnoreCase(*options->type, types::TypeName(header.type))) {
           return;
         }
-        MemoryBudget::HoldElement(key.size());
-        keys.emplace_back(key);
+        page.Hold(key);
       });
-  reply.Array(2);
-  reply.Bulk(std::to_string(next));
-  reply.Array(keys.size());
-  for (const std::string& key : keys) reply.Bulk(key);
+  page.Write(std::to_string(next), reply);
   return Status::Ok();
 }
 

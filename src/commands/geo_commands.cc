@@ -216,8 +216,8 @@ Status ParsePolygon(Args args, GeoShape* shape) {
     return errors::Custom("ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
   }
   if (count > kMaxPolygonVertices) {
-    return errors::Custom("ERR BYPOLYGON takes at most " + FormatInt64(kMaxPolygonVertices) +
-                          " vertices: simplify or split the polygon");
+    return errors::Limit("ERR BYPOLYGON takes at most " + FormatInt64(kMaxPolygonVertices) +
+                         " vertices: simplify or split the polygon");
   }
   std::vector<GeoPoint> vertices;
   for (size_t i = 0; i < static_cast<size_t>(count); ++i) {

@@ -268,7 +268,8 @@ Status HScan(ReadContext& ctx, Args args, resp::Writer& reply) {
     const auto needs = [&](std::string_view field) {
       return !options.novalues && options.Match(ctx.view(), field);
     };
-    return hash.Scan(whole ? 0 : cursor, whole ? UINT64_MAX : options.count, hold, needs);
+    return whole ? hash.Scan(0, UINT64_MAX, hold, needs)
+                 : hash.Scan(cursor, options.count, hold, needs);
   };
   return ScanCollection(ctx, args, ScanExtra::kNovalues, Find, scan, reply);
 }

@@ -34,7 +34,7 @@ constexpr CommandSpec CallRow(Signature signature, bool read_only, Handler handl
   spec.key_specs[0] = read_only ? CountedKeys(2, KeyAccess::kRO, kKeyAccess)
                                 : CountedKeys(2, KeyAccess::kRW, kKeyAccess | kKeyUpdate);
   spec.key_specs[0].notes = key_notes;
-  return spec;
+  return spec.With(Trait::kCallsScript);
 }
 
 constexpr CommandSpec ScriptContainer(Signature signature, std::string_view since,

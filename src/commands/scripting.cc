@@ -26,6 +26,7 @@
 #include "engine/core/uncharged.h"
 #include "engine/reads/disk_wait.h"
 #include "resp/value.h"
+#include "script/heap_loan.h"
 #include "script/pinned_program.h"
 #include "types/string.h"
 
@@ -80,6 +81,18 @@ Status CheckMaxmemory(const engine::Txn& txn, const auto& flags) {
   const bool refused =
       RulesOf(txn).out_of_memory && flags.declared && !flags.no_writes && !flags.allow_oom;
   return refused ? errors::Custom(engine::kOutOfMemoryError) : Status::Ok();
+}
+
+// `reply` is the error with which a limit has stopped the script.
+Status StopError(std::string_view reply, std::string_view name) {
+  return errors::Limit(std::string(reply.substr(1, reply.size() - 3)) + "; script " +
+                       std::string(name) + " had no effect");
+}
+
+script::Dialect DialectOf(uint8_t version) {
+  if (version >= engine::kBacklogs) return script::Dialect::kValkey9;
+  if (version >= engine::kBoundedWork) return script::Dialect::kRedis8Uncollected;
+  return version >= engine::kCurrentRedis ? script::Dialect::kRedis8 : script::Dialect::kRedis7;
 }
 
 // See kLongScriptSteps. A slow read of the keyspace that names no key walks over all keys.
@@ -167,6 +180,7 @@ class Scripting::Caller final : public Host {
     const MemoryBudget::Temporaries temporaries;
     try {
       const Answer answer = Run(args, protocol, out);
+      if (reached_limit_) return Answer::kStop;
       // A reply lacks the parts that a dry run has skipped.
       if (std::string_view rest = *out; DryRun::active()) resp::TakeEncoded(&rest);
       return answer;
@@ -233,7 +247,7 @@ class Scripting::Caller final : public Host {
     const Handler& handler = spec->handler;
     if (handler.write != nullptr) {
       may_exceed_maxmemory_ |= (spec->flags & kWrite) != 0;
-      if (write_->txn().weight().bytes() >= engine::kMaxEntryWeight) {
+      if (write_->txn().weight().bytes() >= engine::kMaxEntryWeight && scripting_->limits_weight_) {
         reply.Error("ERR the script was stopped: it has written 1 GB, the limit for one script");
         return Answer::kStop;
       }
@@ -257,7 +271,7 @@ class Scripting::Caller final : public Host {
       ReadContext ctx(view, db_, write_ != nullptr ? write_->txn().random().Next() : seeds_.Next());
       ctx.set_in_script();
       ctx.set_user(user_);
-      RunWhole(*spec, ctx, args, protocol, kMaxWholeReplyBytes, out);
+      NoteLimit(RunWhole(*spec, ctx, args, protocol, /*earlier_bytes=*/0, out));
       // Before what only the client's own node reads.
       polls = false;
       work_ = view.script_steps();
@@ -276,6 +290,7 @@ class Scripting::Caller final : public Host {
   }
   bool MayContinue(uint64_t steps) noexcept override {
     steps_ = steps;
+    if (MemoryBudget::GivesWay()) return false;
     return watcher_ == nullptr || watcher_->MayContinue(Progress(steps));
   }
 
@@ -365,8 +380,14 @@ class Scripting::Caller final : public Host {
     return string.ok() ? string->size() : 0;
   }
 
-  static void Finish(const Status& status, std::string* out, resp::Writer& reply) {
+  // A script that only reads has nothing to undo, so it may catch such an error.
+  void NoteLimit(const Status& status) {
+    reached_limit_ =
+        status.code() == Code::kLimit && write_ != nullptr && write_->Has(engine::kBacklogs);
+  }
+  void Finish(const Status& status, std::string* out, resp::Writer& reply) {
     if (status.ok()) return;
+    NoteLimit(status);
     out->clear();
     WriteError(status, reply);
   }
@@ -376,6 +397,7 @@ class Scripting::Caller final : public Host {
   const engine::View& view_;
   ScriptSlots slots_;
   bool needs_log_ = false;
+  bool reached_limit_ = false;
   const User* const user_;  // null: anything is allowed
   int db_;                  // SELECT holds until the script ends
   const bool read_only_;
@@ -390,10 +412,7 @@ class Scripting::Caller final : public Host {
 };
 
 void Scripting::SetMachineVersion(uint8_t version) {
-  const script::Dialect dialect = version >= engine::kBoundedWork
-                                      ? script::Dialect::kRedis8Uncollected
-                                  : version >= engine::kCurrentRedis ? script::Dialect::kRedis8
-                                                                     : script::Dialect::kRedis7;
+  const script::Dialect dialect = DialectOf(version);
   if (std::exchange(dialect_, dialect) == dialect) return;
   // The math functions change at the same version, and an image holds constants folded with them.
   compiled_.Clear();
@@ -469,7 +488,10 @@ void Scripting::ChargeCompiling(const engine::View& view, std::string_view sourc
   // An estimate for the heap and its image.
   constexpr uint64_t kBytesPerSourceByte = 16;
   if (view.machine_version() < engine::kFullBudget) return;
-  MemoryBudget::Require(kBytesPerSourceByte * source.size());
+  const uint64_t bytes = kBytesPerSourceByte * source.size();
+  // The image is kept while the script runs.
+  view.machine_version() >= engine::kBacklogs ? MemoryBudget::Hold(bytes)
+                                              : MemoryBudget::Require(bytes);
 }
 
 Status Scripting::Check(const types::ScriptId& id, std::string_view source) {
@@ -526,6 +548,17 @@ Result<script::End> Scripting::Run(const Compiled& compiled, const script::Call&
   return end;
 }
 
+Status Scripting::RunRead(const Compiled& compiled, const script::Call& call, Caller* caller,
+                          resp::Writer& reply) {
+  const size_t start = reply.out()->size();
+  const Result<script::End> end = Run(compiled, call, caller, read_watcher_, reply);
+  if (!end.ok() || *end != script::End::kStopped || dialect_ < script::Dialect::kValkey9 ||
+      MemoryBudget::CurrentIsExceeded()) {
+    return end.status();
+  }
+  return StopError(std::string_view(*reply.out()).substr(start), call.name);
+}
+
 Status Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call,
                            Flags flags, resp::Writer& reply) {
   // Any replica may have had to compile it again, so a transaction of many such calls is long.
@@ -534,12 +567,20 @@ Status Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const sc
   Caller caller(this, &ctx, flags);
   RETURN_IF_ERROR(caller.Begin(flags, call.keys));
   script::Call seeded = call;
+  const size_t start = reply.out()->size();
   engine::SavePoint save_point(&ctx.txn());
   seeded.seed = ctx.txn().random().Next();
+  const bool is_current = ctx.Has(engine::kBacklogs);
+  std::optional<script::HeapLoan> heap;
+  if (is_current && ctx.txn().in_apply()) heap.emplace();
   const Result<script::End> end = Run(compiled, seeded, &caller, write_watcher_, reply);
   if (!end.ok()) throw unwind::CommandStopped{end.status()};
   if (caller.needs_log()) return Status(Code::kUnavailable);
-  if (*end != script::End::kStopped) save_point.Keep();
+  if (*end != script::End::kStopped) {
+    save_point.Keep();
+  } else if (is_current && !MemoryBudget::CurrentIsExceeded()) {
+    return StopError(std::string_view(*reply.out()).substr(start), call.name);
+  }
   return Status::Ok();
 }
 
@@ -558,18 +599,23 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   const Result<CompiledRef> compiled =
       Find(ctx.txn(), id, source, {source != nullptr, CompilerWatcher(ctx)}, keeps);
   if (!compiled.ok()) return compiled.status();
+  Flags flags = (*compiled)->flags;
+  if (ctx.read_only()) {
+    if (flags.declared && !flags.no_writes) return errors::Custom(kWriteInReadOnly);
+    flags.no_writes = true;
+  }
   if (source != nullptr && !types::ScriptExists(ctx.txn(), id)) {
     types::StoreEvaluatedScript(ctx.txn(), id, *source, &oldest_script_);
   } else if (!keeps && !(*compiled)->was_kept) {
     Keep(std::string(id.data(), id.size()), *compiled);
   }
-  RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), (*compiled)->flags));
+  RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), flags));
   return RunInLog(ctx, **compiled,
                   {.name = (*compiled)->name,
                    .is_function = false,
                    .keys = parameters->keys,
                    .args = parameters->args},
-                  (*compiled)->flags, reply);
+                  flags, reply);
 }
 
 Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::string_view* source,
@@ -597,7 +643,7 @@ Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::s
                              .keys = parameters->keys,
                              .args = parameters->args,
                              .seed = ctx.random().Next()};
-  return Run(**compiled, call, &caller, read_watcher_, reply).status();
+  return RunRead(**compiled, call, &caller, reply);
 }
 
 // --- functions -------------------------------------------------------------------------------
@@ -643,6 +689,15 @@ Result<types::Library> Scripting::LoadLibrary(std::string_view code, uint64_t me
   return library;
 }
 
+Result<types::Library> Scripting::LoadLibrary(const WriteContext& ctx, std::string_view code) {
+  uint64_t bytes = ctx.Has(engine::kFullBudget) ? limits_.memory_bytes : 0;
+  // Its heap, the image of that and what it registers must fit in a large command's memory
+  // together.
+  constexpr uint64_t kSmallLibraryBytes = 64 << 20;
+  if (ctx.Has(engine::kBacklogs)) bytes = std::min(bytes, std::max(kSmallLibraryBytes, bytes / 3));
+  return LoadLibrary(code, bytes);
+}
+
 Result<Scripting::CompiledRef> Scripting::FindLibrary(const engine::View& view,
                                                       const types::FunctionPlace& place,
                                                       CompileWatch::Cause cause) {
@@ -681,10 +736,11 @@ Status Scripting::CallFunction(WriteContext& ctx, Args args, resp::Writer& reply
   const Result<Parameters> parameters =
       SplitParameters(args.subspan(1), Error("ERR Bad number of keys provided"));
   if (!parameters.ok()) return parameters.status();
+  const Flags flags = FlagsOf(*place);
+  if (ctx.read_only() && !flags.no_writes) return errors::Custom(kWriteInReadOnly);
   const Result<CompiledRef> library =
       FindLibrary(ctx.txn(), *place, {.reads = CompilerWatcher(ctx)});
   if (!library.ok()) return library.status();
-  const Flags flags = FlagsOf(*place);
   RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), flags));
   return RunInLog(ctx, **library,
                   {.name = place->name,
@@ -710,7 +766,7 @@ Status Scripting::CallFunction(ReadContext& ctx, Args args, resp::Writer& reply)
                              .keys = parameters->keys,
                              .args = parameters->args,
                              .seed = ctx.random().Next()};
-  return Run(**library, call, &caller, read_watcher_, reply).status();
+  return RunRead(**library, call, &caller, reply);
 }
 
 }  // namespace metastore::commands

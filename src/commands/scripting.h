@@ -37,6 +37,8 @@ class Scripting {
   void set_limits(const script::Limits& limits) { limits_ = limits; }
   // The same holds for the state-machine version, which selects the dialect of Lua.
   void SetMachineVersion(uint8_t version);
+  // See EntryBudget::limits_weight.
+  void set_limits_weight(bool limits) { limits_weight_ = limits; }
   // Call it after rolling back a FUNCTION LOAD, because the library's version is used again.
   void ForgetCompiled() { compiled_.Clear(); }
   // For PUBSUB. The pointer outlives the object.
@@ -68,9 +70,7 @@ class Scripting {
   // Runs the code of a library, to learn its functions. The name is not checked against others.
   Result<types::Library> LoadLibrary(std::string_view code, uint64_t memory_bytes = 0);
   // For a client's new library, which from state machine 11 may take no more memory than a run.
-  Result<types::Library> LoadLibrary(const WriteContext& ctx, std::string_view code) {
-    return LoadLibrary(code, ctx.Has(engine::kFullBudget) ? limits_.memory_bytes : 0);
-  }
+  Result<types::Library> LoadLibrary(const WriteContext& ctx, std::string_view code);
   // Charges a write for compiling `source`, whether or not this replica has it in its cache.
   static void ChargeCompiling(const engine::View& view, std::string_view source);
   // Of the last script or library that was not pinned.
@@ -108,6 +108,8 @@ class Scripting {
   // The watcher's error, if any, replaces the reply, which may be incomplete then.
   Result<script::End> Run(const Compiled& compiled, const script::Call& call, Caller* caller,
                           ScriptWatcher* watcher, resp::Writer& reply);
+  Status RunRead(const Compiled& compiled, const script::Call& call, Caller* caller,
+                 resp::Writer& reply);
   // Runs it in the transaction, and takes back what it did where it met a limit.
   Status RunInLog(WriteContext& ctx, const Compiled& compiled, const script::Call& call,
                   Flags flags, resp::Writer& reply);
@@ -119,7 +121,8 @@ class Scripting {
 
   const Finder find_command_;
   script::Limits limits_;
-  script::Dialect dialect_ = script::Dialect::kRedis8;
+  script::Dialect dialect_ = script::Dialect::kValkey9;
+  bool limits_weight_ = true;
   const engine::SubscriberCounts* subscribers_ = nullptr;
   ScriptTrace trace_;
   ScriptWatcher* write_watcher_ = nullptr;

@@ -121,11 +121,11 @@ Status SScan(ReadContext& ctx, Args args, resp::Writer& reply) {
   const auto find = [](ReadContext& in, auto key) { return Find(in.view(), in.db(), key); };
   const auto scan = [&](const Set& set, uint64_t cursor, ScanOptions& options, ScanPage& page) {
     const bool whole = IsScannedWhole(ctx, types::SetEncoding(set.header(), ctx.encoding_limits()));
-    return set.Scan(whole ? 0 : cursor, whole ? UINT64_MAX : options.count,
-                    [&](std::string_view member) {
-                      if (options.Match(ctx.view(), member)) page.Hold(member);
-                      return true;
-                    });
+    const auto hold = [&](std::string_view member) {
+      if (options.Match(ctx.view(), member)) page.Hold(member);
+      return true;
+    };
+    return whole ? set.Scan(0, UINT64_MAX, hold) : set.Scan(cursor, options.count, hold);
   };
   return ScanCollection(ctx, args, ScanExtra::kNone, find, scan, reply);
 }

@@ -211,7 +211,7 @@ Status Weigh(const engine::View& view, int db, const Options& options, std::vect
     if (options.by) weight = options.by->Find(view, db, item.element);
     if (weight) found_bytes += weight->size();
     if (found_bytes > kMaxFoundBytes)
-      return errors::Custom("ERR the values matched by BY are too large");
+      return errors::Limit("ERR the values matched by BY are too large");
     if (options.by_bytes) {
       if (weight) MemoryBudget::Hold(weight->size());
       item.weight = std::move(weight);
@@ -268,7 +268,7 @@ Result<std::vector<std::string>> Sorted(const engine::View& view, int db, std::s
 }
 
 Status TooMuchGot() {
-  return errors::Custom(
+  return errors::Limit(
       "ERR the values matched by GET are too large: ask for fewer elements with LIMIT");
 }
 

@@ -1,5 +1,7 @@
 #include "config/limits.h"
 
+#include "base/memory.h"
+#include "config/memory_total.h"
 #include "config/settings.h"
 
 namespace metastore::server {
@@ -30,6 +32,7 @@ Limits LimitsOf(const Settings& settings) {
   limits.proto_max_bulk_bytes = static_cast<uint64_t>(settings.proto_max_bulk_bytes);
   limits.client_query_buffer_bytes = static_cast<uint64_t>(settings.client_query_buffer_bytes);
   limits.client_memory_bytes = static_cast<uint64_t>(settings.client_memory_bytes);
+  limits.large_request_memory_bytes = LargeRequestBytes(settings, MemoryLimit());
   limits.output = settings.client_output_buffer_limit.normal;
   limits.pubsub_output = settings.client_output_buffer_limit.pubsub;
   limits.tracking_table_max_keys = static_cast<uint64_t>(settings.tracking_table_max_keys);
@@ -44,6 +47,8 @@ Limits LimitsOf(const Settings& settings) {
   limits.usage_table_bytes = static_cast<size_t>(settings.usage_table_bytes);
   limits.latency_threshold_ms = settings.latency_threshold_ms;
   limits.notify_classes = static_cast<uint32_t>(settings.notify_classes);
+  limits.notifies_own_slots = settings.cluster_enabled && settings.cluster_slots == "even" &&
+                              settings.cluster_keyspace_events == "own";
   limits.output_memory_bytes = static_cast<uint64_t>(settings.output_memory_bytes);
   limits.max_inflight_bytes = static_cast<uint64_t>(settings.max_inflight_bytes);
   limits.encoding = EncodingLimitsOf(settings);

@@ -28,6 +28,8 @@ struct Limits {
 
   // maxmemory-clients: of all clients together; 0: no limit.
   uint64_t client_memory_bytes = uint64_t{1} << 30;
+  // What the one client whose turn it is may hold beside that (net/input_turns.h).
+  uint64_t large_request_memory_bytes = uint64_t{1} << 30;
 
   // client-output-buffer-limit, of clients that are subscribed to something and of the others.
   OutputLimit output;
@@ -41,6 +43,7 @@ struct Limits {
 
   // notify-keyspace-events: engine::NotifyClass.
   uint32_t notify_classes = 0;
+  bool notifies_own_slots = false;  // cluster-keyspace-events, where all nodes are masters
 
   // Unread replies, all loops together. Above it clients that have some are not served; above
   // twice of it the one that has most is closed.

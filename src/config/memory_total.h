@@ -7,14 +7,21 @@
 #include <optional>
 #include <string>
 
+#include "base/memory.h"
 #include "config/settings.h"
 
 namespace metastore::server {
 
-// 0 if the memory of clients is unlimited.
-uint64_t MemoryTotal(const Settings& settings);
-// The parts of the total that have no option of their own.
-uint64_t CompiledScriptBytes(const Settings& settings);
+// For a process with `memory_bytes`. 0 if the memory of clients is unlimited.
+uint64_t MemoryTotal(const Settings& settings, uint64_t memory_bytes = MemoryLimit());
+// The part of command-memory that the total reserves, for the write and again for all reads. A
+// command that needs more borrows it from the caches and from unused parts (cli/memory_watch.h).
+uint64_t ReservedCommandBytes(const Settings& settings, uint64_t memory_bytes = MemoryLimit());
+// What one request may hold while it arrives. It exceeds maxmemory-clients only if that is `auto`.
+uint64_t LargeRequestBytes(const Settings& settings, uint64_t memory_bytes);
+// Sizes the memory of reads and of compiled scripts, which all threads of the process share.
+void SetCommandMemory(const Settings& settings);
+// The part of the total that HTTP bodies have.
 uint64_t HttpBodyBytes(uint64_t client_memory_bytes);
 
 // What `auto` means for this option in a process with `memory_bytes`; nullopt if the option does

@@ -189,6 +189,9 @@ constexpr OptionSpec kOptions[] = {
     {"cluster-slots", kChoice, &Settings::cluster_slots, "even", OneOf("even leader assigned"),
      kAtRunTime,
      "Slots go to all nodes, to the leader, or (assigned) only as a shard; same on every node."},
+    {"cluster-keyspace-events", kChoice, &Settings::cluster_keyspace_events, "all",
+     OneOf("all own"), kAtRunTime,
+     "With cluster-enabled, a master publishes the keyspace events of all slots or of its own."},
     {"cluster-strict", kBool, &Settings::cluster_strict, "no", kAny, kClusterWide,
      "Enforce Redis Cluster's rules on slots and databases; required before a shard is added."},
     {"read-only", kBool, &Settings::read_only, "no", kAny, kClusterWide,
@@ -225,8 +228,9 @@ constexpr OptionSpec kOptions[] = {
      kAtStart,
      "Refuse writes that add data below this much free disk space, so that deletes still work."},
     {"command-memory", kMemoryOrShare, &Settings::command_memory_bytes, "auto",
-     Range(4 << 20, kMaxBytes, "bytes"), kAtStart,
-     "A command that needs more memory fails without effect; the smallest member's value counts."},
+     Range(4 << 20, kMaxBytes, "bytes"), kAtRunTime,
+     "A command, transaction or script that needs more memory fails without effect; the smallest "
+     "member's value counts."},
     {"active-expire", kBool, &Settings::active_expire, "yes", kAny, kPropagated,
      "Delete expired keys in the background; reads hide them either way."},
     {"maxmemory", kMemory, &Settings::maxmemory_bytes, "0", Range(0, kMaxBytes, "bytes"),
@@ -281,7 +285,7 @@ constexpr OptionSpec kOptions[] = {
      Range(0, INT32_MAX, "milliseconds"), kAtRunTime,
      "A script, command or transaction that no node has completed in this time is stopped and "
      "rolled back; the smallest value of any node applies. 0 turns it off."},
-    {"script-memory", kMemory, &Settings::script_memory_bytes, "256mb",
+    {"script-memory", kMemory, &Settings::script_memory_bytes, "2gb",
      Range(4 << 20, static_cast<int64_t>(script::Arena::kMaxBytes), "bytes"), kPropagated,
      "A script whose Lua heap exceeds this is stopped and rolled back; the leader's value "
      "applies."},

@@ -134,6 +134,7 @@ struct Settings : engine::ClusterSettings {
   // How clients find the nodes.
   bool cluster_enabled = false;
   std::string cluster_slots;
+  std::string cluster_keyspace_events;
   std::string cluster_announce_ip;
   int64_t cluster_announce_port = 0;      // 0: no client comes without TLS
   int64_t cluster_announce_tls_port = 0;  // 0: none comes by TLS

@@ -3,6 +3,7 @@
 // or on the leader, so peers compare them (replica/peers/peer_reports.h).
 #pragma once
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -17,12 +18,14 @@ inline std::vector<std::string> SharedOptions(const Settings& settings) {
       "active-expire " + yes_no(settings.active_expire),
       "announce-role " + settings.announce_role,
       "cluster-enabled " + yes_no(settings.cluster_enabled),
+      "cluster-keyspace-events " + settings.cluster_keyspace_events,
       "cluster-slots " + settings.cluster_slots,
       "election-timeout " + std::to_string(settings.election_timeout_ms),
       "proto-max-bulk-len " + std::to_string(settings.proto_max_bulk_bytes),
       // The password itself never leaves the node.
       "requirepass " + yes_no(!settings.requirepass.empty()),
-      "script-memory " + std::to_string(settings.script_memory_bytes),
+      // Releases have 256 MB as their default, and must not differ from this one's.
+      "script-memory " + std::to_string(std::min<int64_t>(settings.script_memory_bytes, 256 << 20)),
       "script-steps " + std::to_string(settings.script_steps),
       "sentinel-master-name " + settings.sentinel_master_name,
   };

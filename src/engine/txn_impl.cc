@@ -298,7 +298,8 @@ void TxnImpl::Put(Family family, std::string_view key, std::string value) {
   digest_.Put(family, key, value);
   const uint64_t weight_before = weight_.bytes();
   weight_.Put(family, key, value.size());
-  MemoryBudget::Write(weight_before, weight_.bytes());
+  MemoryBudget::Write(weight_before, weight_.bytes(),
+                      value.size() < EntryWeight::kLargeBytes ? key : std::string_view());
   sought_.Put(family, key, value);
   bytes_ += overlay(family).Set(key, std::move(value));
 }
@@ -307,7 +308,7 @@ void TxnImpl::Delete(Family family, std::string_view key) {
   digest_.Delete(family, key);
   const uint64_t weight_before = weight_.bytes();
   weight_.Delete(family, key);
-  MemoryBudget::Write(weight_before, weight_.bytes());
+  MemoryBudget::Write(weight_before, weight_.bytes(), key);
   sought_.Delete(family, key);
   bytes_ += overlay(family).Set(key, std::nullopt);
 }

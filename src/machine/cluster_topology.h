@@ -4,9 +4,11 @@
 #include <string>
 #include <utility>
 
+#include "engine/core/slot_states.h"
 #include "machine/feature.h"
 #include "machine/state_machine.h"
 #include "machine/topology.h"
+#include "raft/membership.h"
 
 namespace metastore::replica {
 
@@ -42,6 +44,17 @@ class ClusterTopology final : public Feature {
     if (const auto moved = SwitchMasterMessage(before, topology_, master_by_tls_)) {
       AnnounceSwitch(*moved);
     }
+  }
+
+  // All nodes derive their slots from the same entry, so each event has exactly one master.
+  void BeginEntry() override {
+    engine::Events& events = txn().events();
+    events.NotifyAllSlots();
+    if (events.listeners() == nullptr || !events.listeners()->notifies_own_slots) return;
+    const raft::Membership& membership = host().membership.membership;
+    if (engine::SlotStatesOf(txn()) != nullptr || !raft::IsVoter(membership, host().node)) return;
+    const auto [first, end] = EvenSlotsOf(topology_, membership, host().node);
+    events.NotifyOnlySlots(first, end);
   }
 
   void OnMembershipChanged() override {

@@ -64,7 +64,7 @@ void StateMachine::RunItemsDry(EntryReader* reader, size_t unread_bytes,
         RunItem(item_, header.node == node_, &unsent_);
         host_.Settle();
       } catch (...) {
-        storing_reply_ = false;
+        storing_reply_ = shares_reads_ = false;
       }
       unsent_.clear();
     }

@@ -5,6 +5,7 @@
 #include <xxhash.h>
 
 #include <string>
+#include <tuple>
 
 #include "acl/user_store.h"
 #include "base/memory_budget.h"
@@ -22,7 +23,6 @@ namespace metastore::replica {
 namespace {
 
 using commands::CommandSpec;
-using commands::kMaxWholeReplyBytes;
 
 // Distinguishes a transaction of one command from that command.
 constexpr uint64_t kTransactionSeed = 1 << 8;
@@ -43,6 +43,7 @@ bool IsRefusal(const Status& status, const engine::Txn& txn) {
   if (status.ok()) return false;
   const std::string& message = status.message();
   if (IsKillOrTimeout(message)) return txn.machine_version() >= engine::kEqualRoutes;
+  if (status.code() == Code::kLimit && txn.machine_version() >= engine::kBacklogs) return true;
   return message.starts_with("OOM ") || message.starts_with("NOSCRIPT ") ||
          message.starts_with("READONLY ") || message == commands::errors::EntryTooLarge().message();
 }
@@ -59,7 +60,7 @@ void StateMachine::RunOnce(const Item& once, uint64_t fingerprint, std::string* 
   if (storing_reply_)
     return AppendError(commands::errors::Custom("ERR ONCE cannot be nested"), out);
   const Result<std::string_view> first = host_.replies->Admit(once, fingerprint);
-  if (!first.ok()) return AppendError(first.status(), out);
+  if (!first.ok()) return Fail(first.status(), out->size(), out);
   if (!first->empty()) {
     out->append(*first);
     return;
@@ -68,9 +69,15 @@ void StateMachine::RunOnce(const Item& once, uint64_t fingerprint, std::string* 
   storing_reply_ = true;
   // This holds for state machine 11 too, where 0.4.0 refused every later ONCE until its next start.
   engine_->txn().OnRollback([this] { storing_reply_ = false; });
+  const uint64_t long_replies = reply_keeper_.long_replies();
   const bool uses_token = run();
   storing_reply_ = false;
-  if (uses_token) host_.replies->Store(std::string_view(*out).substr(start));
+  if (!uses_token) return;
+  // Such a reply is too long to be stored, and no replica has it in *out.
+  if (reply_keeper_.long_replies() != long_replies) {
+    return host_.replies->Store(std::string(kMaxStoredReplyBytes + 1, ' '));
+  }
+  host_.replies->Store(std::string_view(*out).substr(start));
 }
 
 bool StateMachine::ConditionHolds(const Item& item, const CommandSpec& spec, std::string* out) {
@@ -82,7 +89,7 @@ bool StateMachine::ConditionHolds(const Item& item, const CommandSpec& spec, std
 }
 
 void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool own,
-                               size_t room_bytes, std::string* out) {
+                               size_t earlier_bytes, std::string* out) {
   const Status valid = CheckPrefix(spec, item.args, find_command_);
   if (!valid.ok()) return AppendError(valid, out);
   const commands::Args args = InnerArgs(spec, item.args);
@@ -94,10 +101,10 @@ void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool o
   inner.args.assign(args.begin(), args.end());
   if (!IsPrefix(inner_spec) && !commands::NeedsUser(inner_spec)) inner.user.reset();
   if (!IsOnce(spec)) {
-    if (ConditionHolds(item, spec, out)) RunCommand(inner, inner_spec, own, room_bytes, out);
+    if (ConditionHolds(item, spec, out)) RunCommand(inner, inner_spec, own, earlier_bytes, out);
     return;
   }
-  // `room_bytes` depends on reads that only the client's node runs.
+  // `earlier_bytes` depends on reads that only the client's node runs.
   RunOnce(item, Fingerprint(inner, find_command_, 0), out, [&] {
     // The script would fail at its first write, and retries after the cutover would get that error.
     if (commands::RulesOf(engine_->txn()).follows_source &&
@@ -105,7 +112,7 @@ void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool o
       AppendError(commands::errors::ReadOnly(), out);
       return false;
     }
-    RunCommand(inner, inner_spec, own, kMaxWholeReplyBytes, out);
+    RunCommand(inner, inner_spec, own, /*earlier_bytes=*/0, out);
     return !IsRefusal(write_status_, engine_->txn());
   });
 }
@@ -141,7 +148,7 @@ void StateMachine::RunGuardedTransaction(const Item& transaction, bool own, std:
   RunOnce(once, fingerprint, out, run);
 }
 
-void StateMachine::RunStoredRead(const Item& item, const CommandSpec& spec, size_t room_bytes,
+void StateMachine::RunStoredRead(const Item& item, const CommandSpec& spec, size_t earlier_bytes,
                                  std::string* out) {
   if ((spec.flags & commands::kNoscript) != 0) {
     return AppendError(commands::errors::Custom("ERR this command is not allowed under ONCE"), out);
@@ -159,7 +166,7 @@ void StateMachine::RunStoredRead(const Item& item, const CommandSpec& spec, size
   try {
     MemoryBudget budget(settings_.command_memory_bytes == 0 ? UINT64_MAX
                                                             : settings_.command_memory_bytes);
-    commands::RunWhole(spec, context, item.args, item.protocol, room_bytes, out);
+    std::ignore = commands::RunWhole(spec, context, item.args, item.protocol, earlier_bytes, out);
   } catch (const unwind::MemoryExceeded&) {
     out->resize(start);
     AppendError(

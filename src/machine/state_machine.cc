@@ -1,6 +1,7 @@
 #include "machine/state_machine.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "acl/user_store.h"
 #include "base/algorithms/elementary.h"
@@ -8,6 +9,7 @@
 #include "base/dry_run.h"
 #include "base/glob.h"
 #include "base/last_words.h"
+#include "base/memory_budget.h"
 #include "base/unwind.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
@@ -48,20 +50,18 @@ StateMachine::StateMachine(engine::Engine* engine, raft::NodeId node, uint64_t i
       scripting_(find_command),
       read_seeds_(incarnation),
       statistics_{CommandTimer(clock)},
-      host_{
-          *engine,
-          node,
-          incarnation,
-          find_command,
-          *clock,
-          scripting_,
-          budget_,
-          statistics_,
-          membership_,
-          features_,
-          [this](const Item& item, const commands::CommandSpec& spec, bool own, std::string* out) {
-            RunCommand(item, spec, own, commands::kMaxWholeReplyBytes, out);
-          }} {
+      host_{*engine,
+            node,
+            incarnation,
+            find_command,
+            *clock,
+            scripting_,
+            budget_,
+            statistics_,
+            membership_,
+            features_,
+            [this](const Item& item, const commands::CommandSpec& spec, bool own,
+                   std::string* out) { RunCommand(item, spec, own, /*earlier_bytes=*/0, out); }} {
   for (Feature* feature : features_) feature->Attach(&host_);
   // The engine may outlive an earlier state machine and its Interest, to which Reload publishes.
   engine_->txn().events().set_interest(nullptr);
@@ -104,7 +104,7 @@ void StateMachine::Reload() {
   sessions_.clear();
   digest_points_.clear();
   touched_sessions_.clear();
-  host_.must_commit = storing_reply_ = false;
+  host_.must_commit = storing_reply_ = shares_reads_ = false;
   engine_->txn().digest().Restore(0);
   const engine::Txn& txn = engine_->txn();
   settings_ = engine::ReadEntrySettings(txn);
@@ -193,9 +193,11 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   ApplySettings(reader);
   const MathScope math(reader.version() >= engine::kPortableMath ? PortableMath() : LegacyMath());
   budget_ = commands::EntryBudget(reader.command_memory_bytes());
+  shared_reads_ = 0;
   scripting_.set_limits(reader.script_limits().Within(reader.command_memory_bytes()));
   const engine::DatabaseMap databases = engine_->txn().databases();
   scripting_.SetMachineVersion(reader.version());
+  scripting_.set_limits_weight(budget_.limits_weight(engine_->txn()));
   host_.item_watchers.clear();
   for (Feature* feature : features_) feature->BeginEntry();
   gate_.BeginEntry(entry.index, reader.version());
@@ -378,94 +380,14 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
   // The scope of an item that is not a command covers the keys that it deletes or imports.
   const types::UseRecorder::Scope uses(host_.uses, /*counts=*/true);
   for (Feature* watcher : host_.item_watchers) watcher->BeforeItem(item);
-  if (*spec != nullptr) return RunCommand(item, **spec, own, commands::kMaxWholeReplyBytes, out);
+  if (*spec != nullptr) return RunCommand(item, **spec, own, /*earlier_bytes=*/0, out);
   if (item.kind == ItemKind::kTransaction) return RunGuardedTransaction(item, own, out);
   features_.Find(item.kind)->feature->Apply(item, own, out);
 }
 
-bool StateMachine::HasCommandWith(uint32_t flag, const Item& transaction) const {
-  std::string_view items = transaction.args[1];
-  for (Item item; TakeItem(&items, &item).ok();) {
-    commands::Args args = item.args;
-    const commands::CommandSpec* spec = SkipPrefixes(&args, find_command_);
-    spec = commands::FindSubcommand(spec, args);
-    if (spec != nullptr && (spec->flags & flag) != 0) return true;
-  }
-  return false;
-}
-
-void StateMachine::RunTransaction(const Item& transaction, bool own, std::string* out) {
-  resp::Writer reply(out, transaction.protocol);
-  // Half of what an entry may write is left for it at least, so one that writes less is never cut
-  // in two by what others wrote.
-  if (engine_->txn().weight().bytes() >= engine::kMaxEntryWeight / 2 || budget_.half_spent()) {
-    commands::WriteError(commands::errors::EntryTooLarge(), reply);
-    return;
-  }
-  if (commands::RulesOf(engine_->txn()).follows_source &&
-      HasCommandWith(commands::kWrite, transaction)) {
-    reply.Error("EXECABORT Transaction discarded because of: " +
-                commands::errors::ReadOnly().message());
-    return;
-  }
-  if (commands::RulesOf(engine_->txn()).out_of_memory &&
-      HasCommandWith(commands::kDenyOom, transaction)) {
-    reply.Error("EXECABORT Transaction discarded because of: " +
-                std::string(engine::kOutOfMemoryError));
-    return;
-  }
-  std::vector<types::Watched> watched;
-  std::string_view keys = transaction.args[0];
-  for (WatchedKeyView key; TakeWatchedKey(&keys, &key).ok();) {
-    watched.push_back({key.db, key.version, key.key});
-  }
-  if (!watched.empty()) types::JournalRemovals(engine_->txn());
-  if (!types::AreUnchanged(engine_->txn(), watched)) {
-    reply.NullArray();
-    return;
-  }
-  const commands::EntryBudget budget = budget_;
-  const uint64_t changes = statistics_.changes;
-  const Status status = gate_.Run(RunKind::kTransaction, "exec", 0, [&] {
-    RunQueuedCommands(transaction.args[1], own, reply);
-    return Status::Ok();
-  });
-  if (status.ok()) return;
-  budget_ = budget;
-  statistics_.changes = changes;
-  scripting_.ForgetCompiled();
-  reply.Error("EXECABORT Transaction discarded because of: " + status.message());
-}
-
-void StateMachine::RunQueuedCommands(std::string_view items, bool own, resp::Writer& reply) {
-  std::optional<engine::SavePoint> save_point;
-  if (engine_->txn().machine_version() >= engine::kStoppableCommands) {
-    save_point.emplace(&engine_->txn());
-  }
-  WorkWatch::Weigh(items.size() / WorkWatch::kBytesPerWeight);
-  std::string replies;
-  size_t reply_bytes = 0;  // including those that are not in `replies` any more
-  size_t count = 0;
-  for (Item item; TakeItem(&items, &item).ok(); ++count) {
-    WorkWatch::Add(WorkWatch::kRowWeight);
-    if (item.kind == ItemKind::kRead && !own && !storing_reply_) continue;
-    Result<const commands::CommandSpec*> spec = CheckItem(item, find_command_);
-    CHECK_OK(spec.status());
-    const size_t start = replies.size();
-    UnlessMissed(
-        [&] { RunCommand(item, **spec, own, commands::RoomBehind(reply_bytes), &replies); });
-    reply_bytes += replies.size() - start;
-    reply_keeper_.KeepElement(start, &replies);
-  }
-  gate_.Settle();
-  if (save_point) save_point->Keep();
-  reply.Array(count);
-  reply.Raw(replies);
-}
-
 void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spec, bool own,
-                              size_t room_bytes, std::string* out) {
-  if (IsPrefix(spec)) return RunPrefixed(item, spec, own, room_bytes, out);
+                              size_t earlier_bytes, std::string* out) {
+  if (IsPrefix(spec)) return RunPrefixed(item, spec, own, earlier_bytes, out);
   const types::UseRecorder::Scope uses(host_.uses, (spec.flags & commands::kAdmin) == 0);
   const size_t start = out->size();
   // Who is gone by now may do nothing.
@@ -475,10 +397,12 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
     user = commands::FindUser(engine_->txn(), *item.user, find_command_);
     if (!user) user.emplace(std::string(*item.user));
   }
-  if (item.kind == ItemKind::kRead && storing_reply_) {
-    RunStoredRead(item, spec, room_bytes, out);
+  if (item.kind == ItemKind::kRead && IsSharedRead(spec)) {
+    RunSharedRead(item, spec, own, user ? &*user : nullptr, out);
+  } else if (item.kind == ItemKind::kRead && storing_reply_) {
+    RunStoredRead(item, spec, earlier_bytes, out);
   } else if (item.kind == ItemKind::kRead) {
-    RunRead(item, spec, user ? &*user : nullptr, room_bytes, out);
+    RunRead(item, spec, user ? &*user : nullptr, earlier_bytes, out);
   } else {
     const engine::EffectDigest& digest = engine_->txn().digest();
     const uint64_t before = digest.value();
@@ -492,7 +416,7 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
 }
 
 void StateMachine::RunRead(const Item& item, const commands::CommandSpec& spec,
-                           const commands::User* user, size_t room_bytes, std::string* out) {
+                           const commands::User* user, size_t earlier_bytes, std::string* out) {
   engine::Txn& txn = engine_->txn();
   commands::ReadContext context(txn, item.db, read_seeds_.Next());
   context.set_encoding_limits(&own_clients_.encoding_limits);
@@ -503,7 +427,7 @@ void StateMachine::RunRead(const Item& item, const commands::CommandSpec& spec,
     // A read-only script has a watcher of its own.
     const bool is_script = (spec.categories & commands::kAclScripting) != 0;
     const WorkWatch::Scope watched(is_script ? nullptr : gate_.watch());
-    commands::RunWhole(spec, context, item.args, item.protocol, room_bytes, out);
+    std::ignore = commands::RunWhole(spec, context, item.args, item.protocol, earlier_bytes, out);
     commands::NotifyMisses(context, spec, item.args, &txn.events());
   });
   if (status.ok()) return;
@@ -524,18 +448,25 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
   commands::WriteContext context(txn, item.db);
   context.set_own(own);
   if (storing_reply_) context.set_in_script();
+  if (item.kind == ItemKind::kRead) context.set_read_only();
   context.set_scripting(&scripting_);
   context.set_user(user);
-  const bool full = txn.weight().bytes() >= engine::kMaxEntryWeight;
+  const bool full = txn.weight().bytes() >= engine::kMaxEntryWeight && budget_.limits_weight(txn);
   const Status status = gate_.Run(RunKind::kCommand, spec.name, item.args.size(), [&] {
     return full ? commands::errors::EntryTooLarge()
                 : budget_.RunWrite(spec, context, item.args, reply);
   });
-  if (!status.ok()) {
-    out->resize(start);
-    commands::WriteError(status, reply);
-  }
+  if (!status.ok()) Fail(status, start, out);
   if (storing_reply_) write_status_ = status;
+}
+
+void StateMachine::Fail(const Status& status, size_t start, std::string* out) {
+  out->resize(start);
+  resp::Writer reply(out, 2);
+  commands::WriteError(status, reply);
+  if (status.code() == Code::kLimit && engine_->txn().machine_version() >= engine::kBacklogs) {
+    reached_limit_ = status;
+  }
 }
 
 void StateMachine::CompleteBatch() {
@@ -573,6 +504,7 @@ bool StateMachine::Commit(bool may_wait) {
   CompleteBatch();
   if (!engine_->Commit(may_wait)) return false;
   for (Feature* feature : features_) feature->AfterCommit();
+  MemoryBudget::EndLargeWrite();
   dirty_ = false;
   host_.must_commit = false;
   return true;

@@ -185,21 +185,31 @@ class StateMachine {
   bool IsPast(const Drop& drop) const;
   // `own`: its client is connected to this node. A read changes nothing and runs there only.
   void RunItem(const Item& item, bool own, std::string* out);
-  bool HasCommandWith(uint32_t flag, const Item& transaction) const;
-  void RunTransaction(const Item& item, bool own, std::string* out);
-  void RunQueuedCommands(std::string_view items, bool own, resp::Writer& reply);
-  // `room_bytes`: for its reply (commands/core/bounded_read.h).
-  void RunCommand(const Item& item, const commands::CommandSpec& spec, bool own, size_t room_bytes,
-                  std::string* out);
+  // `earlier_bytes`: see commands::RunWhole.
+  void RunCommand(const Item& item, const commands::CommandSpec& spec, bool own,
+                  size_t earlier_bytes, std::string* out);
   // `user`: commands::ReadContext::user.
   void RunRead(const Item& item, const commands::CommandSpec& spec, const commands::User* user,
-               size_t room_bytes, std::string* out);
+               size_t earlier_bytes, std::string* out);
   void RunWrite(const Item& item, const commands::CommandSpec& spec, bool own,
                 const commands::User* user, std::string* out);
 
+  // Replaces the reply that begins at `start` by the error.
+  void Fail(const Status& status, size_t start, std::string* out);
+
+  // These are in transactions.cc.
+  bool HasCommandWith(uint32_t flag, const Item& transaction) const;
+  void RunTransaction(const Item& item, bool own, std::string* out);
+  // After an error, all commands are rolled back.
+  Status RunQueuedCommands(std::string_view items, bool own, resp::Writer& reply);
+  // Whether all replicas run this read of the current transaction.
+  bool IsSharedRead(const commands::CommandSpec& spec) const;
+  void RunSharedRead(const Item& item, const commands::CommandSpec& spec, bool own,
+                     const commands::User* user, std::string* out);
+
   // These are in prefixed_commands.cc.
-  void RunPrefixed(const Item& item, const commands::CommandSpec& spec, bool own, size_t room_bytes,
-                   std::string* out);
+  void RunPrefixed(const Item& item, const commands::CommandSpec& spec, bool own,
+                   size_t earlier_bytes, std::string* out);
   // RunTransaction, after the transaction's guards if it has any.
   void RunGuardedTransaction(const Item& transaction, bool own, std::string* out);
   // If not, the error is appended to *out.
@@ -207,7 +217,7 @@ class StateMachine {
   // For a new token, `run` appends the reply to *out and returns whether to store it.
   template <class Run>
   void RunOnce(const Item& once, uint64_t fingerprint, std::string* out, Run run);
-  void RunStoredRead(const Item& item, const commands::CommandSpec& spec, size_t room_bytes,
+  void RunStoredRead(const Item& item, const commands::CommandSpec& spec, size_t earlier_bytes,
                      std::string* out);
 
   engine::Engine* const engine_;
@@ -227,6 +237,9 @@ class StateMachine {
   commands::EntryBudget budget_;
   bool storing_reply_ = false;  // the running command is under ONCE
   Status write_status_;         // of the last write under ONCE
+  bool shares_reads_ = false;   // a transaction of state machine 12 is running
+  uint64_t shared_reads_ = 0;   // of the entry so far; it varies their random numbers
+  Status reached_limit_;        // by one of them
   AppliedMembership membership_;
   bool membership_dirty_ = false;
   std::map<raft::NodeId, SessionState> sessions_;

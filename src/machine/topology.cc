@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/algorithms/crc16.h"
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/parse.h"
@@ -95,6 +96,19 @@ bool SameContent(const Topology& a, const Topology& b) {
 }
 
 }  // namespace
+
+std::pair<int, int> EvenSlotsOf(const Topology& topology, const raft::Membership& membership,
+                                raft::NodeId id) {
+  int count = 0;
+  int index = -1;
+  for (const TopologyNode& node : topology.nodes) {
+    if (node.down || !raft::IsVoter(membership, node.id)) continue;
+    if (node.id == id) index = count;
+    ++count;
+  }
+  if (index < 0) return {0, 0};
+  return {kSlots * index / count, kSlots * (index + 1) / count};
+}
 
 bool IsClientHost(std::string_view host) {
   return !host.empty() && host.size() <= kMaxHost &&

@@ -13,6 +13,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/status.h"
@@ -48,6 +49,11 @@ struct Topology {
 
 // Null: it has not announced itself.
 const TopologyNode* FindNode(const Topology& topology, raft::NodeId id);
+
+// The hash slots [first, end) of a node under `cluster-slots even`. A learner or a node that is
+// down has none.
+std::pair<int, int> EvenSlotsOf(const Topology& topology, const raft::Membership& membership,
+                                raft::NodeId id);
 
 // Whether it can stand for a host in what clients are told: between spaces, commas and at signs.
 bool IsClientHost(std::string_view host);

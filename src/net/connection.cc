@@ -35,6 +35,13 @@ constexpr size_t kMinSpillBytes = 16 << 10;
 constexpr int64_t kLingerMs = 2000;
 constexpr size_t kLargeCommandBytes = 1 << 20;
 constexpr int kMaxPieces = 64;
+// While memory is short, a client needs its turn to hold more of a request than this.
+constexpr size_t kSmallRequestBytes = 4 << 10;
+// It keeps the turn as long as it sends this much in each period. While it is exempt from a limit
+// that clients exceed, losing the turn would close it, so the period is longer.
+constexpr uint64_t kTurnProgressBytes = 64 << 10;
+constexpr int64_t kTurnPeriodMs = 1000;
+constexpr int64_t kExemptTurnPeriodMs = 10'000;
 
 bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
 
@@ -91,6 +98,16 @@ void InputBuffer::Consume(size_t n) {
   std::free(data_);
   data_ = nullptr;
   begin_ = end_ = capacity_ = 0;
+}
+
+void InputBuffer::Shrink() {
+  if (capacity_ <= 2 * size()) return;
+  char* const kept = static_cast<char*>(std::malloc(size()));
+  CHECK(kept != nullptr);
+  std::memcpy(kept, data_ + begin_, size());
+  std::free(std::exchange(data_, kept));
+  capacity_ = end_ = size();
+  begin_ = 0;
 }
 
 // --- Connection ------------------------------------------------------------------------------
@@ -182,6 +199,12 @@ void Connection::Receive() {
   if (IsAbandoned()) return Close();
   if (session_->close_after_reply) return DiscardInput();
   if (stalled_ || !MayServe()) return ReceiveWhileStalled();
+  const bool is_short = loop_->IsMemoryShort();
+  if (is_short && !TakeTurn()) {
+    awaits_turn_ = true;
+    SetReading(false);
+    return Stall();
+  }
   bool own_buffer = !input_.empty();
   char* to = loop_->receive_buffer();
   size_t room = kReceiveBytes;
@@ -191,6 +214,11 @@ void Connection::Receive() {
         {parser_.bytes_wanted(), std::max(input_.size(), kMinInputBytes), kMaxReceiveBytes});
     to = input_.Reserve(std::max(wanted, tls_ == nullptr ? 1024 : TlsStream::kLeastRoom));
     room = std::min(input_.room(), kMaxReceiveBytes);
+  }
+  if (is_short) {
+    // Little of the next request is read, because that may have to wait.
+    const size_t most = MaySend() ? parser_.bytes_wanted() + kMinInputBytes : kSmallRequestBytes;
+    room = std::min(room, std::max(most, tls_ == nullptr ? 0 : TlsStream::kLeastRoom));
   }
   const std::string_view bytes = ReceiveInto(to, room);
   if (bytes.empty()) return;
@@ -204,12 +232,52 @@ void Connection::Receive() {
     if (closed()) return;
     if (!session_->close_after_reply) input_.Append(bytes.substr(consumed));
   }
+  if (is_short && !in_turns_) input_.Shrink();
   Publish();
   if (input_.size() > loop_->dispatcher().limits().client_query_buffer_bytes &&
       !session_->is_shard) {
     return CloseForInput("its query buffer exceeds client-query-buffer-limit");
   }
   ReceiveTlsEnd();
+}
+
+bool Connection::TakeTurn() {
+  if (in_turns_) return MaySend();
+  if (input_.size() + session_->transaction_bytes < kSmallRequestBytes || !session_->authenticated)
+    return true;
+  in_turns_ = true;
+  commands_before_turn_ = session_->commands;
+  progress_ms_ = loop_->dispatcher().now_ms();
+  ticket_ = loop_->input_turns().Join(session_->id(), [loop = loop_] { loop->Post([] {}); });
+  return MaySend();
+}
+
+bool Connection::HasTurn() const {
+  return in_turns_ && loop_->input_turns().first() == session_->id();
+}
+
+bool Connection::MaySend() const {
+  return HasTurn() ||
+         (in_turns_ && loop_->input_turns().IsNearFront(ticket_) && !loop_->IsMemoryShort(3));
+}
+
+void Connection::ReviewTurn(int64_t now_ms) {
+  if (session_->commands != commands_before_turn_ && session_->queued_commands < 0) {
+    input_.Shrink();
+    return LeaveTurns();
+  }
+  const bool waits_for_node = awaits_turn_ || (stalled_ && !WaitsForReader() && !session_->blocked);
+  if (waits_for_node || session_->bytes_in >= progress_bytes_ + kTurnProgressBytes) {
+    progress_ms_ = now_ms;
+    progress_bytes_ = session_->bytes_in;
+  }
+  const bool is_exempt = HasTurn() && loop_->IsMemoryNearlyFull();
+  if (now_ms - progress_ms_ >= (is_exempt ? kExemptTurnPeriodMs : kTurnPeriodMs)) LeaveTurns();
+}
+
+void Connection::LeaveTurns() {
+  if (std::exchange(in_turns_, false)) loop_->input_turns().Leave(session_->id());
+  awaits_turn_ = false;
 }
 
 std::string_view Connection::ReceiveInto(char* to, size_t room) {
@@ -366,6 +434,12 @@ size_t Connection::Parse(std::string_view bytes) {
 }
 
 bool Connection::MayServe() {
+  if (awaits_turn_) [[unlikely]] {
+    if (!loop_->IsMemoryShort()) LeaveTurns();
+    if (in_turns_ && !MaySend()) return false;
+    awaits_turn_ = false;
+    progress_ms_ = loop_->dispatcher().now_ms();
+  }
   if (unsent_ >= kMinSpillBytes && loop_->TooMuchUnsent()) return false;
   // A large command is most likely a write, which would only wait in memory.
   if (input_.size() >= kLargeCommandBytes && loop_->dispatcher().overloaded()) return false;
@@ -536,6 +610,7 @@ void Connection::Sweep(int64_t now_ms) {
     if (now_ms - lingers_since_ms_ >= kLingerMs) Close();
     return;
   }
+  if (in_turns_) Publish();
   if (RunsScript(*session_)) {
     // A client that has stopped sending may still read, so its script runs until others need the
     // thread.
@@ -564,7 +639,7 @@ void Connection::Sweep(int64_t now_ms) {
   int64_t timeout_s = loop_->dispatcher().limits().timeout_s;
   // Whoever waits for a reply, for messages or for what MONITOR shows has nothing to say.
   if (session_->has_slots() || session_->subscriptions() > 0 || session_->monitor ||
-      reading_back_ != nullptr) {
+      reading_back_ != nullptr || awaits_turn_) {
     busy_ms_ = now_ms;
   }
   const int64_t silent_since_ms = std::max<int64_t>(session_->last_command_ms, busy_ms_);
@@ -577,6 +652,9 @@ void Connection::Sweep(int64_t now_ms) {
 }
 
 void Connection::Publish() {
+  if (in_turns_) [[unlikely]] {
+    ReviewTurn(loop_->dispatcher().now_ms());
+  }
   session_->query_bytes = input_.size() + backlog_.bytes();
   session_->query_capacity = input_.capacity() + backlog_.memory() + parser_.memory();
   session_->output_bytes = unread_bytes();
@@ -585,12 +663,18 @@ void Connection::Publish() {
   const uint64_t memory = session_->memory();
   loop_->AddMemory(memory_, memory);
   memory_ = memory;
+  if (!HasTurn()) return;
+  const bool fits =
+      session_->query_bytes + session_->transaction_bytes + session_->standing_bytes <=
+      loop_->dispatcher().limits().large_request_memory_bytes;
+  loop_->input_turns().exempt_bytes = fits ? memory - session_->output_memory : 0;
 }
 
 void Connection::Close() {
   if (closed()) return;
   SetReading(false);
   SetWriting(false);
+  LeaveTurns();
   loop_->AddUnsent(unsent_, 0);
   unsent_ = 0;
   loop_->AddMemory(memory_, 0);

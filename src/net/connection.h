@@ -7,6 +7,9 @@
 // they wait for the client itself: many clients write a whole pipeline before they read a reply,
 // and a blocked client must be seen to disconnect. Such a client's input goes to a backlog. When
 // that grows, its unread replies are set aside, up to output-memory, so that more commands run.
+//
+// While client memory is short, a connection with a large unfinished request is not read until it
+// has its turn (input_turns.h).
 #pragma once
 
 #include <event2/event.h>
@@ -49,6 +52,8 @@ class InputBuffer {
   void Filled(size_t n) { end_ += n; }
   // Drops bytes of the front; an empty buffer holds no memory.
   void Consume(size_t n);
+  // Frees the capacity that is not in use.
+  void Shrink();
 
  private:
   char* data_ = nullptr;
@@ -101,6 +106,13 @@ class Connection {
   // Returns the bytes that have arrived, if any. Handles errors and the end of the input.
   std::string_view ReceiveInto(char* to, size_t room);
   void ReceiveWhileStalled();
+  // Whether more of an unfinished request may be read while memory is short.
+  bool TakeTurn();
+  bool HasTurn() const;
+  bool MaySend() const;
+  // Gives the turn up once the request is complete, or if the client sends too slowly.
+  void ReviewTurn(int64_t now_ms);
+  void LeaveTurns();
   void DiscardInput();
   bool WaitsForReader() const;
   bool MustReadAhead() const;
@@ -146,6 +158,12 @@ class Connection {
   bool writing_ = false;
   bool stalled_ = false;
   bool input_ended_ = false;
+  bool in_turns_ = false;        // it has joined the InputTurns
+  bool awaits_turn_ = false;     // and is not read meanwhile
+  int64_t progress_ms_ = 0;      // when it got its turn, or last sent enough to keep it
+  uint64_t progress_bytes_ = 0;  // Session::bytes_in at that time
+  uint64_t commands_before_turn_ = 0;
+  uint64_t ticket_ = 0;
   bool holds_segment_ = false;        // the last send asked the kernel to wait for more
   bool has_discarded_ = false;        // input that came after the last command was taken
   int64_t lingers_since_ms_ = -1;     // everything is sent, and the client is about to close

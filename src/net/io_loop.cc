@@ -47,10 +47,11 @@ class HandOverOnMiss final : private engine::DiskWait {
 }  // namespace
 
 IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials* tls,
-               UnreadReplies* unread)
+               UnreadReplies* unread, InputTurns* input_turns)
     : server_(server),
       tls_(tls),
       unread_(unread),
+      input_turns_(input_turns),
       stats_(server->AddLoop()),
       dispatcher_(server, lane, stats_),
       base_(NewEventBase()),
@@ -289,7 +290,8 @@ void IoLoop::ResumeStalled() {
   if (http_) http_->Retry();
 }
 
-IoLoop::LargestClient IoLoop::FindLargestClient(uint64_t (*size_of)(const server::Session&)) const {
+IoLoop::LargestClient IoLoop::FindLargestClient(
+    const std::function<uint64_t(const server::Session&)>& size_of) const {
   LargestClient largest;
   server_->clients().VisitAll([&](const server::Session& client) {
     if (const uint64_t bytes = size_of(client); bytes > largest.bytes) {
@@ -328,14 +330,29 @@ bool IoLoop::IsMemoryNearlyFull() const {
   return limit > 0 && memory_.total() > limit - limit / 16;
 }
 
-void IoLoop::LimitMemory() {
+bool IoLoop::IsMemoryShort(uint64_t quarters) const {
+  role_.Assert();
   const uint64_t limit = dispatcher_.limits().client_memory_bytes;
-  while (limit > 0 && memory_.total() > limit) {
-    const LargestClient largest = FindLargestClient(
-        [](const server::Session& client) { return client.no_evict ? 0 : client.memory(); });
+  return limit > 0 && memory_.total() > limit / 4 * quarters + input_turns_->exempt_bytes;
+}
+
+void IoLoop::LimitMemory() {
+  const uint64_t tracked = dispatcher_.tracking_bytes();
+  if (tracked != tracking_bytes_) AddMemory(std::exchange(tracking_bytes_, tracked), tracked);
+  const server::Limits& limits = dispatcher_.limits();
+  if (limits.client_memory_bytes == 0 || memory_.total() <= limits.client_memory_bytes) return;
+  // The client whose turn it is has a limit of its own.
+  const auto is_over = [&] {
+    return memory_.total() > limits.client_memory_bytes + input_turns_->exempt_bytes;
+  };
+  while (is_over()) {
+    const LargestClient largest = FindLargestClient([&](const server::Session& client) {
+      const bool is_exempt = client.id() == input_turns_->first() && input_turns_->exempt_bytes > 0;
+      return client.no_evict || is_exempt ? 0 : client.memory();
+    });
     const auto found = connections_.find(largest.id);
     // Another loop may have closed a client in the meantime.
-    if (found == connections_.end() || memory_.total() <= limit) return;
+    if (found == connections_.end() || !is_over()) return;
     if (found->second->Spill()) continue;
     log::warn(
         "client {} {} closed: clients exceed maxmemory-clients and it holds the most, {} bytes",
@@ -477,7 +494,7 @@ IoLoops::IoLoops(server::Server* server, const IoOptions& options)
   }
   for (int i = 0; i < options.threads; ++i) {
     auto lane = static_cast<replica::Lane>(i);
-    loops_.push_back(std::make_unique<IoLoop>(server, lane, options.tls, &unread_));
+    loops_.push_back(std::make_unique<IoLoop>(server, lane, options.tls, &unread_, &input_turns_));
     server->replica().SetLane(lane, loops_.back().get());
   }
 }

@@ -26,6 +26,7 @@
 #include "base/thread_role.h"
 #include "disk/spill_file.h"
 #include "net/http_server.h"
+#include "net/input_turns.h"
 #include "net/listener.h"
 #include "net/tls.h"
 #include "server/dispatch/dispatcher.h"
@@ -55,7 +56,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
  public:
   // `tls` is null where no port speaks it.
   IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials* tls,
-         UnreadReplies* unread);
+         UnreadReplies* unread, InputTurns* input_turns);
   ~IoLoop() override;
 
   // --- any thread ------------------------------------------------------------------------------
@@ -97,6 +98,9 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   SpillFile* spill_file() const { return unread_->file.get(); }
   // Clients are close to maxmemory-clients: no more input is read ahead.
   bool IsMemoryNearlyFull() const;
+  // Clients hold more than so many quarters of it, so large requests take turns.
+  bool IsMemoryShort(uint64_t quarters = 2) const;
+  InputTurns& input_turns() { return *input_turns_; }
   // Pipelined requests that HTTP connections have read ahead.
   size_t& http_backlog_bytes() { return http_backlog_bytes_; }
 
@@ -147,7 +151,8 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   };
   // Searches the clients of all loops. Only its own loop may close the result; if that loop is
   // idle, it does so at its next tick.
-  LargestClient FindLargestClient(uint64_t (*size_of)(const server::Session&)) const;
+  LargestClient FindLargestClient(
+      const std::function<uint64_t(const server::Session&)>& size_of) const;
   // Keeps unread replies within twice output-memory.
   void LimitUnsent() REQUIRES(role_);
   // What maxmemory-clients says.
@@ -165,6 +170,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   server::Server* const server_;
   const TlsCredentials* const tls_;
   UnreadReplies* const unread_;
+  InputTurns* const input_turns_;
   server::LoopStats* const stats_;
   server::Dispatcher dispatcher_;
   ThreadRole role_;
@@ -197,6 +203,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   SharedTotal memory_ GUARDED_BY(role_);  // of its clients
   // Replies taken from the mailbox in this turn, which unsent_ does not include yet.
   size_t taken_reply_bytes_ GUARDED_BY(role_) = 0;
+  uint64_t tracking_bytes_ GUARDED_BY(role_) = 0;  // the part of memory_ that tracked keys have
   size_t http_backlog_bytes_ = 0;
   std::atomic<size_t> output_memory_bytes_;  // the option, for the apply role
   int64_t last_sweep_ns_ GUARDED_BY(role_) = 0;
@@ -254,6 +261,7 @@ class IoLoops {
   server::Server* const server_;
   const IoOptions options_;
   UnreadReplies unread_;
+  InputTurns input_turns_;
   std::vector<std::unique_ptr<IoLoop>> loops_;
   int redis_port_ = 0;
   int tls_port_ = 0;

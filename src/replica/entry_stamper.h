@@ -27,6 +27,7 @@ class EntryStamper {
   void OnTime(int64_t boot_ms, int64_t wall_ms);
   // `command_memory_bytes` is 0 from a peer that has no such option.
   void OnReport(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes);
+  void set_own_command_memory_bytes(uint64_t bytes) { command_memory_bytes_[self_] = bytes; }
   // Call after reports, and about once per tick.
   void Update(const raft::Membership& membership);
 

@@ -194,6 +194,7 @@ class RaftDriver {
   // Of each script in the entries to come, while this node leads.
   void set_script_limits(const script::Limits& limits) { script_limits_ = limits; }
   const script::Limits& script_limits() const { return script_limits_; }
+  void set_command_memory_bytes(uint64_t bytes) { stamper_.set_own_command_memory_bytes(bytes); }
   // Exactly one AnswerChange with (origin, ticket) comes of it, within the request timeout. The
   // origin is this node or a peer that took this one for the leader.
   void ChangeMembership(raft::NodeId origin, uint64_t ticket, MembershipChange change) {

@@ -125,7 +125,8 @@ struct ReplicaInfo {
 struct OptionChanges {
   std::optional<bool> active_expire = {};
   std::optional<OwnClientSettings> own_clients = {};
-  std::optional<script::Limits> script_limits = {};  // of the entries that this node makes
+  std::optional<script::Limits> script_limits = {};   // of the entries that this node makes
+  std::optional<uint64_t> command_memory_bytes = {};  // that this node offers
   std::optional<engine::CacheSizes> caches = {};
   std::optional<uint64_t> snapshot_bytes_per_second = {};
 };

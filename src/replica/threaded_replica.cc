@@ -193,6 +193,10 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     if (changes.caches) apply_role_.prefetcher().SetCacheBytes(changes.caches->block_bytes);
     Post([this, changes] {
       if (changes.script_limits) driver().set_script_limits(*changes.script_limits);
+      if (changes.command_memory_bytes) {
+        driver().set_command_memory_bytes(*changes.command_memory_bytes);
+        role_.reports().SetCommandMemoryBytes(*changes.command_memory_bytes);
+      }
       if (changes.snapshot_bytes_per_second) sender_.SetRate(*changes.snapshot_bytes_per_second);
     });
   }

@@ -82,7 +82,7 @@ void* Arena::Take(size_t size) {
   if (free != nullptr) return std::exchange(free, *static_cast<void**>(free));
   const uint64_t end = head().top + wanted.bytes;
   if (end > std::min(limits_.memory_bytes, kMaxBytes) ||
-      (end > touched_ && !HeapLoan::Cover(this, end))) {
+      (end > covered_bytes_ && end > (covered_bytes_ = HeapLoan::Cover(this, end)))) {
     // A table may be half resized now, and must not be gone on with.
     out_of_memory_ = true;
     Exhaust();
@@ -124,6 +124,7 @@ void Arena::Begin(const Limits& limits) {
   steps_ = 0;
   checkpoint_ = std::min(kStepsPerCheckpoint, limits_.steps);
   out_of_memory_ = false;
+  covered_bytes_ = outside_bytes = 0;
 }
 
 bool Arena::PassCheckpoint() {
@@ -151,8 +152,6 @@ void Arena::Restore(std::string_view image) {
   // Pages that the image is about to fill again are kept.
   constexpr uint64_t kMegabyte = 1 << 20;
   ShrinkTo(std::max(kKeptBytes, (image.size() / kMegabyte + 1) * kMegabyte));
-  // The state must be whole even if the budget is exceeded; the read fails when it ends.
-  if (image.size() > touched_) HeapLoan::Cover(this, image.size());
   Touch(image.size());
   std::memcpy(base_, image.data(), image.size());
 }

@@ -81,6 +81,10 @@ class Arena {
   void ShrinkTo(uint64_t kept_bytes);
   char* base() const { return base_; }
 
+  // Memory that the script holds elsewhere for a moment. The heap must fit beside it.
+  uint64_t outside_bytes = 0;
+  bool hashes_whole_strings = false;  // see lua_work.cc
+
  protected:
   // Called by Charge every few thousand steps. False ends the script.
   virtual bool MayContinue() { return true; }
@@ -100,7 +104,8 @@ class Arena {
   uint64_t steps_ = 0;
   uint64_t checkpoint_ = 0;  // at most limits_.steps
   bool out_of_memory_ = false;
-  uint64_t touched_ = 0;  // bytes from base_ that may have memory
+  uint64_t covered_bytes_ = 0;  // by the HeapLoan, since Begin
+  uint64_t touched_ = 0;        // bytes from base_ that may have memory
 };
 
 // Of the script that runs in `lua`: for library functions whose work grows with their arguments.

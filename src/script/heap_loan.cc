@@ -13,17 +13,16 @@ HeapLoan::~HeapLoan() {
   if (arena_ != nullptr) arena_->Shrink();
 }
 
-bool HeapLoan::Grow(Arena* arena, uint64_t bytes) {
+void HeapLoan::Grow(Arena* arena, uint64_t bytes) {
   arena_ = arena;
   const uint64_t more = std::max(bytes - covered_bytes_, kStepBytes);
   try {
+    MemoryBudget::Require(more + arena->outside_bytes);
     MemoryBudget::Hold(more);
+    covered_bytes_ += more;
   } catch (const unwind::MemoryExceeded&) {
     // Only Lua's own exceptions may unwind through Lua. The budget remembers the overrun.
-    return false;
   }
-  covered_bytes_ += more;
-  return true;
 }
 
 }  // namespace metastore::script

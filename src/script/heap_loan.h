@@ -1,6 +1,6 @@
-// HeapLoan: charges the Lua heap of a read-only script to the budget that all reads of the node
-// share, and returns the heap to the system when the read ends. Scripts in the log run without a
-// loan, because their outcome must not depend on what else a node is doing.
+// HeapLoan: charges the Lua heap of a script to its command's MemoryBudget, and returns the heap to
+// the system when the command ends. The charges follow from the script's allocations alone, so they
+// are equal on all replicas.
 #pragma once
 
 #include <cstdint>
@@ -10,7 +10,7 @@ namespace metastore::script {
 
 class Arena;
 
-// It is in force on this thread until it is destroyed. The read's MemoryBudget and the Arena must
+// It is in force on this thread until it is destroyed. The MemoryBudget and the Arena must
 // outlive it.
 class HeapLoan {
  public:
@@ -19,9 +19,12 @@ class HeapLoan {
   HeapLoan(const HeapLoan&) = delete;
   HeapLoan& operator=(const HeapLoan&) = delete;
 
-  // For an arena that is about to grow to `bytes`. False if the budget is exceeded.
-  static bool Cover(Arena* arena, uint64_t bytes) {
-    return current_ == nullptr || bytes <= current_->covered_bytes_ || current_->Grow(arena, bytes);
+  // For an arena that is about to grow to `bytes`. Returns the size up to which it may grow, which
+  // is less if the budget is exceeded.
+  static uint64_t Cover(Arena* arena, uint64_t bytes) {
+    if (current_ == nullptr) return UINT64_MAX;
+    if (bytes > current_->covered_bytes_) current_->Grow(arena, bytes);
+    return current_->covered_bytes_;
   }
   // For an arena whose owner returns the heap itself. It need not outlive the loan.
   static void Forget(const Arena* arena) {
@@ -33,7 +36,7 @@ class HeapLoan {
   static constexpr uint64_t kFreeBytes = 1 << 20;
   static constexpr uint64_t kStepBytes = 256 << 10;
 
-  bool Grow(Arena* arena, uint64_t bytes);
+  void Grow(Arena* arena, uint64_t bytes);
 
   static constinit inline thread_local HeapLoan* current_ = nullptr;
   HeapLoan* const outer_;

@@ -1,10 +1,14 @@
 #include "script/lua_work.h"
 
+#include <xxhash.h>
+
 #include <climits>
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
 #include <lua5.1/lua.hpp>
+#include <new>
+#include <numeric>
 #include <string_view>
 
 #include "script/arena.h"
@@ -81,10 +85,16 @@ struct Expression {
   int jumps_if_false;
 };
 
+// An object that has the other white is garbage that the collector has not freed yet.
+constexpr uint8_t kWhiteBits = 3;
+
 struct Global {
   Object** buckets;  // of chains of strings
   uint32_t string_count;
   int bucket_count;  // a power of 2
+  void* allocate;
+  void* allocator;
+  uint8_t white;  // has the one of the two kWhiteBits that new objects get
 };
 
 struct State {
@@ -206,6 +216,25 @@ void ChargeJumps(const Compiler& compiler, int first) {
 Value KeyOf(int number) { return {.number = static_cast<double>(number), .type = LUA_TNUMBER}; }
 Value KeyOf(const String* string) { return {.pointer = string, .type = LUA_TSTRING}; }
 
+std::string_view TextOf(const String& string) {
+  return {reinterpret_cast<const char*>(&string + 1), string.size};
+}
+
+// Lua hashes all bytes of a shorter string.
+constexpr size_t kLongStringBytes = 32;
+
+// A text of a key's size gets the value that Lua would compute from all its bytes. Tables with such
+// keys then have the order that they have in Redis.
+uint32_t HashOfLong(std::string_view text) {
+  constexpr size_t kMaxKeyBytes = 128;
+  if (text.size() > kMaxKeyBytes)
+    return static_cast<uint32_t>(XXH3_64bits(text.data(), text.size()));
+  const auto mix = [](uint32_t hash, char byte) {
+    return hash ^ (hash * 32 + hash / 4 + static_cast<uint8_t>(byte));
+  };
+  return std::accumulate(text.rbegin(), text.rend(), static_cast<uint32_t>(text.size()), mix);
+}
+
 // The strings that share a bucket with this one.
 const Object* ChainOf(const lua_State* lua, const String& string) {
   const Global& global = *StateOf(lua).global;
@@ -259,9 +288,39 @@ void __real__Z10luaK_infixP9FuncState6BinOprP7expdesc(Compiler* compiler, int op
 [[noreturn]] void __real__Z10luaD_throwP9lua_Statei(lua_State* lua, int status);
 int __real__Z10luaO_str2dPKcPd(const char* text, double* number);
 
+void* _Z13luaM_realloc_P9lua_StatePvmm(lua_State* lua, void* block, size_t old_size, size_t size);
+void _Z11luaS_resizeP9lua_Statei(lua_State* lua, int bucket_count);
+
+// Lua hashes a sample of at most 32 bytes, so texts that differ only in an ID would share a bucket.
+// This interns a string under the hash of all its bytes.
+static String* InternLong(lua_State* lua, std::string_view text) {
+  Global& global = *StateOf(lua).global;
+  const uint8_t white = global.white & lua51::kWhiteBits;
+  const uint32_t hash = HashOfLong(text);
+  Object*& bucket = global.buckets[hash & static_cast<uint32_t>(global.bucket_count - 1)];
+  for (Object* chained = bucket; chained != nullptr; chained = chained->next) {
+    auto* known = reinterpret_cast<String*>(chained);
+    if (known->hash != hash || TextOf(*known) != text) continue;
+    if ((known->marked & (white ^ lua51::kWhiteBits)) != 0) known->marked ^= lua51::kWhiteBits;
+    return known;
+  }
+  char* const block = static_cast<char*>(
+      _Z13luaM_realloc_P9lua_StatePvmm(lua, nullptr, 0, sizeof(String) + text.size() + 1));
+  text.copy(block + sizeof(String), text.size());
+  block[sizeof(String) + text.size()] = 0;
+  auto* const added = new (block) String{bucket, LUA_TSTRING, white, 0, hash, text.size()};
+  bucket = reinterpret_cast<Object*>(added);
+  if (++global.string_count > static_cast<uint32_t>(global.bucket_count)) {
+    _Z11luaS_resizeP9lua_Statei(lua, 2 * global.bucket_count);
+  }
+  return added;
+}
+
 // Makes a string, or finds the one that has the same bytes.
 String* __wrap__Z12luaS_newlstrP9lua_StatePKcm(lua_State* lua, const char* text, size_t size) {
-  String* string = __real__Z12luaS_newlstrP9lua_StatePKcm(lua, text, size);
+  String* string = size >= kLongStringBytes && Arena::Holding(lua).hashes_whole_strings
+                       ? InternLong(lua, {text, size})
+                       : __real__Z12luaS_newlstrP9lua_StatePKcm(lua, text, size);
   const Object* chained = ChainOf(lua, *string);
   // A new one stands in front, and has been compared with all others.
   if (IsSame(chained, string)) chained = chained->next;

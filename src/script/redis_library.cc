@@ -147,7 +147,9 @@ int Interface::RunCommand(lua_State* lua, bool raises) {
   Charge(lua, vm.host_->work());
   // The arguments may fill the stack, and the reply needs a part of it.
   lua_settop(lua, 0);
+  vm.outside_bytes = vm.scratch_.size();
   const bool replied = PushReply(lua, vm.scratch_);
+  vm.outside_bytes = 0;
   // What a large reply took is not kept for the rest of the run.
   constexpr size_t kKeptBytes = 1 << 20;
   if (vm.scratch_.capacity() > kKeptBytes) std::string().swap(vm.scratch_);
@@ -236,6 +238,16 @@ void Interface::OpenRedis(lua_State* lua, bool library) {
   lua_setfield(lua, -2, "REDIS_VERSION_NUM");
   lua_pushlstring(lua, version.text.data(), version.text.size());
   lua_setfield(lua, -2, "REDIS_VERSION");
+  if (Of(lua).dialect_ >= Dialect::kValkey9) {
+    lua_pushliteral(lua, "metastore");
+    lua_setfield(lua, -2, "SERVER_NAME");
+    lua_pushnumber(lua, kScriptValkeyVersion.number);
+    lua_setfield(lua, -2, "VALKEY_VERSION_NUM");
+    lua_pushlstring(lua, kScriptValkeyVersion.text.data(), kScriptValkeyVersion.text.size());
+    lua_setfield(lua, -2, "VALKEY_VERSION");
+    lua_pushvalue(lua, -1);
+    lua_setglobal(lua, "server");
+  }
   lua_setglobal(lua, "redis");
 }
 

@@ -135,13 +135,17 @@ class ReplyReader {
 
 class ValueWriter {
  public:
-  ValueWriter(lua_State* lua, int protocol, resp::Writer& reply)
-      : lua_(lua), protocol_(protocol), reply_(reply), start_(reply.out()->size()) {}
+  ValueWriter(lua_State* lua, int protocol, bool limits_size, resp::Writer& reply)
+      : lua_(lua),
+        protocol_(protocol),
+        limits_size_(limits_size),
+        reply_(reply),
+        start_(reply.out()->size()) {}
 
   // The value on top of the stack.
   void Write() {
     const size_t bytes = reply_.out()->size() - start_;
-    if (bytes > kMaxReplyBytes) luaL_error(lua_, "the reply is longer than 512 MB");
+    if (bytes > kMaxReplyBytes && limits_size_) luaL_error(lua_, "the reply is longer than 512 MB");
     Charge(lua_, 1);
     // The writer charges strings only, and a table can repeat any value any number of times.
     constexpr uint64_t kValueBytes = 24;
@@ -260,6 +264,7 @@ class ValueWriter {
 
   lua_State* const lua_;
   const int protocol_;
+  const bool limits_size_;
   resp::Writer& reply_;
   const size_t start_;
 };
@@ -286,8 +291,8 @@ int Raise(lua_State* lua, std::string_view line) {
   return lua_error(lua);
 }
 
-void WriteValue(lua_State* lua, int protocol, resp::Writer& reply) {
-  ValueWriter(lua, protocol, reply).Write();
+void WriteValue(lua_State* lua, int protocol, bool limits_size, resp::Writer& reply) {
+  ValueWriter(lua, protocol, limits_size, reply).Write();
 }
 
 }  // namespace metastore::script

@@ -138,7 +138,8 @@ void Interface::RunCall(lua_State* lua) {
     lua_call(lua, 0, 1);
   }
   try {
-    WriteValue(lua, vm.protocol_, *vm.reply_);
+    // An error here would keep the script's writes, so newer dialects leave it to the budget.
+    WriteValue(lua, vm.protocol_, /*limits_size=*/vm.dialect_ < Dialect::kValkey9, *vm.reply_);
   } catch (const unwind::MemoryExceeded&) {
     // Only Lua's own exceptions may unwind through Lua.
     luaL_error(lua, "the reply exceeds command-memory");
@@ -186,7 +187,7 @@ void Vm::Prepare() {
   library_base_ = make(true);
   Restore(nothing);
   script_base_ = make(false);
-  if (dialect_ != Dialect::kRedis8Uncollected) return;
+  if (dialect_ < Dialect::kRedis8Uncollected) return;
   const auto settle = [](lua_State* lua) {
     Settle(lua);
     return 0;
@@ -258,9 +259,9 @@ Result<std::string> Vm::Compile(std::string_view source) {
     return CompileChunk(lua, kScriptChunk, /*stops_collector=*/false);
   };
   const bool is_short =
-      dialect_ == Dialect::kRedis8Uncollected && source.size() <= kMaxUncollectedBytes;
+      dialect_ >= Dialect::kRedis8Uncollected && source.size() <= kMaxUncollectedBytes;
   const int failed = lua_cpcall(lua_, is_short ? +compile_short : +compile, &source);
-  if (stopped()) return Status(Code::kReply, WhyStopped());
+  if (stopped()) return Status(Code::kLimit, WhyStopped());
   if (failed != 0) {
     return Status(Code::kReply, "ERR Error compiling script (new function): " + TakeError(""));
   }
@@ -294,7 +295,7 @@ Result<std::string> Vm::Load(std::string_view source, std::vector<Function>* fun
     failed = lua_cpcall(lua_, run, nullptr);
     loading_ = nullptr;
   }
-  if (stopped()) return Status(Code::kReply, WhyStopped());
+  if (stopped()) return Status(Code::kLimit, WhyStopped());
   if (failed != 0) {
     return Status(Code::kReply, std::string("ERR Error ") + doing + TakeError(""));
   }

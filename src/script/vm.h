@@ -78,6 +78,8 @@ enum class Dialect : uint8_t {
   kRedis8,  // adds os.clock
   // The globals of kRedis8. Compiling a short script collects no garbage.
   kRedis8Uncollected,
+  // Adds the global `server`, and hashes all bytes of a long string.
+  kValkey9,
 };
 
 // os.clock counts steps, since replicas have no common clock.
@@ -89,7 +91,9 @@ std::string StepLimitError(uint64_t steps);
 class Vm final : private Arena {
  public:
   Vm() = default;
-  explicit Vm(Dialect dialect) : dialect_(dialect) {}
+  explicit Vm(Dialect dialect) : dialect_(dialect) {
+    hashes_whole_strings = dialect >= Dialect::kValkey9;
+  }
 
   // Both within the default Limits, whatever a run may take: whether a source compiles must not
   // depend on when a replica does it.

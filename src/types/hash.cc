@@ -111,7 +111,7 @@ void Hash::ForEachInOrder(const VisitElement& visit) const {
   }
 }
 
-uint64_t Hash::Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit,
+uint64_t Hash::Scan(uint64_t cursor, const uint64_t& limit, const VisitElement& visit,
                     const NeedsValue& needs) const {
   if (!sorts_) return elements().Scan(cursor, limit, Live(visit), needs);
   ForEachInOrder(visit);

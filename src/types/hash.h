@@ -65,7 +65,7 @@ class Hash : public FoundCollection {
   std::optional<uint64_t> ValueSize(std::string_view field) const;
   // False stops the walk. A value that `needs` rejects may be passed as empty.
   void ForEach(const VisitElement& visit, const NeedsValue& needs = {}) const;
-  uint64_t Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit,
+  uint64_t Scan(uint64_t cursor, const uint64_t& limit, const VisitElement& visit,
                 const NeedsValue& needs = {}) const;
 
   // HRANDFIELD's draws among the fields that are shown: `count` different ones or all of them,

@@ -50,7 +50,7 @@ Result<Set> Set::Find(const engine::View& view, int db, std::string_view key) {
 
 void Set::ForEach(const VisitMember& visit) const { elements().ForEach(Names(visit)); }
 
-uint64_t Set::Scan(uint64_t cursor, uint64_t limit, const VisitMember& visit) const {
+uint64_t Set::Scan(uint64_t cursor, const uint64_t& limit, const VisitMember& visit) const {
   return elements().Scan(cursor, limit, Names(visit));
 }
 

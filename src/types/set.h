@@ -31,7 +31,7 @@ class Set : public FoundCollection {
   bool Contains(std::string_view member) const { return elements().Contains(member); }
   void ForEach(const VisitMember& visit) const;
   // SCAN's contract (keyspace.h, Scan).
-  uint64_t Scan(uint64_t cursor, uint64_t limit, const VisitMember& visit) const;
+  uint64_t Scan(uint64_t cursor, const uint64_t& limit, const VisitMember& visit) const;
 
   // While all members are integers and few: those in the order of their numbers.
   bool PackedIntegers() const;

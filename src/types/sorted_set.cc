@@ -251,7 +251,7 @@ void SortedSet::WalkRanks(const RankRange& ranks, Direction direction,
   });
 }
 
-uint64_t SortedSet::Scan(uint64_t cursor, uint64_t limit, const VisitScored& visit) const {
+uint64_t SortedSet::Scan(uint64_t cursor, const uint64_t& limit, const VisitScored& visit) const {
   return elements().Scan(cursor, limit, [&](std::string_view name, std::string_view value) {
     return visit(name, ScoreOf(value));
   });

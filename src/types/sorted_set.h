@@ -85,7 +85,7 @@ class SortedSet : public FoundCollection {
   void ForEach(const VisitScored& visit) const { Walk(RankRange(), Direction::kForward, 0, visit); }
 
   // SCAN's contract (keyspace.h, Scan).
-  uint64_t Scan(uint64_t cursor, uint64_t limit, const VisitScored& visit) const;
+  uint64_t Scan(uint64_t cursor, const uint64_t& limit, const VisitScored& visit) const;
   // To merge it with others: values are for ScoreOf. The set must outlive the cursor.
   ElementCursor Cursor() const { return ElementCursor(elements()); }
   static double ScoreOf(std::string_view value);

@@ -581,8 +581,43 @@ StreamConsumer& WritableGroup::consumer(uint64_t number) {
   return it->second;
 }
 
-uint64_t WritableGroup::DeleteConsumer(uint64_t number) {
-  const StreamConsumer gone = consumer(number);
+// The consumer's own index is one range of the tree. Its rows in the group's list may lie between
+// those of other consumers, so they go in batches, and as a range where a batch has no gaps.
+void WritableGroup::ErasePagedPendingOf(const StreamConsumer& gone) {
+  WritableTree tree = stream_.groups().tree();
+  const auto erase_range = [&](const std::string& first, const std::string& last) {
+    tree.EraseRanks(tree.Rank(first), tree.Rank(last + '\0'));
+  };
+  const bool has_all = gone.pending == state_.pending && state_.last_order == 0;
+  if (has_all) {
+    erase_range(stream_.PendingKey(state_, kMinStreamId), stream_.PendingKey(state_, kMaxStreamId));
+  }
+  StreamId next = kMinStreamId;
+  for (uint64_t left = has_all ? 0 : gone.pending; left > 0; next.Increment()) {
+    std::vector<std::pair<StreamId, PendingEntry>> batch;
+    stream_.ForEachPendingOf(state_, gone.number, next, kMaxStreamId,
+                             [&](StreamId id, const PendingEntry& pending) {
+                               batch.emplace_back(id, pending);
+                               return batch.size() < kMaxErasedAtOnce;
+                             });
+    CHECK(!batch.empty());
+    left -= batch.size();
+    next = batch.back().first;
+    const std::string first = stream_.PendingKey(state_, batch.front().first);
+    const std::string last = stream_.PendingKey(state_, next);
+    const bool has_gaps = tree.Rank(last) - tree.Rank(first) >= batch.size();
+    if (!has_gaps) erase_range(first, last);
+    for (const auto& [id, pending] : batch) {
+      if (has_gaps) tree.Erase(stream_.PendingKey(state_, id));
+      if (pending.queued) tree.Erase(ClaimQueueKey(state_.number, id, pending));
+    }
+  }
+  erase_range(stream_.PendingOfKey(state_, gone.number, kMinStreamId),
+              stream_.PendingOfKey(state_, gone.number, kMaxStreamId));
+}
+
+void WritableGroup::EraseEachPendingOf(const StreamConsumer& gone) {
+  const uint64_t number = gone.number;
   std::vector<StreamId> ids;
   stream_.ForEachPendingOf(state_, number, kMinStreamId, kMaxStreamId,
                            [&](StreamId id, const PendingEntry&) {
@@ -598,13 +633,22 @@ uint64_t WritableGroup::DeleteConsumer(uint64_t number) {
     stream_.groups().Delete(stream_.PendingOfKey(state_, number, id));
   }
   CHECK_EQ(ids.size(), gone.pending);
-  erased_ += ids.size();
+}
+
+uint64_t WritableGroup::DeleteConsumer(uint64_t number) {
+  const StreamConsumer gone = consumer(number);
+  if (stream_.header_.paged && stream_.txn().machine_version() >= engine::kBacklogs) {
+    ErasePagedPendingOf(gone);
+  } else {
+    EraseEachPendingOf(gone);
+  }
+  erased_ += gone.pending;
   stream_.groups().Delete(stream_.ConsumerNameKey(state_.number, gone.name));
   stream_.groups().Delete(stream_.ConsumerKey(state_.number, number));
   consumers_.erase(number);
-  state_.pending -= ids.size();
+  state_.pending -= gone.pending;
   --state_.consumers;
-  return ids.size();
+  return gone.pending;
 }
 
 std::optional<PendingEntry> WritableGroup::FindPending(StreamId id) const {

@@ -318,6 +318,9 @@ class WritableGroup {
   WritableGroup(WritableStream& stream, std::string_view name, const StreamGroup& state)
       : stream_(stream), name_(name), state_(state) {}
   uint64_t& PendingCountOf(uint64_t owner);
+  // Both erase the consumer's pending entries and leave the counts to the caller.
+  void ErasePagedPendingOf(const StreamConsumer& gone);
+  void EraseEachPendingOf(const StreamConsumer& gone);
   // In types/legacy.
   void TidyUnpaged();
   void Renew();

@@ -6,6 +6,7 @@
 
 #include "rdb/rdb.h"
 #include "tests/support/command_harness.h"
+#include "types/script_store.h"
 
 namespace metastore::test {
 namespace {
@@ -30,6 +31,11 @@ TEST_F(ScriptCommandsTest, WhatWasDoneBeforeAnErrorStays) {
   EXPECT_EQ(Run({"GET", "k"}), Bulk("v"));
 }
 
+resp::Value Stopped(const std::string& how, const std::string& script) {
+  return Error("ERR the script was stopped" + how + "; script " +
+               types::ToHex(types::ScriptIdOf(script)) + " had no effect");
+}
+
 TEST_F(ScriptCommandsTest, AScriptThatMeetsALimitHasNoEffects) {
   scripting_.set_limits({.steps = 1'000'000, .memory_bytes = 32 << 20});
   Run({"SET", "k", "old"});
@@ -39,7 +45,7 @@ TEST_F(ScriptCommandsTest, AScriptThatMeetsALimitHasNoEffects) {
       "redis.call('SET', 'k', 'new') redis.call('SET', 'k2', 'new') redis.call('DEL', 'l') "
       "redis.call('MOVE', 'k2', 1) redis.call('FLUSHALL') ";
   const resp::Value steps = Run({"EVAL", writes + "while true do end", "0"});
-  EXPECT_EQ(steps, Error("ERR the script was stopped after 1000000 steps (script-steps)"));
+  EXPECT_EQ(steps, Stopped(" after 1000000 steps (script-steps)", writes + "while true do end"));
   const resp::Value memory = Run({"EVAL", writes + "return string.rep('x', 1e8):len()", "0"});
   EXPECT_TRUE(memory.IsError());
   EXPECT_EQ(Run({"GET", "k"}), Bulk("old"));
@@ -54,7 +60,7 @@ TEST_F(ScriptCommandsTest, AScriptThatWritesMoreThanAnEntryMayHasNoEffects) {
   const std::string script =
       "for i = 1, 520000 do redis.call('SETRANGE', 'k', 1999, 'x') end return 'done'";
   EXPECT_EQ(Run({"EVAL", script, "0"}),
-            Error("ERR the script was stopped: it has written 1 GB, the limit for one script"));
+            Stopped(": it has written 1 GB, the limit for one script", script));
   EXPECT_EQ(Run({"EXISTS", "k"}), Int(0));
 }
 
@@ -66,10 +72,9 @@ TEST_F(ScriptCommandsTest, WhatCommandsReadIsCountedToTheScript) {
   for (const char* call : {"'GETRANGE', 's', 0, 1000000", "'BITCOUNT', 's'", "'KEYS', 'none*'",
                            "'LCS', 'a', 'a', 'LEN'"}) {
     const std::string script = std::string("for i = 1, 1000 do redis.call(") + call + ") end";
-    EXPECT_EQ(Run({"EVAL", script, "0"}),
-              Error("ERR the script was stopped after 3000000 steps (script-steps)"));
+    EXPECT_EQ(Run({"EVAL", script, "0"}), Stopped(" after 3000000 steps (script-steps)", script));
     EXPECT_EQ(Run({"EVAL_RO", script, "0"}),
-              Error("ERR the script was stopped after 3000000 steps (script-steps)"));
+              Stopped(" after 3000000 steps (script-steps)", script));
   }
 }
 

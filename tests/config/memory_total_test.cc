@@ -4,6 +4,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 #include "base/memory.h"
 #include "config/option_values.h"
 
@@ -33,8 +35,9 @@ TEST(MemoryTotalTest, TheDefaultsFitAndMoreMemoryNeverLowersOne) {
   Settings smaller = DefaultsWith(16 * kMb);
   for (uint64_t memory = 512 * kMb; memory < 2048 * kGb; memory += memory / 8) {
     const Settings settings = DefaultsWith(memory);
-    EXPECT_LE(MemoryTotal(settings), memory);
-    EXPECT_GE(MemoryTotal(settings), memory / 2);
+    EXPECT_LE(MemoryTotal(settings, memory), memory);
+    EXPECT_GE(MemoryTotal(settings, memory), memory / 2);
+    EXPECT_GE(settings.command_memory_bytes, 5 * std::min<int64_t>(memory / 8, 512 * kMb));
     EXPECT_EQ(MemoryTotalWarning(settings, memory), "");
     for (const OptionSpec& option : Options()) {
       if (option.allowed.unit != "bytes") continue;
@@ -62,9 +65,9 @@ TEST(MemoryTotalTest, OnlySizesOfTheTotalTakeAuto) {
 
 TEST(MemoryTotalTest, ATotalThatExceedsTheMachineIsReported) {
   Settings settings = DefaultsWith(16 * kGb);
-  const uint64_t before = MemoryTotal(settings);
-  settings.command_memory_bytes += 3 * kGb;
-  EXPECT_EQ(MemoryTotal(settings), before + 6 * kGb);
+  const uint64_t before = MemoryTotal(settings, 16 * kGb);
+  settings.command_memory_bytes += 6 * kGb;
+  EXPECT_EQ(MemoryTotal(settings, 16 * kGb), before + 6 * kGb);
   EXPECT_THAT(MemoryTotalWarning(settings, 16 * kGb), testing::HasSubstr("only 16384 MB"));
   settings.command_memory_bytes = settings.max_inflight_bytes = INT64_MAX;
   EXPECT_GT(MemoryTotal(settings), 1024U * kGb);

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <string>
 #include <string_view>
+#include <tuple>
 #include <vector>
 
 #include "base/parse.h"
@@ -58,7 +59,7 @@ class SearchStore {
     std::string out;
     if (spec.handler.write == nullptr) {
       commands::ReadContext context(view_, 0, 0);
-      commands::RunWhole(spec, context, args, 2, commands::kMaxWholeReplyBytes, &out);
+      std::ignore = commands::RunWhole(spec, context, args, 2, /*earlier_bytes=*/0, &out);
     } else {
       txn_.NextEntry(0);
       commands::WriteContext context(txn_, 0);

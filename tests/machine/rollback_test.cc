@@ -27,10 +27,10 @@ using Command = std::vector<std::string>;
 constexpr int64_t kNowMs = 1'700'000'000'000;
 constexpr uint64_t kBudgetBytes = 1 << 20;
 
-// Writes ARGV[1] bytes, runs the commands that follow, and then exceeds script-memory.
+// Stores ARGV[1], runs the commands that follow, and then exceeds script-memory.
 constexpr std::string_view kDoomedScript = R"(
   redis.call('PUBLISH', 'channel', 'message')
-  if ARGV[1] ~= '0' then redis.call('SET', 'filler', string.rep('x', ARGV[1])) end
+  if ARGV[1] ~= '' then redis.call('SET', 'filler', ARGV[1]) end
   local at = 2
   while ARGV[at] do
     redis.pcall(unpack(ARGV, at + 1, at + ARGV[at]))
@@ -203,7 +203,7 @@ class RollbackTest : public testing::Test {
 
   static Command Doomed(size_t filler_bytes, std::span<const Command> calls) {
     Command script = {"EVALSHA", types::ToHex(types::ScriptIdOf(kDoomedScript)), "0",
-                      std::to_string(filler_bytes)};
+                      std::string(filler_bytes, 'x')};
     for (const Command& call : calls) {
       script.push_back(std::to_string(call.size()));
       script.insert(script.end(), call.begin(), call.end());
@@ -220,7 +220,7 @@ class RollbackTest : public testing::Test {
     entry.push_back(script);
     entry.insert(entry.end(), calls.begin(), calls.end());
     // Its error reports how much of the budget the entry has used.
-    entry.push_back({"SETRANGE", "too-large", "0", std::string(kBudgetBytes / 3, 'x')});
+    entry.push_back({"SETRANGE", "too-large", "0", std::string(kBudgetBytes / 2, 'x')});
     std::vector<std::string> replies = stopped_.Run(entry);
     entry[place] = substitute;
     std::vector<std::string> expected = untouched_.Run(entry);
@@ -265,7 +265,7 @@ TEST_F(RollbackTest, AScriptThatStopsWithinACommandIsAsIfItHadNeverStarted) {
     const std::vector<Command> too_much = {
         calls[0],
         {"SET", "last", std::string(2 * (kStops - kSmallSteps) * kMaxLargeStepBytes, 'x')}};
-    size_t filler_bytes = kBudgetBytes / MemoryBudget::kWriteCopies;
+    size_t filler_bytes = kBudgetBytes / 2;
     for (size_t stop = 1; stop <= kStops && !HasFailure(); ++stop) {
       filler_bytes -= stop <= kSmallSteps ? engine::EntryWeight::kWriteBytes
                                           : random_.Uniform(kMaxLargeStepBytes);

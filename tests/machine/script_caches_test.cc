@@ -88,7 +88,9 @@ TEST_F(ScriptCachesTest, APinnedScriptIsRolledBackAtItsLimit) {
   for (int i = 1; i <= kRunsToPin; ++i) ASSERT_EQ(Run({"EVAL", source, "0"}), Int(i));
   EXPECT_TRUE(IsPinned());
   scripting_.set_limits({.steps = 10'000});
-  EXPECT_EQ(Run({"EVAL", source, "0", "spin"}), Error(script::StepLimitError(10'000)));
+  EXPECT_EQ(Run({"EVAL", source, "0", "spin"}),
+            Error(script::StepLimitError(10'000) + "; script " +
+                  types::ToHex(types::ScriptIdOf(source)) + " had no effect"));
   EXPECT_EQ(Run({"EVAL", source, "0"}), Int(kRunsToPin + 1));
 }
 

@@ -149,10 +149,6 @@ std::vector<resp::Value> Elements(std::string_view reply) {
   return value.children;
 }
 
-bool IsEntryTooLarge(const resp::Value& value) {
-  return value.IsError() && value.text.starts_with("ERR earlier commands in the same");
-}
-
 // Only the node that took a read runs it, so it must not use up what the next write draws from.
 TEST(StateMachineTest, ReadsInTheLogDrawAnewAndLeaveTheChanceOfWritesAlone) {
   std::vector<std::pair<ItemKind, std::string>> lines(20, {ItemKind::kRead, "SRANDMEMBER s"});
@@ -650,7 +646,7 @@ TEST(StateMachineTest, AnEntryThatWroteMuchRefusesFurtherCommands) {
   EXPECT_TRUE(replies[1].reply.bytes.starts_with(kDone));
 }
 
-TEST(StateMachineTest, ATransactionThatWroteMuchRefusesItsFurtherCommands) {
+TEST(StateMachineTest, WithoutABudgetATransactionThatWritesOverAGigabyteIsUndone) {
   constexpr ptrdiff_t kTooMany = 520'000;
   testing_support::MemoryEngine engine;
   StateMachine machine(&engine, 2, 1, FindCommand);
@@ -660,16 +656,11 @@ TEST(StateMachineTest, ATransactionThatWroteMuchRefusesItsFurtherCommands) {
   std::vector<LaneReply> replies;
   machine.Apply(TransactionAt(1, 1, {}, lines), &replies);
   machine.Commit();
-  const std::vector<resp::Value> values = Elements(replies.at(0).reply.bytes);
-  ASSERT_EQ(values.size(), kTooMany + 1);
-  const auto refused = std::find_if(values.begin(), values.end(), IsEntryTooLarge);
-  EXPECT_GT(refused - values.begin(), 500 << 10);
-  EXPECT_LT(refused - values.begin(), kTooMany);
-  EXPECT_TRUE(std::all_of(refused, values.end() - 1, IsEntryTooLarge));
-  EXPECT_EQ(values.back(), resp::Value::Integer(2000)) << "reads write nothing";
+  EXPECT_TRUE(replies.at(0).reply.bytes.starts_with("-EXECABORT"));
+  EXPECT_EQ(types::DatabaseCounts(engine.txn(), 0).keys, 0);
 }
 
-TEST(StateMachineTest, WhatOthersWroteInItsEntryRefusesATransactionWholeOrNotAtAll) {
+TEST(StateMachineTest, InVersion11WhatOthersWroteRefusesATransactionWholeOrNotAtAll) {
   BatchBuilder batch;
   uint32_t count = 0;
   for (int i = 0; i < 27; ++i) {
@@ -685,7 +676,7 @@ TEST(StateMachineTest, WhatOthersWroteInItsEntryRefusesATransactionWholeOrNotAtA
     ++count;
   }
   std::string data;
-  BeginEntry(1000, 7, &data);
+  BeginEntry(1000, 7, &data, {}, engine::kFullBudget);
   data += EncodeBatch({2, 1, 1, 0, 1, count}, batch.Take());
   testing_support::MemoryEngine engine;
   StateMachine machine(&engine, 2, 1, FindCommand);
@@ -711,7 +702,7 @@ TEST(StateMachineTest, WhatOthersWroteInItsEntryRefusesATransactionWholeOrNotAtA
   EXPECT_EQ(refused, 15);
 }
 
-TEST(StateMachineTest, TheRepliesOfATransactionAreBoundedAndItsWritesAreDone) {
+TEST(StateMachineTest, TheRepliesOfATransactionHaveNoFixedLimit) {
   const std::string value(30 << 20, 'v');
   const std::vector<std::pair<ItemKind, std::string>> lines = {
       {ItemKind::kRead, "GET k"}, {ItemKind::kWrite, "GETEX k"}, {ItemKind::kRead, "GET k"},
@@ -728,9 +719,7 @@ TEST(StateMachineTest, TheRepliesOfATransactionAreBoundedAndItsWritesAreDone) {
   }
   const std::vector<resp::Value> values = Elements(replies.at(1).reply.bytes);
   ASSERT_EQ(values.size(), lines.size());
-  // The third begins below 64 MB.
-  for (int i = 0; i < 3; ++i) EXPECT_TRUE(values[i] == resp::Value::Bulk(value)) << i;
-  EXPECT_TRUE(values[3].IsError());
+  for (int i = 0; i < 4; ++i) EXPECT_TRUE(values[i] == resp::Value::Bulk(value)) << i;
   EXPECT_EQ(values[4], resp::Value::SimpleString("OK"));
   EXPECT_TRUE(values[5] == resp::Value::Bulk(value)) << "a write keeps its reply";
   EXPECT_EQ(values[6], resp::Value::Integer(0));

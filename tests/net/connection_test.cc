@@ -354,7 +354,7 @@ TEST_P(ConnectionTest, ACommandWithTooManyArgumentsIsAnsweredAndTheConnectionGoe
 
 TEST_P(ConnectionTest, TheLargestClientIsClosedAboveMaxmemoryClients) {
   server::Limits limits;
-  limits.client_memory_bytes = 1 << 20;
+  limits.client_memory_bytes = limits.large_request_memory_bytes = 1 << 20;
   Node node(limits, 2);
   node.Start();
   Socket other(node.port());

@@ -60,7 +60,7 @@ def auto(member):
 def sources():
     """Maps the start of each row's subject to the values of the numbers in its Limit cell."""
     string = const("commands/core/context.h", "kMaxStringBytes")
-    entry = const("engine/core/entry_weight.h", "kMaxEntryWeight")
+    total = "src/config/memory_total.cc"
     events = const("engine/core/events.h", "kMaxCommitEventBytes")
     find(r"kMaxTraceBytes = kMaxCommitEventBytes / 2;", "src/engine/core/events.h")
 
@@ -84,8 +84,7 @@ def sources():
         "Argument |": [option("proto-max-bulk-len")],
         "Inline command": of("resp/parser.h", "kMaxInlineBytes"),
         "Arguments": of("resp/parser.h", "kMaxArgs"),
-        "Memory of a command": [auto("command_memory_bytes")[0]],
-        "Data written by one": [entry],
+        "Memory of a command": [evaluate(find(r"kMaxLargeCommandBytes = ([^;]+);", total)[1]) / 5],
         "Result of DUMP": of("rdb/rdb.h", "kMaxPayloadBytes"),
         "RESTORE": [const("rdb/rdb.h", "kMaxRestoredBytes"), UNCHECKED, UNCHECKED],
         "[ONCE tokens]": [
@@ -108,8 +107,6 @@ def sources():
         "Bits that": of("features/bloom/bloom_commands.cc", "kBaseProbes", "kProbesPerItem",
                         "kMaxProbesPerCommand"),
         "Queued commands": of("server/session/open_transactions.h", "kMaxTransactionBytes"),
-        "Data written by earlier": [entry / 2],
-        "Replies in a transaction": of("commands/core/bounded_read.h", "kMaxWholeReplyBytes"),
         "Removals": of("types/core/watch.h", "kMaxJournalRemovals"),
         "Script work": [option("script-steps")],
         "Time of a script": [option("script-timeout") / 1000],

@@ -217,30 +217,14 @@ TEST_F(MemoryBudgetTest, ReadsThatGatherAreRefusedAndReadsThatScanAreNot) {
   for (const char* key : {"list", "set", "hash", "zset", "geo", "stream", "string", "keys"}) {
     Fill(key);
   }
-  for (const char* line : {"GET string",
-                           "MGET string",
-                           "GETRANGE string 0 -1",
-                           "DUMP string",
-                           "DUMP list",
-                           "DUMP set",
-                           "DUMP hash",
-                           "DUMP zset",
-                           "DUMP stream",
-                           "SORT_RO list ALPHA LIMIT 0 1",
-                           "SCAN 0 COUNT 999",
-                           "HSCAN hash 0 COUNT 999",
-                           "SSCAN set 0 COUNT 999",
-                           "ZSCAN zset 0 COUNT 999",
-                           "ZUNION 1 zset",
-                           "ZINTER 1 zset",
-                           "ZDIFF 1 zset",
+  for (const char* line :
+       {"GET string", "MGET string", "GETRANGE string 0 -1", "DUMP string", "DUMP list", "DUMP set",
+        "DUMP hash", "DUMP zset", "DUMP stream", "SORT_RO list ALPHA LIMIT 0 1", "ZUNION 1 zset",
+        "ZINTER 1 zset", "ZDIFF 1 zset",
 
-                           "ZRANDMEMBER zset -999",
-                           "HRANDFIELD hash -999 WITHVALUES",
-                           "GEOSEARCH geo FROMLONLAT 1 1 BYRADIUS 9 km",
-                           "XINFO STREAM stream FULL COUNT 0",
-                           "LCS string none",
-                           "EVAL_RO \"redis.pcall('GET','string')\" 0"}) {
+        "ZRANDMEMBER zset -999", "HRANDFIELD hash -999 WITHVALUES",
+        "GEOSEARCH geo FROMLONLAT 1 1 BYRADIUS 9 km", "XINFO STREAM stream FULL COUNT 0",
+        "LCS string none", "EVAL_RO \"redis.pcall('GET','string')\" 0"}) {
     MemoryBudget::SetReadPoolBytes(0);
     EXPECT_THAT(Run({line}).substr(0, 99), StartsWith(kRefused)) << line;
     // Less than the reads need together, so each must return its share.
@@ -250,7 +234,8 @@ TEST_F(MemoryBudgetTest, ReadsThatGatherAreRefusedAndReadsThatScanAreNot) {
   MemoryBudget::SetReadPoolBytes(0);
   for (const char* line :
        {"LPOS list a", "LREM list 0 a", "SINTERCARD 2 set set", "ZINTERCARD 2 zset zset",
-        "LRANGE list 0 -1", "HGETALL hash", "RENAME zset to", "DEL list"}) {
+        "LRANGE list 0 -1", "HGETALL hash", "SCAN 0 COUNT 999", "HSCAN hash 0 COUNT 999",
+        "SSCAN set 0 COUNT 999", "ZSCAN zset 0 COUNT 999", "RENAME zset to", "DEL list"}) {
     EXPECT_THAT(Run({line}, kSmallBytes), Not(StartsWith("-"))) << line;
   }
 }
@@ -258,7 +243,7 @@ TEST_F(MemoryBudgetTest, ReadsThatGatherAreRefusedAndReadsThatScanAreNot) {
 TEST_F(MemoryBudgetTest, AScriptCannotCatchAnOverrunAndIsRolledBackWhole) {
   Fill("list");
   for (const std::string rest :
-       {"pcall(redis.pcall,'COPY','list','to')", "redis.pcall('DUMP','list')",
+       {"for i=1,2 do pcall(redis.pcall,'COPY','list',i) end", "redis.pcall('DUMP','list')",
         "local s=string.rep('x',99999) return {s,s,s,s,s,s}",
         "local e={err=string.rep('x',99999)} return {e,e,e,e,e,e}",
         "local t={1} for i=1,18 do t={t,t} end return t"}) {
@@ -285,10 +270,11 @@ TEST_F(MemoryBudgetTest, CommandsOfAnEntryOrATransactionShareTheBudget) {
   Fill("list");
   for (bool transaction : {false, true}) {
     Run({"DEL a b n"});
-    EXPECT_THAT(Run({"INCR n", "COPY list a", "COPY list b", "INCR n"}, 2 << 20, transaction),
+    EXPECT_THAT(Run({"INCR n", "COPY list a", "COPY list b", "INCR n"}, 3 << 19, transaction),
                 HasSubstr("a retry may succeed"));
-    EXPECT_EQ(Run({"EXISTS a", "EXISTS b", "INCR n"}), ":1\r\n:0\r\n:3\r\n");
-    EXPECT_EQ(Run({"COPY list b"}, 2 << 20), ":1\r\n");
+    EXPECT_EQ(Run({"EXISTS a", "EXISTS b", "INCR n"}),
+              transaction ? ":0\r\n:0\r\n:1\r\n" : ":1\r\n:0\r\n:3\r\n");
+    EXPECT_EQ(Run({"COPY list b"}, 3 << 19), ":1\r\n");
   }
 }
 

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <tuple>
+
 #include "acl/user_store.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/keys.h"
@@ -210,8 +212,8 @@ std::string RunRead(const engine::View& view, const Client& client, const Call& 
     context.set_user(user ? &*user : &user.emplace(*client.user));
   }
   std::string reply;
-  commands::RunWhole(*call.spec, context, call.args(), client.protocol,
-                     commands::kMaxWholeReplyBytes, &reply);
+  std::ignore = commands::RunWhole(*call.spec, context, call.args(), client.protocol,
+                                   /*earlier_bytes=*/0, &reply);
   return reply;
 }
 

@@ -48,7 +48,8 @@ void RoundAsLua(resp::Value* value) {
 // The documented limits that apply to a script or a stored reply as a whole.
 bool HasReachedLimit(std::string_view reply) {
   return std::ranges::any_of(
-      std::array{"command-memory", "script-memory", "the change stream cannot", "is too large"},
+      std::array{"command-memory", "script-memory", "the change stream cannot", "is too large",
+                 "EXECABORT Transaction discarded because of: ", " had no effect"},
       [&](std::string_view text) { return reply.find(text) != std::string_view::npos; });
 }
 
@@ -128,7 +129,9 @@ bool MayWrap(const Entry& entry, const engine::ClusterSettings& settings) {
   // The change stream is written between items and takes revisions, so they must not be joined.
   if (entry.requests.size() > 2 && !settings.change_stream.empty()) return false;
   return entry.requests.size() > 1 && std::ranges::all_of(entry.requests, [](const Request& r) {
-           return r.is_command() && (r.calls[0].spec->flags & commands::kNoMulti) == 0;
+           // EVAL_RO stores its script only in a transaction.
+           return r.is_command() && (r.calls[0].spec->flags & commands::kNoMulti) == 0 &&
+                  r.calls[0].spec->name != "eval_ro";
          });
 }
 

@@ -86,6 +86,29 @@ TEST(UncollectedVmTest, AShortScriptKeepsTheCompilersGarbageAndStillCollectsItsO
   EXPECT_EQ(run("for i = 1, 1e6 do local t = {i} end return 1"), ":1\r\n");
 }
 
+TEST(LongStringTest, SimilarOnesCostAsMuchAsOthersAndStayEqualThroughCollections) {
+  Vm vm(Dialect::kValkey9);
+  MapHost host;
+  const auto run = [&](const std::string& source) {
+    std::string reply;
+    resp::Writer writer(&reply, 2);
+    vm.Run(*vm.Compile(source), {.name = "sha"}, {}, &host, writer);
+    return reply;
+  };
+  for (const int padding : {60, 1000}) {
+    const auto steps_for = [&](int strings) {
+      const std::string count = std::to_string(strings);
+      EXPECT_EQ(run("local pad, t, n = string.rep('d', " + std::to_string(padding) + "), {}, 0 " +
+                    "local function text(i) return 'a' .. (10000 + i) .. pad end " + "for i = 1, " +
+                    count + " do t[text(i)] = i text(-i) end " + "for i = 1, " + count +
+                    " do text(-i) if t[text(i)] == i then n = n + 1 end end " + "return n"),
+                ":" + count + "\r\n");
+      return vm.steps();
+    };
+    EXPECT_LT(steps_for(8000), 9 * steps_for(1000));
+  }
+}
+
 TEST_F(VmTest, AScriptRepliesWhatItReturns) {
   EXPECT_EQ(Run("return {1, 2.9, 'a', true, false, {ok='x'}, nil, 4}"),
             "*6\r\n:1\r\n:2\r\n$1\r\na\r\n:1\r\n$-1\r\n+x\r\n");

@@ -180,7 +180,8 @@ void MemoryTxn::Put(Family family, std::string_view key, std::string value) {
   digest_.Put(family, key, value);
   const uint64_t weight_before = weight_.bytes();
   weight_.Put(family, key, value.size());
-  MemoryBudget::Write(weight_before, weight_.bytes());
+  MemoryBudget::Write(weight_before, weight_.bytes(),
+                      value.size() < engine::EntryWeight::kLargeBytes ? key : std::string_view());
   bytes_ += key.size() + value.size();
   Gather(family).insert_or_assign(std::string(key), std::move(value));
 }
@@ -189,7 +190,7 @@ void MemoryTxn::Delete(Family family, std::string_view key) {
   digest_.Delete(family, key);
   const uint64_t weight_before = weight_.bytes();
   weight_.Delete(family, key);
-  MemoryBudget::Write(weight_before, weight_.bytes());
+  MemoryBudget::Write(weight_before, weight_.bytes(), key);
   bytes_ += key.size();
   Gather(family).insert_or_assign(std::string(key), std::nullopt);
 }

@@ -1,5 +1,7 @@
 #include "commands/core/bounded_read.h"
 
+#include <algorithm>
+
 #include "base/memory_budget.h"
 #include "base/unwind.h"
 #include "commands/core/budgeted.h"
@@ -52,16 +54,14 @@ bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int pr
   }
 }
 
-Status ReplyTooLarge() {
-  return errors::Custom(
-      "ERR the reply is too large: the limit inside a transaction or script is 64 MB");
-}
-
-void RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
-              size_t room_bytes, std::string* out) {
+Status RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
+                size_t earlier_bytes, std::string* out) {
   const size_t start = out->size();
+  const size_t room_bytes =
+      context.Has(engine::kBacklogs)
+          ? SIZE_MAX
+          : kMaxWholeReplyBytes - std::min(earlier_bytes, kMaxWholeReplyBytes);
   Status status;
-  const size_t earlier_bytes = RoomBehind(room_bytes);
   bool fits = room_bytes > 0;
   if (fits && (spec.flags & kLargeReply) != 0) {
     fits =
@@ -70,19 +70,25 @@ void RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int prot
     resp::Writer writer(out, protocol);
     status = RunBudgetedRead(spec, context, args, writer, earlier_bytes);
   }
-  if (!fits) status = ReplyTooLarge();
-  if (status.ok()) return;
+  if (!fits) {
+    status = errors::Custom(
+        "ERR the reply is too large: the limit inside a transaction or script is 64 MB");
+  }
+  if (status.ok()) return status;
   out->resize(start);
   resp::Writer writer(out, protocol);
   WriteError(status, writer);
+  return status;
 }
 
-void DropLongReply(size_t start, std::string* out) {
-  if (out->size() - start <= kShortBytes) return;
+void DropLongReply(size_t start, size_t other_bytes, std::string* out) {
+  if (out->size() - start <= kShortBytes ||
+      other_bytes < MemoryBudget::MostReadBytes() / MemoryBudget::kReplyCopies)
+    return;
   out->resize(start);
   resp::Writer writer(out, 2);
-  WriteError(errors::Custom("ERR the reply was dropped: the transaction's replies exceed 64 MB. "
-                            "The command took effect"),
+  WriteError(errors::Custom("ERR the reply was dropped: the transaction's replies exceed "
+                            "command-memory. The command took effect"),
              writer);
 }
 

@@ -1,12 +1,7 @@
-// Replies where only so much of them has a place: of reads whose reply may be of any size, and of
-// transactions.
-//
-// The replies of a transaction are made whole and leave as one. Once they take kMaxWholeReplyBytes,
-// further reads are refused. Writes run all the same, and their replies are kept, on disk if need
-// be (machine/reply_keeper.h).
+// Reads whose reply is built whole: those of scripts and transactions, and the first attempt at a
+// reply that may have to be streamed. The MemoryBudget bounds them.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <string>
 
@@ -14,13 +9,9 @@
 
 namespace metastore::commands {
 
-// What the replies of a transaction may take, and each one of a kLargeReply command in a script.
+// Before state machine 12, further reads of a transaction fail once its replies have this size, and
+// so does a longer reply in a script.
 inline constexpr size_t kMaxWholeReplyBytes = size_t{64} << 20;
-
-// What is left of it for the next reply of a transaction, the earlier ones being that long.
-constexpr size_t RoomBehind(size_t bytes) {
-  return kMaxWholeReplyBytes - std::min(bytes, kMaxWholeReplyBytes);
-}
 
 // Runs a read handler as long as what it adds to *out stays below `limit_bytes` and, with
 // `in_a_moment`, as long as it does not walk over much without a reply. False: it was left, by an
@@ -30,16 +21,13 @@ bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int pr
                 size_t limit_bytes, bool in_a_moment, std::string* out, Status* status,
                 size_t earlier_bytes = 0);
 
-// The reply, or the error, of a read whose reply is made whole: inside a transaction or a script,
-// and in the log. Without any room it is not run; only a kLargeReply command ends where that ends.
-void RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
-              size_t room_bytes, std::string* out);
+// Appends the reply or the error of a read to *out, and returns the error too. `earlier_bytes` is
+// the size of the replies before it in its transaction.
+Status RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
+                size_t earlier_bytes, std::string* out);
 
-// Of a local command that ran without room: its reply, which *out has from `start` on, gives way to
-// an error where it is long. What says OK, or why the command failed, is not.
-void DropLongReply(size_t start, std::string* out);
-
-// RunWhole's error.
-Status ReplyTooLarge();
+// For a local command in a transaction, whose reply is in *out from `start` on. An error replaces a
+// long reply if the transaction's other replies, of `other_bytes`, already fill command-memory.
+void DropLongReply(size_t start, size_t other_bytes, std::string* out);
 
 }  // namespace metastore::commands

@@ -6,6 +6,7 @@
 
 #include "base/dry_run.h"
 #include "base/memory_budget.h"
+#include "base/parse.h"
 #include "base/unwind.h"
 #include "base/work_watch.h"
 #include "commands/core/errors.h"
@@ -13,21 +14,44 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/save_point.h"
 #include "script/heap_loan.h"
+#include "types/script_store.h"
 
 namespace metastore::commands {
 namespace {
 
 constexpr std::string_view kOverBudget = "OOM the command exceeds command-memory (";
 
-Status OverBudget(uint64_t limit_bytes, const std::string& sharing) {
-  return errors::Custom(std::string(kOverBudget) + std::to_string(limit_bytes) + " bytes" +
-                        sharing +
-                        ") and had no effect. Process less data at a time, or raise "
-                        "command-memory on every node");
+Status OverBudget(uint64_t limit_bytes, const std::string& sharing, const std::string& remedy) {
+  return errors::Limit(std::string(kOverBudget) + std::to_string(limit_bytes) + " bytes" + sharing +
+                       ") and had no effect. " + remedy);
 }
 
-Status OverReadPool() {
-  return OverBudget(MemoryBudget::ReadPoolBytes(), ", shared by all running reads");
+// Names a script by its SHA-1 or its function. Keys and values are left out.
+std::string Describe(const CommandSpec& spec, Args args) {
+  std::string name(spec.name);
+  if (!spec.Has(Trait::kCallsScript)) {
+    return EqualsIgnoreCase(args[0], name) ? name : std::string(args[0]) + " " + name;
+  }
+  constexpr size_t kMaxNameBytes = 64;
+  const bool is_named = spec.Has(Trait::kScriptBySha) || spec.Has(Trait::kScriptByName);
+  return name + " " +
+         (is_named ? std::string(args[1].substr(0, kMaxNameBytes))
+                   : types::ToHex(types::ScriptIdOf(args[1])));
+}
+
+std::string Remedy(const CommandSpec& spec, Args args, const MemoryBudget& budget) {
+  return "'" + Describe(spec, args) + "' needs at least " + std::to_string(budget.wanted_bytes()) +
+         " bytes; use CONFIG SET command-memory on every node to admit it";
+}
+
+std::string RetryHint(const EntryBudget& budget) {
+  return budget.unspent() ? ""
+                          : ". Unless those writes are of its transaction, a retry may succeed";
+}
+
+Status OverReadPool(const CommandSpec& spec, Args args, const MemoryBudget& budget) {
+  return OverBudget(MemoryBudget::MostReadBytes(), ", shared by all running reads",
+                    Remedy(spec, args, budget));
 }
 
 // Returns the handler's status, which has no meaning if the budget is exceeded.
@@ -68,7 +92,7 @@ Status RunBudgetedRead(const CommandSpec& spec, ReadContext& context, Args args,
     return spec.handler.read(all...);
   };
   Status status = RunUntilExceeded(read, context, args, reply);
-  if (budget.exceeded()) status = OverReadPool();
+  if (budget.exceeded()) status = OverReadPool(spec, args, budget);
   return status;
 }
 
@@ -78,11 +102,43 @@ Status RunBudgetedLocal(const CommandSpec& spec, server::LocalContext& context, 
   if ((spec.categories & kAclPubsub) != 0) return spec.handler.local(context, args, reply);
   MemoryBudget budget = MemoryBudget::ForRead();
   Status status = RunUntilExceeded(spec.handler.local, context, args, reply);
-  if (budget.exceeded()) status = OverReadPool();
+  if (budget.exceeded()) status = OverReadPool(spec, args, budget);
   return status;
 }
 
 bool IsOverBudget(const Status& status) { return status.message().starts_with(kOverBudget); }
+
+bool IsRefusedByOption(std::string_view line) {
+  return line.find(kOverBudget) != std::string_view::npos ||
+         (line.find("the script was stopped") != std::string_view::npos &&
+          line.find("(script-") != std::string_view::npos);
+}
+
+std::string EntryBudget::Sharing() const {
+  if (unspent()) return "";
+  return ", of which the writes just before it hold " +
+         std::to_string(MemoryBudget::PeakOf(spent_));
+}
+
+Status EntryBudget::RunRead(const CommandSpec& spec, ReadContext& context, Args args,
+                            resp::Writer& reply) const {
+  MemoryBudget budget(limit(), spent_, /*has_two_peaks=*/true);
+  Status status = RunUntilExceeded(spec.handler.read, context, args, reply);
+  if (budget.exceeded())
+    status = OverBudget(limit_bytes_, Sharing(), Remedy(spec, args, budget) + RetryHint(*this));
+  return status;
+}
+
+Status EntryBudget::HoldReply(const CommandSpec& spec, Args args, uint64_t bytes) {
+  MemoryBudget budget(limit(), spent_, /*has_two_peaks=*/true);
+  try {
+    MemoryBudget::Hold(MemoryBudget::kReplyCopies * bytes);
+  } catch (const unwind::MemoryExceeded&) {
+    return OverBudget(limit_bytes_, Sharing(), Remedy(spec, args, budget) + RetryHint(*this));
+  }
+  spent_.held_bytes = budget.charges().held_bytes;
+  return Status::Ok();
+}
 
 Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Args args,
                              resp::Writer& reply) try {
@@ -93,27 +149,32 @@ Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Arg
   if (limit_bytes_ == 0 && owner == nullptr && !context.Has(engine::kStoppableCommands)) {
     return RunWriteHandler(spec, context, args, reply);
   }
-  MemoryBudget budget(limit_bytes_ == 0 ? UINT64_MAX : limit_bytes_ - written_bytes_);
+  const bool is_current = context.Has(engine::kBacklogs);
+  MemoryBudget budget(limit(), spent_, /*has_two_peaks=*/is_current);
   engine::SavePoint save_point(&context.txn());
   Status status;
   {
-    const WorkLimit limit(context.txn());
+    const WorkLimit work_limit(context.txn());
     status =
         RunUntilExceeded(std::bind_front(RunWriteHandler, std::cref(spec)), context, args, reply);
   }
   if (!budget.exceeded()) {
     const std::string_view objection = owner == nullptr ? std::string_view() : owner->Objection();
     if (!objection.empty()) return errors::Custom(objection);
+    if (is_current && status.code() == Code::kLimit) return status;
     WorkWatch::BeforeKeep();
     save_point.Keep();
-    if (limit_bytes_ != 0) written_bytes_ += budget.written_bytes();
+    if (limit_bytes_ != 0) {
+      spent_ = {spent_.held_bytes, budget.charges().written_bytes, budget.charges().stored_bytes};
+    }
     return status;
   }
-  if (written_bytes_ == 0) return OverBudget(limit_bytes_, "");
-  return OverBudget(limit_bytes_, ", of which the writes just before it hold " +
-                                      std::to_string(written_bytes_) + ", so a retry may succeed");
+  if (is_current)
+    return OverBudget(limit_bytes_, Sharing(), Remedy(spec, args, budget) + RetryHint(*this));
+  return OverBudget(limit_bytes_, unspent() ? "" : Sharing() + ", so a retry may succeed",
+                    "Process less data at a time, or raise command-memory on every node");
 } catch (const unwind::CommandStopped& stopped) {
-  return stopped.error;
+  return errors::Limit(stopped.error.message());
 }
 
 }  // namespace metastore::commands

@@ -3,7 +3,10 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
+#include <string_view>
 
+#include "base/memory_budget.h"
 #include "commands/core/command_spec.h"
 
 namespace metastore::commands {
@@ -16,9 +19,12 @@ Status RunBudgetedRead(const CommandSpec& spec, ReadContext& context, Args args,
 Status RunBudgetedLocal(const CommandSpec& spec, server::LocalContext& context, Args args,
                         resp::Writer& reply);
 bool IsOverBudget(const Status& status);
+// Whether an error line reports a command that command-memory, script-memory or script-steps has
+// refused.
+bool IsRefusedByOption(std::string_view line);
 
-// The budget that the write commands of one log entry share. Their writes stay in memory until the
-// entry ends, so each command gets what the earlier ones have left. Apply role.
+// The budget that the commands of one log entry share. Their writes stay in memory until the entry
+// ends, so each command gets what the earlier ones have left. Apply role.
 class EntryBudget {
  public:
   // 0: no limit.
@@ -26,12 +32,26 @@ class EntryBudget {
 
   // A command that exceeds the budget is rolled back.
   Status RunWrite(const CommandSpec& spec, WriteContext& context, Args args, resp::Writer& reply);
-  bool unspent() const { return written_bytes_ == 0; }
-  bool half_spent() const { return written_bytes_ > limit_bytes_ / 2; }
+  // For a read that all replicas run; from state machine 12.
+  Status RunRead(const CommandSpec& spec, ReadContext& context, Args args,
+                 resp::Writer& reply) const;
+  // For the reply of such a read, if it stays in memory until its transaction ends.
+  Status HoldReply(const CommandSpec& spec, Args args, uint64_t bytes);
+  void ReleaseReplies() { spent_.held_bytes = 0; }
+  bool unspent() const { return spent_.written_bytes == 0; }
+  bool half_spent() const { return MemoryBudget::PeakOf(spent_) > limit_bytes_ / 2; }
+  // Whether engine::kMaxEntryWeight applies to the commands.
+  bool limits_weight(const engine::Txn& txn) const {
+    return limit_bytes_ == 0 || txn.machine_version() < engine::kBacklogs;
+  }
 
  private:
+  uint64_t limit() const { return limit_bytes_ == 0 ? UINT64_MAX : limit_bytes_; }
+  // ", of which...", if earlier commands have written something.
+  std::string Sharing() const;
+
   uint64_t limit_bytes_;
-  uint64_t written_bytes_ = 0;
+  MemoryBudget::Charges spent_;
 };
 
 }  // namespace metastore::commands

@@ -48,16 +48,6 @@ inline Result<MultiplePop> ParseMultiplePop(Args args, std::string_view front,
   return pop;
 }
 
-// The elements that one call of HSCAN, SSCAN or ZSCAN returns.
-struct ScanPage {
-  // Charges the memory budget for the copy.
-  void Hold(std::string_view element) {
-    MemoryBudget::HoldElement(element.size());
-    elements.emplace_back(element);
-  }
-  std::vector<std::string> elements;
-};
-
 // Redis ignores the cursor and COUNT for a collection in a compact encoding, and programs rely on
 // getting all of it in one page.
 inline bool IsScannedWhole(const ReadContext& ctx, std::string_view encoding) {
@@ -73,17 +63,11 @@ Status ScanCollection(ReadContext& ctx, Args args, ScanExtra extra, const Find& 
   if (!cursor.ok()) return cursor.status();
   const auto found = find(ctx, args[1]);
   if (!found.ok()) return found.status();
-  ScanPage page;
-  uint64_t next = 0;
-  if (*found) {
-    Result<ScanOptions> options = ParseScanOptions(args.subspan(3), extra);
-    if (!options.ok()) return options.status();
-    next = scan(**found, *cursor, *options, page);
-  }
-  reply.Array(2);
-  reply.Bulk(std::to_string(next));
-  reply.Array(page.elements.size());
-  for (const std::string& element : page.elements) reply.Bulk(element);
+  Result<ScanOptions> options = *found ? ParseScanOptions(args.subspan(3), extra) : ScanOptions();
+  if (!options.ok()) return options.status();
+  ScanPage page(ctx, &*options);
+  const uint64_t next = *found ? scan(**found, *cursor, *options, page) : 0;
+  page.Write(std::to_string(next), reply);
   return Status::Ok();
 }
 
@@ -99,7 +83,7 @@ inline bool DrawOutgrows(const ReadContext& ctx, uint64_t bytes) {
 }
 
 inline Status DrawTooLarge(std::string_view elements) {
-  return errors::Custom("ERR the reply would be too large: ask for fewer " + std::string(elements));
+  return errors::Limit("ERR the reply would be too large: ask for fewer " + std::string(elements));
 }
 
 // The arguments of HRANDFIELD and ZRANDMEMBER. A negative count allows repetitions.

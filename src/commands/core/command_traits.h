@@ -39,6 +39,7 @@ enum class Trait : uint8_t {
   kValuePerKey,  // replies with a value or null for each key
 
   // Scripts.
+  kCallsScript,          // EVAL, FCALL and all their forms
   kScriptBySha,          // args[1] identifies a cached script
   kScriptByName,         // args[1] names a function
   kCachesScripts,        // writes the script cache and no data

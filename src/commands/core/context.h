@@ -93,6 +93,9 @@ class WriteContext {
   }
   bool in_script() const { return in_script_; }
   void set_in_script() { in_script_ = true; }
+  // The command is a read-only script in a transaction that all replicas run.
+  bool read_only() const { return read_only_; }
+  void set_read_only() { read_only_ = true; }
   // As in ReadContext.
   const User* user() const { return user_; }
   void set_user(const User* user) { user_ = user; }
@@ -106,6 +109,7 @@ class WriteContext {
   engine::Txn& txn_;
   int db_;
   bool own_ = false;
+  bool read_only_ = false;
   bool in_script_ = false;
   const User* user_ = nullptr;
   Scripting* scripting_ = nullptr;

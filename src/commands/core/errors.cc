@@ -35,6 +35,7 @@ std::string Line(const Status& status) {
     case Code::kCorruptHyperloglog:
       return "INVALIDOBJ Corrupted HLL object detected";
     case Code::kReply:
+    case Code::kLimit:
       return status.message();
     case Code::kNotFound:
     case Code::kAlreadyExists:
@@ -92,12 +93,14 @@ Status NoRoomForReply() {
 }
 
 Status EntryTooLarge() {
-  return Custom(
+  return Limit(
       "ERR earlier commands in the same log entry have written too much at once; send the command "
       "again");
 }
 
 Status Custom(std::string_view line) { return Status(Code::kReply, std::string(line)); }
+
+Status Limit(std::string_view line) { return Status(Code::kLimit, std::string(line)); }
 
 }  // namespace errors
 }  // namespace metastore::commands

@@ -25,6 +25,9 @@ Status EntryTooLarge();
 Status ReadOnly();                     // the cluster follows a source
 Status SaveInProgress();               // of SAVE and BGSAVE
 Status Custom(std::string_view line);  // whole line, prefix included
+// The same for a limit that Redis does not have. From state machine 12 it undoes the command, and
+// the transaction or script around it.
+Status Limit(std::string_view line);
 }  // namespace errors
 
 }  // namespace metastore::commands

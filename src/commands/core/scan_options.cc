@@ -1,5 +1,6 @@
 #include "commands/core/scan_options.h"
 
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/glob_meter.h"
@@ -53,6 +54,25 @@ Result<ScanOptions> ParseScanOptions(Args args, ScanExtra extra) {
     }
   }
   return options;
+}
+
+void ScanPage::Hold(std::string_view element) {
+  MemoryBudget::HoldElement(element.size());
+  elements.emplace_back(element);
+  if (!ends_early_) return;
+  constexpr uint64_t kFramingBytes = 32;
+  const uint64_t bytes = MemoryBudget::kReplyCopies * (element.size() + kFramingBytes);
+  MemoryBudget::Hold(bytes);
+  reply_charge_bytes_ += bytes;
+  if (MemoryBudget::IsPageFull(2 * reply_charge_bytes_)) options_->count = 1;
+}
+
+void ScanPage::Write(std::string_view cursor, resp::Writer& reply) const {
+  MemoryBudget::Release(reply_charge_bytes_);
+  reply.Array(2);
+  reply.Bulk(cursor);
+  reply.Array(elements.size());
+  for (const std::string& element : elements) reply.Bulk(element);
 }
 
 }  // namespace metastore::commands

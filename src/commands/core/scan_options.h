@@ -3,7 +3,9 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 #include "commands/core/context.h"
@@ -28,5 +30,26 @@ enum class ScanExtra : uint8_t { kNone, kType, kNovalues, kNoscores };
 
 // `args` are the options alone. kSyntax, kNotInteger.
 Result<ScanOptions> ParseScanOptions(Args args, ScanExtra extra);
+
+// The elements that one call of a scan returns. COUNT is only a hint, so from state machine 12 the
+// page ends early where the memory budget would not hold it.
+class ScanPage {
+ public:
+  // The scan must read `options->count` after each element, because Hold may lower it.
+  ScanPage(const ReadContext& ctx, ScanOptions* options)
+      : options_(options), ends_early_(ctx.Has(engine::kBacklogs)) {}
+
+  // Charges the memory budget for the copy.
+  void Hold(std::string_view element);
+  // Writes the whole reply.
+  void Write(std::string_view cursor, resp::Writer& reply) const;
+
+  std::vector<std::string> elements;
+
+ private:
+  ScanOptions* const options_;
+  const bool ends_early_;
+  uint64_t reply_charge_bytes_ = 0;  // held in advance
+};
 
 }  // namespace metastore::commands

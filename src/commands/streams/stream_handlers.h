@@ -7,12 +7,23 @@
 #include <string_view>
 #include <vector>
 
+#include "base/memory_budget.h"
 #include "base/status.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/context.h"
 #include "types/stream.h"
 
 namespace metastore::commands {
+
+// From state machine 12, XREADGROUP and XAUTOCLAIM deliver fewer entries than asked for where the
+// memory budget would not hold more. The client gets the rest with its next call.
+inline bool IsPageFull(const engine::View& view, size_t entries, size_t reply_bytes) {
+  // For the framing of an entry and for its rows in the pending list. A constant of the state
+  // machine.
+  constexpr uint64_t kEntryBytes = 768;
+  return view.machine_version() >= engine::kBacklogs &&
+         MemoryBudget::IsPageFull(kEntryBytes * entries + MemoryBudget::kReplyCopies * reply_bytes);
+}
 
 // stream_read_commands.cc
 Status XRange(ReadContext& ctx, Args args, bool reverse, resp::Writer& reply);

@@ -390,7 +390,8 @@ Status XAutoClaim(WriteContext& ctx, Args args, resp::Writer& reply) {
   std::string entries;
   resp::Writer entries_reply(&entries, reply.protocol());
   const auto visit = [&](StreamId id, const PendingEntry& pending) {
-    if (attempts == 0 || left == 0) {
+    if (attempts == 0 || left == 0 ||
+        IsPageFull(ctx.txn(), gone.size() + claimed.size(), entries.size())) {
       next = id;
       return false;
     }

@@ -176,10 +176,14 @@ void ReadHistory(WritableStream& stream, WritableGroup& group, uint64_t consumer
                           [&](StreamId id, const PendingEntry& pending) {
                             MemoryBudget::HoldElement(0);
                             history.emplace_back(id, pending);
-                            return history.size() != count;
+                            return history.size() != count &&
+                                   !IsPageFull(stream.view(), history.size(), 0);
                           });
-  reply.Array(history.size());
+  const size_t position = reply.Position();
+  size_t replied = 0;
   for (const auto& [id, pending] : history) {
+    if (IsPageFull(stream.view(), replied, reply.out()->size() - position)) break;
+    ++replied;
     const bool there = stream.Get(id, [&, id = id](StreamId, StreamFields fields) {
       ReplyEntry(id, fields, reply);
       return true;
@@ -193,6 +197,7 @@ void ReadHistory(WritableStream& stream, WritableGroup& group, uint64_t consumer
       reply.NullArray();
     }
   }
+  reply.ArrayAt(position, replied);
 }
 
 void Claim(WritableStream& stream, WritableGroup& group, uint64_t consumer,
@@ -221,7 +226,8 @@ void ReadNew(WritableStream& stream, WritableGroup& group, uint64_t consumer,
     stream.ForEach(after, types::kMaxStreamId, [&](StreamId id, StreamFields fields) {
       options.min_idle_ms ? ReplyEntry(id, fields, 0, 0, reply) : ReplyEntry(id, fields, reply);
       ids.push_back(id);
-      return ids.size() != count;
+      return ids.size() != count &&
+             !IsPageFull(stream.view(), ids.size(), reply.out()->size() - position);
     });
   }
   reply.ArrayAt(position, claimable.size() + ids.size());
@@ -323,6 +329,9 @@ Status XRead(ReadContext& ctx, Args args, resp::Writer& reply) {
 }
 
 Status XReadGroup(WriteContext& ctx, Args args, resp::Writer& reply) {
+  // The reply has no cursor that would tell a script that entries are left.
+  std::optional<MemoryBudget::WholePages> whole_pages;
+  if (ctx.in_script()) whole_pages.emplace();
   Result<ReadOptions> options =
       ParseRead(ctx.txn().machine_version() >= engine::kCurrentRedis, args, true);
   if (!options.ok()) return options.status();

@@ -18,13 +18,14 @@
 
 namespace metastore::engine {
 
-// What the commands of one entry may write before the next ones are refused: memory holds it three
-// times until it is committed. A constant of the state machine.
+// What the commands of one entry may write before the next ones are refused. From state machine 12
+// it applies only to entries without a memory budget. A constant of the state machine.
 inline constexpr uint64_t kMaxEntryWeight = uint64_t{1} << 30;
 
 class EntryWeight {
  public:
   static constexpr uint64_t kWriteBytes = 64;  // beside key and value
+  static constexpr size_t kLargeBytes = 2 << 10;
 
   void Begin() {
     bytes_ = 0;
@@ -76,8 +77,6 @@ class EntryWeight {
   }
 
  private:
-  static constexpr size_t kLargeBytes = 2 << 10;
-
   using Key = std::pair<Family, std::string_view>;
   using OwnKey = std::pair<Family, std::string>;
   // They let a Key look up an OwnKey.

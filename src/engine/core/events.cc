@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "base/algorithms/crc16.h"
 #include "base/coding.h"
 
 namespace metastore::engine {
@@ -79,6 +80,10 @@ void Events::Replaced() {
 
 void Events::NotifyClients(uint32_t classes, std::string_view event, int db, std::string_view key) {
   vacated_ = false;
+  if (notified_slots_) {
+    const int slot = KeySlot(key);
+    if (slot < notified_slots_->first || slot >= notified_slots_->second) return;
+  }
   const std::string number = std::to_string(db);
   if ((classes & kNotifyKeyspace) != 0) {
     AddMessage(EventKind::kMessage, "__keyspace@" + number + "__:" + std::string(key), event);

@@ -10,6 +10,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -63,6 +64,8 @@ class Interest {
   void SetNotifyClasses(uint32_t classes) {
     notify_classes_.store(classes, std::memory_order_relaxed);
   }
+  // Whether keyspace notifications are limited to the slots that this node announces.
+  std::atomic<bool> notifies_own_slots{false};
 
   // Counts the changes of who the users are and what they may do. Whoever has been answered, or
   // has seen a View, after such a change finds it counted.
@@ -265,6 +268,9 @@ class Events {
     return interest_ != nullptr && interest_->messages() &&
            (interest_->notify_classes() & notify_class) != 0;
   }
+  // Keys outside the hash slots [first, end) get no notifications.
+  void NotifyOnlySlots(int first, int end) { notified_slots_ = {first, end}; }
+  void NotifyAllSlots() { notified_slots_.reset(); }
   // A key comes to be. In Redis one that is replaced does not, so who deletes a key only to write
   // another value says so with Vacated.
   void NotifyNew(int db, std::string_view key) {
@@ -358,6 +364,7 @@ class Events {
   Origin origin_;
   Origin overflowed_reader_;
   std::shared_ptr<CommitEvents> gathered_;
+  std::optional<std::pair<int, int>> notified_slots_;
   bool vacated_ = false;
   int vacated_db_ = 0;
   std::string vacated_key_;

@@ -64,6 +64,8 @@ inline constexpr uint8_t kEqualRoutes = 12;
 inline constexpr uint8_t kPackedRenewals = kEqualRoutes;
 // Floats with over 5,119 bytes, and weights of SORT with a zero byte, are refused as in Redis.
 inline constexpr uint8_t kStrictNumbers = kEqualRoutes;
+// A limit undoes the whole transaction or script, and memory is charged as it is really used.
+inline constexpr uint8_t kBacklogs = kEqualRoutes;
 inline constexpr uint8_t kMachineVersion = kEqualRoutes;
 
 // No release wrote versions 4 to 8, and this binary cannot compute them.

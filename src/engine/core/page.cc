@@ -355,9 +355,9 @@ PageRef View::GetPage(const PageId& id) const {
 size_t Txn::EditPage(const PageId& id, const PageEdit& edit) {
   // Branches are few, so a change of a count rarely adds a page to the commit.
   const bool counts = edit.kind == PageEdit::kAddRows || edit.kind == PageEdit::kSubtractRows;
-  const uint64_t weight_before = weight_.bytes();
-  weight_.Add(counts ? 8 : EntryWeight::kWriteBytes + edit.data.size());
-  MemoryBudget::Write(weight_before, weight_.bytes());
+  const uint64_t weight = counts ? 8 : EntryWeight::kWriteBytes + edit.data.size();
+  weight_.Add(weight);
+  MemoryBudget::EditPage(weight, id.Hash(), edit.data.size(), counts);
   if (!counts) meter_.Move(edit.data.size());
   digest_.Edit(id.Hash(), edit.kind, edit.index, edit.amount, edit.data);
   return StoreEdit(id, edit);

@@ -9,6 +9,8 @@ namespace {
 
 constexpr size_t kMaxKeptChanges = 1 << 15;
 constexpr size_t kMaxKeptBranchBytes = 8 << 10;
+// A page whose edits are this many times its size stays decoded.
+constexpr size_t kMaxReplayedShare = 4;
 
 }  // namespace
 
@@ -84,6 +86,7 @@ size_t PageWrites::Edit(const PageId& id, const PageEdit& edit) {
     Decode(&change);
   } else {
     CHECK(change.decoded.page->Apply(edit));
+    decoded_bytes_ += edit.data.size();
   }
   return change.page_bytes = static_cast<uint32_t>(change.decoded.page->bytes());
 }
@@ -109,8 +112,10 @@ void PageWrites::DropDecoded() {
   for (const size_t position : decoded_) {
     if (position >= changes_.size()) continue;  // rolled back
     Change& change = changes_[position];
-    if (change.decoded.page != nullptr && 2 * change.edits.size() < change.decoded.page->bytes()) {
+    if (change.decoded.page != nullptr &&
+        change.edits.size() < kMaxReplayedShare * change.decoded.page->bytes()) {
       change.decoded.page.reset();
+      change.edits.shrink_to_fit();
     }
   }
   decoded_.clear();

@@ -24,7 +24,7 @@ namespace metastore::engine {
 
 class PageWrites {
  public:
-  // Decoded pages beyond this size are dropped, unless their edits are about as large.
+  // Decoded pages beyond this size are dropped, unless their edits are much larger than they are.
   static constexpr size_t kMaxDecodedBytes = 16 << 20;
 
   // With a `base`, it reads that instead of a store, and must never be sealed.

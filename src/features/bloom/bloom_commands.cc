@@ -46,8 +46,8 @@ Status InvalidCursor() { return Custom("ERR the cursor must be an integer"); }
 Status CheckProbes(uint64_t probes, size_t items) {
   const uint64_t limit = std::min(kBaseProbes + kProbesPerItem * items, kMaxProbesPerCommand);
   if (probes <= limit) return Status::Ok();
-  return Custom("ERR the command would probe more than " + std::to_string(limit) +
-                " bits and had no effect. Send fewer items at a time");
+  return commands::errors::Limit("ERR the command would probe more than " + std::to_string(limit) +
+                                 " bits and had no effect. Send fewer items at a time");
 }
 
 Status Refusal(const Status& shape_status) {
@@ -55,7 +55,7 @@ Status Refusal(const Status& shape_status) {
     return Custom("ERR the first chunk is damaged: it describes a Bloom filter with " +
                   shape_status.message());
   }
-  return Custom("ERR cannot create a Bloom filter with " + shape_status.message());
+  return commands::errors::Limit("ERR cannot create a Bloom filter with " + shape_status.message());
 }
 
 Status ParseErrorRate(std::string_view text, Parameters* parameters) {
@@ -194,6 +194,7 @@ Status AddItems(WriteContext& ctx, std::string_view key, const Insertion& insert
     if (is_new.ok()) added.push_back(*is_new);
     full = is_new.status();
   }
+  if (full.code() == Code::kLimit && ctx.Has(engine::kBacklogs)) return full;
   filter->Save();
   save_point.Keep();
   reply.Array(added.size() + (full.ok() ? 0 : 1));

@@ -134,8 +134,8 @@ Status WritableFilter::Grow() {
   if (!shape_.scaling()) return commands::errors::Custom("ERR non scaling filter is full");
   Shape grown = shape_;
   if (const Status status = grown.Grow(); !status.ok()) {
-    return commands::errors::Custom("ERR the filter is full: another layer would give it " +
-                                    status.message());
+    return commands::errors::Limit("ERR the filter is full: another layer would give it " +
+                                   status.message());
   }
   Reshape(std::move(grown));
   return Status::Ok();

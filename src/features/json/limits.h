@@ -39,7 +39,9 @@ inline constexpr uint64_t kMaxSteps = 150'000'000;
 
 inline Status Error(std::string line) { return {Code::kReply, std::move(line)}; }
 inline Status TooDeep() { return Error("ERR recursion limit exceeded"); }
-inline Status TooLarge() { return Error("ERR the JSON document would exceed the limit of 64 MB"); }
+// For a limit that Redis does not have; see commands::errors::Limit.
+inline Status Limit(std::string line) { return {Code::kLimit, std::move(line)}; }
+inline Status TooLarge() { return Limit("ERR the JSON document would exceed the limit of 64 MB"); }
 
 // Any access to a document can reach a limit, so these are thrown.
 using unwind::LimitReached;
@@ -104,7 +106,7 @@ class Work {
   }
   [[noreturn, gnu::noinline]] void Refuse() const {
     throw LimitReached{
-        Error("ERR the JSON command exceeds the limit of " + std::to_string(max_steps_) +
+        Limit("ERR the JSON command exceeds the limit of " + std::to_string(max_steps_) +
               " steps and had no effect. Use a more specific path or a smaller value")};
   }
 

@@ -224,7 +224,7 @@ std::vector<Location> Locate(const Path& path, const Value& root) {
   Location location;
   const VisitMatch keep = [&](const Value& /*match*/) {
     if (locations.size() == kMaxWrittenMatches) {
-      throw LimitReached{Error("ERR a JSON write may have at most 1000000 matches")};
+      throw LimitReached{Limit("ERR a JSON write may have at most 1000000 matches")};
     }
     root.work()->Charge(Work::kSortSteps, location.bytes());
     MemoryBudget::HoldElement(location.bytes());

@@ -397,7 +397,7 @@ Status Canonicalizer::Failure() const {
 }  // namespace
 
 Result<Text> ParseText(std::string_view text, Work* work) {
-  if (text.size() > kMaxInputBytes) return Error("ERR the JSON text exceeds the limit of 128 MB");
+  if (text.size() > kMaxInputBytes) return Limit("ERR the JSON text exceeds the limit of 128 MB");
   work->Charge(Work::kMatchSteps + text.size() / 2);
   // For two buffers and the list of members.
   MemoryBudget::Require(3 * text.size());

@@ -246,7 +246,7 @@ uint64_t BytesOf(const std::vector<Segment>& segments) {
 }  // namespace
 
 Result<Path> Path::Parse(std::string_view text, Work* work) {
-  if (text.size() > kMaxPathBytes) return Error("ERR the JSON path exceeds the limit of 64 KB");
+  if (text.size() > kMaxPathBytes) return Limit("ERR the JSON path exceeds the limit of 64 KB");
   if (!IsUtf8(text)) return Error("ERR the JSON path is not valid UTF-8");
   Work unlimited(nullptr, UINT64_MAX);
   return PathParser(text, work != nullptr ? work : &unlimited).Run();

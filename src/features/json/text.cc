@@ -158,7 +158,7 @@ std::string LayOut(std::string_view text, const Layout& layout, Work* work) {
 
 void RequireReplyBytes(uint64_t bytes) {
   if (bytes > kMaxReplyBytes) {
-    throw LimitReached{Error("ERR the JSON reply would exceed the limit of 256 MB")};
+    throw LimitReached{Limit("ERR the JSON reply would exceed the limit of 256 MB")};
   }
   MemoryBudget::Require(bytes);
 }

@@ -23,6 +23,11 @@ template <class... Values>
 Status Refusal(fmt::format_string<Values...> format, Values&&... values) {
   return commands::errors::Custom(fmt::format(format, std::forward<Values>(values)...));
 }
+// The same for a limit that Redis does not have.
+template <class... Values>
+Status OverLimit(fmt::format_string<Values...> format, Values&&... values) {
+  return commands::errors::Limit(fmt::format(format, std::forward<Values>(values)...));
+}
 
 class Arguments {
  public:

@@ -49,13 +49,13 @@ void ChargeReloading(const engine::View& view, const std::vector<Index>& indexes
 Status CheckRoomFor(const engine::View& view, const Index& added) {
   std::vector<Index> indexes = AllIndexes(view);
   if (indexes.size() >= kMaxIndexes) {
-    return Refusal("ERR there are already {} indexes, which is the limit", kMaxIndexes);
+    return OverLimit("ERR there are already {} indexes, which is the limit", kMaxIndexes);
   }
   indexes.push_back(added);
   ChargeReloading(view, indexes);
   if (LargestOverlap(indexes) <= kMaxIndexesOfKey) return Status::Ok();
-  return Refusal("ERR at most {} indexes may cover the same key. Use a more specific PREFIX",
-                 kMaxIndexesOfKey);
+  return OverLimit("ERR at most {} indexes may cover the same key. Use a more specific PREFIX",
+                   kMaxIndexesOfKey);
 }
 
 bool HasOtherShards(const engine::View& view) {
@@ -73,7 +73,7 @@ Status FtCreate(WriteContext& ctx, Args args, resp::Writer& reply) {
   }
   const std::string_view name = args[1];
   if (name.size() > kMaxIndexNameBytes) {
-    return Refusal("ERR the name of an index is limited to {} bytes", kMaxIndexNameBytes);
+    return OverLimit("ERR the name of an index is limited to {} bytes", kMaxIndexNameBytes);
   }
   if (ResolveIndex(ctx.txn(), name)) return Refusal("Index already exists");
   Result<Definition> definition = Definition::Parse(args.subspan(2), RuleSetForIndex(ctx.txn()));
@@ -128,13 +128,13 @@ Status FtAliasUpdate(WriteContext& ctx, Args args, resp::Writer& reply) {
   const Result<Index> index = OpenIndex(txn, ctx.user(), args, args[2]);
   if (!index.ok()) return index.status();
   if (args[1].size() > kMaxIndexNameBytes) {
-    return Refusal("ERR an alias is limited to {} bytes", kMaxIndexNameBytes);
+    return OverLimit("ERR an alias is limited to {} bytes", kMaxIndexNameBytes);
   }
   if (FindIndex(txn, args[1])) return Refusal("ERR an index is named {} already", Quoted(args[1]));
   if (FindAlias(txn, args[1])) {
     RETURN_IF_ERROR(MayChangeAlias(ctx, args));
   } else if (AllAliases(txn).size() >= kMaxAliases) {
-    return Refusal("ERR there are already {} aliases, which is the limit", kMaxAliases);
+    return OverLimit("ERR there are already {} aliases, which is the limit", kMaxAliases);
   }
   SetAlias(txn, args[1], index->name);
   reply.Ok();
@@ -210,7 +210,7 @@ Status FtSearch(ReadContext& ctx, Args args, resp::Writer& reply) {
   const Result<Matches> matches = Ask(ctx, *index, options->request, reply);
   if (!matches.ok()) return matches.status();
   if (matches->page.size() * options->returned.size() > kMaxReturnedValues) {
-    return Refusal("ERR RETURN is limited to {} values. Use a smaller LIMIT", kMaxReturnedValues);
+    return OverLimit("ERR RETURN is limited to {} values. Use a smaller LIMIT", kMaxReturnedValues);
   }
   WriteMatches(ctx, index->definition, *options, *matches, reply);
   return Status::Ok();

@@ -177,7 +177,7 @@ Status TakeField(Arguments& args, Definition* definition) {
 Status TakeFields(Arguments& args, Definition* definition) {
   do {
     if (definition->fields.size() == kMaxFields) {
-      return Refusal("ERR an index is limited to {} fields", kMaxFields);
+      return OverLimit("ERR an index is limited to {} fields", kMaxFields);
     }
     RETURN_IF_ERROR(TakeField(args, definition));
   } while (!args.empty());
@@ -190,7 +190,7 @@ Status TakeFields(Arguments& args, Definition* definition) {
 Status CheckSize(size_t bytes, commands::Args words) {
   for (const std::string_view word : words) bytes += word.size() + 1;
   if (bytes <= kMaxDefinitionBytes) return Status::Ok();
-  return Refusal("ERR the definition of an index is limited to {} bytes", kMaxDefinitionBytes);
+  return OverLimit("ERR the definition of an index is limited to {} bytes", kMaxDefinitionBytes);
 }
 
 }  // namespace

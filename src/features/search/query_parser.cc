@@ -107,7 +107,7 @@ class QueryParser : private QueryScanner {
 
   Result<Condition> Nested() {
     if (depth_ == kMaxQueryDepth) {
-      return Error(fmt::format("a query is limited to {} levels of nesting", kMaxQueryDepth));
+      return LimitError(fmt::format("a query is limited to {} levels of nesting", kMaxQueryDepth));
     }
     ++depth_;
     Result<Condition> operand = Operand();
@@ -273,8 +273,9 @@ class QueryParser : private QueryScanner {
       MemoryBudget::HoldElement(2 * tag.size());
       const bool has_end = Skip("*");
       if (is_full_ && (has_start || has_end) && tag.size() > kMaxTagBytes) {
-        return ErrorAt(subject.offset,
-                       fmt::format("a part of a tag is limited to {} bytes", kMaxTagBytes));
+        const std::string what =
+            fmt::format("a part of a tag is limited to {} bytes", kMaxTagBytes);
+        return OverLimit("{}", ErrorAt(subject.offset, what).message());
       }
       if (!has_start) {
         intervals.push_back(has_end ? Interval::OfTagsWithPrefix(field, tag)

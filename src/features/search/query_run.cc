@@ -50,7 +50,7 @@ Status QueryRun::OverLimit(std::optional<uint64_t> build_cursor) const {
     return Refusal("TRYAGAIN the index {} is still being built ({} % done)", Quoted(index_.name),
                    ScanProgress(*build_cursor) * 100 / kWholeScan);
   }
-  return Refusal(
+  return search::OverLimit(
       "ERR the query would test more than {} documents or take more than {} steps. Add a more "
       "selective condition",
       request_.limits.candidates, request_.limits.steps);

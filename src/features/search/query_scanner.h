@@ -10,7 +10,7 @@
 namespace metastore::search {
 
 inline Status QueryTooLong() {
-  return Refusal("ERR a query, with its parameters, is limited to {} bytes", kMaxQueryBytes);
+  return OverLimit("ERR a query, with its parameters, is limited to {} bytes", kMaxQueryBytes);
 }
 
 class QueryScanner {
@@ -30,6 +30,7 @@ class QueryScanner {
                    Quoted(text_.substr(offset, 16)), what);
   }
   Status Error(std::string_view what) const { return ErrorAt(at_, what); }
+  Status LimitError(std::string_view what) const { return OverLimit("{}", Error(what).message()); }
 
   // These three pass white space first.
   bool AtEnd() {
@@ -117,7 +118,7 @@ class QueryScanner {
 
   Status CountTerm() {
     if (++terms_ <= kMaxQueryTerms) return Status::Ok();
-    return Error(fmt::format("a query is limited to {} tags and ranges", kMaxQueryTerms));
+    return LimitError(fmt::format("a query is limited to {} tags and ranges", kMaxQueryTerms));
   }
 
  protected:

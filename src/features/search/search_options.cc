@@ -125,7 +125,7 @@ class OptionParser {
     const std::optional<size_t> field = definition_.FindField(identifier);
     returned_bytes_ += field ? definition_.fields[*field].identifier.size() : identifier.size();
     if (returned_bytes_ > kMaxQueryBytes) {
-      return Refusal("ERR the fields of RETURN are limited to {} bytes", kMaxQueryBytes);
+      return OverLimit("ERR the fields of RETURN are limited to {} bytes", kMaxQueryBytes);
     }
     Result<Returned> returned = Returned::Of(definition_, name, identifier);
     if (!returned.ok()) return returned.status();
@@ -150,7 +150,7 @@ class OptionParser {
 
   Status TakeFilter() {
     if (conditions_.size() == kMaxFilters) {
-      return Refusal("ERR FT.SEARCH is limited to {} filters", kMaxFilters);
+      return OverLimit("ERR FT.SEARCH is limited to {} filters", kMaxFilters);
     }
     std::string_view field, min, max;
     for (std::string_view* word : {&field, &min, &max}) RETURN_IF_ERROR(args_.Take(word));

@@ -245,7 +245,7 @@ Result<Matches> FindMatches(const engine::View& view, const Index& index,
   if (request.query.has_content() ||
       (sort_by && index.definition.fields[sort_by->field].is_sorted_by_content())) {
     if (!view.in_apply()) return FindContentMatches(view, index, request, step);
-    return Refusal(
+    return OverLimit(
         "ERR a query with words or vectors cannot run in a transaction or script that may write. "
         "Send it by itself, or use EVAL_RO");
   }

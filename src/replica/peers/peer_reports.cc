@@ -166,6 +166,8 @@ std::optional<raft::NodeId> PeerReports::OnTurn(const raft::Node& node, bool dis
   const bool is_due = now_ns - last_report_ns_ >= kReportIntervalNs;
   std::optional<raft::NodeId> successor;
   if (is_due) successor = TellDisk(node, disk_nearly_full, now_ns);
+  if (std::exchange(has_new_budget_, false))
+    SendToAll(node, wire::FrameType::kDiskState, MakeReport(disk_nearly_full));
   ReportNewNames(node, disk_nearly_full, now_ns);
   ForgetWhoLeft(node.membership());
   SendDigests(node);

@@ -71,6 +71,11 @@ class PeerReports {
                                   const std::vector<raft::NodeId>& behind = {});
   // As of the last Copies. A follower that has not heard them from its leader names all members.
   const std::vector<raft::NodeId>& behind() const { return behind_; }
+  // The peers hear of it in the next turn.
+  void SetCommandMemoryBytes(uint64_t bytes) {
+    options_.command_memory_bytes = bytes;
+    has_new_budget_ = true;
+  }
   // For the next reports. Returns the length of a round (pace.h).
   int64_t SetOwnPace(int64_t sync_ns, bool active);
 
@@ -99,7 +104,8 @@ class PeerReports {
 
   const Clock* const clock_;
   const Send send_;
-  const PeerReportsOptions options_;
+  PeerReportsOptions options_;
+  bool has_new_budget_ = false;
   int64_t last_early_report_ns_ = 0;
   int64_t last_report_ns_ = 0;
   DiskReports disk_reports_;

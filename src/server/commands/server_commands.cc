@@ -22,6 +22,7 @@
 #include "commands/debug_replies.h"
 #include "commands/script_locals.h"
 #include "config/config.h"
+#include "config/memory_total.h"
 #include "machine/shards/published.h"
 #include "replica/catch_up.h"
 #include "server/commands/admin_commands.h"
@@ -60,6 +61,12 @@ Status Error(std::string_view line) { return errors::Custom(line); }
 
 // A mistyped size must not get a running node killed. Shrinking is always allowed.
 Status CheckCacheSizes(const Settings& before, const Settings& now) {
+  if (now.command_memory_bytes > before.command_memory_bytes &&
+      static_cast<uint64_t>(now.command_memory_bytes) > MemoryLimit()) {
+    return SetError("command-memory",
+                    "it would exceed the " + std::to_string(MemoryLimit()) +
+                        " bytes that this process may use; give the node more memory");
+  }
   const char* grown = nullptr;
   if (now.block_cache_bytes > before.block_cache_bytes) grown = "block-cache";
   if (now.record_cache_bytes > before.record_cache_bytes) grown = "record-cache";
@@ -83,6 +90,9 @@ replica::OptionChanges ReplicaChanges(const Settings& before, const Settings& no
                                                    .slow_ns = limits.slow_ns,
                                                    .large_reply_bytes = limits.large_reply_bytes};
   changes.script_limits = limits.script;
+  if (before.command_memory_bytes != now.command_memory_bytes) {
+    changes.command_memory_bytes = static_cast<uint64_t>(now.command_memory_bytes);
+  }
   if (now.block_cache_bytes != before.block_cache_bytes ||
       now.record_cache_bytes != before.record_cache_bytes ||
       now.page_cache_bytes != before.page_cache_bytes) {
@@ -638,6 +648,7 @@ void PutOptionsInForce(Server& server, const Settings& before, const Settings& n
   const Limits limits = LimitsOf(now);
   server.SetLimits(limits);
   if (before.log_level != now.log_level) CHECK_OK(log::SetLevel(now.log_level));
+  if (before.command_memory_bytes != now.command_memory_bytes) SetCommandMemory(now);
   server.replica().ChangeOptions(ReplicaChanges(before, now, limits));
 }
 

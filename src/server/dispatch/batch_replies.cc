@@ -25,11 +25,9 @@ OutputBuffer WithSpilledParts(const replica::BatchReply& batch, std::string_view
   while (!rest.empty()) {
     const std::string_view value =
         has_elements ? resp::TakeEncoded(&rest) : std::exchange(rest, {});
-    if (std::shared_ptr<const SpilledBytes> spilled = replica::FindSpilled(batch, value)) {
-      parts.Append(std::move(spilled));
-    } else {
-      parts.Append(value);
-    }
+    const auto spilled = replica::FindSpilled(batch, value);
+    for (const std::shared_ptr<const SpilledBytes>& part : spilled) parts.Append(part);
+    if (spilled.empty()) parts.Append(value);
   }
   return parts;
 }

@@ -138,6 +138,7 @@ class Dispatcher {
   size_t outstanding() const { return batches_.commands() + reads_.commands(); }
   size_t streams() const { return reads_.streams().size(); }
   uint64_t inflight_bytes() const { return batches_.counted_bytes() + reads_.counted_bytes(); }
+  uint64_t tracking_bytes() const { return tracking_.bytes(); }
   const Limits& limits() const { return limits_; }
   Server& server() { return *server_; }
   LoopStats& stats() { return *stats_; }
@@ -190,7 +191,6 @@ class Dispatcher {
   void RunLocal(Session* session, const Command* command, commands::Args args);
   void AddToBatch(Session* session, const Command* command, commands::Args args, bool read,
                   bool track, IdleWrites::Signature signature = IdleWrites::kNeverIdle);
-  void AddToBatch(Session* session, const Command* exec, Transaction* transaction, bool track);
   // Notes the command's keys in the target while the key profile is active.
   void Profile(const Command& command, commands::Args args, Batches::Target* target);
   // To the clients in MONITOR mode.

@@ -44,7 +44,7 @@ constexpr engine::Origin kThisLoop = {.lane = 0};
 struct Executor::Unfinished {
   // Takes the reply of the local command that begins at `start` in `joined`.
   void EndLocal(size_t start) {
-    if (commands::RoomBehind(start + rest.size()) == 0) commands::DropLongReply(start, &joined);
+    commands::DropLongReply(start, start + rest.size(), &joined);
     ++next;
   }
 
@@ -172,7 +172,7 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
     if (results && IsTry(*read.session, read.slot) && commands::FoundNothing(results->replies)) {
       results.reset();
     }
-    if (results && read.track) tracking_->OnMissedEvents();
+    if (results && read.track) tracking_->OnReadEnded(read.session);
   }
   misses_are_told_ = results.has_value();
   const bool from_job = results.has_value();
@@ -298,8 +298,9 @@ ReadResults Executor::RunQueuedReads(const engine::View& view, const QueuedRead&
     context.set_user(exec.session->restricted_user());
     const int64_t start_ns = server_->clock().BootNs();
     ReadForEffects(context, *queued.command->spec, queued.args, *limits_);
-    commands::RunWhole(*queued.command->spec, context, queued.args, exec.protocol,
-                       commands::RoomBehind(replies.size()), &replies);
+    results.over_budget = commands::IsOverBudget(commands::RunWhole(
+        *queued.command->spec, context, queued.args, exec.protocol, replies.size(), &replies));
+    if (results.over_budget) break;
     results.ends.push_back({replies.size(), server_->clock().BootNs() - start_ns});
   }
   return results;
@@ -317,6 +318,7 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, const Queue
     TakeTrace(view, &results);
     if (MoveToJob(exec, {}, cold)) return Outcome::kInJob;
   }
+  if (results.over_budget) return Outcome::kNeedsLog;
   if (results.met_overdue && !time_is_logged) return Outcome::kMetOverdue;
   EndTrace(exec, results);
 
@@ -327,6 +329,7 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, const Queue
   }
   const size_t begin = out->size();
   resp::Writer(out, exec.protocol).Array(transaction->size());
+  out->reserve(out->size() + results.replies.size());
   LocalContext local = NewContext(exec.session);
   local.set_in_transaction();
   std::shared_ptr<Unfinished> later;  // set from the first command that answers later
@@ -337,7 +340,6 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, const Queue
     const Transaction::Queued queued = transaction->at(i);
     const Command& command = *queued.command;
     const size_t start = out->size();
-    const size_t room_bytes = commands::RoomBehind(start - begin);
     if (!queued.in_log()) {
       if (later != nullptr) continue;
       RunHere(&local, queued, out);
@@ -345,18 +347,13 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, const Queue
         later = std::make_shared<Unfinished>();
         later->next = i;
         split = start;
-      } else if (room_bytes == 0) {
-        commands::DropLongReply(start, out);
+      } else {
+        commands::DropLongReply(start, start - begin, out);
       }
       continue;
     }
     if (exec.track) tracking_->Remember(exec.session, *command.spec, queued.args);
-    if (room_bytes > 0) {
-      out->append(results.replies, taken, end->at - taken);
-    } else {
-      resp::Writer writer(out, exec.protocol);
-      commands::WriteError(commands::ReplyTooLarge(), writer);
-    }
+    out->append(results.replies, taken, end->at - taken);
     Count(*exec.session, command, queued.args, std::string_view(*out).substr(start), end->ns);
     NotifyMisses(view, queued.db, command, queued.args);
     taken = (end++)->at;
@@ -374,6 +371,22 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, const Queue
   out->resize(begin);
   Suspend(&local, later);
   return Outcome::kLater;
+}
+
+void Executor::SubmitTransaction(Batches::Target target) {
+  Session* session = target.session;
+  Transaction* transaction = session->transaction.get();
+  transaction->ExecuteAt(target.slot);
+  for (size_t i = 0; i < transaction->size(); ++i) {
+    const Transaction::Queued queued = transaction->at(i);
+    if (!queued.in_log()) continue;
+    target.queued.push_back({queued.command, static_cast<uint32_t>(queued.args.size())});
+  }
+  batches_->Add(*transaction, std::move(target));
+  if (transaction->locals() > 0 || transaction->changes_users()) {
+    session->waits_for = Session::WaitsFor::kLog;
+  }
+  if (transaction->locals() == 0) transactions_->End(session);
 }
 
 void Executor::FinishTransaction(Session* session, std::string_view replies, Done done) {
@@ -421,6 +434,7 @@ void Executor::Suspend(LocalContext* context, const std::shared_ptr<Unfinished>&
 }
 
 bool Executor::MoveToJob(const QueuedRead& read, Args args, bool cold) {
+  if (read.track && (cold || slice_.expired())) tracking_->OnReadLeaves(read.session);
   if (slice_.expired()) {
     jobs_.StartSlow(read, args, {slice_.name(), slice_.is_function()});
   } else if (cold) {

@@ -62,6 +62,7 @@ class Executor {
     kMetOverdue,  // see View::TakeMetOverdue; never if `time_is_logged`
     kInJob,       // it continues as Session::job; run it again when that is done
     kLater,       // EXEC waits for a local command, and then fills its slot and counts itself
+    kNeedsLog,    // EXEC's replies do not fit in memory, and only apply can write them to disk
   };
   // The same for a read, also for EXEC. Unless kReplied, *out is as it was.
   Outcome Run(const engine::View& view, const QueuedRead& read, commands::Args args,
@@ -88,6 +89,8 @@ class Executor {
   // Adds what scripts have called to the statistics.
   void CountCalls(const std::vector<commands::CallStats>& calls);
 
+  // Sends the open transaction of the target's session to the log.
+  void SubmitTransaction(Batches::Target target);
   // Makes the reply of a transaction that ran in the log. `replies` are those of the commands that
   // did, as an array; the local ones run now, and theirs take their places among the others. If one
   // of them answers later, so does `done`, unless the client leaves first.

@@ -299,6 +299,13 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
                                         ? Executor::Outcome::kLarge
                                         : executor_->Run(*view, read, args_, time_is_logged, out);
   if (outcome == Executor::Outcome::kMetOverdue) return false;
+  if (outcome == Executor::Outcome::kNeedsLog) {
+    Batches::Target target = {session, read.slot, read.command, /*argc=*/1};
+    target.track = read.track;
+    executor_->SubmitTransaction(std::move(target));
+    Ended(session);
+    return true;
+  }
   if (outcome == Executor::Outcome::kLater) {
     group_commit_->Answered(&session->pace);
     Ended(session);

@@ -7,6 +7,7 @@
 #include "server/dispatch/dispatcher.h"
 #include "server/dispatch/sealed_args.h"
 #include "server/dispatch/write_pause.h"
+#include "server/node/key_profile.h"
 #include "server/offload/disk_task.h"
 #include "server/options/shard_forwarding.h"
 #include "server/session/transaction.h"
@@ -157,26 +158,14 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
     session->waits_for = WaitsFor::kReads;
     return true;
   }
-  AddToBatch(session, command, session->transaction.get(), track);
-  if (transaction.locals() > 0 || transaction.changes_users()) {
-    session->waits_for = WaitsFor::kLog;
-  }
-  if (transaction.locals() == 0) transactions_.End(session);
-  return true;
-}
-
-void Dispatcher::AddToBatch(Session* session, const Command* exec, Transaction* transaction,
-                            bool track) {
-  Batches::Target target = {session, session->AddSlot(), exec, /*argc=*/1};
-  transaction->ExecuteAt(target.slot);
-  for (size_t i = 0; i < transaction->size(); ++i) {
-    const Transaction::Queued queued = transaction->at(i);
-    if (!queued.in_log()) continue;
-    Profile(*queued.command, queued.args, &target);
-    target.queued.push_back({queued.command, static_cast<uint32_t>(queued.args.size())});
-  }
+  Batches::Target target = {session, session->AddSlot(), command, /*argc=*/1};
   target.track = track;
-  batches_.Add(*transaction, std::move(target));
+  for (size_t i = 0; i < transaction.size() && server_->key_profile().active(); ++i) {
+    const Transaction::Queued queued = transaction.at(i);
+    if (queued.in_log()) Profile(*queued.command, queued.args, &target);
+  }
+  executor_.SubmitTransaction(std::move(target));
+  return true;
 }
 
 }  // namespace metastore::server

@@ -32,6 +32,7 @@ void ConfigureObservers(Server& server, const Limits& limits) {
   server.key_profile().EnableSlots(limits.slot_stats);
   server.replica().latency_events().SetThreshold(limits.latency_threshold_ms);
   server.replica().interest().SetNotifyClasses(limits.notify_classes);
+  server.replica().interest().notifies_own_slots = limits.notifies_own_slots;
   if (replica::ScriptSupervisor* scripts = server.replica().scripts()) {
     scripts->reads().set_timeout_ms(limits.script_timeout_ms);
   }

@@ -46,6 +46,7 @@ struct TrackingTotals {
   std::atomic<int64_t> keys{0};   // that are remembered
   std::atomic<int64_t> items{0};  // clients of each of them
   std::atomic<int64_t> prefixes{0};
+  std::atomic<int64_t> bytes{0};
 };
 
 enum class PauseMode : uint8_t { kNone, kWrites, kAll };

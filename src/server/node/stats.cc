@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <numeric>
 
+#include "commands/core/budgeted.h"
 #include "commands/core/command_table.h"
 
 namespace metastore::server {
@@ -81,6 +82,9 @@ void LoopStats::CountError(std::string_view reply) {
   MutexLock lock(errors_mutex_);
   const bool has_room = errors_.size() < kMaxErrorKinds || errors_.contains(kind);
   ++errors_[has_room ? kind : std::string(kOtherErrors)];
+  constexpr size_t kMaxRefusalBytes = 512;
+  const std::string_view line = reply.substr(1, std::min(reply.find('\r'), kMaxRefusalBytes) - 1);
+  if (commands::IsRefusedByOption(line)) refusal_ = {std::string(line), measured_ns_};
 }
 
 void LoopStats::AddTo(StatsSnapshot* sum) const {
@@ -120,6 +124,7 @@ void LoopStats::AddTo(StatsSnapshot* sum) const {
   }
   MutexLock lock(errors_mutex_);
   for (const auto& [kind, count] : errors_) sum->errors[kind] += count;
+  if (!refusal_.line.empty() && refusal_.boot_ns >= sum->refusal.boot_ns) sum->refusal = refusal_;
 }
 
 void LoopStats::Count(const Command& command, uint32_t argc, std::string_view reply) {

@@ -33,6 +33,12 @@ struct CommandStats {
 inline constexpr size_t kMaxErrorKinds = 128;
 inline constexpr std::string_view kOtherErrors = "ERRORSTATS_OVERFLOW";
 
+// The last error with which an option has refused a command.
+struct OptionRefusal {
+  std::string line;  // empty: there was none
+  int64_t boot_ns = 0;
+};
+
 // A sum over all loops at one moment.
 struct StatsSnapshot {
   uint64_t commands_processed = 0;
@@ -62,6 +68,7 @@ struct StatsSnapshot {
   Histogram write_latency;
   std::vector<CommandStats> commands;      // by Command::index
   std::map<std::string, uint64_t> errors;  // by the first word
+  OptionRefusal refusal;
 };
 
 // One loop's counters: written by the loop, summed up by any thread.
@@ -114,6 +121,7 @@ class LoopStats {
   int64_t measured_ns_ = 0;
   mutable Mutex errors_mutex_;
   std::map<std::string, uint64_t, std::less<>> errors_ GUARDED_BY(errors_mutex_);
+  OptionRefusal refusal_ GUARDED_BY(errors_mutex_);
 };
 
 }  // namespace metastore::server

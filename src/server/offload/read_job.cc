@@ -183,6 +183,7 @@ void ReadJob::RunReads() {
     context.set_user(input_.user.get());
     const int64_t start_ns = clock_->BootNs();
     if (!RunRead(read, context, &results_->replies)) return results_.reset();
+    if (results_->over_budget) break;
     results_->ends.push_back({results_->replies.size(), clock_->BootNs() - start_ns});
     const std::vector<std::string_view> args(read.args.begin(), read.args.end());
     if (NotifiesMisses(input_.limits)) commands::NotifyMisses(context, *read.spec, args, &misses);
@@ -203,8 +204,9 @@ bool ReadJob::RunRead(const Read& read, commands::ReadContext& context, std::str
   const std::vector<std::string_view> args(read.args.begin(), read.args.end());
   ReadForEffects(context, spec, args, input_.limits);
   if (input_.is_transaction || runs_script_) {
-    commands::RunWhole(spec, context, args, input_.protocol, commands::RoomBehind(out->size()),
-                       out);
+    const Status status =
+        commands::RunWhole(spec, context, args, input_.protocol, out->size(), out);
+    results_->over_budget = input_.is_transaction && commands::IsOverBudget(status);
     return true;
   }
   out->clear();

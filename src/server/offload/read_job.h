@@ -24,7 +24,8 @@ namespace metastore::server {
 
 // What reads that ran on one View have produced.
 struct ReadResults {
-  bool holds = true;  // false: a watched key has changed, and nothing has run
+  bool holds = true;         // false: a watched key has changed, and nothing has run
+  bool over_budget = false;  // a read of the transaction has exceeded command-memory
   std::string replies;
   std::vector<replica::BatchReply::End> ends;
   bool met_overdue = false;  // see View::TakeMetOverdue

@@ -18,6 +18,9 @@ using engine::EventKind;
 using engine::Origin;
 
 constexpr std::string_view kChannel = "__redis__:invalidate";
+// The memory of a remembered key beyond its name, and of each client that has read it.
+constexpr int64_t kKeyBytes = 160;
+constexpr int64_t kReaderBytes = 16;
 
 // An invalidation; RESP2 is for a subscriber of the channel. No keys: all of them.
 Push Encode(const std::vector<std::string_view>& keys) {
@@ -87,6 +90,7 @@ Tracking::~Tracking() {
   totals.clients -= static_cast<int64_t>(clients_.size());
   totals.keys -= static_cast<int64_t>(keys_.size());
   totals.items -= static_cast<int64_t>(items_);
+  totals.bytes -= static_cast<int64_t>(bytes_);
   totals.prefixes -= static_cast<int64_t>(prefixes_.size());
 }
 
@@ -217,10 +221,24 @@ bool Tracking::Takes(Session* session, const commands::CommandSpec& spec) {
   return options.optin ? caching : options.optout ? !caching : true;
 }
 
-uint64_t Tracking::MaxKeys() const {
-  const uint64_t most = limits_->tracking_table_max_keys;
-  if (most == 0) return UINT64_MAX;
-  return std::max<uint64_t>(1, most / static_cast<uint64_t>(std::max(1, server_->loops())));
+bool Tracking::IsOverLimit(uint64_t own, int64_t total, uint64_t limit) const {
+  return limit != 0 && static_cast<uint64_t>(total) > limit &&
+         own > std::max<uint64_t>(1, limit / static_cast<uint64_t>(std::max(1, server_->loops())));
+}
+
+void Tracking::AddBytes(int64_t bytes) {
+  bytes_ += static_cast<uint64_t>(bytes);
+  server_->tracking_totals.bytes += bytes;
+}
+
+void Tracking::OnReadLeaves(Session* session) {
+  if (Client* client = Find(session)) client->changes_before_job = changes_;
+}
+
+void Tracking::OnReadEnded(Session* session) {
+  const Client* client = Find(session);
+  if (client != nullptr && client->changes_before_job != changes_)
+    stale_clients_.push_back(session->id());
 }
 
 void Tracking::Remember(uint64_t id, std::string_view name) {
@@ -230,23 +248,24 @@ void Tracking::Remember(uint64_t id, std::string_view name) {
     keys_.push_back({std::string(name), {}});
     it = by_name_.emplace(keys_.back().name, std::prev(keys_.end())).first;
     totals.keys += 1;
+    AddBytes(kKeyBytes + std::ssize(name));
   }
   if (!Insert(&it->second->clients, id)) return;
   ++items_;
   totals.items += 1;
+  AddBytes(kReaderBytes);
 }
 
 void Tracking::EndOfTurn() {
-  if (std::exchange(missed_reads_, false)) {
-    told_all_ = false;
-    InvalidateAll(Origin());
-    told_all_ = false;
+  for (const uint64_t id : std::exchange(stale_clients_, {})) {
+    const auto client = clients_.find(id);
+    if (client != clients_.end()) Send(client->second, Encode({}), Origin());
   }
   Listen();
-  // A loop may exceed its share as long as the node is within the limit.
-  const uint64_t share = MaxKeys();
-  while (keys_.size() > share &&
-         static_cast<uint64_t>(server_->tracking_totals.keys) > limits_->tracking_table_max_keys) {
+  const TrackingTotals& totals = server_->tracking_totals;
+  while (!keys_.empty() &&
+         (IsOverLimit(keys_.size(), totals.keys, limits_->tracking_table_max_keys) ||
+          IsOverLimit(bytes_, totals.bytes, limits_->client_memory_bytes / 4))) {
     Invalidate(std::string(keys_.front().name), Origin());
   }
   SendDeferred();
@@ -270,7 +289,7 @@ void Tracking::Remember(Session* session, const commands::CommandSpec& spec, com
 void Tracking::Remember(Session* session, const Event& event) {
   if (Find(session) == nullptr) return;
   if (event.kind == EventKind::kRead) Remember(session->id(), event.key);
-  missed_reads_ |= event.kind == EventKind::kEverything;
+  if (event.kind == EventKind::kEverything) stale_clients_.push_back(session->id());
 }
 
 void Tracking::RememberLoggedRead(const Event& event) {
@@ -287,6 +306,7 @@ void Tracking::Forget(Keys::iterator key) {
   totals.keys -= 1;
   totals.items -= static_cast<int64_t>(key->clients.size());
   items_ -= key->clients.size();
+  AddBytes(-kKeyBytes - std::ssize(key->name) - kReaderBytes * std::ssize(key->clients));
   by_name_.erase(key->name);
   keys_.erase(key);
 }
@@ -351,6 +371,7 @@ size_t Tracking::Handle(const Event& event) {
   if (clients_.empty() && keys_.empty()) return 0;
   switch (event.kind) {
     case EventKind::kKey: {
+      ++changes_;
       for (auto& [prefix, state] : prefixes_) {
         if (event.key.starts_with(prefix)) {
           state.changed.insert_or_assign(std::string(event.key), event.origin);
@@ -363,6 +384,7 @@ size_t Tracking::Handle(const Event& event) {
       return 0;
     case EventKind::kDatabase:
     case EventKind::kEverything:
+      ++changes_;
       return InvalidateAll(event.origin);
     default:
       return 0;

@@ -79,8 +79,12 @@ class Tracking : public EventListener {
   // The same for the events of a read-only script that has run on that View.
   void Remember(Session* session, const engine::Event& event);
 
-  // A read has run on a View that is older than events which were already handled.
-  void OnMissedEvents() { missed_reads_ = true; }
+  // A read goes on on another thread, and later returns. Its keys are remembered only then, so if
+  // any key has changed in between, the client is told to drop its cache.
+  void OnReadLeaves(Session* session);
+  void OnReadEnded(Session* session);
+  // The memory of the remembered keys, which counts towards maxmemory-clients.
+  uint64_t bytes() const { return bytes_; }
 
   // Brings the table back to its limit. Never before the replies to what was remembered are in the
   // outputs: a client must not be told of a key in front of the value that it then keeps.
@@ -97,6 +101,7 @@ class Tracking : public EventListener {
     TrackingOptions options;
     bool caching = false;
     engine::Origin last_read = {};  // in the log; invalidations must follow its reply
+    uint64_t changes_before_job = 0;
   };
   struct Key {
     std::string name;
@@ -119,7 +124,9 @@ class Tracking : public EventListener {
   // `origin`: the command that caused it, where it may be the client's own.
   size_t Send(Client& client, const Push& push, const engine::Origin& origin);
   void LeavePrefixes(const Client& client);
-  uint64_t MaxKeys() const;
+  // A loop may exceed its share of a limit as long as the node is within it. 0: no limit.
+  bool IsOverLimit(uint64_t own, int64_t total, uint64_t limit) const;
+  void AddBytes(int64_t bytes);
 
   Loop* const loop_;
   Server* const server_;
@@ -131,8 +138,11 @@ class Tracking : public EventListener {
   std::unordered_map<std::string_view, Keys::iterator> by_name_;  // the name within keys_
   uint64_t items_ = 0;                                            // clients of all keys_
   std::map<std::string, Prefix, std::less<>> prefixes_;
-  bool told_all_ = false;      // in this commit, since the last read
-  bool missed_reads_ = false;  // a script has read more keys than its events could name
+  bool told_all_ = false;  // in this commit, since the last read
+  uint64_t changes_ = 0;   // events that may have changed a key
+  uint64_t bytes_ = 0;
+  // Clients that have read keys which this loop does not know, or has not watched in time.
+  std::vector<uint64_t> stale_clients_;
   // Invalidations for blocked clients, by client ID, until the end of the commit.
   std::vector<std::pair<uint64_t, std::shared_ptr<const std::string>>> after_commit_;
 };

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "base/text/encodings.h"
 #include "config/config.h"
 #include "replica/catch_up.h"
 #include "server/report/probe_alarms.h"
@@ -112,6 +113,16 @@ void AddNodeAlarms(Overview* overview) {
     alarms.push_back({"writes_stalled",
                       "Writes are waiting for flushes or compaction. Reduce the write load or use "
                       "a faster disk."});
+  }
+  constexpr int64_t kRefusalAlarmNs = 300'000'000'000;
+  if (const OptionRefusal& refusal = overview->stats.refusal;
+      !refusal.line.empty() &&
+      overview->server.clock().BootNs() - refusal.boot_ns < kRefusalAlarmNs) {
+    alarms.push_back({"command_refused",
+                      "A limit has refused a command, which may stop a queue. CONFIG SET raises "
+                      "the option that the error names: " +
+                          PrintableAscii(refusal.line),
+                      /*fails_probes=*/false});
   }
   const int64_t left_s = overview->certificate_expiry_s - overview->now_s;
   if (left_s > 0 && left_s < kCertificateWarningS) {

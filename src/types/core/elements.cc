@@ -160,7 +160,7 @@ void Elements::ForEach(const VisitElement& visit, const NeedsValue& needs) const
   }
 }
 
-uint64_t Elements::Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit,
+uint64_t Elements::Scan(uint64_t cursor, const uint64_t& limit, const VisitElement& visit,
                         const NeedsValue& needs) const {
   if (!header_.spread()) {
     ForEach(visit);

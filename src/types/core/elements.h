@@ -63,7 +63,8 @@ class Elements {
   bool Contains(std::string_view name) const;
   void ForEach(const VisitElement& visit, const NeedsValue& needs = {}) const;
   // SCAN's contract (keyspace.h, Scan). A packed collection comes whole.
-  uint64_t Scan(uint64_t cursor, uint64_t limit, const VisitElement& visit,
+  // `visit` may lower `limit` to end the page early.
+  uint64_t Scan(uint64_t cursor, const uint64_t& limit, const VisitElement& visit,
                 const NeedsValue& needs = {}) const;
 
   // One of them, each as likely as any other. There must be one.

@@ -187,7 +187,8 @@ engine::KeyCounts DatabaseCounts(const engine::View& view, int db);
 // the start and the end. A cursor is a place in the order of hashes, so it means the same on every
 // node and whatever was written meanwhile: a key that is there throughout is seen exactly once.
 // Cursors fit into 53 bits, which is what clients that read numbers as doubles can carry.
-uint64_t Scan(const engine::View& view, int db, uint64_t cursor, uint64_t count,
+// `visit` may lower `count` to end the page early.
+uint64_t Scan(const engine::View& view, int db, uint64_t cursor, const uint64_t& count,
               const std::function<void(std::string_view key, const Header& header)>& visit);
 
 // Of one slot of Redis Cluster (base/algorithms/crc16.h), at the cost of its keys. As in Redis

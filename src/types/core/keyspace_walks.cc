@@ -15,12 +15,12 @@ namespace metastore::types {
 using engine::Family;
 using engine::View;
 
-uint64_t Scan(const View& view, int db, uint64_t cursor, uint64_t count,
+uint64_t Scan(const View& view, int db, uint64_t cursor, const uint64_t& count,
               const std::function<void(std::string_view, const Header&)>& visit) {
   return ScanSlot(view, db, /*slot=*/-1, cursor, count, visit);
 }
 
-uint64_t ScanSlot(const View& view, int db, int slot, uint64_t cursor, uint64_t count,
+uint64_t ScanSlot(const View& view, int db, int slot, uint64_t cursor, const uint64_t& count,
                   const std::function<void(std::string_view, const Header&)>& visit) {
   constexpr int kPlaceBits = 64 - kSlotBits - kCursorShift;  // within a slot
   if (cursor > UINT64_MAX >> kCursorShift) return 0;

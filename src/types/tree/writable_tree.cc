@@ -218,7 +218,11 @@ uint64_t WritableTree::Allocate() {
 // `page` may be the root: an allocation leaves its entries alone.
 uint64_t WritableTree::CopyToNewPage(const Page& page, size_t first, size_t end) {
   const uint64_t number = Allocate();
-  Edit(number, {PageEdit::kCreate, page.level(), 0, page.Slice(first, end)});
+  const std::string entries = page.Slice(first, end);
+  // All pages of a new collection are stored whole, so the entries' old place costs nothing then.
+  if (engine::EntryOf(root_.collection) == txn_->entry_index())
+    MemoryBudget::Unstore(entries.size());
+  Edit(number, {PageEdit::kCreate, page.level(), 0, entries});
   return number;
 }
 

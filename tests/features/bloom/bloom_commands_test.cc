@@ -110,8 +110,12 @@ TEST_F(BloomTest, AFullFilterEndsTheReplyEarly) {
 
 TEST_F(BloomTest, GrowthStopsAtTheLimits) {
   Run({"BF.RESERVE", "f", "0.01", "1", "EXPANSION", "1"});
-  EXPECT_EQ(Run(WithItems({"BF.MADD", "f"}, 0, 1000)).children.back(),
-            Error("ERR the filter is full: another layer would give it more than 256 layers"));
+  Run({"COPY", "f", "g"});
+  const resp::Value full =
+      Error("ERR the filter is full: another layer would give it more than 256 layers");
+  EXPECT_EQ(Run(WithItems({"BF.MADD", "g"}, 0, 1000)), full);
+  txn_.set_machine_version(engine::kBacklogs - 1);
+  EXPECT_EQ(Run(WithItems({"BF.MADD", "f"}, 0, 1000)).children.back(), full);
   EXPECT_EQ(Run({"BF.CARD", "f"}), Int(256));
   EXPECT_EQ(Damage("f"), "");
 }

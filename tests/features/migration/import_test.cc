@@ -179,7 +179,7 @@ TEST_F(ImportTest, AFailingCommandUndoesItsTransactionAndStopsAtItsOffset) {
 }
 
 TEST_F(ImportTest, AFullEntryDefersAStepAndOnlyAnOversizedOneFails) {
-  memory_bytes_ = 100'000;
+  memory_bytes_ = 66'000;
   Start();
   const auto set = [](char key, size_t bytes) {
     return std::string("SET ") + key + ' ' + std::string(bytes, 'x') + '\n';

@@ -1,6 +1,7 @@
 #include "tests/features/search/node.h"
 
 #include <cstdlib>
+#include <tuple>
 
 #include "base/coding.h"
 #include "base/parse.h"
@@ -161,8 +162,9 @@ resp::Value Node::Read(const engine::View& view, const Command& command) const {
 std::string Node::ReadUnparsed(const engine::View& view, const Command& command) const {
   commands::ReadContext context(view, db, /*seed=*/0);
   std::string bytes;
-  commands::RunWhole(*server::FindCommandSpec(command[0]), context, ViewsOf(command), protocol,
-                     commands::kMaxWholeReplyBytes, &bytes);
+  std::ignore =
+      commands::RunWhole(*server::FindCommandSpec(command[0]), context, ViewsOf(command), protocol,
+                         /*earlier_bytes=*/0, &bytes);
   return bytes;
 }
 

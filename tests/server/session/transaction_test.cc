@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "base/memory_budget.h"
 #include "resp/value.h"
 #include "server/dispatch/dispatcher.h"
 #include "tests/support/fake_clock.h"
@@ -348,32 +349,25 @@ std::vector<std::string> Outline(std::string_view reply) {
   return outline;
 }
 
-TEST_F(TransactionTest, TheRepliesOfOneThatOnlyReadsAreBoundedTogether) {
+TEST_F(TransactionTest, TheRepliesOfOneThatOnlyReadsHaveNoFixedLimit) {
   Session* session = NewSession();
   Run(session, "SET k " + std::string(30 << 20, 'v'));
-  const std::string fill = "FILL " + std::to_string(30 << 20);
-  const std::string refused =
-      "ERR the reply is too large: the limit inside a transaction or script is 64 MB";
-  const std::string dropped =
-      "ERR the reply was dropped: the transaction's replies exceed 64 MB. The command took effect";
-  Pipeline(session, {"MULTI", "GET k", "GET k"});
-  // It begins below 64 MB.
-  Pipeline(session, {"LARGE 5 1000000", fill, "GET k", "LARGE 1 1", fill, "PING"});
-  EXPECT_EQ(
-      Outline(Run(session, "EXEC")),
-      (std::vector<std::string>{"30", "30", refused, "30", refused, refused, dropped, "PONG"}));
-  EXPECT_EQ(Run(session, "STRLEN k"), ":31457280\r\n");
+  Pipeline(session, {"MULTI", "GET k", "GET k", "GET k", "GET k", "PING"});
+  EXPECT_EQ(Outline(Run(session, "EXEC")),
+            (std::vector<std::string>{"30", "30", "30", "30", "PONG"}));
 }
 
-TEST_F(TransactionTest, WhatTheNodeAnswersItselfIsBoundedTooWhereTheRestIsInTheLog) {
+TEST_F(TransactionTest, WhatTheNodeAnswersItselfIsBoundedByCommandMemory) {
   Session* session = NewSession();
   const std::string fill = "FILL " + std::to_string(30 << 20);
+  MemoryBudget::SetReadPoolBytes(128 << 20);
   Pipeline(session, {"MULTI", fill, fill, "SET k v", fill, fill, "SELECT 1", "DEL k"});
   EXPECT_EQ(Outline(Run(session, "EXEC")),
             (std::vector<std::string>{"30", "30", "OK", "30",
                                       "ERR the reply was dropped: the transaction's replies exceed "
-                                      "64 MB. The command took effect",
+                                      "command-memory. The command took effect",
                                       "OK", ""}));
+  MemoryBudget::SetReadPoolBytes(UINT64_MAX);
   EXPECT_EQ(session->db, 1);
 }
 

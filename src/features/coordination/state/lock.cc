@@ -155,9 +155,9 @@ Status WritableLock::Enqueue(std::string_view owner) {
 
 Status WritableLock::CheckCapacity() const {
   if (CountClaims(txn_) < max_claims_) return Status::Ok();
-  return commands::errors::Custom("OOM the cluster has reached its limit of " +
-                                  std::to_string(max_claims_) +
-                                  " lock holders and waiters; release locks or let them expire");
+  return commands::errors::Limit("OOM the cluster has reached its limit of " +
+                                 std::to_string(max_claims_) +
+                                 " lock holders and waiters; release locks or let them expire");
 }
 
 void WritableLock::Put(const std::string& key, const Claim& claim) {

@@ -205,12 +205,12 @@ Result<std::string_view> TokenStore::Admit(engine::Txn& txn, const TokenLimits& 
   }
 
   if (queue_.bytes >= limits.max_bytes) {
-    return Custom(
+    return commands::errors::Limit(
         "ONCEFULL the command did not run because tokens fill once-max-bytes; retry later, raise "
         "it, or lower once-retention");
   }
   if (entry_bytes_ >= kMaxEntryTokenBytes) {
-    return Custom(
+    return commands::errors::Limit(
         "ONCEFULL the command did not run because too many large replies were stored at once; "
         "retry");
   }

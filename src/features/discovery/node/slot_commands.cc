@@ -8,7 +8,6 @@
 #include <string>
 #include <vector>
 
-#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/scan_options.h"
@@ -289,7 +288,7 @@ Status ClusterFlushSlot(commands::WriteContext& ctx, Args args, Writer& reply) {
 
 Status ClusterScan(commands::ReadContext& ctx, Args args, Writer& reply) {
   std::optional<int> slot;
-  const Result<commands::ScanOptions> options = ParseClusterScan(args, &slot);
+  Result<commands::ScanOptions> options = ParseClusterScan(args, &slot);
   RETURN_IF_ERROR(options.status());
   const Result<uint64_t> cursor = ParseClusterCursor(args[1], slot);
   RETURN_IF_ERROR(cursor.status());
@@ -298,13 +297,12 @@ Status ClusterScan(commands::ReadContext& ctx, Args args, Writer& reply) {
       std::max(*cursor, static_cast<uint64_t>(slot.value_or(0)) << kCursorSlotShift);
   const int first_slot = static_cast<int>(first >> kCursorSlotShift);
   const int end_slot = EndOfServedSlots(ctx.view(), first_slot);
-  std::vector<std::string> keys;
+  commands::ScanPage page(ctx, &*options);
   const auto visit = [&](std::string_view key, const types::Header& header) {
     if (end_slot < kSlots && KeySlot(key) >= end_slot) return;
     if ((slot && KeySlot(key) != *slot) || !options->Match(ctx.view(), key)) return;
     if (options->type && !EqualsIgnoreCase(*options->type, types::TypeName(header.type))) return;
-    MemoryBudget::HoldElement(key.size());
-    keys.emplace_back(key);
+    page.Hold(key);
   };
   // The scan stops where another shard's slots begin, and the cursor leads the client there.
   uint64_t next = static_cast<uint64_t>(end_slot) << kCursorSlotShift;
@@ -314,10 +312,7 @@ Status ClusterScan(commands::ReadContext& ctx, Args args, Writer& reply) {
   }
   const int next_slot = static_cast<int>(next >> kCursorSlotShift);
   const bool done = next_slot == kSlots || (slot && next_slot != *slot);
-  reply.Array(2);
-  reply.Bulk(done ? "0" : FormatCursor(next));
-  reply.Array(keys.size());
-  for (const std::string& key : keys) reply.Bulk(key);
+  page.Write(done ? "0" : FormatCursor(next), reply);
   return Status::Ok();
 }
 

@@ -74,7 +74,8 @@ class Expression::Parser : private QueryScanner {
   // Reads the operators of `level` and above.
   Status Binary(int level, size_t depth) {
     if (depth > kMaxQueryDepth) {
-      return Error(fmt::format("an expression is limited to {} levels of nesting", kMaxQueryDepth));
+      return LimitError(
+          fmt::format("an expression is limited to {} levels of nesting", kMaxQueryDepth));
     }
     RETURN_IF_ERROR(Unary(depth));
     for (;;) {

@@ -62,7 +62,7 @@ class PipelineParser {
       return Status::Ok();
     }
     if (steps_.size() == kMaxStages)
-      return Refusal("ERR FT.AGGREGATE is limited to {} steps", kMaxStages);
+      return OverLimit("ERR FT.AGGREGATE is limited to {} steps", kMaxStages);
     if (args_.Skip("LOAD")) return TakeLoad();
     if (args_.Skip("GROUPBY")) return TakeGroup();
     if (args_.Skip("SORTBY")) return TakeSort();
@@ -225,7 +225,7 @@ class PipelineParser {
   }
 
   static Status TooManyColumns() {
-    return Refusal("ERR a row is limited to {} values", kMaxColumns);
+    return OverLimit("ERR a row is limited to {} values", kMaxColumns);
   }
 
   std::optional<size_t> FindOwn(std::string_view name) {
@@ -247,7 +247,7 @@ class PipelineParser {
 
   Result<size_t> Load(std::string_view name, std::string_view identifier) {
     if (identifier.size() > kMaxQueryBytes)
-      return Refusal("ERR a field of LOAD is limited to {} bytes", kMaxQueryBytes);
+      return OverLimit("ERR a field of LOAD is limited to {} bytes", kMaxQueryBytes);
     Result<Returned> source = Returned::Of(definition_, name, identifier);
     if (!source.ok()) return source.status();
     if (source->path) MemoryBudget::Hold(source->path->bytes());

@@ -76,8 +76,8 @@ void WriteRows(const Pipeline& pipeline, std::vector<Row>& rows, resp::Writer& r
 
 Status Pipeline::Run(const engine::View& view, Matches matches, resp::Writer& reply) {
   if (matches.total > matches.page.size() && matches.page.size() == request.limits.candidates) {
-    return Refusal("ERR FT.AGGREGATE is limited to {} matches. Add a more selective condition",
-                   request.limits.candidates);
+    return OverLimit("ERR FT.AGGREGATE is limited to {} matches. Add a more selective condition",
+                     request.limits.candidates);
   }
   uint64_t steps = 0, paused_at = 0;
   const Pace pace = [&](uint64_t taken) {
@@ -105,8 +105,9 @@ Status Pipeline::Run(const engine::View& view, Matches matches, resp::Writer& re
     }
     for (const std::unique_ptr<Stage>& stage : stages) RETURN_IF_ERROR(stage->Finish());
   } catch (const unwind::LimitReached&) {
-    return Refusal("ERR FT.AGGREGATE would take more than {} steps. Add a more selective condition",
-                   request.limits.steps);
+    return OverLimit(
+        "ERR FT.AGGREGATE would take more than {} steps. Add a more selective condition",
+        request.limits.steps);
   }
   // The cursor 0 means that no rows are left.
   if (has_cursor) reply.Array(2);

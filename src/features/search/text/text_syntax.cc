@@ -45,7 +45,7 @@ Status TakePhrase(QueryScanner& in, const Language& language, char quote, Patter
     if (Vanishes(in, language, word)) continue;
     RETURN_IF_ERROR(in.CountTerm());
     if (pattern->words.size() == kMaxPhraseWords) {
-      return in.Error(fmt::format("a phrase is limited to {} words", kMaxPhraseWords));
+      return in.LimitError(fmt::format("a phrase is limited to {} words", kMaxPhraseWords));
     }
     pattern->words.push_back(std::move(word));
   }

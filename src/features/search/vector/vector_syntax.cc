@@ -19,7 +19,7 @@ Status TakeWhole(QueryScanner& in, uint64_t* number) {
 Status TakeProbe(QueryScanner& in, size_t field, Query* query) {
   if (in.options().dialect == 1) return in.Error("a vector query needs DIALECT 2");
   if (query->probes.size() == kMaxProbes) {
-    return in.Error(fmt::format("a query is limited to {} vectors", kMaxProbes));
+    return in.LimitError(fmt::format("a query is limited to {} vectors", kMaxProbes));
   }
   std::string_view value;
   RETURN_IF_ERROR(in.Expect("$"));

@@ -57,7 +57,7 @@ void WarnOfIndexes(const engine::View& view) {
   if (list == nullptr) return;
   commands::ReadContext context(view, /*db=*/0, /*seed=*/0);
   std::string bytes;
-  commands::RunWhole(*list, context, args, 2, commands::kMaxWholeReplyBytes, &bytes);
+  if (!commands::RunWhole(*list, context, args, 2, /*earlier_bytes=*/0, &bytes).ok()) return;
   const resp::Value indexes = replica::DecodeReply(bytes);
   for (const resp::Value& index : indexes.children) WarnOfIndex(index.text);
 }

@@ -60,7 +60,9 @@ inline std::string ReplaySettings(const engine::ClusterSettings& settings) {
 // What a replayed command must reproduce: its reply or error, and the counter after it.
 inline uint64_t OutcomeOf(const Status& status, std::string_view reply, uint64_t last_revision) {
   if (!status.ok()) reply = status.message();
-  const uint64_t seed = last_revision << 8 | static_cast<uint8_t>(status.code());
+  // The other shard may run a release that has no kLimit.
+  const Code code = status.code() == Code::kLimit ? Code::kReply : status.code();
+  const uint64_t seed = last_revision << 8 | static_cast<uint8_t>(code);
   return XXH3_64bits_withSeed(reply.data(), reply.size(), seed);
 }
 

@@ -1,0 +1,168 @@
+// The part of StateMachine that applies transactions.
+//
+// From state machine 12, a command that reaches one of our limits undoes its whole transaction.
+// Replicas can agree on that only if all of them run the reads too, although only the client's node
+// keeps their replies.
+#include <string>
+
+#include "base/memory_budget.h"
+#include "commands/core/errors.h"
+#include "commands/core/glob_meter.h"
+#include "commands/core/notify.h"
+#include "commands/core/write_rules.h"
+#include "engine/core/cluster_settings.h"
+#include "engine/core/save_point.h"
+#include "engine/core/uncharged.h"
+#include "machine/prefix.h"
+#include "machine/state_machine.h"
+#include "types/core/watch.h"
+
+namespace metastore::replica {
+namespace {
+
+using commands::Trait;
+
+// Replies are charged in whole units, so that a short one that describes a node costs nothing.
+constexpr size_t kReplyUnitBytes = 64;
+constexpr std::string_view kDiscarded = "EXECABORT Transaction discarded because of: ";
+
+// The command that runs the script of EVAL_RO, EVALSHA_RO or FCALL_RO on all replicas.
+std::string_view ReplicatedFormOf(const commands::CommandSpec& spec) {
+  if (spec.Has(Trait::kScriptByName)) return "fcall";
+  return spec.Has(Trait::kScriptBySha) ? "evalsha" : "eval";
+}
+
+}  // namespace
+
+bool StateMachine::HasCommandWith(uint32_t flag, const Item& transaction) const {
+  std::string_view items = transaction.args[1];
+  for (Item item; TakeItem(&items, &item).ok();) {
+    commands::Args args = item.args;
+    const commands::CommandSpec* spec = SkipPrefixes(&args, find_command_);
+    spec = commands::FindSubcommand(spec, args);
+    if (spec != nullptr && (spec->flags & flag) != 0) return true;
+  }
+  return false;
+}
+
+void StateMachine::RunTransaction(const Item& transaction, bool own, std::string* out) {
+  engine::Txn& txn = engine_->txn();
+  resp::Writer reply(out, transaction.protocol);
+  // Older versions cannot undo a transaction at a limit, so they leave it half of the entry.
+  if (txn.machine_version() < engine::kBacklogs &&
+      (txn.weight().bytes() >= engine::kMaxEntryWeight / 2 || budget_.half_spent())) {
+    return commands::WriteError(commands::errors::EntryTooLarge(), reply);
+  }
+  if (commands::RulesOf(txn).follows_source && HasCommandWith(commands::kWrite, transaction)) {
+    return reply.Error(std::string(kDiscarded) + commands::errors::ReadOnly().message());
+  }
+  if (commands::RulesOf(txn).out_of_memory && HasCommandWith(commands::kDenyOom, transaction)) {
+    return reply.Error(std::string(kDiscarded).append(engine::kOutOfMemoryError));
+  }
+  std::vector<types::Watched> watched;
+  std::string_view keys = transaction.args[0];
+  for (WatchedKeyView key; TakeWatchedKey(&keys, &key).ok();) {
+    watched.push_back({key.db, key.version, key.key});
+  }
+  if (!watched.empty()) types::JournalRemovals(txn);
+  if (!types::AreUnchanged(txn, watched)) return reply.NullArray();
+  const commands::EntryBudget budget = budget_;
+  const uint64_t changes = statistics_.changes;
+  const uint64_t shared_reads = shared_reads_;
+  shares_reads_ = txn.machine_version() >= engine::kBacklogs;
+  const Status status = gate_.Run(RunKind::kTransaction, "exec", 0, [&] {
+    return RunQueuedCommands(transaction.args[1], own, reply);
+  });
+  shares_reads_ = false;
+  if (status.ok()) return budget_.ReleaseReplies();
+  budget_ = budget;
+  shared_reads_ = shared_reads;
+  statistics_.changes = changes;
+  scripting_.ForgetCompiled();
+  reply.Error(std::string(kDiscarded) + status.message());
+}
+
+Status StateMachine::RunQueuedCommands(std::string_view items, bool own, resp::Writer& reply) {
+  std::optional<engine::SavePoint> save_point;
+  if (engine_->txn().machine_version() >= engine::kStoppableCommands) {
+    save_point.emplace(&engine_->txn());
+  }
+  WorkWatch::Weigh(items.size() / WorkWatch::kBytesPerWeight);
+  std::string replies;
+  size_t reply_bytes = 0;  // including those that are not in `replies` any more
+  size_t count = 0;
+  const MemoryBudget::WholePages whole_pages;
+  reached_limit_ = Status::Ok();
+  for (Item item; reached_limit_.ok() && TakeItem(&items, &item).ok(); ++count) {
+    WorkWatch::Add(WorkWatch::kRowWeight);
+    const bool is_for_others = item.kind == ItemKind::kRead && !own && !storing_reply_;
+    if (is_for_others && !shares_reads_) continue;
+    Result<const commands::CommandSpec*> spec = CheckItem(item, find_command_);
+    CHECK_OK(spec.status());
+    if (is_for_others && !IsSharedRead(**spec)) continue;
+    const size_t start = replies.size();
+    UnlessMissed([&] { RunCommand(item, **spec, own, shares_reads_ ? 0 : reply_bytes, &replies); });
+    reply_bytes += replies.size() - start;
+    reply_keeper_.KeepElement(start, &replies);
+  }
+  gate_.Settle();
+  if (!reached_limit_.ok()) return reached_limit_;
+  if (save_point) save_point->Keep();
+  reply.Array(count);
+  reply.Raw(replies);
+  return Status::Ok();
+}
+
+// The other reads that scripts may not call describe a node, and differ between replicas.
+bool StateMachine::IsSharedRead(const commands::CommandSpec& spec) const {
+  if (!shares_reads_) return false;
+  if ((spec.categories & commands::kAclScripting) != 0) return !storing_reply_;
+  return (spec.flags & commands::kNoscript) == 0;
+}
+
+void StateMachine::RunSharedRead(const Item& item, const commands::CommandSpec& spec, bool own,
+                                 const commands::User* user, std::string* out) {
+  engine::Txn& txn = engine_->txn();
+  // A read leaves the entry's random numbers to the writes after it.
+  Random random = txn.random();
+  ++shared_reads_;
+  if (spec.Has(Trait::kCallsScript)) {
+    txn.random() = Random(Random(random).Next() + shared_reads_);
+    RunWrite(item, *find_command_(ReplicatedFormOf(spec)), own, user, out);
+    txn.random() = random;
+    return;
+  }
+  commands::ReadContext context(txn, item.db, random.Next() + shared_reads_);
+  context.set_user(user);
+  if (storing_reply_) context.set_in_script();
+  const size_t start = out->size();
+  const Status status = gate_.Run(RunKind::kCommand, spec.name, item.args.size(), [&] {
+    const GlobPoll glob_poll(commands::WeighGlobs);
+    const uint64_t long_replies = reply_keeper_.long_replies();
+    ReplyKeeper::Stream stream(&reply_keeper_, out, item.protocol, spec);
+    RETURN_IF_ERROR(budget_.RunRead(spec, context, item.args, stream.writer()));
+    stream.Finish();
+    const size_t bytes = out->size() - start;
+    const bool may_spill =
+        reply_keeper_.long_replies() != long_replies || bytes >= ReplyKeeper::kMinSpilledBytes;
+    return may_spill
+               ? Status::Ok()
+               : budget_.HoldReply(spec, item.args, bytes / kReplyUnitBytes * kReplyUnitBytes);
+  });
+  if (!status.ok()) Fail(status, start, out);
+  if (!own || storing_reply_) return;
+  const engine::NodeLocalWork uncharged;
+  commands::NotifyMisses(context, spec, item.args, &txn.events());
+  if (!status.ok() || own_clients_.encoding_limits == types::kDefaultEncodingLimits) return;
+  // All replicas had to use the default limits. Those of this node change how a value is shown.
+  out->resize(start);
+  context.set_encoding_limits(&own_clients_.encoding_limits);
+  ReplyKeeper::Stream stream(&reply_keeper_, out, item.protocol, spec);
+  const Status again = spec.handler.read(context, item.args, stream.writer());
+  if (again.ok()) return stream.Finish();
+  out->resize(start);
+  resp::Writer reply(out, item.protocol);
+  commands::WriteError(again, reply);
+}
+
+}  // namespace metastore::replica
