@@ -9,6 +9,9 @@
 #include <cstdlib>
 #include <fstream>
 #include <string>
+#include <utility>
+
+#include "base/mutex.h"
 
 // jemalloc's control function, where it is linked in.
 extern "C" __attribute__((weak)) int mallctl(const char* name, void* old_value, size_t* old_size,
@@ -116,6 +119,17 @@ void AllowHugePages(bool allow) { ::prctl(PR_SET_THP_DISABLE, allow ? 0 : 1, 0, 
 void PurgeMemory() {
   // 4096 is MALLCTL_ARENAS_ALL.
   if (mallctl != nullptr) mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
+}
+
+void KeepFreePages(bool keep) {
+  static Mutex mutex;
+  static bool keeps = true;
+  const MutexLock lock(mutex);
+  if (std::exchange(keeps, keep) == keep || mallctl == nullptr) return;
+  ssize_t decay_ms = 0;
+  size_t size = sizeof(decay_ms);
+  if (keep) mallctl("opt.dirty_decay_ms", &decay_ms, &size, nullptr, 0);
+  mallctl("arena.0.dirty_decay_ms", nullptr, nullptr, &decay_ms, size);
 }
 
 }  // namespace metastore::server

@@ -30,5 +30,7 @@ std::string_view AllocatorName();  // "jemalloc", "libc"
 void AllowHugePages(bool allow);
 // Gives free pages back to the system.
 void PurgeMemory();
+// While it is false, pages go back to the system as soon as they are free.
+void KeepFreePages(bool keep);
 
 }  // namespace metastore::server

@@ -36,10 +36,6 @@ server::MemoryInfo Measure() { return server::ReadMemoryInfo(/*mapped_bytes=*/0)
 // Under a sanitizer, most resident memory is not the node's.
 bool CanMeasure() { return server::AllocatorName() == "jemalloc"; }
 
-bool IsShort(uint64_t limit, uint64_t more_bytes) {
-  return Measure().resident_bytes + more_bytes > limit - limit / 8;
-}
-
 engine::CacheSizes CacheSizesOf(const server::Settings& settings, uint64_t divisor) {
   const auto part = [&](int64_t bytes) {
     return std::min(static_cast<uint64_t>(bytes), server::MemoryLimit()) / divisor;
@@ -74,6 +70,7 @@ void MemoryWatch::Check() {
   // The kernel would otherwise fill the purged parts of huge pages again.
   server::AllowHugePages(memory.active_bytes >= kLargeHeapBytes && has_room && !purges);
   if (purges) server::PurgeMemory();
+  if (!MemoryBudget::HasLargeWrite()) server::KeepFreePages(true);
   if (!purges && memory.resident_bytes > limit - limit / 16 && CanMeasure()) {
     MakeRoom(0, /*is_write=*/false);
   } else if (has_room) {
@@ -83,13 +80,16 @@ void MemoryWatch::Check() {
 
 void MemoryWatch::MakeRoom(uint64_t bytes, bool is_write) {
   const uint64_t limit = LimitOf(*config_->settings());
-  if (!IsShort(limit, bytes)) return;
+  // A commit frees the Txn while it fills the WriteBatch, faster than Check could purge.
+  if (is_write && Measure().resident_bytes + bytes > limit / 2) server::KeepFreePages(false);
+  const auto is_short = [&] { return Measure().resident_bytes + bytes > limit - limit / 8; };
+  if (!is_short()) return;
   server::AllowHugePages(false);
   server::PurgeMemory();
-  if (!IsShort(limit, bytes)) return;
+  if (!is_short()) return;
   SetCachesSmall(true);
   server::PurgeMemory();
-  if (!is_write || !IsShort(limit, bytes)) return;
+  if (!is_write || !is_short()) return;
   // The memtable may still hold the previous large write. The worker reports a failure.
   static_cast<void>(engine_->Flush().ok());
   for (int i = 0; i < kMaxWaitsForReads && MemoryBudget::ReadsHoldTooMuch(); ++i) {
