@@ -33,7 +33,6 @@ void Probe::BeginBatch(const replica::BatchHeader& header) {
 
 void Probe::BeforeItem(const replica::Item& item) {
   in_transaction_ = item.kind == replica::ItemKind::kTransaction;
-  save_points_ = 0;
   commands::Args args = item.args;
   runs_script_ =
       item.kind == replica::ItemKind::kWrite &&
@@ -42,6 +41,7 @@ void Probe::BeforeItem(const replica::Item& item) {
 }
 
 void Probe::BetweenItems(const replica::Item* /*next*/) {
+  save_points_ = 0;
   if (charges == nullptr) return;
   charges->push_back(fmt::format("item: digest {:x}, written {}, revision {}",
                                  txn().digest().value(), txn().weight().bytes(),
@@ -63,7 +63,8 @@ void Probe::BeginCommand() {
 void Probe::OnPut(int /*db*/, std::string_view key, const types::Header& /*header*/,
                   std::string_view /*payload*/) {
   if (stop_ != nullptr && key == Stop::kLastKey) stop_->polls = 0;
-  NoteCharges("put", txn().script_steps() - steps_before_);
+  // Upkeep before a command cannot be stopped, so its weight decides nothing and may differ.
+  if (save_points_ > 0) NoteCharges("put", txn().script_steps() - steps_before_);
 }
 
 bool Probe::IsScript() const { return kind_ == RunKind::kScript || kind_ == RunKind::kFunction; }
