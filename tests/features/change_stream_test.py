@@ -78,7 +78,7 @@ class ChangeStreamTest(unittest.TestCase):
         self.assertEqual(pipeline.execute(), [True, 1, True, 2])
 
     def test_a_command_that_is_rolled_back_has_no_entries(self):
-        pipeline = self.client.pipeline().set("k", "before")
+        pipeline = self.client.pipeline(transaction=False).set("k", "before")
         pipeline.eval("redis.call('set', 'k', 'lost') redis.call('flushall') "
                       "for i = 1, 999 do redis.call('set', i, ARGV[1]) end", 0, "x" * 60000)
         replies = pipeline.append("k", "!").execute(raise_on_error=False)

@@ -81,11 +81,10 @@ class ClusterTest(LongCase):
         client(nodes[0]).mset({"a": "a" * 10_000, "b": "b" * 10_000})
         reads = [("LCS", "a", "b", "LEN")] * 2000
         caller = self.hold(nodes[0], "lcs", transaction(("INCR", "n"), *reads, ("INCR", "n")))
-        until(lambda: "read-only command lcs" in alarm(nodes[0]))
+        until(lambda: "transaction with lcs" in alarm(nodes[0]))
         until(lambda: servers.ask(nodes[1].port, "SCRIPT KILL").startswith("+OK"))
-        replies = caller.read_response()
-        self.assertEqual((replies[0], replies[-1]), (1, 2))
-        self.assertIn(KILLED, str(replies[-2]))
+        self.assert_fails(caller, "Transaction discarded because of: ERR " + KILLED)
+        self.assertEqual([client(node).exists("n") for node in nodes], [0] * 3)
 
 
 class SingleNodeTest(LongCase):
@@ -101,7 +100,7 @@ class SingleNodeTest(LongCase):
                 self.kill(node)
                 self.assert_fails(caller, KILLED)
 
-    def test_local_commands_and_transactions_pay_for_their_replies(self):
+    def test_local_commands_pay_for_their_replies_and_transactions_deliver_theirs(self):
         (node,) = self.start(1, "--command-memory", "8mb")
         with self.assertRaisesRegex(redis.ResponseError, "exceeds command-memory"):
             client(node).execute_command("COMMAND", "DOCS", *["client"] * 10_000)
@@ -110,8 +109,7 @@ class SingleNodeTest(LongCase):
             commands = transaction(*writes, *[("GET", "large")] * 20)
             caller = self.send(node, *commands)
             replies = [caller.read_response() for _ in commands][-1]
-            self.assertEqual(len(replies[len(writes)]), 1 << 20)
-            self.assertIn("exceeds command-memory", str(replies[-1]))
+            self.assertEqual(list(map(len, replies[len(writes):])), [1 << 20] * 20)
 
     def test_a_transaction_of_short_commands_on_an_indexed_key_is_discarded(self):
         (node,) = self.start(1)

@@ -151,9 +151,10 @@ class SingleNodeTest(RunawayCase):
         until(lambda: running(node) == "spin")
         self.assertIsNone(client(node).get("n"))
         self.kill(node, "FUNCTION")
-        first, error, second = [caller.read_response() for _ in range(5)][-1]
-        self.assertEqual((first, second, client(node).get("half")), (1, 2, None))
-        self.assertIn(KILLED, str(error))
+        for _ in range(4):
+            caller.read_response()
+        self.assert_fails(caller, "Transaction discarded because of: ERR " + KILLED)
+        self.assertEqual(client(node).exists("n", "half"), 0)
 
     def test_the_timeout_ends_scripts_that_catch_errors_or_stay_inside_a_library(self):
         (node,) = self.start(1, "--script-timeout", "50")
