@@ -1,4 +1,4 @@
-"""The morning after an outage: real job queues work off a backlog, on three small nodes and on Redis.
+"""The morning after an outage: job queues work off a backlog, on three small nodes and on Redis.
 
 Each program builds a backlog of waiting, due, failed and completed jobs, works it off, checks that
 every job has run once, and prints the seconds that the second part took. No client may get an

@@ -67,13 +67,14 @@ class SmallNodeTest(unittest.TestCase):
         return self.connect(self.nodes[-1])
 
     def connect(self, node, **options):
-        return self.enterContext(redis.Redis(servers.HOST, node.port, socket_timeout=120, **options))
+        client = redis.Redis(servers.HOST, node.port, socket_timeout=120, **options)
+        return self.enterContext(client)
 
     def check_data(self):
         nodes, self.nodes = self.nodes, []
         self.servers.stop(nodes)
-        subprocess.run([servers.metastore_binary(), "check", "--data-dir", nodes[0].data], check=True,
-                       stdout=subprocess.DEVNULL)
+        subprocess.run([servers.metastore_binary(), "check", "--data-dir", nodes[0].data],
+                       check=True, stdout=subprocess.DEVNULL)
 
 
 class LargeCommandTest(SmallNodeTest):
@@ -195,8 +196,10 @@ class CleaningTest(SmallNodeTest):
             self.assertEqual(sum(len(page[0][1]) for page in pages), self.ENTRIES)
         half = self.ENTRIES // 2
         for line, removed in (("XGROUP DELCONSUMER s alone gone", self.ENTRIES),
-                              ("XGROUP DELCONSUMER s shared 1", half), ("XGROUP DESTROY s shared", 1),
-                              (f"XTRIM s MAXLEN {half} DELREF", half), ("XTRIM s MAXLEN 1", half - 1),
+                              ("XGROUP DELCONSUMER s shared 1", half),
+                              ("XGROUP DESTROY s shared", 1),
+                              (f"XTRIM s MAXLEN {half} DELREF", half),
+                              ("XTRIM s MAXLEN 1", half - 1),
                               (f"ZREMRANGEBYSCORE z 2 {half + 1}", half), ("LREM l 0 1", half),
                               ("ZREMRANGEBYRANK z 1 -2", half - 2), ("LTRIM l 5 6", True),
                               ("UNLINK h", 1)):

@@ -19,7 +19,8 @@ class ListenerTest(unittest.TestCase):
         subscribers = [self.enterContext(call.pubsub()) for call in calls]
         for subscriber in subscribers:
             subscriber.subscribe("__keyevent@0__:set", "end")
-            self.assertTrue(subscriber.get_message(timeout=60) and subscriber.get_message(timeout=60))
+            for _ in range(2):
+                self.assertTrue(subscriber.get_message(timeout=60))
         for number in range(KEYS):
             calls[0].set(number, 1)
         calls[0].publish("end", -1)
