@@ -8,7 +8,6 @@
 #include <cstring>
 #include <lua5.1/lua.hpp>
 #include <new>
-#include <numeric>
 #include <string_view>
 
 #include "script/arena.h"
@@ -229,10 +228,12 @@ uint32_t HashOfLong(std::string_view text) {
   constexpr size_t kMaxKeyBytes = 128;
   if (text.size() > kMaxKeyBytes)
     return static_cast<uint32_t>(XXH3_64bits(text.data(), text.size()));
-  const auto mix = [](uint32_t hash, char byte) {
-    return hash ^ (hash * 32 + hash / 4 + static_cast<uint8_t>(byte));
-  };
-  return std::accumulate(text.rbegin(), text.rend(), static_cast<uint32_t>(text.size()), mix);
+  auto hash = static_cast<uint32_t>(text.size());
+#pragma GCC unroll 8
+  for (size_t i = text.size(); i > 0; --i) {
+    hash ^= hash * 32 + hash / 4 + static_cast<uint8_t>(text[i - 1]);
+  }
+  return hash;
 }
 
 // The strings that share a bucket with this one.
