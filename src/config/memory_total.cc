@@ -53,7 +53,8 @@ constexpr AutoOption kAutoOptions[] = {
     {&Settings::command_memory_bytes, 20, UINT64_MAX, 4 * kMegabyte},
     {&Settings::client_memory_bytes, 20, 1024 * kMegabyte},
     {&Settings::output_memory_bytes, 4, 128 * kMegabyte},
-    {&Settings::write_buffer_bytes, 4, 64 * kMegabyte},
+    // Below about 10 MB, flushes follow each other so closely that writes stall.
+    {&Settings::write_buffer_bytes, 10, 64 * kMegabyte},
     {&Settings::log_cache_bytes, 2, 64 * kMegabyte},
     {&Settings::max_inflight_bytes, 2, 64 * kMegabyte},
 };
