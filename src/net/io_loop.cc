@@ -61,6 +61,7 @@ IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials*
       unsent_(&unread->unsent_bytes, kTotalStepBytes),
       memory_(&server->client_memory, kTotalStepBytes),
       output_memory_bytes_(dispatcher_.limits().output_memory_bytes) {
+  dispatcher_.SpillRepliesOf(this);
   CHECK(base_ != nullptr);
   CHECK_MSG(wake_fd_ >= 0, "eventfd: out of descriptors");
   event_assign(&wake_event_, base_, wake_fd_, EV_READ | EV_PERSIST | EV_ET, &OnWake, this);

@@ -1,8 +1,10 @@
 """Large backlogs on nodes that size themselves for 512 MB. Each test also checks their memory."""
 
 import concurrent.futures
+import contextlib
 import json
 import os
+import signal
 import socket
 import subprocess
 import threading
@@ -249,6 +251,33 @@ class ClientMemoryTest(SmallNodeTest):
             self.assertTrue(call.set("other", b"v" * 100_000))
             silent.sendall(b"v" * 1_000_000 + b"\r\n")
             self.assertEqual(silent.recv(5), b"+OK\r\n")
+
+    def send_from_many(self, count, request):
+        address = (servers.HOST, self.nodes[0].port)
+        clients = [self.enterContext(socket.create_connection(address)) for _ in range(count)]
+        for client in clients:
+            client.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
+            with contextlib.suppress(ConnectionError):
+                client.sendall(request)
+        return clients
+
+    def test_names_count_as_client_memory(self):
+        call = self.start()
+        self.send_from_many(800, b"CLIENT SETNAME %b\r\n" % (b"n" * 60_000))
+        until(lambda: call.info("stats")["evicted_clients"] > 0)
+
+    def test_replies_to_many_clients_at_once_move_to_disk(self):
+        call = self.start("--io-threads", "1")
+        call.set("page", os.urandom(200_000))
+        clients = self.send_from_many(900, b"PING\r\n")
+        for client in clients:
+            client.recv(7)
+        os.kill(self.nodes[0].pid, signal.SIGSTOP)  # so that all requests arrive in one turn
+        for client in clients:
+            client.sendall(b"GET page\r\n" * 2)
+        os.kill(self.nodes[0].pid, signal.SIGCONT)
+        until(lambda: call.info("commandstats").get("cmdstat_get", {}).get("calls") == 1800)
+        self.assertLess(small_nodes.peak_bytes(self.nodes[0]), 200 * MB)
 
     def test_tracked_keys_count_as_client_memory(self):
         call = self.start()

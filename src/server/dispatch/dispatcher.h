@@ -127,6 +127,10 @@ class Dispatcher {
   // Sessions whose output may have grown since the last call. The caller clears nothing: a session
   // is in the list once. Closed ones are left out.
   void TakeDirty(std::vector<Session*>* sessions) { sessions_.TakeDirty(sessions); }
+  // Where the replies of reads go if a turn makes too many for the memory.
+  void SpillRepliesOf(const replica::LaneSink* lane) {
+    sessions_.spill_file_for = [lane](size_t bytes) { return lane->SpillFileFor(bytes); };
+  }
 
   // Removes the client from all that other clients can see. It must come before the peer can
   // observe the end of the connection, and may be repeated.

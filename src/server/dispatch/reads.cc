@@ -335,6 +335,7 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
     Ended(session);
     return true;
   }
+  const size_t reply_bytes = out->size() - start;
   if (direct) {
     if (session->Drops(read.slot)) out->resize(start);
     session->output().Appended();
@@ -342,6 +343,7 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
   } else {
     session->Fill(read.slot, std::move(scratch));
   }
+  sessions_->CountReply(session, reply_bytes);
   executor_->NotifyMisses(*view, read.db, *read.command, args_);
   group_commit_->Answered(&session->pace);
   sessions_->MarkDirty(session);

@@ -120,9 +120,15 @@ void ClientRegistry::Interrupt(const Client& client) {
   wait_ids_->CancelEarly(wait_id);
 }
 
+// The client chooses the length of these texts, so they count as its memory.
+static void SetCounted(Session* session, std::string* field, std::string_view text) {
+  session->standing_bytes.Add(text.size() - field->size());
+  std::string(text).swap(*field);
+}
+
 void ClientRegistry::SetName(Session* session, std::string_view name) {
   MutexLock lock(mutex_);
-  session->name = name;
+  SetCounted(session, &session->name, name);
 }
 void ClientRegistry::SetUser(Session* session, std::string_view name) {
   MutexLock lock(mutex_);
@@ -130,11 +136,11 @@ void ClientRegistry::SetUser(Session* session, std::string_view name) {
 }
 void ClientRegistry::SetLibName(Session* session, std::string_view name) {
   MutexLock lock(mutex_);
-  session->lib_name = name;
+  SetCounted(session, &session->lib_name, name);
 }
 void ClientRegistry::SetLibVersion(Session* session, std::string_view version) {
   MutexLock lock(mutex_);
-  session->lib_version = version;
+  SetCounted(session, &session->lib_version, version);
 }
 
 }  // namespace metastore::server

@@ -5,6 +5,7 @@
 namespace metastore::server {
 
 void LoopSessions::TakeDirty(std::vector<Session*>* sessions) {
+  reply_bytes_ = 0;
   sessions->clear();
   std::swap(*sessions, dirty_);
   size_t kept = 0;

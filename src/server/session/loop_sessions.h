@@ -2,6 +2,7 @@
 // gone while commands of them are under way. Owning loop only.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <unordered_map>
 #include <vector>
@@ -18,6 +19,16 @@ class LoopSessions {
     session->dirty = true;
     dirty_.push_back(session);
   }
+  // Replies are sent when the turn ends, and thousands of clients may have got theirs by then. So
+  // this moves the session's output to disk if the turn's replies leave no room for it.
+  void CountReply(Session* session, size_t bytes) {
+    reply_bytes_ += bytes;
+    if (session->output().resident_bytes() < kMinSpilledBytes || !spill_file_for) [[likely]] {
+      return;
+    }
+    if (SpillFile* file = spill_file_for(reply_bytes_)) session->output().Spill(file);
+  }
+  std::function<SpillFile*(size_t bytes)> spill_file_for;  // see LaneSink::SpillFileFor
   // Those that were marked since the last call, each once, without closed ones.
   void TakeDirty(std::vector<Session*>* sessions);
 
@@ -30,6 +41,9 @@ class LoopSessions {
   }
 
  private:
+  static constexpr size_t kMinSpilledBytes = 16 << 10;
+
+  size_t reply_bytes_ = 0;  // since TakeDirty
   std::vector<Session*> dirty_;
   std::unordered_map<Session*, std::unique_ptr<Session>> closed_;
 };
