@@ -199,7 +199,7 @@ void Connection::Receive() {
   if (IsAbandoned()) return Close();
   if (session_->close_after_reply) return DiscardInput();
   if (stalled_ || !MayServe()) return ReceiveWhileStalled();
-  const bool is_short = loop_->IsMemoryShort();
+  const bool is_short = IsMemoryShort();
   if (is_short && !TakeTurn()) {
     awaits_turn_ = true;
     SetReading(false);
@@ -241,6 +241,12 @@ void Connection::Receive() {
   ReceiveTlsEnd();
 }
 
+// The next read may double the buffer, and other loops may do the same at that moment.
+bool Connection::IsMemoryShort(uint64_t quarters) const {
+  constexpr uint64_t kBuffersGrowingAtOnce = 8;
+  return loop_->IsMemoryShort(quarters, kBuffersGrowingAtOnce * input_.capacity());
+}
+
 bool Connection::TakeTurn() {
   if (in_turns_) return MaySend();
   if (input_.size() + session_->transaction_bytes < kSmallRequestBytes || !session_->authenticated)
@@ -257,8 +263,7 @@ bool Connection::HasTurn() const {
 }
 
 bool Connection::MaySend() const {
-  return HasTurn() ||
-         (in_turns_ && loop_->input_turns().IsNearFront(ticket_) && !loop_->IsMemoryShort(3));
+  return HasTurn() || (in_turns_ && loop_->input_turns().IsNearFront(ticket_) && !IsMemoryShort(3));
 }
 
 void Connection::ReviewTurn(int64_t now_ms) {
@@ -435,7 +440,7 @@ size_t Connection::Parse(std::string_view bytes) {
 
 bool Connection::MayServe() {
   if (awaits_turn_) [[unlikely]] {
-    if (!loop_->IsMemoryShort()) LeaveTurns();
+    if (!IsMemoryShort()) LeaveTurns();
     if (in_turns_ && !MaySend()) return false;
     awaits_turn_ = false;
     progress_ms_ = loop_->dispatcher().now_ms();

@@ -106,6 +106,7 @@ class Connection {
   // Returns the bytes that have arrived, if any. Handles errors and the end of the input.
   std::string_view ReceiveInto(char* to, size_t room);
   void ReceiveWhileStalled();
+  bool IsMemoryShort(uint64_t quarters = 2) const;
   // Whether more of an unfinished request may be read while memory is short.
   bool TakeTurn();
   bool HasTurn() const;

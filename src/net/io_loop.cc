@@ -331,10 +331,11 @@ bool IoLoop::IsMemoryNearlyFull() const {
   return limit > 0 && memory_.total() > limit - limit / 16;
 }
 
-bool IoLoop::IsMemoryShort(uint64_t quarters) const {
+bool IoLoop::IsMemoryShort(uint64_t quarters, uint64_t more_bytes) const {
   role_.Assert();
   const uint64_t limit = dispatcher_.limits().client_memory_bytes;
-  return limit > 0 && memory_.total() > limit / 4 * quarters + input_turns_->exempt_bytes;
+  return limit > 0 &&
+         memory_.total() + more_bytes > limit / 4 * quarters + input_turns_->exempt_bytes;
 }
 
 void IoLoop::LimitMemory() {

@@ -98,8 +98,8 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   SpillFile* spill_file() const { return unread_->file.get(); }
   // Clients are close to maxmemory-clients: no more input is read ahead.
   bool IsMemoryNearlyFull() const;
-  // Clients hold more than so many quarters of it, so large requests take turns.
-  bool IsMemoryShort(uint64_t quarters = 2) const;
+  // With `more_bytes`, clients would hold more than so many quarters of it.
+  bool IsMemoryShort(uint64_t quarters, uint64_t more_bytes) const;
   InputTurns& input_turns() { return *input_turns_; }
   // Pipelined requests that HTTP connections have read ahead.
   size_t& http_backlog_bytes() { return http_backlog_bytes_; }
