@@ -5,6 +5,7 @@
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
+#include <poll.h>
 #include <strings.h>
 
 #include <algorithm>
@@ -135,7 +136,10 @@ void TlsStream::Break(int ssl_error) {
 }
 
 TlsStream::Handshake TlsStream::ShakeHands() {
-  begun_ = true;
+  // A client that has given up cannot finish the handshake, and a signature for it would only delay
+  // those that still wait.
+  pollfd left = {fd_, POLLRDHUP, 0};
+  if (!std::exchange(begun_, true) && ::poll(&left, 1, 0) > 0) return Handshake::kFailed;
   Begin();
   const int result = SSL_do_handshake(ssl_.get());
   if (result == 1) {

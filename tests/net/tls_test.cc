@@ -411,6 +411,20 @@ struct Pair {
   bool resumed = false;
 };
 
+TEST(TlsStreamTest, AClientThatHasLeftGetsNoHandshake) {
+  for (const bool has_left : {false, true}) {
+    const Pair pair;
+    const auto server = SharedTls().credentials.AcceptClient(pair.fds[0]);
+    const SslPointer client(SSL_new(SharedClientContext()));
+    SSL_set_fd(client.get(), pair.fds[1]);
+    SSL_connect(client.get());
+    if (has_left) ::shutdown(pair.fds[1], SHUT_WR);
+    EXPECT_EQ(server->ShakeHands() == TlsStream::Handshake::kFailed, has_left);
+    char byte = 0;
+    EXPECT_EQ(::recv(pair.fds[1], &byte, 1, 0), has_left ? -1 : 1);
+  }
+}
+
 TEST(TlsStreamTest, ReceivesKeyUpdatesWhileItsSocketIsFull) {
   Pair pair;
   const auto server = SharedTls().credentials.AcceptClient(pair.fds[0]);
