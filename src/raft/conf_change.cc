@@ -82,8 +82,7 @@ void Node::Impl::StepDownIfRemoved() {
   FlushAppends();
   // The others need not wait for their timeouts.
   const Follower* successor = BestSuccessor();
-  if (successor != nullptr) SendTimeoutNow(successor->id);
-  BecomeFollower(term_, kNoNode);
+  Resign(successor != nullptr ? successor->id : kNoNode);
 }
 
 }  // namespace metastore::raft

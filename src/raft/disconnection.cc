@@ -57,7 +57,7 @@ int Node::Impl::TurnTicksBefore(NodeId limit) const {
 void Node::Impl::TickDisconnection() {
   // Once an election has begun, or the election timeout has passed, the random timeouts take over.
   if (!HasLostLeader() || term_ != disconnection_->term) return;
-  if (leader_silence_ >= config_.election_ticks || !IsPromotable()) return;
+  if (leader_silence_ >= config_.election_ticks || !IsPromotable() || DeferralTicks() > 0) return;
   if (disconnection_->ticks_to_turn-- > 0 || ticks_ < awaits_election_until_) return;
   // Turns repeat, because a voter whose promise has not ended yet ignores the request.
   disconnection_->ticks_to_turn = TurnTicksBefore(UINT64_MAX) - 1;

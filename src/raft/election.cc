@@ -22,9 +22,14 @@ bool Node::Impl::MayHaveGrantedLease() const {
   return role_ == Role::kLeader || (leader_silence_ < config_.election_ticks && !HasLostLeader());
 }
 
+int Node::Impl::DeferralTicks() const {
+  if (deferral_ == Deferral::kBrief && has_refused_candidate_) return 0;
+  return static_cast<int>(deferral_) * (3 * config_.election_ticks + 6 * round_ticks_);
+}
+
 void Node::Impl::TickElection() {
-  if (++election_elapsed_ < election_timeout_ + std::max(grace_ticks_, leaders_grace_ticks_))
-    return;
+  const int grace = std::max(grace_ticks_, leaders_grace_ticks_);
+  if (++election_elapsed_ < election_timeout_ + grace + DeferralTicks()) return;
   if (ticks_ < awaits_election_until_) return;
   if (leader_ != kNoNode) {
     reason_ = "the leader has been silent for election-timeout";
@@ -123,6 +128,7 @@ void Node::Impl::HandleVoteRequest(const Message& m) {
   reply.type = is_pre_vote ? MessageType::kPreVoteReply : MessageType::kVoteReply;
   reply.to = m.from;
   reply.reject = !is_granted;
+  if (is_pre_vote && is_free && !is_granted) has_refused_candidate_ = true;
   if (is_pre_vote && is_granted) {
     reply.term = m.term;
     YieldTo(m.from);

@@ -6,6 +6,7 @@
 // promised has passed. The first serves reads (thesis 6.4), the second is the lease (6.4.1).
 #include <algorithm>
 #include <climits>
+#include <tuple>
 #include <utility>
 
 #include "raft/mixed_copies.h"
@@ -251,13 +252,17 @@ Status Node::Impl::TransferLeadership(NodeId target) {
   if (target == id_) return Status::Ok();
   const Membership& membership = memberships_.current();
   if (target == kNoNode) {
-    const Follower* best = BestSuccessor();
+    const Follower* best = FindPeer(successor_);
+    if (best == nullptr || best->learner || !best->Alive()) best = BestSuccessor();
     if (best == nullptr) return Status(Code::kUnavailable, "no voter could take over");
     target = best->id;
   } else if (!IsVoter(membership, target)) {
     return Status::InvalidArgument("the target of a transfer must be a voter");
   }
-  if (target == transferee_) return Status::Ok();
+  if (target == transferee_) {
+    if (FindPeer(target)->log.match_index() < log_.last_index()) transfer_elapsed_ = 0;
+    return Status::Ok();
+  }
   transferee_ = target;
   transfer_elapsed_ = 0;
   timeout_now_sent_ = false;
@@ -266,15 +271,21 @@ Status Node::Impl::TransferLeadership(NodeId target) {
 }
 
 const Follower* Node::Impl::BestSuccessor() const {
+  const auto rank = [this](const Follower& peer) {
+    return std::tuple(peer.Alive(), peer.log.match_index(), peer.id == successor_);
+  };
   const Follower* best = nullptr;
   for (const Follower& peer : peers_) {
-    if (peer.learner) continue;
-    if (best == nullptr || std::pair(peer.Alive(), peer.log.match_index()) >
-                               std::pair(best->Alive(), best->log.match_index())) {
-      best = &peer;
-    }
+    if (!peer.learner && (best == nullptr || rank(peer) > rank(*best))) best = &peer;
   }
   return best;
+}
+
+// A leader may step down at any time, and its lease ends with its role.
+void Node::Impl::Resign(NodeId successor) {
+  if (role_ != Role::kLeader) return;
+  if (successor != kNoNode) SendTimeoutNow(successor);
+  BecomeFollower(term_, kNoNode);
 }
 
 void Node::Impl::MaybeSendTimeoutNow() {

@@ -183,6 +183,7 @@ void Node::Impl::FollowLeader(NodeId leader) {
   election_elapsed_ = 0;
   awaits_election_until_ = 0;
   yielded_in_.reset();
+  has_refused_candidate_ = false;
   reason_ = {};
   leader_silence_ = std::min(leader_silence_, 0);
   ReviewDisconnection(leader);
@@ -193,6 +194,7 @@ void Node::Impl::BecomeLeader() {
   role_ = Role::kLeader;
   leader_ = id_;
   awaits_election_until_ = 0;
+  has_refused_candidate_ = false;
   reason_ = {};
   votes_.clear();
   election_elapsed_ = 0;
@@ -331,6 +333,13 @@ void Node::ReadIndex(uint64_t context) { impl_->ReadIndex(context); }
 void Node::TellAtOnce(NodeId peer) { impl_->TellAtOnce(peer); }
 
 Status Node::TransferLeadership(NodeId target) { return impl_->TransferLeadership(target); }
+void Node::SetSuccessor(NodeId successor) { impl_->successor_ = successor; }
+void Node::SetDeferral(Deferral deferral) { impl_->deferral_ = deferral; }
+
+void Node::Resign(NodeId successor) {
+  impl_->Resign(successor);
+  impl_->CheckLocalInvariants();
+}
 
 void Node::Campaign() {
   impl_->reason_ = "it is the only voter";

@@ -123,6 +123,13 @@ struct NodeStatus {
   bool transferring_leadership = false;
 };
 
+// How much later than the others a node starts its elections.
+enum class Deferral : uint8_t {
+  kNone = 0,
+  kBrief = 1,  // by two of their attempts, or until a candidate turns out to have a shorter log
+  kLong = 2,   // by four
+};
+
 class Node {
  public:
   // `log` must outlive the node.
@@ -169,9 +176,15 @@ class Node {
   // (Message::news_can_wait).
   void TellAtOnce(NodeId peer);
 
-  // Hands leadership to `target` (kNoNode: the most caught-up voter). It is given up after an
-  // election timeout. Proposals are refused meanwhile.
+  // Hands leadership to `target`. It is given up after an election timeout. Proposals are refused
+  // meanwhile. kNoNode stands for the voter of SetSuccessor, or else the most caught-up one.
+  // Repeating the call restarts the timeout, as long as the target still lacks entries.
   Status TransferLeadership(NodeId target);
+  void SetSuccessor(NodeId successor);
+  // Leader: becomes a follower at once, and asks `successor` to campaign with the log that it has.
+  void Resign(NodeId successor);
+  // Delays this node's elections, so that another wins. It votes as usual.
+  void SetDeferral(Deferral deferral);
 
   // Campaigns at once (single node at start; tests). Does nothing while a leader may hold a lease
   // that counts on this node. A candidate's own vote counts when it is persisted.

@@ -65,6 +65,7 @@ struct Node::Impl {
   void HandleTimeoutNow(const Message& m);
   bool MayHaveGrantedLease() const;
   bool IsPromotable() const;
+  int DeferralTicks() const;
   // This node starts no election for that many rounds, and a random part of another.
   void AwaitElection(int rounds);
   // This node has granted the candidate's pre-vote.
@@ -117,6 +118,7 @@ struct Node::Impl {
   void RefuseReads();
   Status TransferLeadership(NodeId target);
   const Follower* BestSuccessor() const;
+  void Resign(NodeId successor);
   void MaybeSendTimeoutNow();
   void SendTimeoutNow(NodeId to);
 
@@ -167,6 +169,8 @@ struct Node::Impl {
   int round_ticks_ = 0;
   uint64_t awaits_election_until_ = 0;
   std::optional<Term> yielded_in_;
+  Deferral deferral_ = Deferral::kNone;
+  bool has_refused_candidate_ = false;  // in a pre-vote, since it last heard a leader
   std::string_view reason_;
   int leaders_grace_ticks_ = 0;  // in its last heartbeat
   // Ticks since the last word of a leader, or since a restart that may have forgotten one. While
@@ -212,6 +216,7 @@ struct Node::Impl {
   int heartbeat_elapsed_ = 0;
   LeaderReads leader_reads_;
   std::vector<LeaderReads::Read> confirmed_reads_;  // scratch
+  NodeId successor_ = kNoNode;
   NodeId transferee_ = kNoNode;
   int transfer_elapsed_ = 0;
   bool timeout_now_sent_ = false;

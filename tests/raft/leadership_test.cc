@@ -363,6 +363,75 @@ TEST(RaftTransferTest, Thesis3_10_WithoutATargetTheMostCaughtUpVoterTakesOver) {
   EXPECT_EQ(c.Leader(), 3u);
 }
 
+TEST(RaftTransferTest, RepeatingATransferExtendsItOnlyWhileItsTargetLacksEntries) {
+  for (const bool lacks_entries : {true, false}) {
+    TestCluster c(3);
+    c.Elect(1);
+    c.Isolate(3);
+    if (lacks_entries) c.Write(1, "a");
+    for (int call = 0; call < 2; ++call) {
+      ASSERT_TRUE(c[1]->TransferLeadership(3).ok());
+      c.TickAll(6);
+    }
+    EXPECT_EQ(c[1]->GetStatus().transferring_leadership, lacks_entries);
+  }
+}
+
+TEST(RaftTransferTest, WithoutATargetThePreferredSuccessorTakesOver) {
+  for (const NodeId successor : {2, 3}) {
+    TestCluster c(3);
+    c.Elect(1);
+    c[1]->SetSuccessor(successor);
+    ASSERT_TRUE(c[1]->TransferLeadership(kNoNode).ok());
+    c.Settle();
+    EXPECT_EQ(c.Leader(), successor);
+  }
+}
+
+TEST(RaftTransferTest, ALeaderThatCannotReplicateResignsAndItsEntriesAreReplaced) {
+  TestCluster c(3);
+  c.Elect(1);
+  c.Write(1, "a");
+  c.TickAll(1);
+  c.drop = [](const Message& m) { return m.type == MT::kAppend && m.from == 1; };
+  c.Write(1, "lost");
+  ASSERT_GT(c[1]->lease_remaining_ticks(), 0);
+  c[1]->Resign(3);
+  EXPECT_EQ(c[1]->lease_remaining_ticks(), 0);
+  c.Settle();
+  ASSERT_EQ(c.Leader(), 3u);
+  c.Write(3, "b");
+  c.TickAll(2);
+  EXPECT_EQ(c.Applied(1), (std::vector<std::string>{"a", "b"}));
+}
+
+TEST(RaftTransferTest, ANodeThatDefersLetsAnotherWinUnlessOnlyItsOwnLogSuffices) {
+  for (const NodeId deferring : {2, 3}) {
+    for (const bool is_needed : {false, true}) {
+      const NodeId other = 5 - deferring;
+      TestCluster c(3);
+      c.Elect(1);
+      c[deferring]->SetDeferral(Deferral::kBrief);
+      if (is_needed) c.Isolate(other);
+      c.Write(1, "a");
+      c.Heal();
+      c.Isolate(1);
+      c.TickAll(39);  // less than the deferral and one timeout
+      EXPECT_EQ(c[other]->leader(), is_needed ? deferring : other);
+    }
+  }
+}
+
+TEST(RaftTransferTest, IfAllNodesDeferOneOfThemStillWins) {
+  TestCluster c(3);
+  c.Elect(1);
+  for (const NodeId id : {2, 3}) c[id]->SetDeferral(Deferral::kBrief);
+  c.Isolate(1);
+  c.TickAll(200);
+  EXPECT_NE(c[2]->leader(), 1u);
+  EXPECT_NE(c[2]->leader(), kNoNode);
+}
+
 // The quorum is checked every 10 ticks, and then nobody has been heard from since the last check.
 TEST(RaftTransferTest, Thesis3_10_ADeadPeerIsToldFromALivingOneAtAnyMoment) {
   for (int phase = 0; phase < 10; ++phase) {

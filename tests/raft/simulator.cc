@@ -419,6 +419,9 @@ void Simulator::ClientAction() {
   switch (random_.Uniform(20)) {
     case 0: {
       if (races_for_lease_ || !random_.OneIn(3)) break;
+      n->node->SetDeferral(random_.OneIn(4) ? Deferral::kBrief : Deferral::kNone);
+      n->node->SetSuccessor(random_.Uniform(nodes_.size() + 1));
+      if (random_.OneIn(3)) n->node->Resign(n->id % nodes_.size() + 1);
       if (!n->node->TransferLeadership(random_.Uniform(nodes_.size() + 1)).ok()) break;
       ++result_.transfers;
       break;
