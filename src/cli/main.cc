@@ -307,6 +307,10 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   options.find_command = server::FindCommandSpec;
   options.shared_options = [node] { return server::SharedOptions(*node->config->settings()); };
   options.commands_per_s = [node] { return node->commands_per_s.load(); };
+  options.placement = [node] {
+    const auto now = node->config->settings();
+    return replica::Placement{static_cast<uint32_t>(now->replica_priority), now->availability_zone};
+  };
   options.topology.own.id = id;
   options.topology.own.name = server::NodeName(identity.cluster_id, id, identity.disk_incarnation);
   options.topology.own.host = settings.cluster_announce_ip;

@@ -210,6 +210,12 @@ constexpr OptionSpec kOptions[] = {
      "Master name in SENTINEL MASTERS; other SENTINEL commands accept any name."},
     {"sentinel-port", kInteger, &Settings::sentinel_port, "0", Range(0, 65535, "port"), kAtStart,
      "Port on which this node identifies as a Sentinel; 0 disables it."},
+    {"replica-priority", kInteger, &Settings::replica_priority, "100", Range(0, INT32_MAX),
+     kAtRunTime,
+     "Of equally healthy members, the lowest number leads; 0 leads only if no other can.",
+     "slave-priority"},
+    {"availability-zone", kText, &Settings::availability_zone, "", kAny, kAtRunTime,
+     "This node's zone, for clients that read from nearby nodes and for `metaStore doctor`."},
     {"announce-role", kChoice, &Settings::announce_role, "raft", OneOf("raft master"), kAtRunTime,
      "Role in INFO, ROLE and HELLO; use master if all nodes share one address."},
     {"record-cache", kMemoryOrShare, &Settings::record_cache_bytes, "auto",
@@ -353,7 +359,7 @@ constexpr std::string_view kNeverBusy = "Clients never get BUSY; see script-time
 constexpr std::string_view kFollowersWrite = "Every node accepts writes.";
 constexpr std::string_view kNeverStale =
     "Without a quorum, reads fail unless they are local; see read-consistency.";
-constexpr std::string_view kMembers = "Members are changed by RAFT; any of them may lead.";
+constexpr std::string_view kMembers = "Members are changed by RAFT.";
 
 // Where Redis has a value that says what is so here, that is the value, else Redis's default.
 constexpr FixedOption kFixedOptions[] = {
@@ -374,12 +380,10 @@ constexpr FixedOption kFixedOptions[] = {
     {"min-replicas-to-write", "0", kNoReplicas},
     {"min-slaves-max-lag", "10", kNoReplicas},
     {"min-slaves-to-write", "0", kNoReplicas},
-    {"replica-priority", "100", kMembers},
     {"replica-read-only", "no", kFollowersWrite},
     {"replica-serve-stale-data", "no", kNeverStale},
     {"replicaof", "", kMembers},
     {"save", "", "There are no RDB snapshots on a timer: the log and the data files are durable."},
-    {"slave-priority", "100", kMembers},
     {"slave-read-only", "no", kFollowersWrite},
     {"slave-serve-stale-data", "no", kNeverStale},
     {"slaveof", "", kMembers},

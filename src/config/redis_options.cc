@@ -73,7 +73,7 @@ constexpr std::string_view kIrrelevant[] = {
     // Raft replaces Redis's replication and the cluster bus.
     "repl-[^t]*|primaryauth|primaryuser|dual-channel-replication-enabled",
     "replica-announced|replica-full-sync-buffer-limit|replica-ignore-*|slave-ignore-*|*-lazy-flush",
-    "propagation-error-behavior|availability-zone|slot-migration-*|cluster-slot-*",
+    "propagation-error-behavior|slot-migration-*|cluster-slot-*",
     "cluster-allow-*|cluster-announce-bus-port|cluster-announce-human-nodename|cluster-config-*",
     "cluster-blacklist-ttl|cluster-compatibility-sample-ratio|cluster-databases|cluster-link-*",
     "cluster-manual-failover-timeout|cluster-migration-barrier|cluster-node-timeout|cluster-port",

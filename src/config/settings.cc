@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/cores.h"
+#include "base/text/encodings.h"
 #include "base/text/operator_text.h"
 #include "config/options.h"
 #include "machine/feature_spec.h"
@@ -12,6 +13,8 @@
 
 namespace metastore::server {
 namespace {
+
+constexpr size_t kMaxZoneBytes = 128;
 
 constexpr int64_t kFirstRedisPort = 6379;
 constexpr size_t kMaxClusterSecrets = 4;
@@ -111,6 +114,10 @@ Status CheckTogether(const Settings& s) {
     if (!point.ok()) refuse("restore-until: " + point.message());
   }
   if (s.sentinel_master_name.empty()) refuse("sentinel-master-name must not be empty");
+  if (s.availability_zone.size() > kMaxZoneBytes ||
+      PrintableAscii(s.availability_zone) != s.availability_zone) {
+    refuse("availability-zone must be at most 128 characters of printable ASCII");
+  }
   if (s.election_timeout_ms < 2 * s.heartbeat_interval_ms) {
     refuse("election-timeout must be at least twice heartbeat-interval");
   }

@@ -132,6 +132,8 @@ struct Settings : engine::ClusterSettings {
   int64_t snapshot_bytes_per_s = 0;
 
   // How clients find the nodes.
+  int64_t replica_priority = 0;
+  std::string availability_zone;
   bool cluster_enabled = false;
   std::string cluster_slots;
   std::string cluster_keyspace_events;

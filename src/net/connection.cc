@@ -610,6 +610,16 @@ void Connection::Finish() {
   CloseIfDone();
 }
 
+void Connection::ReleaseIfListening() {
+  if (closed() || session_->close_after_reply) return;
+  if (!session_->blocked && session_->subscriptions() == 0 && !session_->tracking) return;
+  if (session_->blocked && !input_ended_) {
+    session_->unblock_requested = static_cast<uint8_t>(server::Waiter::End::kCutOff);
+    loop_->dispatcher().Unblock(session_.get());
+  }
+  Finish();
+}
+
 void Connection::Sweep(int64_t now_ms) {
   if (lingers_since_ms_ >= 0) {
     if (now_ms - lingers_since_ms_ >= kLingerMs) Close();

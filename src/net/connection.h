@@ -93,6 +93,8 @@ class Connection {
   void Finish();
   // Once a second: idle and output limits.
   void Sweep(int64_t now_ms);
+  // The node is cut off. Ends a client that is blocked, subscribed or tracking keys.
+  void ReleaseIfListening();
 
  private:
   static void OnReadable(evutil_socket_t, short, void* self);

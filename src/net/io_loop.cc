@@ -13,6 +13,7 @@
 #include "engine/reads/disk_wait.h"
 #include "net/connection.h"
 #include "net/event_base.h"
+#include "server/node/isolation.h"
 #include "server/offload/disk_readers.h"
 
 namespace metastore::net {
@@ -476,6 +477,12 @@ void IoLoop::Tick() {
   last_sweep_ns_ = now_ns;
   stats_->MeasureRates(now_ns);
   for (Connection* connection : AllConnections()) connection->Sweep(dispatcher_.now_ms());
+  if (!server::IsCutOff(*server_)) return;
+  // A client that comes back to this node waits as long as the others did, instead of spinning.
+  const int64_t connected_by_ms = dispatcher_.now_ms() - server::CutOffAfterMs(*server_);
+  for (Connection* connection : AllConnections()) {
+    if (connection->session()->created_ms <= connected_by_ms) connection->ReleaseIfListening();
+  }
 }
 
 // --- IoLoops ---------------------------------------------------------------------------------

@@ -24,13 +24,14 @@ class Pace {
 
   explicit Pace(int64_t request_timeout_ns) : request_timeout_ns_(request_timeout_ns) {}
 
-  void OnSync(int64_t took_ns) { syncs_ns_[syncs_++ % kSyncs] = std::min(took_ns, kMaxSyncNs); }
-  // The second longest of this node's last syncs, so that a single hang does not count.
-  int64_t SyncNs() const {
-    std::array<int64_t, kSyncs> sorted = syncs_ns_;
-    std::ranges::sort(sorted, std::greater());
-    return sorted[syncs_ > 2 ? 1 : 0];
+  void OnSync(int64_t took_ns, int64_t now_ns) {
+    syncs_ns_[syncs_++ % kSyncs] = std::min(took_ns, kMaxSyncNs);
+    synced_ns_ = now_ns;
   }
+  // The second longest of this node's last syncs, so that a single hang does not count.
+  int64_t SyncNs() const { return SortedSyncsNs()[syncs_ > 2 ? 1 : 0]; }
+  int64_t MedianSyncNs() const { return SortedSyncsNs()[kSyncs / 2]; }
+  int64_t synced_ns() const { return synced_ns_; }  // when the last one ended
   // A round is the longest round trip to a member and the longest sync of any.
   void set_round_ns(int64_t ns) { round_ns_ = ns; }
   int64_t round_ns() const { return round_ns_; }
@@ -58,9 +59,16 @@ class Pace {
  private:
   static constexpr size_t kSyncs = 8;
 
+  std::array<int64_t, kSyncs> SortedSyncsNs() const {
+    std::array<int64_t, kSyncs> sorted = syncs_ns_;
+    std::ranges::sort(sorted, std::greater());
+    return sorted;
+  }
+
   const int64_t request_timeout_ns_;
   std::array<int64_t, kSyncs> syncs_ns_ = {};
   size_t syncs_ = 0;
+  int64_t synced_ns_ = 0;
   int64_t round_ns_ = 0;
   int64_t progress_ns_ = 0;
   int64_t period_began_ns_ = 0;

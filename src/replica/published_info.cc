@@ -44,10 +44,6 @@ std::shared_ptr<const ClusterState> PublishedInfo::SetCluster(
 }
 
 void PublishedInfo::WarnOfChanges(const RaftDriver& driver) {
-  const uint64_t transfers = driver.slow_disk_transfers();
-  if (std::exchange(warned_transfers_, transfers) != transfers) {
-    log::warn("transferring leadership: this node's disk syncs much more slowly than its peers'");
-  }
   const int64_t offset_ms = driver.stamper().logged().expiry_offset_ms;
   if (std::exchange(warned_offset_ms_, offset_ms) != offset_ms) {
     log::warn("the wall clock was stepped; the expiry clock runs {} ms ahead of it", offset_ms);
@@ -62,6 +58,13 @@ void PublishedInfo::PublishSnapshots(const RaftDriver& driver, const SnapshotSen
   info_.snapshots = sender.Progress();
   if (incoming) info_.snapshots.push_back(*incoming);
   info_.loading = driver.awaits_install();
+}
+
+void PublishedInfo::PublishFitness(const std::map<raft::NodeId, Placement>& placements,
+                                   int64_t unserved_ns) {
+  MutexLock lock(mutex_);
+  info_.placements = placements;
+  info_.unserved_ns = unserved_ns;
 }
 
 void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& status,

@@ -34,6 +34,7 @@ class PublishedInfo {
                std::vector<Alarm> alarms, int64_t now_ns);
   void PublishSnapshots(const RaftDriver& driver, const SnapshotSender& sender,
                         const SnapshotReceiver& receiver);
+  void PublishFitness(const std::map<raft::NodeId, Placement>& placements, int64_t unserved_ns);
   // The next Publish shows it.
   void OnLinkUp(raft::NodeId peer, int64_t wall_ms) { linked_since_ms_[peer] = wall_ms; }
   void OnLinkDown(raft::NodeId peer) { linked_since_ms_.erase(peer); }
@@ -50,7 +51,6 @@ class PublishedInfo {
   uint64_t snapshots_sent_ = 0;
   uint64_t snapshots_failed_ = 0;
   uint64_t snapshots_installed_ = 0;
-  uint64_t warned_transfers_ = 0;
   int64_t warned_offset_ms_ = 0;
 
   mutable Mutex mutex_;

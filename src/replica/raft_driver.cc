@@ -203,9 +203,8 @@ void RaftDriver::OnPersisted(uint64_t persist_number) {
     --writes_under_way_;
     // Writes that share a sync end together.
     if (after_sync_.empty() || after_sync_.front().first > persist_number) {
-      pace_.OnSync(now_ns_ - std::exchange(sync_began_ns_, now_ns_));
+      pace_.OnSync(now_ns_ - std::exchange(sync_began_ns_, now_ns_), now_ns_);
     }
-    disk_watch_.OnWriteEnded(now_ns_);
   }
 }
 
@@ -355,7 +354,6 @@ void RaftDriver::Pump(bool with_changes) {
   do {
     FollowLeader();
     if (with_changes) PumpChanges();
-    LeaveToAWorkingDisk();
     AskReads();
     ProposeWaiting();
     ForwardWaiting();
@@ -397,7 +395,6 @@ void RaftDriver::FollowLeader() {
     forwarded_runs_.clear();
     stamper_.OnLeaderChange();
     proposed_version_ = 0;
-    disk_watch_.Reset(now_ns_);
     if (seen_role_ != raft::Role::kLeader) {
       // Their nodes see the same change and send them again, to the right leader.
       forwarded_.clear();
@@ -408,18 +405,6 @@ void RaftDriver::FollowLeader() {
     }
     asked_.clear();
   }
-}
-
-// A candidate must sync its vote first, so a node with a bad disk rarely wins the next election.
-void RaftDriver::LeaveToAWorkingDisk() {
-  if (node_.role() != raft::Role::kLeader || writes_under_way_ == 0) return;
-  if (node_.commit_index() != node_.last_index()) return;
-  disk_watch_.OnOvertaken(now_ns_);
-  const int64_t hung_ns = options_.raft.election_ticks * options_.tick_ns + grace_ns_;
-  if (!disk_watch_.IsSlow(now_ns_, hung_ns)) return;
-  disk_watch_.Reset(now_ns_);
-  ++slow_disk_transfers_;
-  TransferLeadership(raft::kNoNode);
 }
 
 void RaftDriver::ProposeWaiting() {
@@ -600,10 +585,7 @@ void RaftDriver::ObeyReady() {
     write.hard_state = ready.hard_state;
     write.entries = std::move(ready.entries);
     write.snapshot = ready.snapshot;
-    if (writes_under_way_++ == 0) {
-      sync_began_ns_ = now_ns_;
-      disk_watch_.OnWriteBegan(now_ns_);
-    }
+    if (writes_under_way_++ == 0) sync_began_ns_ = now_ns_;
     after_sync_.emplace_back(ready.persist_number, std::move(ready.messages_after_sync));
     work_->Write(ready.persist_number, std::move(write));
   } else {

@@ -25,7 +25,6 @@
 #include "replica/pace.h"
 #include "replica/pending.h"
 #include "replica/replica.h"
-#include "replica/slow_disk_watch.h"
 #include "wal/log_store.h"
 
 namespace metastore::replica {
@@ -190,7 +189,11 @@ class RaftDriver {
   // The state machine is durable up to `flushed`. Entries behind `keep_after` are needed still.
   void OnFlushed(raft::Position flushed, raft::Index keep_after);
   void OnCompacted(raft::Index upto);
+  // See raft::Node for these four.
   void TransferLeadership(raft::NodeId target);
+  void SetSuccessor(raft::NodeId successor) { node_.SetSuccessor(successor); }
+  void Resign(raft::NodeId successor) { node_.Resign(successor); }
+  void SetDeferral(raft::Deferral deferral) { node_.SetDeferral(deferral); }
   // Of each script in the entries to come, while this node leads.
   void set_script_limits(const script::Limits& limits) { script_limits_ = limits; }
   const script::Limits& script_limits() const { return script_limits_; }
@@ -235,7 +238,9 @@ class RaftDriver {
   const raft::Node& node() const { return node_; }
   const Pending& pending() const { return pending_; }
   uint64_t leader_changes() const { return leader_changes_; }
-  uint64_t slow_disk_transfers() const { return slow_disk_transfers_; }
+  // How long the sync in flight has taken so far.
+  int64_t SyncingNs() const { return writes_under_way_ > 0 ? now_ns_ - sync_began_ns_ : 0; }
+  int64_t grace_ns() const { return grace_ns_; }
   const EntryStamper& stamper() const { return stamper_; }
   // Of the next entry. It never falls below that of an earlier one.
   uint8_t MachineVersion() const;
@@ -264,7 +269,6 @@ class RaftDriver {
   void PumpChanges();
   void WatchPeers();
   void PromoteLearners(const raft::NodeStatus& status);
-  void LeaveToAWorkingDisk();
   void ProposeWaiting();
   void DropStrangers();
   void RetryForwards();
@@ -336,8 +340,6 @@ class RaftDriver {
   int64_t forward_retry_ns_ = kForwardRetryNs;
 
   uint64_t writes_under_way_ = 0;
-  SlowDiskWatch disk_watch_;
-  uint64_t slow_disk_transfers_ = 0;
   int64_t grace_ns_ = 0;  // added to timeouts while a large write is in flight
   int64_t grace_until_ns_ = 0;
   std::deque<std::pair<uint64_t, std::vector<raft::Message>>> after_sync_;

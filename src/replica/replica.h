@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -22,6 +23,7 @@
 #include "machine/topology.h"
 #include "raft/types.h"
 #include "replica/freshness.h"
+#include "replica/placement.h"
 #include "script/arena.h"
 
 namespace metastore::replica {
@@ -114,7 +116,9 @@ struct ReplicaInfo {
   bool learner = false;
   bool joint = false;  // a change of several voters is under way
   raft::Index membership_index = 0;
-  std::vector<PeerInfo> peers;  // without this node
+  std::vector<PeerInfo> peers;                   // without this node
+  std::map<raft::NodeId, Placement> placements;  // of this node, and of the peers that report one
+  int64_t unserved_ns = 0;                       // see FitnessWatch
   // How far each node but the leader has synced the log, in id order; a follower knows what the
   // leader told it last, within a second when a message was lost. Empty: no leader is known.
   std::vector<raft::Index> copies;

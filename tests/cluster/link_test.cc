@@ -86,9 +86,10 @@ TEST(LinkTest, LinksThatDeliverDamagedFramesOrNothingAreReplaced) {
   ASSERT_TRUE(WaitFor([&] { return all_write(), proxy.flips() >= 60; }));
   proxy.Heal();
   ASSERT_TRUE(WaitFor(all_write));
+  const int64_t connections = proxy.connections();
   proxy.Swallow();
-  ASSERT_TRUE(WaitFor([&] { return !all_write(); }));
-  EXPECT_TRUE(WaitFor(all_write));
+  // Whether a write fails meanwhile depends on how slow the disks have been.
+  EXPECT_TRUE(WaitFor([&] { return all_write() && proxy.connections() > connections; }));
 }
 
 // The link breaks again and again; what has arrived stays.

@@ -101,6 +101,7 @@ int64_t Proxy::Bytes(int from, int to) const { return rule(from, to).bytes; }
 void Proxy::Accept(int listener) {
   const int fd = ::accept(listeners_[static_cast<size_t>(listener - 1)], nullptr, nullptr);
   if (fd < 0) return;
+  ++connections_;
   Prepare(fd);
   const int behind = ::socket(AF_INET, SOCK_STREAM, 0);
   Prepare(behind);

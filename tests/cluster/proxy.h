@@ -40,6 +40,7 @@ class Proxy {
   // Flips a bit in one of so many reads, mostly in a frame header, in both directions.
   void Damage(int a, int b, int one_in);
   int flips() const { return flips_; }
+  int64_t connections() const { return connections_; }  // ever accepted
   // The present connections stay open and deliver nothing ever again.
   void Swallow() { swallows_ = true; }
   // Closes the connections between the two.
@@ -99,6 +100,7 @@ class Proxy {
   std::list<Link> links_;
   Random random_{1};
   std::atomic<int> flips_{0};
+  std::atomic<int64_t> connections_{0};
   std::atomic<bool> swallows_{false};
   std::atomic<bool> stop_{false};
   std::thread thread_;

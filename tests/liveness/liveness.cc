@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "commands/core/command_table.h"
 #include "replica/may_stop.h"
+#include "tests/liveness/sickness.h"
 #include "tests/liveness/timed_node.h"
 #include "tests/support/backlog.h"
 
@@ -25,8 +26,18 @@ constexpr int64_t kMaxPhaseNs = 3600 * kSecond;
 constexpr raft::Index kMaxLag = 20;
 // Each client of the majority must get this many replies while the others keep working.
 constexpr int kRepliesPerClient = 2;
+// The most writes that a loader sends at once.
+constexpr int kMaxBurst = 24;
 // A client that has waited for this many writes of others is starved.
 constexpr int64_t kMaxOvertakes = 5000;
+// A sick leader is replaced within this time and this many commit latencies, plus the time that
+// the entries in flight need.
+constexpr int64_t kReplaceNs = 15 * kSecond;
+constexpr int64_t kReplaceSteps = 30;
+// Only the next padded probe may reveal a fault. Until then, the sick member can become the leader.
+constexpr int64_t kUnnoticedNs = 7 * kSecond;
+// From the start of a sickness to the end of the seed, for each sick or killed member.
+constexpr size_t kMaxLeaders = 6;
 
 enum Client : uint8_t { kWriter, kReader, kLoader, kClients };
 
@@ -72,11 +83,16 @@ class Liveness final : public World {
       InjectFault();
     }
     RunFor(Draw(4000) * kMs);
-    Heal();
+    if (size() > 1 && random.OneIn(3)) {
+      HealAllButTheSick();
+    } else {
+      Heal();
+    }
     Serve();
-    if (2 * (majority_.size() - 1) > size() && random.OneIn(2)) KillLeader();
+    if (2 * (majority_.size() - 1) > size() && !HasPartners() && random.OneIn(2)) KillLeader();
     stopped_ = true;
     RunUntil("a backlog does not drain", [this] { return IsDrained(); });
+    if (!sick_.empty()) AwaitLastLeader();
     if (!is_stuck_) Judge();
     return result_;
   }
@@ -113,6 +129,8 @@ class Liveness final : public World {
         link(to, from) = link(from, to);
       }
     }
+    ns_per_byte_ = ns_per_byte;
+    are_alike_ = alike;
     round_trip_ns_ = step_ns_ = round_trip_ms * kMs;
     result_.conditions = fmt::format("{} nodes, round trip {} ms, {} ns per byte, queues of {}",
                                      size(), round_trip_ms, ns_per_byte, queue_bytes);
@@ -136,6 +154,7 @@ class Liveness final : public World {
     const int64_t apply_ns_per_byte = Draw(100'000);
     const int64_t script_ms = Draw(12'000);
     const bool alike = random.OneIn(2);
+    const bool has_priorities = random.OneIn(2);
     for (const raft::NodeId id : Ids()) {
       Machine& drawn = machine(id);
       drawn.disk.membership = members;
@@ -143,12 +162,18 @@ class Liveness final : public World {
       drawn.options = options;
       drawn.options.topology.own = {id, std::string(kNodeNameSize, static_cast<char>('a' + id)),
                                     "host", 1, false};
+      const Placement placement = {has_priorities ? static_cast<uint32_t>(50 * random.Uniform(3))
+                                                  : 100};
+      drawn.options.placement = [placement] { return Placement(placement); };
       drawn.sync_ns = Vary(sync_ms, alike) * kMs;
       drawn.apply_ns_per_byte = Vary(apply_ns_per_byte, alike);
       drawn.script_ns = Vary(script_ms, alike) * kMs;
-      log::info("node {}: syncs of {} ms, apply {} ns per byte", id, drawn.sync_ns / kMs,
-                drawn.apply_ns_per_byte);
+      log::info("node {}: syncs of {} ms, apply {} ns per byte, priority {}", id,
+                drawn.sync_ns / kMs, drawn.apply_ns_per_byte, placement.priority);
     }
+    are_alike_ = are_alike_ && alike;
+    ns_per_byte_ += apply_ns_per_byte;
+    script_ns_ = script_ms * kMs;
     step_ns_ += sync_ms * kMs;
     result_.conditions += fmt::format(", syncs of {} ms, apply {} ns per byte, scripts of {} ms",
                                       sync_ms, apply_ns_per_byte, script_ms);
@@ -182,6 +207,7 @@ class Liveness final : public World {
       for (const PeerInfo& peer : info.peers) {
         if (peer.behind) log::warn("  peer {} is behind", peer.id);
       }
+      for (const Alarm& alarm : info.alarms) log::warn("  alarm: {}", alarm.message);
       const auto& [writes, reads, loads] = clients_[id].replies;
       log::warn("  replies: {} writes, {} reads, {} loads", writes, reads, loads);
     }
@@ -241,6 +267,116 @@ class Liveness final : public World {
     log::warn("at {} ms, healed", now_ns() / kMs);
   }
 
+  // Every member runs, and a minority falls sick. It includes the leader in most seeds.
+  void HealAllButTheSick() {
+    for (const raft::NodeId id : Ids()) {
+      if (node(id) == nullptr) Start(id);
+      for (const raft::NodeId peer : Ids()) SetCut(id, peer, false);
+    }
+    if (random.OneIn(2)) RunFor(Draw(8000) * kMs + 4 * step_ns_);
+    if (const Node* leader = Leader(); leader != nullptr && !random.OneIn(4)) {
+      sick_[leader->id()];
+      ++result_.sick_leaders;
+    }
+    const size_t count = 1 + random.Uniform(size() / 2);
+    while (sick_.size() < count) sick_[1 + random.Uniform(size())];
+    for (const raft::NodeId id : Ids()) {
+      if (!sick_.contains(id)) majority_.insert(id);
+    }
+    for (auto& [id, sickness] : sick_) {
+      // A third member can make up for one bad link only if it is as fast as the other two.
+      sickness = Sicken(*this, id, are_alike_ ? majority_ : std::set<raft::NodeId>());
+      result_.conditions += ", " + sickness.description;
+      log::warn("at {} ms, {}", now_ns() / kMs, sickness.description);
+    }
+    const int64_t deadline_ns = now_ns() + ReplaceWithinNs();
+    RunFor(kUnnoticedNs + 4 * round_trip_ns_);
+    // One bad link is no reason to give leadership to a member that the load keeps behind.
+    const int64_t pause_ns = HasPartners() ? (now_ns() + deadline_ns) / 2 : INT64_MAX;
+    RunUntil("a sick member leads for too long", [&] {
+      stopped_ = now_ns() >= pause_ns;
+      return HasHealthyLeader() || now_ns() > deadline_ns;
+    });
+    stopped_ = false;
+    if (!is_stuck_ && !HasHealthyLeader()) {
+      is_stuck_ = true;
+      Violate("a sick member leads for too long");
+    }
+    healed_ns_ = now_ns();
+  }
+
+  int64_t ReplaceWithinNs() {
+    const auto batches = static_cast<int64_t>(size()) * (kMaxBurst + 2);
+    int64_t batch_ns = static_cast<int64_t>(value_bytes_ + 100) * ns_per_byte_;
+    const raft::Config& limits = machine(1).options.driver.raft;
+    if (limits.max_inflight_bytes < raft::Config().max_inflight_bytes ||
+        limits.max_inflight_appends < raft::Config().max_inflight_appends) {
+      batch_ns += step_ns_ + kMaxPeriodNs;  // it may need an acknowledgement of its own
+    }
+    // Leadership may first move to the second sick member, whose fault is not yet known.
+    const int64_t second_ns =
+        sick_.size() > 1 ? Succession::kPatienceFactor * Succession::kLeastPatienceNs : 0;
+    return kReplaceNs + kReplaceSteps * step_ns_ + batches * batch_ns +
+           2 * (script_ns_ + snapshot_ns) + second_ns;
+  }
+
+  bool HasPartners() const {
+    return std::ranges::any_of(
+        sick_, [](const auto& sick) { return sick.second.partner != raft::kNoNode; });
+  }
+
+  bool MayLead(raft::NodeId id) const {
+    return majority_.contains(id) && std::ranges::none_of(sick_, [id](const auto& sick) {
+             return sick.second.partner == id;
+           });
+  }
+
+  bool HasHealthyLeader() {
+    const raft::NodeId leader = node(*majority_.begin())->driver().node().leader();
+    return MayLead(leader) && std::ranges::all_of(majority_, [&](raft::NodeId id) {
+             return node(id)->driver().node().leader() == leader;
+           });
+  }
+
+  // Among equal machines, links and priorities alone decide.
+  void AwaitLastLeader() {
+    const auto rank = [this](raft::NodeId id) {
+      const uint32_t priority = machine(id).options.placement().priority;
+      return std::pair(MayLead(id), priority == 0 ? 0 : 1000 - priority);
+    };
+    RunUntil("the best member does not come to lead", [&] {
+      const Node* leader = Leader();
+      return leader != nullptr && HasHealthyLeader() &&
+             (!are_alike_ || rank(leader->id()) == rank(std::ranges::max(majority_, {}, rank)));
+    });
+    RunUntil("a sick member's probes succeed", [this] {
+      return std::ranges::all_of(sick_, [this](const auto& sick) {
+        const ReplicaInfo info = node(sick.first)->role().Info();
+        return !sick.second.is_noticed || info.leader == raft::kNoNode ||
+               std::ranges::any_of(info.alarms, &Alarm::fails_probes);
+      });
+    });
+    RunUntil("clients are sent to a member that hears no leader", [this] {
+      const ReplicaInfo info = node(*majority_.begin())->role().Info();
+      return std::ranges::all_of(sick_, [&](const auto& sick) {
+        const TopologyNode* listed = FindNode(info.cluster->topology, sick.first);
+        return listed == nullptr || listed->down ||
+               node(sick.first)->driver().node().leader() == info.leader;
+      });
+    });
+    if (is_stuck_) return;
+    RunFor(100 * kMs);  // the leader's next tick records its term
+    const size_t most = are_alike_ ? led_terms_.size() : led_terms_.size() + majority_.size();
+    for (size_t leaders = 0; leaders != led_terms_.size() && leaders <= most;) {
+      leaders = led_terms_.size();
+      RunFor(2 * Succession::kLeastPatienceNs + 6 * step_ns_);
+    }
+    if (led_terms_.size() > most) Violate("leadership keeps moving");
+    if (led_terms_.size() > kMaxLeaders * (sick_.size() + static_cast<size_t>(result_.failovers))) {
+      Violate("leadership moves too often");
+    }
+  }
+
   void Serve() {
     for (Clients& clients : clients_) clients.replies = {};
     RunUntil("a request is not answered", [this] {
@@ -268,16 +404,18 @@ class Liveness final : public World {
     if (node.driver().awaits_install()) {
       snapshot_end_ns_[node.id()] = std::max(snapshot_end_ns_[node.id()], now_ns() + 100 * kMs);
     }
+    if (!sick_.empty() && node.leads()) led_terms_.insert(node.driver().node().term());
     if (random.OneIn(10)) node.FlushAndTruncate();
     if (expires_ && random.OneIn(3)) node.RunJobs(random);
-    if (healed_ns_) CheckMayStop(node);
+    if (healed_ns_ && sick_.empty()) CheckMayStop(node);
     if (stopped_ || (healed_ns_ && !majority_.contains(node.id()))) return;
     if (healed_ns_ && HasLaggard()) return;
     for (const Client client : {kWriter, kReader, kLoader}) {
       if (clients.in_flight[client] > 0 || now_ns() < clients.next_ns[client]) continue;
       clients.next_ns[client] = now_ns() + Draw(1000) * kMs + step_ns_ / 2;
       if (client != kLoader) Ask(node, client);
-      if (client == kLoader && clients.burst == 0) clients.burst = static_cast<int>(Draw(24));
+      if (client == kLoader && clients.burst == 0)
+        clients.burst = static_cast<int>(Draw(kMaxBurst));
     }
     while (clients.burst > 0 &&
            (clients.in_flight[kLoader] == 0 ||
@@ -399,13 +537,17 @@ class Liveness final : public World {
     const raft::Index last = leader->driver().node().last_index();
     const auto view = machine(leader->id()).disk.engine.NewView(0);
     if (expires_ && !types::CollectExpired(*view, INT64_MAX / 2, 1).empty()) return false;
+    const auto is_expected = [this](const Alarm& alarm) {
+      if (alarm.name == "member_slow") return !are_alike_;
+      return alarm.name == "link_stalled" && !alarm.fails_probes && !sick_.empty();
+    };
     return std::ranges::all_of(majority_, [&](raft::NodeId id) {
       const ReplicaInfo info = node(id)->role().Info();
       const TopologyNode* announced = FindNode(info.cluster->topology, id);
       return clients_[id].open.empty() && node(id)->applied() == last &&
-             node(id)->driver().pending().size() == 0 && info.alarms.empty() &&
-             announced != nullptr && !announced->down &&
-             (majority_.size() < size() || MayStop(info));
+             node(id)->driver().pending().size() == 0 &&
+             std::ranges::all_of(info.alarms, is_expected) && announced != nullptr &&
+             !announced->down && (majority_.size() < size() || MayStop(info));
     });
   }
 
@@ -423,6 +565,9 @@ class Liveness final : public World {
   LivenessResult result_;
   int64_t round_trip_ns_ = 0;  // the longest
   int64_t step_ns_ = 0;        // that and the longest sync
+  int64_t ns_per_byte_ = 0;    // of the slowest link and the slowest apply together
+  int64_t script_ns_ = 0;
+  bool are_alike_ = false;  // all links, and all machines
   size_t value_bytes_ = 0;
   size_t max_inflight_bytes_ = 0;
   bool runs_scripts_ = false;
@@ -430,6 +575,8 @@ class Liveness final : public World {
 
   std::vector<Clients> clients_;  // by node ID
   std::set<raft::NodeId> majority_;
+  std::map<raft::NodeId, Sickness> sick_;
+  std::set<raft::Term> led_terms_;  // since they fell sick
   std::optional<int64_t> healed_ns_;
   bool stopped_ = false;  // the clients have
   bool is_stuck_ = false;
@@ -449,6 +596,10 @@ class Liveness final : public World {
 
 namespace metastore::replica {
 
-LivenessResult RunLivenessSimulation(uint64_t seed) { return timed::Liveness(seed).Run(); }
+LivenessResult RunLivenessSimulation(uint64_t seed, bool drops_probes) {
+  timed::Liveness simulation(seed);
+  simulation.drops_probes = drops_probes;
+  return simulation.Run();
+}
 
 }  // namespace metastore::replica

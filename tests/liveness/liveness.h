@@ -9,6 +9,11 @@
 //   - no request gets an error, unless a node of the majority needed a snapshot meanwhile;
 //   - /-/may-stop refuses while another voter receives a snapshot;
 //   - when the clients stop, every backlog drains and no alarm remains.
+//
+// In some seeds the minority stays sick instead (sickness.h), and priorities are random. Then:
+//   - a healthy member leads within a bound, from which on the rules above apply;
+//   - the sick member's probes fail, and no others;
+//   - leadership moves only a few times, and then stays with the best priority.
 #pragma once
 
 #include <cstdint>
@@ -25,8 +30,10 @@ struct LivenessResult {
   int64_t snapshots = 0;
   int64_t failovers = 0;     // leaders killed after the healing
   int64_t slow_replies = 0;  // that took longer than request-timeout
+  int64_t sick_leaders = 0;  // that were replaced
 };
 
-LivenessResult RunLivenessSimulation(uint64_t seed);
+// With `drops_probes`, members learn nothing of each other's fitness, so sick leaders stay.
+LivenessResult RunLivenessSimulation(uint64_t seed, bool drops_probes = false);
 
 }  // namespace metastore::replica

@@ -36,6 +36,7 @@ TEST(LivenessSimulationTest, AHealedMajorityAnswersEveryRequestAndDrainsEveryBac
     sum.snapshots += result.snapshots;
     sum.failovers += result.failovers;
     sum.slow_replies += result.slow_replies;
+    sum.sick_leaders += result.sick_leaders;
   }
   CHECK_OK(log::SetLevel("info"));
   for (const auto& [violation, seeds] : seeds_by_violation) {
@@ -43,14 +44,32 @@ TEST(LivenessSimulationTest, AHealedMajorityAnswersEveryRequestAndDrainsEveryBac
     for (size_t i = 0; i < std::min<size_t>(seeds.size(), 8); ++i) examples += "\n  " + seeds[i];
     ADD_FAILURE() << violation << " in " << seeds.size() << " seeds" << examples;
   }
-  fmt::print("seeds {}..{}: {} replies, {} of them slow, {} scripts, {} snapshots, {} failovers\n",
-             first, first + count - 1, sum.answered, sum.slow_replies, sum.scripts, sum.snapshots,
-             sum.failovers);
+  fmt::print(
+      "seeds {}..{}: {} replies, {} of them slow, {} scripts, {} snapshots, {} failovers, {} sick "
+      "leaders\n",
+      first, first + count - 1, sum.answered, sum.slow_replies, sum.scripts, sum.snapshots,
+      sum.failovers, sum.sick_leaders);
   if (count < 40) return;
   EXPECT_GT(sum.slow_replies, 0);
   EXPECT_GT(sum.scripts, 0);
   EXPECT_GT(sum.snapshots, 0);
   EXPECT_GT(sum.failovers, 0);
+  EXPECT_GT(sum.sick_leaders, 0);
+}
+
+TEST(LivenessSimulationTest, ItFindsSickLeadersThatStayWhenProbesAreDropped) {
+  CHECK_OK(log::SetLevel("critical"));
+  std::set<std::string> missing = {"frames above", "loses channel", "loses everything",
+                                   "runs every"};
+  for (uint64_t seed = 1; seed <= 400 && !missing.empty(); ++seed) {
+    const LivenessResult result = RunLivenessSimulation(seed, /*drops_probes=*/true);
+    if (!result.violations.contains("a sick member leads for too long")) continue;
+    std::erase_if(missing, [&result](const std::string& fault) {
+      return result.conditions.find(fault) != std::string::npos;
+    });
+  }
+  CHECK_OK(log::SetLevel("info"));
+  EXPECT_EQ(missing, std::set<std::string>());
 }
 
 // Rare conditions: three split votes in a row between distant nodes, and a link on which one append

@@ -12,6 +12,8 @@ namespace {
 constexpr int64_t kTurnNs = 30 * kMs;
 // The time after which the transport replaces a silent connection.
 constexpr int64_t kSilenceNs = 4 * kSecond;
+// Of each period, a throttled machine runs for this long.
+constexpr int64_t kSliceNs = 10 * kMs;
 constexpr size_t kSocketBufferBytes = 512;
 constexpr int64_t kSnapshotHoldNs = 60 * kSecond;
 
@@ -89,12 +91,16 @@ void World::Dial(raft::NodeId from, raft::NodeId to) {
   });
 }
 
-void World::At(raft::NodeId id, int64_t after_ns, std::function<void(Node&)> event) {
-  time.After(after_ns, [this, id, run = machine(id).disk.runs, event = std::move(event)] {
+void World::At(raft::NodeId id, int64_t after_ns, std::function<void(Node&)> event, bool turns) {
+  if (const int64_t period_ns = machine(id).period_ns; period_ns > 0) {
+    const int64_t phase_ns = (time.now_ns() + after_ns) % period_ns;
+    if (phase_ns >= kSliceNs) after_ns += period_ns - phase_ns;
+  }
+  time.After(after_ns, [this, id, turns, run = machine(id).disk.runs, event = std::move(event)] {
     if (node(id) == nullptr || machine(id).disk.runs != run) return;
-    node(id)->role().ReadClock();
+    if (turns) node(id)->role().ReadClock();
     event(*node(id));
-    node(id)->Turn();
+    if (turns) node(id)->Turn();
   });
 }
 
@@ -160,20 +166,47 @@ bool Node::HasCapacity(raft::NodeId to, wire::Channel channel, size_t bytes) con
   return queue.frames.empty() || queue.bytes + bytes <= world_->link(id_, to).max_queue_bytes;
 }
 
+int64_t Node::LastArrivalNs(raft::NodeId peer, wire::Channel channel) const {
+  const Link& link = world_->link(peer, id_);
+  const Link::Queue& queue = link.queues[static_cast<size_t>(channel)];
+  int64_t& arrival_ns = ArrivalNs(peer, channel);
+  if (queue.flows_in == link.epoch && queue.flows_from_ns <= BootNs()) {
+    arrival_ns = std::max(arrival_ns, std::min(BootNs(), queue.flows_until_ns));
+  }
+  return arrival_ns;
+}
+
+bool Node::IsLost(raft::NodeId to, wire::Channel channel, size_t bytes) {
+  Link& link = world_->link(id_, to);
+  Link::Queue& queue = link.queues[static_cast<size_t>(channel)];
+  if (BootNs() < queue.stalled_until_ns) return true;
+  if ((link.blocked & BitOf(channel)) == 0 && bytes <= link.max_frame_bytes) return false;
+  queue.stalled_until_ns = BootNs() + kSilenceNs + 4 * link.latency_ns;
+  world_->At(id_, queue.stalled_until_ns - BootNs(), [&link, to, channel](Node& self) {
+    if (!link.up) return;
+    self.role().OnLinkDown(to, channel);
+    self.role().OnLinkUp(to, channel);
+  });
+  return true;
+}
+
 void Node::Send(raft::NodeId to, wire::Channel channel, std::string frame,
                 std::shared_ptr<const std::string> rest) {
   if (rest != nullptr) frame += *rest;
   Link& link = world_->link(id_, to);
   if (!link.up || link.cut || world_->node(to) == nullptr) return;
+  const bool is_probe = static_cast<wire::FrameType>(frame[1]) == wire::FrameType::kProbe;
+  if ((is_probe && world_->drops_probes) || IsLost(to, channel, frame.size())) return;
   int64_t wait_ns = 0;
   const bool fits = channel == wire::Channel::kRaft ||
                     QueueTo(to, channel).bytes < link.max_queue_bytes + kSocketBufferBytes;
-  if (world_->traces) {
+  if (world_->traces && !is_probe) {
     log::info("at {} ms, {} to {}: {}, {} bytes{}", BootNs() / kMs, id_, to, DescribeFrame(frame),
               frame.size(), fits ? "" : ", dropped");
   }
   if (!fits) return;
-  if (channel != wire::Channel::kRaft) {
+  // A probe is sent only on an idle connection, whose socket takes it at once.
+  if (channel != wire::Channel::kRaft && !is_probe) {
     Link::Queue& queue = QueueTo(to, channel);
     if (!queue.frames.empty()) wait_ns = queue.frames.back().first - BootNs();
     const int64_t takes_ns = static_cast<int64_t>(frame.size()) * link.ns_per_byte;
@@ -185,20 +218,29 @@ void Node::Send(raft::NodeId to, wire::Channel channel, std::string frame,
                        std::max(node.slow_frame_until_ns_, until_ns + link.latency_ns);
                  });
     }
+    if (queue.frames.empty() || queue.flows_in != link.epoch) {
+      queue.flows_from_ns = BootNs() + wait_ns + link.latency_ns;
+    }
     wait_ns += takes_ns;
+    queue.flows_until_ns = BootNs() + wait_ns + link.latency_ns;
+    queue.flows_in = link.epoch;
     queue.frames.emplace_back(BootNs() + wait_ns, frame.size());
     queue.bytes += frame.size();
   }
+  // Nothing follows from a probe before the next periodic turn, and turns are what a seed costs.
   world_->At(
       to, wait_ns + link.latency_ns,
-      [&link, channel, epoch = link.epoch, from = id_, frame = std::move(frame)](Node& node) {
+      [&link, channel, is_probe, epoch = link.epoch, from = id_,
+       frame = std::move(frame)](Node& node) {
         if (link.epoch != epoch) return;
-        if (channel != wire::Channel::kForward) {
+        node.ArrivalNs(from, channel) = node.BootNs();
+        if (channel != wire::Channel::kForward || is_probe) {
           CHECK(node.Receive(from, frame));
         } else {
           node.unread_forwards_.emplace_back(from, frame);
         }
-      });
+      },
+      /*turns=*/!is_probe);
 }
 
 void Node::SendState(raft::NodeId to, const raft::SnapshotMetadata& snapshot) {
@@ -219,7 +261,10 @@ void Node::SendState(raft::NodeId to, const raft::SnapshotMetadata& snapshot) {
                if (driver().node().term() != term) return;
                sending_in_.erase(to);
                Node* receiver = world_->node(to);
-               const bool ok = link.epoch == epoch && !link.cut && receiver != nullptr;
+               const uint32_t blocked = link.blocked | world_->link(to, id_).blocked;
+               const bool ok = link.epoch == epoch && !link.cut && receiver != nullptr &&
+                               link.max_frame_bytes == SIZE_MAX &&
+                               (blocked & BitOf(wire::Channel::kSnapshot)) == 0;
                if (ok) receiver->ReceiveSnapshot(snapshot, *tables);
                driver().OnSnapshotSent(to, ok, snapshot.index);
              });

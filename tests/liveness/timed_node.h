@@ -47,11 +47,18 @@ struct Link {
   int64_t ns_per_byte = 0;  // of entries and forwarded batches; other frames are small
   size_t max_queue_bytes = 0;
   bool cut = false;
-  bool up = false;     // as its sender believes
-  uint64_t epoch = 0;  // what was sent in an earlier one is lost
+  bool up = false;                    // as its sender believes
+  uint64_t epoch = 0;                 // what was sent in an earlier one is lost
+  size_t max_frame_bytes = SIZE_MAX;  // a larger one is lost, and stalls its connection
+  uint32_t blocked = 0;               // the channels that never deliver
   struct Queue {
     std::deque<std::pair<int64_t, size_t>> frames;  // when each has left, and its size
     size_t bytes = 0;
+    int64_t stalled_until_ns = 0;  // when the transport has replaced the connection
+    // Bytes arrive without a gap during this time, unless the link has broken since that epoch.
+    int64_t flows_from_ns = 0;
+    int64_t flows_until_ns = 0;
+    uint64_t flows_in = 0;
   };
   std::array<Queue, wire::kChannels> queues;
 };
@@ -65,6 +72,7 @@ struct Machine {
   int64_t sync_ns = 0;  // a sync takes between half of this and all of it
   int64_t apply_ns_per_byte = 0;
   int64_t script_ns = 0;
+  int64_t period_ns = 0;  // if set, it runs only at the start of each such period
   std::unique_ptr<Node> run;
 };
 
@@ -85,7 +93,7 @@ class World {
   void Crash(raft::NodeId id, bool closes);
   void SetCut(raft::NodeId from, raft::NodeId to, bool cut);
   // Runs `event` and then a turn of the node, unless this run of it has ended by then.
-  void At(raft::NodeId id, int64_t after_ns, std::function<void(Node&)> event);
+  void At(raft::NodeId id, int64_t after_ns, std::function<void(Node&)> event, bool turns = true);
 
   // `reply` is null for a read, whose `failed` is meaningful instead.
   virtual void OnAnswer(raft::NodeId id, uint64_t ticket, const BatchReply* reply, bool failed) = 0;
@@ -96,6 +104,7 @@ class World {
   Random random;
   Timeline time;
   int64_t snapshot_ns = 0;
+  bool drops_probes = false;  // as between nodes of a release without them
   const bool traces = std::getenv("TRACE") != nullptr;  // logs every frame
 
  private:
@@ -138,6 +147,7 @@ class Node final : public SimulatedReplica {
             std::shared_ptr<const std::string> rest) override;
   void SendFrame(raft::NodeId /*to*/, std::string /*frame*/) override {}
   void AcceptForwards(bool accept) override { accepts_forwards_ = accept; }
+  int64_t LastArrivalNs(raft::NodeId peer, wire::Channel channel) const override;
   void SendState(raft::NodeId to, const raft::SnapshotMetadata& snapshot) override;
 
   void Apply(std::vector<raft::Entry> entries) override;
@@ -149,6 +159,11 @@ class Node final : public SimulatedReplica {
   bool AwaitsVerdict() const override { return scripts_.log().IsHeld(); }
   int64_t ApplyCpuNs() override;
   Link::Queue& QueueTo(raft::NodeId to, wire::Channel channel) const;
+  // Whether a fault of the link swallows the frame.
+  bool IsLost(raft::NodeId to, wire::Channel channel, size_t bytes);
+  int64_t& ArrivalNs(raft::NodeId from, wire::Channel channel) const {
+    return arrivals_ns_[from - 1][static_cast<size_t>(channel)];
+  }
   void StartSync();
   void ContinueApply();
 
@@ -156,6 +171,7 @@ class Node final : public SimulatedReplica {
   const Machine& machine_;
   ScriptSupervisor scripts_;
   int64_t slow_frame_until_ns_ = 0;
+  mutable std::vector<std::array<int64_t, wire::kChannels>> arrivals_ns_{world_->size()};
   bool syncing_ = false;
   std::optional<int64_t> computes_until_ns_;  // set while apply is inside an entry
   bool in_script_ = false;

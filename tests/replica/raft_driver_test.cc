@@ -171,34 +171,6 @@ TEST(RaftDriverTest, WhoDoesNotLeadLeavesAnothersChangeUnanswered) {
   EXPECT_TRUE(later.answers().empty());
 }
 
-TEST(RaftDriverTest, ALeaderWhoseDiskHangsWhileOthersWriteHandsOver) {
-  for (bool others_write : {true, false}) {
-    Leader leader;
-    for (int i = 0; i < 25; ++i) leader.Turn();
-    const raft::Node& node = leader.driver().node();
-    leader.driver().ChangeMembership(
-        1, 1, {{{2, "http://node:2", false}, {3, "http://node:3", false}}, {}, {}, {}});
-    for (int i = 0; i < 90; ++i) leader.Turn(node.last_index(), {2, 3});
-    ASSERT_EQ(node.role(), raft::Role::kLeader);
-    ASSERT_EQ(node.membership().voters.size(), 3u);
-    ASSERT_EQ(node.commit_index(), node.last_index());
-
-    leader.SetDiskHangs(true);
-    const raft::Index before = node.last_index();
-    leader.driver().Submit(0, 1, "batch", 1);
-    const auto asked = [&leader] {
-      return std::any_of(leader.sent().begin(), leader.sent().end(), [](const raft::Message& m) {
-        return m.type == raft::MessageType::kTimeoutNow;
-      });
-    };
-    leader.Turn(before, {2, 3});
-    ASSERT_EQ(node.last_index(), before + 1);
-    ASSERT_FALSE(asked());
-    for (int i = 0; i < 30; ++i) leader.Turn(others_write ? before + 1 : before, {2, 3});
-    EXPECT_EQ(asked(), others_write);
-  }
-}
-
 void GrowToThree(Leader* leader) {
   for (int i = 0; i < 25; ++i) leader->Turn();
   leader->driver().ChangeMembership(
@@ -206,21 +178,18 @@ void GrowToThree(Leader* leader) {
   for (int i = 0; i < 90; ++i) leader->Turn(leader->driver().node().last_index(), {2, 3});
 }
 
-TEST(RaftDriverTest, ALeaderTransfersLeadershipOnlyIfItsDiskIsSlowerThanTheOthers) {
-  for (bool others_are_slow : {false, true}) {
-    Leader leader;
-    GrowToThree(&leader);
-    const raft::Node& node = leader.driver().node();
-    for (uint64_t ticket = 1; ticket <= 30; ++ticket) {
-      const raft::Index before = node.last_index();
-      leader.SetDiskHangs(true);
-      leader.driver().Submit(0, ticket, "batch", 1);
-      for (int i = 0; i < 7; ++i) leader.Turn(others_are_slow ? before : node.last_index(), {2, 3});
-      leader.SetDiskHangs(false);
-      leader.Turn(node.last_index(), {2, 3});
-    }
-    EXPECT_EQ(leader.driver().slow_disk_transfers() > 0, !others_are_slow);
-  }
+TEST(RaftDriverTest, ASyncInFlightIsTimedUntilItEnds) {
+  Leader leader;
+  GrowToThree(&leader);
+  leader.SetDiskHangs(true);
+  leader.driver().Submit(0, 1, "batch", 1);
+  leader.Turn();
+  const int64_t before_ns = leader.driver().SyncingNs();
+  leader.Turn();
+  EXPECT_GT(leader.driver().SyncingNs(), before_ns);
+  leader.SetDiskHangs(false);
+  leader.Turn();
+  EXPECT_EQ(leader.driver().SyncingNs(), 0);
 }
 
 TEST(RaftDriverTest, ARepeatedForwardIsLoggedAgainOnlyAfterAGap) {
@@ -286,10 +255,13 @@ TEST(PaceTest, RequestsTimeOutOnlyWithoutProgressAndLaterOnASlowCluster) {
 
 TEST(PaceTest, OneHungSyncDoesNotMakeTheDiskSlow) {
   Pace pace(5000);
-  for (const int64_t ns : {10, 10, 10, 9000}) pace.OnSync(ns);
+  for (const int64_t ns : {10, 10, 10, 9000}) pace.OnSync(ns, 0);
   EXPECT_EQ(pace.SyncNs(), 10);
-  pace.OnSync(8000);
+  pace.OnSync(8000, 0);
   EXPECT_EQ(pace.SyncNs(), 8000);
+  EXPECT_EQ(pace.MedianSyncNs(), 10);
+  for (int i = 0; i < 3; ++i) pace.OnSync(7000, 0);
+  EXPECT_EQ(pace.MedianSyncNs(), 7000);
 }
 
 TEST(RaftDriverTest, AFounderThatIsDownDoesNotLowerTheVersionOfANewCluster) {

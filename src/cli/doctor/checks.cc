@@ -52,6 +52,8 @@ constexpr std::string_view kPerNodeOptions[] = {"id",
                                                 "maxmemory-clients",
                                                 "usage-table",
                                                 "maxclients",
+                                                "replica-priority",
+                                                "availability-zone",
                                                 "replace-empty-member",
                                                 "require-all-founders"};
 
@@ -268,6 +270,28 @@ Verdict CheckPorts(const Nodes& nodes) {
   return verdict;
 }
 
+// Members that were not examined count as voters of an unknown zone.
+void CheckZones(const Nodes& members, std::vector<Verdict>* verdicts) {
+  std::map<std::string, int> voters_by_zone;
+  int voters = 0;
+  for (const Node& node : members) {
+    if (node.Number("learner") != 0) continue;
+    ++voters;
+    if (const std::string zone = node.Option("availability-zone"); !zone.empty()) {
+      ++voters_by_zone[zone];
+    }
+  }
+  if (voters_by_zone.empty()) return;
+  Verdict& verdict = verdicts->emplace_back(Verdict{"zones", "no zone is needed for a majority"});
+  for (const auto& [zone, count] : voters_by_zone) {
+    if (2 * count < voters) continue;
+    verdict.findings.push_back(
+        {fmt::format("zone '{}' has {} of {} voters, so its loss stops the cluster", zone, count,
+                     voters),
+         "Spread the voters over three zones."});
+  }
+}
+
 Nodes Examined(Nodes members) {
   std::erase_if(members, [](const Node& node) { return !node.error.empty(); });
   return members;
@@ -281,6 +305,7 @@ std::vector<Verdict> JudgeGroup(const Nodes& members) {
                            CheckFileSystem, CheckMemory, CheckOptions, CheckPorts}) {
     verdicts.push_back(check(examined));
   }
+  CheckZones(members, &verdicts);
   for (const FeatureSpec* spec : FeatureSpecs()) {
     if (spec->judge_group != nullptr) spec->judge_group(examined, &verdicts);
   }

@@ -83,6 +83,9 @@ class PeerLinks::Link {
   bool IsDue() const;
   void Dial();
   void DialAtOnce();
+  void DialNameFirst() { tries_source_ = false; }
+  // The peer has connected from another address than `old`.
+  void OnMoved(const std::optional<Address>& old);
   void GiveUpIfLate();
   // True: it has queued a ping.
   bool Check();
@@ -104,7 +107,7 @@ class PeerLinks::Link {
   void TakeRefusal(const peer::Refusal& refusal);
   void FailTls();
   void FailForLong();
-  enum class Cause : uint8_t { kError, kSilence };
+  enum class Cause : uint8_t { kError, kSilence, kMoved };
   void Fail(Cause cause = Cause::kError);
 
   Peer* const peer_;
@@ -124,6 +127,10 @@ class PeerLinks::Link {
   int64_t backs_off_from_ns_ = 0;
   size_t failed_dials_ = 0;  // each moves on to the peer's next address
   int64_t backoff_ns_ = kDialMinNs;
+  Address address_;            // the last one dialled
+  bool is_at_source_ = false;  // that was Peer::source
+  bool tries_source_ = false;  // next; after failures it alternates with the name's addresses
+  bool is_outdated_ = false;   // the peer has left that address
 };
 
 struct PeerLinks::Peer {
@@ -132,6 +139,9 @@ struct PeerLinks::Peer {
 
   // Warns once of each time that it is so.
   void WatchOneWay(int64_t now_ns, int64_t last_contact_ns);
+  bool MayDialSource() const {
+    return source && is_heard && std::ranges::count(addresses, *source) == 0;
+  }
 
   PeerLoop* const loop;
   PeerHello* const hello;
@@ -147,6 +157,11 @@ struct PeerLinks::Peer {
   int64_t one_way_since_ns = 0;    // it is heard and cannot be reached; 0: it is not so
   bool told_one_way = false;       // since it was last reached
   bool told_no_address = false;
+  // The host from which it last connected, with its peer port. Behind NAT or a proxy that is
+  // another machine, so it is dialled only while the peer is heard and its name's addresses fail.
+  std::optional<Address> source;
+  enum class Source : uint8_t { kUntried, kRight, kFailed } source_state = Source::kUntried;
+  bool is_heard = false;
   // By channel.
   std::array<Link, replica::wire::kChannels> links = {{{this, Channel::kRaft},
                                                        {this, Channel::kForward},
@@ -175,12 +190,21 @@ void PeerLinks::Link::DialAtOnce() {
   if (!socket_.is_open()) dial_at_ns_ = peer_->loop->now_ns;
 }
 
+void PeerLinks::Link::OnMoved(const std::optional<Address>& old) {
+  is_outdated_ = socket_.is_open() && old && (!is_up_ || address_ == old);
+  is_at_source_ = false;
+}
+
 void PeerLinks::Link::GiveUpIfLate() {
+  if (std::exchange(is_outdated_, false) && socket_.is_open()) return Fail(Cause::kMoved);
   if (socket_.is_open() && !is_up_ && peer_->loop->now_ns - dialled_ns_ > kDialTimeoutNs) Fail();
 }
 
 void PeerLinks::Link::Dial() {
-  const Address& address = peer_->addresses[failed_dials_ % peer_->addresses.size()];
+  const std::vector<Address>& named = peer_->addresses;
+  is_at_source_ = peer_->MayDialSource() && (tries_source_ || named.empty());
+  const Address& address = address_ =
+      is_at_source_ ? *peer_->source : named[failed_dials_ % named.size()];
   dialled_ns_ = peer_->loop->now_ns;
   const int fd = socket(address.bytes.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd < 0) return Fail();
@@ -286,6 +310,7 @@ void PeerLinks::Link::TakeHello(const peer::Hello& hello) {
   if (!refusal && hello.from() != peer_->id) {
     refusal.emplace().set_reason("another node answers at its address");
   }
+  if (refusal && is_at_source_) return Fail();
   peer_->loop->handler->OnContact(
       peer_->id, {.answered = true, .accepted = !refusal, .has_history = HasHistory(hello)});
   if (refusal) {
@@ -295,6 +320,12 @@ void PeerLinks::Link::TakeHello(const peer::Hello& hello) {
   pings_ = hello.pings();
   is_up_ = true;
   peer_->last_refusal.clear();
+  if (is_at_source_ &&
+      std::exchange(peer_->source_state, Peer::Source::kRight) != Peer::Source::kRight &&
+      peer_->looked_up_ns != 0 && peer_->MayDialSource()) {
+    log::info("reached node {} at the address from which it connects; {} does not resolve to it",
+              peer_->id, peer_->host);
+  }
   log::debug("connected to node {} ({})", peer_->id, ChannelName(channel_));
   replica::TransportHandler* const handler = peer_->loop->handler;
   const Channel channel = channel_;
@@ -303,6 +334,7 @@ void PeerLinks::Link::TakeHello(const peer::Hello& hello) {
 }
 
 void PeerLinks::Link::TakeRefusal(const peer::Refusal& refusal) {
+  if (is_at_source_) return Fail();  // it may come from a stranger
   const raft::NodeId peer = peer_->id;
   replica::TransportHandler* const handler = peer_->loop->handler;
   if (refusal.reason() != peer_->last_refusal) {
@@ -320,7 +352,7 @@ void PeerLinks::Link::TakeRefusal(const peer::Refusal& refusal) {
 // Where they cannot agree at all only an operator can help, who is told once.
 void PeerLinks::Link::FailTls() {
   const std::string& error = socket_.tls->error();
-  if (is_up_ || error.empty()) return Fail();
+  if (is_up_ || is_at_source_ || error.empty()) return Fail();
   if (error != peer_->last_refusal) {
     log::error(
         "the TLS handshake failed with node {}: {} (tls-cluster and the CA must be the same on "
@@ -338,7 +370,7 @@ void PeerLinks::Link::FailForLong() {
 
 void PeerLinks::Link::Fail(Cause cause) {
   const bool was_up = std::exchange(is_up_, false);
-  if (!was_up) ++failed_dials_;
+  if (!was_up && !is_at_source_) ++failed_dials_;
   const int64_t now_ns = peer_->loop->now_ns;
   // A link that worked for a while starts over with a short wait, and keeps to it at first: a
   // leader that does not reach its followers again within their promises is replaced.
@@ -347,6 +379,11 @@ void PeerLinks::Link::Fail(Cause cause) {
     backs_off_from_ns_ = now_ns + kDialMaxNs;
   }
   dial_at_ns_ = now_ns + backoff_ns_;
+  if (is_at_source_ && peer_->source_state == Peer::Source::kUntried) {
+    peer_->source_state = Peer::Source::kFailed;
+  }
+  tries_source_ = cause == Cause::kMoved || was_up == is_at_source_;
+  if (tries_source_ && !is_at_source_ && peer_->MayDialSource()) dial_at_ns_ = now_ns;
   if (now_ns >= backs_off_from_ns_) backoff_ns_ *= 2;
   backoff_ns_ = std::min(backoff_ns_, kDialMaxNs);
   socket_.Close();
@@ -357,7 +394,7 @@ void PeerLinks::Link::Fail(Cause cause) {
   input_.clear();
   if (!was_up) return;
   log::debug("lost the connection to node {} ({})", peer_->id, ChannelName(channel_));
-  if (channel_ == Channel::kRaft && cause != Cause::kSilence) {
+  if (channel_ == Channel::kRaft && cause == Cause::kError) {
     peer_->loop->handler->OnDisconnected(peer_->id);
   }
   peer_->loop->handler->OnLinkDown(peer_->id, channel_);
@@ -493,7 +530,9 @@ void PeerLinks::Dial(const std::map<raft::NodeId, int64_t>& last_contact_ns) {
   TakeAddresses();
   for (auto& [id, peer] : peers_) {
     const auto heard = last_contact_ns.find(id);
-    peer->WatchOneWay(loop_->now_ns, heard == last_contact_ns.end() ? 0 : heard->second);
+    const int64_t heard_ns = heard == last_contact_ns.end() ? 0 : heard->second;
+    peer->WatchOneWay(loop_->now_ns, heard_ns);
+    peer->is_heard = heard_ns != 0 && loop_->now_ns - heard_ns < kOneWayNs / 2;
     for (Link& link : peer->links) {
       link.GiveUpIfLate();
       if (loop_->checks_links) has_unsent_ |= link.Check();
@@ -502,10 +541,21 @@ void PeerLinks::Dial(const std::map<raft::NodeId, int64_t>& last_contact_ns) {
   }
 }
 
-void PeerLinks::DialAtOnce(raft::NodeId to) {
-  auto peer = peers_.find(to);
-  if (peer == peers_.end() || !peer->second->last_refusal.empty()) return;
-  for (Link& link : peer->second->links) link.DialAtOnce();
+void PeerLinks::OnHeard(raft::NodeId from, const std::string& host) {
+  auto found = peers_.find(from);
+  if (found == peers_.end()) return;
+  Peer& peer = *found->second;
+  const std::vector<Address> source = ParseAddress(host, peer.port);
+  if (!peer.numeric && !source.empty() && source.front() != peer.source) {
+    for (Link& link : peer.links) link.OnMoved(peer.source);
+    peer.source = source.front();
+    peer.source_state = Peer::Source::kUntried;
+    peer.last_refusal.clear();
+  } else if (peer.source_state == Peer::Source::kFailed) {
+    for (Link& link : peer.links) link.DialNameFirst();
+  }
+  if (!peer.last_refusal.empty()) return;
+  for (Link& link : peer.links) link.DialAtOnce();
 }
 
 void PeerLinks::TakeAddresses() {
@@ -534,7 +584,7 @@ bool PeerLinks::HasAddress(Peer* peer) {
     peer->asked = true;
     resolver_.Ask(peer->host, peer->port);
   }
-  return !peer->addresses.empty();
+  return !peer->addresses.empty() || peer->MayDialSource();
 }
 
 }  // namespace metastore::net

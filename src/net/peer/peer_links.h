@@ -39,8 +39,9 @@ class PeerLinks {
   // Once a turn: dials whom it is time to dial, and gives up who does not answer. One that is heard
   // and cannot be reached costs a line in the log.
   void Dial(const std::map<raft::NodeId, int64_t>& last_contact_ns);
-  // It has come back: there is no need to wait.
-  void DialAtOnce(raft::NodeId to);
+  // The member has connected from that numeric address and was accepted, so it is dialled at once.
+  // If its URL has a name, that address is tried too: DNS may name an old one for a whole TTL.
+  void OnHeard(raft::NodeId from, const std::string& host);
 
  private:
   class Link;

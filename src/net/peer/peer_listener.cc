@@ -216,6 +216,17 @@ void PeerListener::Read(Connection* from) {
     slow_frame_ns_ = loop_->now_ns;
   }
   TakeFrames(from);
+  if (!from->input.empty()) OnArrival(*from);
+}
+
+void PeerListener::OnArrival(const Connection& from) {
+  if (from.peer != 0) arrivals_ns_[{from.peer, from.channel}] = loop_->now_ns;
+}
+
+int64_t PeerListener::LastArrivalNs(raft::NodeId peer, Channel channel) const {
+  if (channel == Channel::kForward && !accept_forwards_) channel = Channel::kRaft;
+  const auto found = arrivals_ns_.find({peer, channel});
+  return found == arrivals_ns_.end() ? 0 : found->second;
 }
 
 void PeerListener::ShakeHands(Connection* with) {
@@ -258,6 +269,7 @@ void PeerListener::TakeFrames(Connection* from) {
     from->silent_bytes = 0;
     if (frame->type == FrameType::kPing) continue;
     last_contact_ns_[from->peer] = loop_->now_ns;
+    OnArrival(*from);
     if (!loop_->handler->OnFrame(from->peer, *frame)) {
       return Reject(from, "a frame is invalid");
     }
@@ -391,7 +403,7 @@ void PeerListener::TakeHello(Connection* from, const peer::Hello& hello) {
   from->pings = hello.pings();
   last_contact_ns_[peer] = loop_->now_ns;
   if (Waits(*from)) event_del(from->socket.read_event);
-  links_->DialAtOnce(peer);
+  links_->OnHeard(peer, SourceHost(from->socket.fd));
 }
 
 bool PeerListener::Waits(const Connection& connection) const {
@@ -404,6 +416,7 @@ void PeerListener::AcceptForwards(bool accept) {
   for (std::unique_ptr<Connection>& connection : connections_) {
     if (!connection->socket.is_open() || connection->channel != Channel::kForward) continue;
     if (accept) {
+      OnArrival(*connection);
       event_add(connection->socket.read_event, nullptr);
       // Whole frames may lie in the buffer, for which no event would come.
       TakeFrames(connection.get());

@@ -10,6 +10,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/status.h"
@@ -29,6 +30,7 @@ class PeerListener {
   Status Listen();
   void AnswerJoin(uint64_t connection, std::string_view frame);
   void AcceptForwards(bool accept);
+  int64_t LastArrivalNs(raft::NodeId peer, replica::wire::Channel channel) const;
   // In boot time, of all that were ever heard.
   const std::map<raft::NodeId, int64_t>& last_contact_ns() const { return last_contact_ns_; }
 
@@ -43,6 +45,7 @@ class PeerListener {
 
   void Accept();
   void Read(Connection* from);
+  void OnArrival(const Connection& from);
   void ShakeHands(Connection* with);
   void TakeFrames(Connection* from);
   // A frame of one who has not said Hello yet.
@@ -72,6 +75,7 @@ class PeerListener {
   std::vector<char> read_buffer_;
   std::vector<std::unique_ptr<Connection>> connections_;
   std::map<raft::NodeId, int64_t> last_contact_ns_;
+  std::map<std::pair<raft::NodeId, replica::wire::Channel>, int64_t> arrivals_ns_;
   int64_t slow_frame_ns_ = 0;
 };
 

@@ -88,6 +88,9 @@ class PeerTransport : public replica::Transport {
   }
   void AcceptForwards(bool accept) override { listener_.AcceptForwards(accept); }
   int64_t LastSlowFrameNs() const override { return listener_.slow_frame_ns(); }
+  int64_t LastArrivalNs(raft::NodeId peer, Channel channel) const override {
+    return listener_.LastArrivalNs(peer, channel);
+  }
   int64_t LastContactNs(raft::NodeId peer) const override {
     const auto heard = listener_.last_contact_ns().find(peer);
     return heard == listener_.last_contact_ns().end() ? 0 : heard->second;

@@ -62,6 +62,20 @@ struct Resolver::Shared {
   Mailbox<Answer> answers;
 };
 
+std::string SourceHost(int fd) {
+  sockaddr_storage source{};
+  socklen_t length = sizeof source;
+  auto* const address = reinterpret_cast<sockaddr*>(&source);
+  char host[NI_MAXHOST];
+  if (getpeername(fd, address, &length) != 0 ||
+      getnameinfo(address, length, host, sizeof host, nullptr, 0, NI_NUMERICHOST) != 0) {
+    return "";
+  }
+  // A socket that listens on IPv6 shows IPv4 peers with this prefix.
+  constexpr std::string_view kMapped = "::ffff:";
+  return host + (std::string_view(host).starts_with(kMapped) ? kMapped.size() : 0);
+}
+
 Resolver::Resolver(LookUpFunction look_up, int wake_fd)
     : shared_(std::make_shared<Shared>(std::move(look_up), wake_fd)) {}
 

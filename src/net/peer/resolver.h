@@ -29,6 +29,9 @@ std::vector<Address> ParseAddress(const std::string& host, uint16_t port);
 // By getaddrinfo: blocks unless the host is in numbers. Empty: it does not resolve.
 std::vector<Address> LookUp(const std::string& host, uint16_t port);
 
+// The numeric host at the other end of a connection. Empty: it is no longer connected.
+std::string SourceHost(int fd);
+
 using LookUpFunction = std::function<std::vector<Address>(const std::string&, uint16_t)>;
 
 class Resolver {

@@ -78,12 +78,14 @@ int64_t PeerReports::TakePace(raft::NodeId from, int64_t sync_ns, int64_t wall_m
 int64_t PeerReports::SetOwnPace(int64_t sync_ns, bool active) {
   own_sync_ns_ = sync_ns;
   is_active_ = active;
-  int64_t round_trip_ns = 0;
-  for (const auto& [peer, pace] : paces_) {
-    round_trip_ns = std::max(round_trip_ns, pace.round_trip_ns);
-    sync_ns = std::max(sync_ns, pace.sync_ns);
-  }
-  return round_trip_ns + sync_ns;
+  for (const auto& [peer, pace] : paces_) sync_ns = std::max(sync_ns, pace.sync_ns);
+  return RoundTripNs() + sync_ns;
+}
+
+int64_t PeerReports::RoundTripNs() const {
+  int64_t ns = 0;
+  for (const auto& [peer, pace] : paces_) ns = std::max(ns, pace.round_trip_ns);
+  return ns;
 }
 
 std::string PeerReports::MakeReport(bool disk_nearly_full) const {
@@ -161,11 +163,9 @@ void PeerReports::CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_
   }
 }
 
-std::optional<raft::NodeId> PeerReports::OnTurn(const raft::Node& node, bool disk_nearly_full,
-                                                int64_t now_ns) {
+void PeerReports::OnTurn(const raft::Node& node, bool disk_nearly_full, int64_t now_ns) {
   const bool is_due = now_ns - last_report_ns_ >= kReportIntervalNs;
-  std::optional<raft::NodeId> successor;
-  if (is_due) successor = TellDisk(node, disk_nearly_full, now_ns);
+  if (is_due) TellDisk(node, disk_nearly_full, now_ns);
   if (std::exchange(has_new_budget_, false))
     SendToAll(node, wire::FrameType::kDiskState, MakeReport(disk_nearly_full));
   ReportNewNames(node, disk_nearly_full, now_ns);
@@ -175,11 +175,9 @@ std::optional<raft::NodeId> PeerReports::OnTurn(const raft::Node& node, bool dis
     CompareDigests(node);
     last_report_ns_ = now_ns;
   }
-  return successor;
 }
 
-std::optional<raft::NodeId> PeerReports::TellDisk(const raft::Node& node, bool nearly_full,
-                                                  int64_t now_ns) {
+void PeerReports::TellDisk(const raft::Node& node, bool nearly_full, int64_t now_ns) {
   SendToAll(node, wire::FrameType::kDiskState, MakeReport(nearly_full));
   auto is_gone = [&node](raft::NodeId peer) { return !raft::IsMember(node.membership(), peer); };
   std::erase_if(other_clocks_, is_gone);
@@ -190,13 +188,6 @@ std::optional<raft::NodeId> PeerReports::TellDisk(const raft::Node& node, bool n
   majority_nearly_full_.store(
       disk_reports_.MajorityNearlyFull(node.membership(), node.id(), nearly_full, now_ns),
       std::memory_order_relaxed);
-  if (!nearly_full || node.role() != raft::Role::kLeader) return std::nullopt;
-  std::optional<raft::NodeId> successor = disk_reports_.Successor(node.GetStatus(), now_ns);
-  if (successor) {
-    log::info("transferring leadership to node {}: it has free disk space and this node does not",
-              *successor);
-  }
-  return successor;
 }
 
 void PeerReports::SendDigests(const raft::Node& node) {

@@ -62,9 +62,9 @@ class PeerReports {
   // Of this node's state: see DivergenceWatch.
   void OnApplied(DigestPoint point) { divergence_.OnApplied(point); }
   void OnInstalled() { divergence_.OnInstalled(); }
-  // Says what is due. Ends the process when this node's state is wrong. The result: who is to lead
-  // instead of this node, whose disk has no room.
-  std::optional<raft::NodeId> OnTurn(const raft::Node& node, bool disk_nearly_full, int64_t now_ns);
+  // Says what is due. Ends the process when this node's state is wrong.
+  void OnTurn(const raft::Node& node, bool disk_nearly_full, int64_t now_ns);
+  const DiskReports& disks() const { return disk_reports_; }
   // ReplicaInfo::copies. The leader tells them to the others when they have changed, together with
   // the peers that are `behind`.
   std::vector<raft::Index> Copies(const raft::NodeStatus& status, int64_t now_ns,
@@ -78,6 +78,7 @@ class PeerReports {
   }
   // For the next reports. Returns the length of a round (pace.h).
   int64_t SetOwnPace(int64_t sync_ns, bool active);
+  int64_t RoundTripNs() const;  // the longest
 
   // --- any thread ------------------------------------------------------------------------------
   bool majority_nearly_full() const {
@@ -96,7 +97,7 @@ class PeerReports {
   int64_t TakePace(raft::NodeId from, int64_t sync_ns, int64_t wall_ms);
   void CompareOptions(raft::NodeId peer, const std::vector<std::string>& theirs);
   void CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_ns);
-  std::optional<raft::NodeId> TellDisk(const raft::Node& node, bool nearly_full, int64_t now_ns);
+  void TellDisk(const raft::Node& node, bool nearly_full, int64_t now_ns);
   void ForgetWhoLeft(const raft::Membership& now);
   void SendDigests(const raft::Node& node);
   void CompareDigests(const raft::Node& node);

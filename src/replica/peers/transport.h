@@ -118,6 +118,11 @@ class Transport {
   // While false, connections on the forward channel are not read.
   virtual void AcceptForwards(bool accept) = 0;
   virtual int64_t LastContactNs(raft::NodeId peer) const = 0;  // boot time; 0: never
+  // When bytes last arrived on that channel, apart from its handshake and pings. While this node
+  // does not read the channel, the Raft channel stands in for it.
+  virtual int64_t LastArrivalNs(raft::NodeId peer, wire::Channel /*channel*/) const {
+    return LastContactNs(peer);
+  }
   // When more last arrived of entries or forwarded batches whose frame has taken kSlowFrameNs.
   static constexpr int64_t kSlowFrameNs = 250'000'000;
   virtual int64_t LastSlowFrameNs() const { return 0; }

@@ -54,6 +54,7 @@ enum class FrameType : uint8_t {
   kKeyUses = 20,    // the body reports which keys a node has read
   kScripts = 24,    // the body is a message of replica/scripts/supervisor.h
   kPeerCall = 28,   // the body is a message of replica/peers/peer_calls.h
+  kProbe = 29,
 };
 
 // A whole frame around `body`.

@@ -1,14 +1,11 @@
-// Whose disks are nearly full: each node tells the others every second. A leader without room hands
-// over to a follower that has some, and where a majority has none every node refuses writes that
-// grow the data. raft role.
+// Whose disks are nearly full: each node tells the others every second. Where a majority has no
+// room every node refuses writes that grow the data. raft role.
 #pragma once
 
 #include <cstdint>
 #include <map>
-#include <optional>
 #include <string>
 
-#include "raft/node.h"
 #include "raft/types.h"
 
 namespace metastore::replica {
@@ -29,16 +26,13 @@ class DiskReports {
   // No majority of the voters can have room. Who is silent may have some.
   bool MajorityNearlyFull(const raft::Membership& membership, raft::NodeId self,
                           bool own_nearly_full, int64_t now_ns) const;
-  // Who should lead instead of the leader with this status: of the voters that have said that they
-  // have room and are heard, the one that holds most of the log.
-  std::optional<raft::NodeId> Successor(const raft::NodeStatus& leader, int64_t now_ns) const;
+  bool IsNearlyFull(raft::NodeId peer, int64_t now_ns) const;
 
  private:
   struct Report {
     bool nearly_full;
     int64_t at_ns;
   };
-  const Report* Find(raft::NodeId node, int64_t now_ns) const;
 
   std::map<raft::NodeId, Report> reports_;
 };

@@ -50,11 +50,24 @@ RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport
                 .self = options.driver.raft.id,
                 .commands_per_s = options.commands_per_s,
                 .on_activity = [this] { driver_->OnProgress(); }}),
+      fitness_({.election_timeout_ns = options.driver.raft.election_ticks * options.driver.tick_ns,
+                .placement = options.placement,
+                .round_trip_ns = [this] { return reports_.RoundTripNs(); },
+                .is_disk_full =
+                    [this](raft::NodeId id) {
+                      return id == options_.driver.raft.id
+                                 ? host_->OwnDiskNearlyFull()
+                                 : reports_.disks().IsNearlyFull(id, now_ns_);
+                    }},
+               options.driver, transport),
       promise_(host->GetRecord(kPromiseRecord), options.driver.raft.election_ticks),
       history_watch_(options.driver.raft.id, options.require_all_founders, clock->BootNs()) {
   using enum wire::FrameType;
   peers_.Handle({kStateDigest, kDiskState, kCopies}, [this](auto from, const wire::Frame& frame) {
     return reports_.OnFrame(from, frame, now_ns_);
+  });
+  peers_.Handle({kProbe}, [this](auto from, const wire::Frame& frame) {
+    return fitness_.probes().OnProbe(from, frame.body, driver_->node().leader(), clock_->BootNs());
   });
 }
 
@@ -105,6 +118,7 @@ void RaftRole::Turn() {
   thread_.Assert();
   if (now_ns_ - last_topology_ns_ >= kTopologyIntervalNs) ProposeTopology();
   driver_->Pump();
+  if (fitness_.OnTurn(driver_.get(), now_ns_)) driver_->Pump();
   const raft::Node& node = driver_->node();
   transport_->AcceptForwards(driver_->WantsForwards());
   if (now_ns_ - last_info_ns_ >= kInfoIntervalNs) {
@@ -114,9 +128,7 @@ void RaftRole::Turn() {
     }
     Publish();
   }
-  if (const auto successor = reports_.OnTurn(node, host_->OwnDiskNearlyFull(), now_ns_)) {
-    driver_->TransferLeadership(*successor);
-  }
+  reports_.OnTurn(node, host_->OwnDiskNearlyFull(), now_ns_);
   if (now_ns_ - last_apply_watch_ns_ >= kApplyWatchIntervalNs) WatchApply();
   if (auto record = promise_.NextRecord((now_ns_ - started_ns_) / options_.driver.tick_ns)) {
     host_->PutRecord(kPromiseRecord, std::move(*record));
@@ -225,6 +237,7 @@ bool RaftRole::OnFrame(raft::NodeId from, const wire::Frame& frame) {
 }
 
 void RaftRole::OnLinkUp(raft::NodeId peer, wire::Channel channel) {
+  fitness_.probes().OnLinkUp(peer, channel);
   if (channel == wire::Channel::kForward) driver_->OnForwardLinkUp(peer);
   if (channel != wire::Channel::kRaft) return;
   info_.OnLinkUp(peer, clock_->WallMs());
@@ -241,6 +254,7 @@ void RaftRole::OnDisconnected(raft::NodeId peer) {
   ReadClock();
   driver_->OnDisconnected(peer);
   topology_watch_.OnDisconnected(peer);
+  fitness_.probes().OnDisconnected(peer);
 }
 
 Greeting RaftRole::GreetingTo(raft::NodeId peer) {
@@ -299,9 +313,12 @@ void RaftRole::OnRemoved() {
 
 void RaftRole::ProposeTopology() {
   last_topology_ns_ = now_ns_;
+  // Clients should not be sent to a member that is heard but cannot be served.
+  const auto last_contact_ns = [this](raft::NodeId id) {
+    return fitness_.CannotServe(id) ? 0 : transport_->LastContactNs(id);
+  };
   const TopologyWatch::Items items =
-      topology_watch_.Next(now_ns_, driver_->node().GetStatus(), membership(),
-                           [this](raft::NodeId id) { return transport_->LastContactNs(id); });
+      topology_watch_.Next(now_ns_, driver_->node().GetStatus(), membership(), last_contact_ns);
   if (items.empty()) return;
   BatchBuilder batch;
   for (const std::vector<std::string>& words : items) {
@@ -319,6 +336,8 @@ void RaftRole::Publish() {
   std::vector<raft::Index> copies = reports_.Copies(status, now_ns_, driver_->PeersBehind(status));
   std::vector<Alarm> alarms = history_watch_.Alarms(status.last_index == 0, now_ns_);
   if (apply_alarm_) alarms.push_back(*apply_alarm_);
+  fitness_.AddAlarms(&alarms);
+  info_.PublishFitness(fitness_.placements(), fitness_.unserved_ns());
   info_.Publish(*driver_, status, std::move(copies), reports_.behind(), std::move(alarms), now_ns_);
 }
 

@@ -14,6 +14,7 @@
 
 #include "base/thread_role.h"
 #include "replica/failover.h"
+#include "replica/fitness/fitness_watch.h"
 #include "replica/lease_promise.h"
 #include "replica/peers/history_watch.h"
 #include "replica/peers/join_responder.h"
@@ -37,6 +38,7 @@ struct RaftRoleOptions {
   CommandFinder find_command = nullptr;
   std::function<std::vector<std::string>()> shared_options;  // see PeerReportsOptions
   std::function<uint64_t()> commands_per_s = nullptr;        // likewise
+  std::function<Placement()> placement = nullptr;            // see FitnessOptions
 };
 
 // The node around the raft role. All but Post are called in that role.
@@ -159,6 +161,7 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   PeerRouter peers_;
   KnownPeers known_peers_;
   PeerReports reports_;
+  FitnessWatch fitness_;
   LeasePromise promise_;
   HistoryWatch history_watch_;
   TopologyWatch topology_watch_{options_.topology};

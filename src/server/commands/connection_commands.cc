@@ -10,6 +10,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/integers.h"
 #include "commands/script_locals.h"
+#include "config/config.h"
 #include "server/commands/client_filter.h"
 #include "server/commands/client_scope.h"
 #include "server/dispatch/local_context.h"
@@ -115,7 +116,8 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   const Limits limits = ctx.server().limits();
   const AnnouncedRole role =
       AnnouncedRoleOf(ctx.replica().Info(), ctx.server(), session.by_sentinel_port);
-  reply.Map(role == AnnouncedRole::kSentinel ? 6 : 7);
+  const std::string zone = ctx.server().config().settings()->availability_zone;
+  reply.Map((role == AnnouncedRole::kSentinel ? 6 : 7) + (zone.empty() ? 0 : 1));
   WriteField("server", "redis", reply);
   WriteField("version", AnnouncedRedisVersion(ctx.server()), reply);
   WriteField("proto", session.protocol, reply);
@@ -130,6 +132,7 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   } else {
     WriteModules(AnnouncedModules(ctx.server()), reply);
   }
+  if (!zone.empty()) WriteField("availability_zone", zone, reply);
   return Status::Ok();
 }
 

@@ -273,6 +273,7 @@ void Waits::Stop(Waiter* waiter, Waiter::End end) {
   }
   if (waiter->wait_id() != 0) return queued_.Leave(waiter);
   if (end == Waiter::End::kInputEnded) return;
+  if (end == Waiter::End::kCutOff) return Answer(waiter->session, kCutOffError);
   Answer(waiter->session,
          end == Waiter::End::kError ? kUnblockedError : std::string_view(waiter->timeout_reply));
 }

@@ -36,6 +36,9 @@ class Executor;
 
 inline constexpr std::string_view kUnblockedError =
     "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
+inline constexpr std::string_view kCutOffError =
+    "-CLUSTERDOWN this node is cut off from the cluster, so the wait has ended; use another "
+    "node\r\n";
 
 // From this many blocked clients on a node, the timeouts of repeated polls are aligned.
 inline constexpr int64_t kManyBlockedClients = 16;

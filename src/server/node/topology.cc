@@ -91,6 +91,7 @@ ClusterView ViewCluster(const replica::ReplicaInfo& info, SlotsMode mode, bool b
     node.epoch = topology.epoch;
     node.self = told.id == info.id;
     node.peer_port = PeerPort(info.cluster->membership, told.id);
+    if (info.placements.contains(told.id)) node.placement = info.placements.at(told.id);
     if (node.self) node.last_contact_ms = 0;
     if (const replica::PeerInfo* peer = FindPeer(info, told.id)) {
       node.last_contact_ms = peer->last_contact_ms;

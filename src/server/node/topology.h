@@ -49,6 +49,7 @@ struct NodeView {
   int64_t last_contact_ms = -1;
   int64_t linked_since_ms = 0;
   uint64_t match_index = 0;  // of a peer, on the leader
+  replica::Placement placement;
 };
 
 enum class SlotsMode : uint8_t {

@@ -60,6 +60,7 @@ void ServerSection(const Source& s, Report* out) {
   out->Field("uptime_in_days", uptime / 86400);
   out->Field("config_file", s.server.config().file());
   out->Field("io_threads_active", s.server.loops() > 1 ? 1 : 0);
+  out->Field("availability_zone", s.server.config().settings()->availability_zone);
   if (redis_port != 0) out->Field("listener0", Listener(s, "tcp", redis_port));
   const std::string unixsocket = s.server.config().settings()->unixsocket;
   if (!unixsocket.empty()) out->Field("listener1", "name=unix,bind=" + unixsocket);

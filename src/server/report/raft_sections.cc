@@ -42,7 +42,7 @@ void ReplicationSection(const Source& s, Report* out) {
     SyncFields(info, out);
     out->Field("slave_read_repl_offset", info.commit_index);
     out->Field("slave_repl_offset", info.applied_index);
-    out->Field("slave_priority", info.learner ? 0 : 100);
+    out->Field("slave_priority", info.learner ? 0 : s.server.config().settings()->replica_priority);
     // A node that follows takes writes all the same.
     out->Field("slave_read_only", 0);
     out->Field("replica_announced", 1);

@@ -61,7 +61,7 @@ using State = std::variant<Trying, Watching, Untried, Unqueued, Joining, Queued,
 
 struct Waiter {
   // With kInputEnded there is no reply: the connection is closed.
-  enum class End : uint8_t { kNone, kTimeout, kError, kInputEnded };
+  enum class End : uint8_t { kNone, kTimeout, kError, kCutOff, kInputEnded };
 
   template <class... States>
   bool Is() const {

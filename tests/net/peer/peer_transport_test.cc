@@ -43,8 +43,8 @@ class Peer final : public replica::TransportHandler {
  public:
   Peer(raft::NodeId id, LookUpFunction look_up,
        std::map<raft::NodeId, replica::PeerAddress> peers = {},
-       const TlsCredentials* tls = default_tls)
-      : port_(FreeTcpPort()), peers_(std::move(peers)) {
+       const TlsCredentials* tls = default_tls, uint16_t port = FreeTcpPort())
+      : port_(port), peers_(std::move(peers)) {
     PeerTransportOptions options;
     options.cluster_id = 1;
     options.id = id;
@@ -275,6 +275,56 @@ TEST_P(PeerTransportTest, AllAddressesOfANameAreTried) {
   };
   Peer second(2, nullptr);
   Peer peer(1, look_up, {{2, {Url("second.test", second.port())}}});
+  EXPECT_TRUE(peer.WaitLink(2));
+}
+
+TEST_P(PeerTransportTest, APeerWhoseNameIsOutdatedIsDialledWhereItConnectsFrom) {
+  for (const bool resolves : {true, false}) {
+    auto look_up = [resolves](const std::string&, uint16_t port) {
+      return resolves ? ParseAddress("127.0.0.2", port) : std::vector<Address>();
+    };
+    Peer moved(2, nullptr);
+    Peer peer(1, look_up, {{2, {Url("second.test", moved.port())}}});
+    ASSERT_TRUE(peer.WaitTurns(5));
+    ASSERT_FALSE(peer.HasLink(2));
+    moved.AtTurn([&] { moved.transport().SetPeers({{1, {Url("127.0.0.1", peer.port())}}}); });
+    EXPECT_TRUE(peer.WaitLink(2));
+  }
+}
+
+TEST_P(PeerTransportTest, TheSourceAddressIsTriedAgainWhileThePeerIsHeard) {
+  const uint16_t port = FreeTcpPort();
+  Peer peer(1, [](const std::string&, uint16_t) { return std::vector<Address>(); },
+            {{2, {Url("second.test", port)}}});
+  Peer caller(2, nullptr, {{1, {Url("127.0.0.1", peer.port())}}});
+  const auto speak = [&caller] {
+    caller.AtTurn([&caller] {
+      caller.transport().Send(1, replica::wire::Channel::kRaft,
+                              replica::wire::MakeFrame(replica::wire::FrameType::kProbe, ""));
+    });
+  };
+  ASSERT_TRUE(caller.WaitLink(1));
+  ASSERT_TRUE(peer.WaitTurns(20));
+  ASSERT_FALSE(peer.HasLink(2));
+  // The port opens late, as when a network policy is set up after its pod.
+  const Peer listener(2, nullptr, {}, default_tls, port);
+  for (int turn = 0; turn < kPatienceMs / 10 && !peer.HasLink(2); ++turn) speak();
+  EXPECT_TRUE(peer.HasLink(2));
+}
+
+TEST_P(PeerTransportTest, AStrangerAtThePeersSourceAddressDoesNotKeepItsNameFromBeingTried) {
+  auto is_known = std::make_shared<std::atomic<bool>>(false);
+  Peer second(2, nullptr);
+  auto look_up = [is_known, port = second.port()](const std::string&, uint16_t) {
+    return *is_known ? ParseAddress("127.0.0.1", port) : std::vector<Address>();
+  };
+  Peer stranger(3, nullptr);
+  Peer peer(1, look_up, {{2, {Url("second.test", stranger.port())}}});
+  second.AtTurn([&] { second.transport().SetPeers({{1, {Url("127.0.0.1", peer.port())}}}); });
+  ASSERT_TRUE(second.WaitLink(1));
+  ASSERT_TRUE(peer.WaitTurns(5));
+  EXPECT_FALSE(peer.HasLink(2));
+  *is_known = true;
   EXPECT_TRUE(peer.WaitLink(2));
 }
 

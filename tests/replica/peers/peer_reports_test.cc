@@ -50,7 +50,7 @@ class PeerReportsTest : public ::testing::Test {
     now_ns_ += kReportIntervalNs;
     for (Member& member : members_) {
       const bool full = nearly_full.contains(member.node.id());
-      EXPECT_EQ(member.reports.OnTurn(member.node, full, now_ns_), std::nullopt);
+      member.reports.OnTurn(member.node, full, now_ns_);
     }
   }
 

@@ -133,7 +133,9 @@ void WriteSlotsNode(const NodeView& node, Writer& reply) {
   reply.Bulk(node.host);
   reply.Integer(node.port);
   reply.Bulk(node.name);
-  reply.Map(0);
+  const std::string& zone = node.placement.zone;
+  reply.Map(zone.empty() ? 0 : 1);
+  if (!zone.empty()) WriteField("availability-zone", zone, reply);
 }
 
 Status ClusterSlots(LocalContext& ctx, Args, Writer& reply) {
@@ -157,7 +159,8 @@ Status ClusterSlots(LocalContext& ctx, Args, Writer& reply) {
 }
 
 void WriteShardsNode(const Source& source, const NodeView& node, Writer& reply) {
-  reply.Map(6 + (node.plain_port != 0) + (node.tls_port != 0));
+  const std::string& zone = node.placement.zone;
+  reply.Map(6 + (node.plain_port != 0) + (node.tls_port != 0) + (zone.empty() ? 0 : 1));
   WriteField("id", node.name, reply);
   if (node.plain_port != 0) WriteField("port", node.plain_port, reply);
   if (node.tls_port != 0) WriteField("tls-port", node.tls_port, reply);
@@ -169,6 +172,7 @@ void WriteShardsNode(const Source& source, const NodeView& node, Writer& reply) 
   reply.Bulk("health");
   const bool loading = node.self && source.info.loading;
   reply.Bulk(node.down ? "fail" : loading ? "loading" : "online");
+  if (!zone.empty()) WriteField("availability-zone", zone, reply);
 }
 
 Status ClusterShards(LocalContext& ctx, Args, Writer& reply) {

@@ -117,7 +117,7 @@ void WriteReplica(const Source& source, const NodeView& node, Writer& reply) {
   fields.Add("master-link-status", linked ? "ok" : "err");
   fields.Add("master-host", leader != nullptr ? leader->host : "?");
   fields.Add("master-port", leader != nullptr ? leader->port : 0);
-  fields.Add("slave-priority", 100);
+  fields.Add("slave-priority", int64_t{node.placement.priority});
   fields.Add("slave-repl-offset",
              static_cast<int64_t>(node.self ? source.info.applied_index : node.match_index));
   fields.Add("replica-announced", 1);

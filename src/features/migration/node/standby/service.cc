@@ -15,6 +15,7 @@
 #include "features/migration/node/options.h"
 #include "rdb/file_writer.h"
 #include "rdb/rdb_format.h"
+#include "server/node/isolation.h"
 #include "server/node/server.h"
 #include "server/session/push.h"
 
@@ -55,6 +56,11 @@ class Service::Sender {
         pushed_bytes_(session.bytes_out + session.reply_bytes()) {}
 
   Status Run(const std::optional<Source::Position>& from) {
+    if (server::IsCutOff(service_.server_)) {
+      std::ignore = Push("-NOMASTERLINK this node is cut off from the cluster\r\n");
+      std::ignore = AwaitRoom(0);
+      return Gone();
+    }
     if (from && service_.source_.Read(*from, 0).ok()) {
       position_ = *from;
       link_.acknowledged = position_.offset;
@@ -251,10 +257,24 @@ void Service::Acknowledge(uint64_t session_id, uint64_t offset) {
 
 // The source can wait for a quorum or a disk, which the caller's thread must not.
 void Service::EverySecond() {
-  if (!source_.End() || is_tending_.exchange(true)) return;
+  if (!source_.End()) return;
+  if (server::IsCutOff(server_)) DropLinks();
+  if (is_tending_.exchange(true)) return;
   threads_.Run([this] {
     Tend();
     is_tending_ = false;
+  });
+}
+
+// A standby whose link stayed up would pass for current.
+void Service::DropLinks() {
+  std::vector<uint64_t> ids;
+  {
+    const MutexLock lock(mutex_);
+    for (const Link& link : links_) ids.push_back(link.session_id);
+  }
+  server_.clients().Kill(nullptr, [&ids](const server::Session& session) {
+    return std::ranges::count(ids, session.id()) > 0;
   });
 }
 

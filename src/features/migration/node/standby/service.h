@@ -47,6 +47,7 @@ class Service {
   };
 
   void Finish(std::list<Link>::iterator link, const Status& ended);
+  void DropLinks();
   void Tend();
 
   server::Server& server_;
