@@ -30,6 +30,7 @@ bench-tools: test-deps
 
 # Every published figure, from the profile-guided build. One table also has the plain build.
 bench: bench-tools
+	+@$(AGAIN) sick-members-deps
 	+@$(AGAIN) pgo
 	+@$(AGAIN) $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so $(BUILD)/tests/slow_reads.so
 	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey build/peers/kvrocks build/bullmq/jobs.js
@@ -55,6 +56,15 @@ demo: deps
 	$(call install_packages,redis-server python3-redis)
 	+@$(AGAIN) all
 	@/usr/bin/python3 bench/demo.py
+
+.PHONY: sick-members-deps sick-members-test overload-test
+sick-members-deps:
+	$(call install_packages,etcd-server iproute2 nftables python3-redis)
+sick-members-test: deps sick-members-deps
+	+@$(AGAIN) all
+	/usr/bin/python3 bench/sick_members/run.py $(ARGS)
+overload-test: all test-deps
+	/usr/bin/python3 bench/overload.py $(ARGS)
 
 .PHONY: bench-live-import
 bench-live-import: bench-tools

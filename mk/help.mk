@@ -27,6 +27,8 @@ help-all: help
 	@echo "make clients-test  GLIDE, redis-om, LangGraph and other libraries through a leader kill"
 	@echo "make killed-transactions-test  BullMQ and ONCE through SCRIPT KILLs, crashes and restarts"
 	@echo "make outage-test   job queues work off a backlog of 60 MB on three nodes of 512 MB"
+	@echo "make sick-members-test  half-working links and a CPU limit on one member, next to etcd"
+	@echo "make overload-test leadership must stay during 30 minutes of overload"
 	@echo "make kvrocks-test  random JSON and Bloom commands, compared with Kvrocks"
 	@echo "make asan, tsan    unit and cluster tests under sanitizers"
 	@echo "make tsan-short    some cluster tests against a server with TSan"

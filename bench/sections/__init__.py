@@ -8,12 +8,12 @@ SIZES, which `--size` overrides.
 from typing import Any
 
 from sections import (broad_queries, cpu, data_types, failover, features, fixed_rate, idle_workers,
-                      latency, modules, outliers, partition, restart, shards, slow_disk, slow_sync,
-                      standby, text, vector_churn, vectors)
+                      latency, modules, outliers, partition, restart, shards, sick_members,
+                      slow_disk, slow_sync, standby, text, vector_churn, vectors)
 
 SECTIONS: dict[str, Any] = {
     "types": data_types, "slow-reads": slow_disk, "slow-sync": slow_sync, "cpu": cpu,
     "outliers": outliers, "latency": latency, "fixed-rate": fixed_rate, "idle": idle_workers,
-    "failover": failover, "partition": partition, "restart": restart, "features": features,
-    "standby": standby, "shards": shards, "modules": modules, "broad": broad_queries, "text": text,
-    "vectors": vectors, "churn": vector_churn}
+    "failover": failover, "partition": partition, "sick": sick_members, "restart": restart,
+    "features": features, "standby": standby, "shards": shards, "modules": modules,
+    "broad": broad_queries, "text": text, "vectors": vectors, "churn": vector_churn}
