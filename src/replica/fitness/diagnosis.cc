@@ -16,9 +16,10 @@ using wire::Channel;
 
 constexpr int64_t kMs = 1'000'000;
 
-// A member is slow if a delay exceeds twice the majority's by `slow_ns`. It also fails its probes
-// if the delay exceeds four times the majority's by `sick_ns`.
+// A member is slow if a delay exceeds `factor` times the majority's by `slow_ns`. It also fails its
+// probes if the delay exceeds four times the majority's by `sick_ns`.
 struct Limit {
+  int64_t factor;
   int64_t slow_ns;
   int64_t sick_ns;
   std::string_view symptom;
@@ -28,14 +29,14 @@ struct Limit {
 constexpr int64_t kStaleSyncsNs = 10'000 * kMs;
 // A leader is slow only while it writes, or the last syncs of one burst could depose it.
 constexpr int64_t kIdleLeaderNs = 1000 * kMs;
-constexpr int64_t kSlowFactor = 2;
 constexpr int64_t kSickFactor = 4;
 constexpr std::array<Limit, kResources> kLimits = {{
-    {8 * kMs, 20 * kMs, "its messages are late by",
+    {2, 8 * kMs, 20 * kMs, "its messages are late by",
      "Check its CPU limit, other load on its machine, and its network for packet loss."},
-    {3 * kMs, 100 * kMs, "a sync of its disk takes", "Check the disk that holds data-dir."},
-    // A member that is behind needs no alarm to fail its probes, because its reads wait.
-    {2000 * kMs, INT64_MAX, "it applies committed entries after", ""},
+    {2, 3 * kMs, 100 * kMs, "a sync of its disk takes", "Check the disk that holds data-dir."},
+    // Under overload a leader lags a few times as much as its followers. A member that is behind
+    // needs no alarm to fail its probes, because its reads wait.
+    {10, 5000 * kMs, INT64_MAX, "it applies committed entries after", ""},
 }};
 
 constexpr std::array<std::string_view, wire::kChannels> kChannelUses = {
@@ -77,7 +78,7 @@ void CompareDelays(const raft::Membership& membership, const Links& links, const
     const bool hangs =
         resource == kSyncs && vitals.syncing_ns - kSickFactor * usual_ns > vitals.hung_ns;
     const int64_t ns = hangs ? vitals.syncing_ns : own[resource].low_ns;
-    if (!hangs && ns - kSlowFactor * usual_ns <= limit.slow_ns) continue;
+    if (!hangs && ns - limit.factor * usual_ns <= limit.slow_ns) continue;
     const int64_t age_ns = resource == kSyncs && !hangs ? vitals.idle_ns : 0;
     const bool is_sick = age_ns < kStaleSyncsNs && ns - kSickFactor * usual_ns > limit.sick_ns;
     if (!is_sick && age_ns > kIdleLeaderNs && vitals.leader == vitals.self) continue;

@@ -81,9 +81,11 @@ TEST_F(DiagnosisTest, LateMessagesAreBlamedOnTheMemberWhoseLinksAreAllLate) {
   EXPECT_EQ(RaisedAlarm(), "member_slow!");
 }
 
-TEST_F(DiagnosisTest, AnApplyBacklogMakesAMemberSlow) {
-  vitals_.apply_lag_ns = 3000 * kMs;
+TEST_F(DiagnosisTest, AnApplyBacklogMakesAMemberSlowUnlessAllAreOverloaded) {
+  vitals_.apply_lag_ns = 8000 * kMs;
   EXPECT_EQ(Diagnosed().condition, Condition::kSlow);
+  Report(2, kApply, 600);
+  EXPECT_EQ(Diagnosed().condition, Condition::kFit);
 }
 
 TEST_F(DiagnosisTest, AMemberThatIsDownRaisesNoAlarm) {
