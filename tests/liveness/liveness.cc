@@ -289,12 +289,16 @@ class Liveness final : public World {
       result_.conditions += ", " + sickness.description;
       log::warn("at {} ms, {}", now_ns() / kMs, sickness.description);
     }
-    const int64_t deadline_ns = now_ns() + ReplaceWithinNs();
+    int64_t deadline_ns = now_ns() + ReplaceWithinNs();
     RunFor(kUnnoticedNs + 4 * round_trip_ns_);
-    // One bad link is no reason to give leadership to a member that the load keeps behind.
-    const int64_t pause_ns = HasPartners() ? (now_ns() + deadline_ns) / 2 : INT64_MAX;
+    // Leadership goes only to a member that keeps up, so the load eventually pauses, and the time
+    // without such a member does not count.
+    const int64_t pause_ns = HasPartners() ? (now_ns() + deadline_ns) / 2 : deadline_ns;
+    int64_t polled_ns = now_ns();
     RunUntil("a sick member leads for too long", [&] {
       stopped_ = now_ns() >= pause_ns;
+      if (!HasLevelSuccessor()) deadline_ns += now_ns() - polled_ns;
+      polled_ns = now_ns();
       return HasHealthyLeader() || now_ns() > deadline_ns;
     });
     stopped_ = false;
@@ -313,9 +317,11 @@ class Liveness final : public World {
         limits.max_inflight_appends < raft::Config().max_inflight_appends) {
       batch_ns += step_ns_ + kMaxPeriodNs;  // it may need an acknowledgement of its own
     }
-    // Leadership may first move to the second sick member, whose fault is not yet known.
+    // An earlier transfer has raised the patience if leadership first moves to the second sick
+    // member, or has moved away from a slow disk. A throttled node counts up to twice as slowly.
+    const int64_t patiences = are_alike_ ? (sick_.size() > 1 ? 1 : 0) : 2;
     const int64_t second_ns =
-        sick_.size() > 1 ? Succession::kPatienceFactor * Succession::kLeastPatienceNs : 0;
+        patiences * Succession::kPatienceFactor * Succession::kLeastPatienceNs;
     return kReplaceNs + kReplaceSteps * step_ns_ + batches * batch_ns +
            2 * (script_ns_ + snapshot_ns) + second_ns;
   }
@@ -329,6 +335,16 @@ class Liveness final : public World {
     return majority_.contains(id) && std::ranges::none_of(sick_, [id](const auto& sick) {
              return sick.second.partner == id;
            });
+  }
+
+  bool HasLevelSuccessor() {
+    raft::Index most = 0;
+    for (const raft::NodeId id : Ids()) most = std::max(most, node(id)->applied());
+    return std::ranges::any_of(majority_, [&](raft::NodeId id) {
+      const std::vector<Alarm> alarms = node(id)->role().Info().alarms;
+      return MayLead(id) && node(id)->applied() + 1 >= most &&
+             std::ranges::count(alarms, "member_slow", &Alarm::name) == 0;
+    });
   }
 
   bool HasHealthyLeader() {
