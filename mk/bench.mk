@@ -62,7 +62,7 @@ sick-members-deps:
 	$(call install_packages,etcd-server iproute2 nftables python3-redis)
 sick-members-test: deps sick-members-deps
 	+@$(AGAIN) all
-	/usr/bin/python3 bench/sick_members/run.py $(ARGS)
+	/usr/bin/python3 bench/sick_members/trials.py $(ARGS)
 overload-test: all test-deps
 	/usr/bin/python3 bench/overload.py $(ARGS)
 

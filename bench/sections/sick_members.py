@@ -19,7 +19,8 @@ FAULTS = {"mtu": "Packets above 1,400 bytes are lost",
 
 
 def run(setup: Setup) -> dict[str, Any]:
-    command = [sys.executable, str(ROOT / "bench/sick_members/run.py"), "--seconds", str(SECONDS),
+    command = [sys.executable, str(ROOT / "bench/sick_members/trials.py"),
+               "--seconds", str(SECONDS),
                *(["--faults", "mtu", "--roles", "leader"] if setup.quick else [])]
     output = subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True).stdout
     return {"trials": [json.loads(line) for line in output.splitlines()]}

@@ -33,7 +33,8 @@ def violations(history: Iterable[Operation]) -> list[str]:
         sent = {0: 0.0} | {op.value: op.began for op in operations if op.is_write}
         answered = [op for op in operations if op.succeeded]
         ends = [op.ended for op in answered]
-        highest = [0, *itertools.accumulate((op.value for op in answered), max)]
+        highest: list[int] = [0]
+        highest += itertools.accumulate((op.value for op in answered), max)
         for read in (op for op in answered if not op.is_write):
             if read.value < (least := highest[bisect.bisect_left(ends, read.began)]):
                 found.append(f"member {read.member} read {read.value} from {key} after {least}")

@@ -83,7 +83,7 @@ class Load:
 
 @contextlib.contextmanager
 def cluster(system: type[Client], shows_logs: bool) -> Iterator[dict[int, network.Process]]:
-    output = sys.stderr if shows_logs else subprocess.DEVNULL
+    output = sys.stderr.fileno() if shows_logs else subprocess.DEVNULL
     with tempfile.TemporaryDirectory(prefix="metastore-") as directory:
         processes = {n: subprocess.Popen([*network.inside(n),
                                           *system.command(n, Path(directory) / str(n))],
