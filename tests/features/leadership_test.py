@@ -56,7 +56,8 @@ def read_until(connection, end):
 class Case(unittest.TestCase):
     def setUp(self):
         self.servers = self.enterContext(Servers())
-        self.nodes = self.servers.metastore(3, extra=["--cluster-enabled", "yes"])
+        self.nodes = self.servers.metastore(3, extra=["--cluster-enabled", "yes",
+                                                      "--io-threads", "8"])
         self.leader = leader_of(self.nodes)
         self.first, self.second = (node for node in self.nodes if node is not self.leader)
 
@@ -152,6 +153,8 @@ class ListenersTest(Case):
         workers = [self.listen(node, b"PING\r\nBRPOP %s 0\r\n" % key, b"PONG")
                    for key in (b"first", b"second")]
         reader = self.listen(node, b"PING\r\nXREAD BLOCK 0 STREAMS s $\r\n", b"PONG")
+        # These commands wait behind the pop, and must not run when it is ended.
+        workers[1].sendall(b"INCR after\r\n" * 5000)
         subscriber = self.listen(node, b"SUBSCRIBE news\r\n", b":1")
         cache = self.listen(node, b"HELLO 3\r\nCLIENT TRACKING ON\r\nGET k\r\n", b"_\r\n")
         idle = self.listen(node, b"PING\r\n", b"PONG")
@@ -179,6 +182,7 @@ class ListenersTest(Case):
         until(lambda: run(node, "SET", "k", "v") == b"OK")
         self.assertEqual(run(self.second, "RPUSH", "second", "job"), 1)
         self.assertEqual(run(node, "LLEN", "second"), 1)
+        self.assertIsNone(run(node, "GET", "after"))
         until(lambda: run(standby, "LLEN", "second") == 1)
 
 
