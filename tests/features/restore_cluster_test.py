@@ -1,6 +1,8 @@
 """Restoring onto several machines, and next to a cluster that is still running."""
 
+import itertools
 import socket
+import subprocess
 import time
 import unittest
 
@@ -42,6 +44,29 @@ class RestoreClusterTest(StartingCase):
         self.servers.stop(old)
         stale = self.launch(old[0].name, "--restore-from", archive)
         self.assert_refused(stale, 1, "holds other data")
+
+    def test_an_interrupted_tool_never_calls_a_clean_backup_damaged(self):
+        (node,) = self.start_archiving(extra=FAST)
+        for _ in range(4):
+            connect(node).eval("for i = 1, 10000000 do end return redis.call('INCR', 'n')", 0)
+            await_archive(node)
+        self.servers.stop([node])
+        commands = [("restore", "--data-dir", self.directory / "restored"), ("check",),
+                    ("export", "--output", self.directory / "dump.rdb")]
+        outputs = []
+        for command in commands:
+            # Later and later, until the signal comes too late.
+            for step in itertools.count():
+                process = subprocess.Popen(
+                    [servers.metastore_binary(), *command, "--from", self.store], text=True,
+                    stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+                time.sleep(0.01 * 1.4**step)
+                process.terminate()
+                outputs.append(process.communicate()[0])
+                self.assertNotRegex(outputs[-1], "intact|damage|unknown|finding")
+                if process.returncode == 0:
+                    break
+        self.assertIn("metaStore restore: interrupted\n", outputs)
 
     def test_a_point_in_time_and_a_second_restore_from_the_same_directory(self):
         (old,) = self.start_archiving(extra=FAST)

@@ -41,6 +41,7 @@ class Replayer {
       machine_.Apply(entry, &no_replies);
     } catch (const unwind::Abandoned&) {
       if (referee_.read_status().code() == Code::kNotFound) return Status::NotFound();
+      if (referee_.read_status().code() == Code::kUnavailable) return referee_.read_status();
       return Status::Corruption(
           fmt::format("the outcome of a script or command in entry {} is unknown: {}. Add another "
                       "node's archive with "

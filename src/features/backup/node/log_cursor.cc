@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "disk/stream_files.h"
+
 namespace metastore::backup {
 
 Status GapError(raft::Index first, raft::Index last) {
@@ -23,6 +25,8 @@ Result<raft::Entry> LogCursor::Next() {
     ++next_;
     return entry;
   }
+  // A signal makes every read fail, which says nothing about the files.
+  if (WasInterrupted()) return Status(Code::kUnavailable, "interrupted");
   reader_ = nullptr;
   const bool has_more = next_segment_ < segments.size();
   const raft::Index missing = next_;
