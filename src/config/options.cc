@@ -270,6 +270,8 @@ constexpr OptionSpec kOptions[] = {
      "Start an empty cluster from these backup paths: member 1 restores them and the others join."},
     {"restore-until", kText, &Settings::restore_until, "", kAny, kAtStart,
      "With restore-from, stop just before this log position or time; empty means the end."},
+    {"restore-users", kChoice, &Settings::restore_users, "backup", OneOf("backup file"), kAtStart,
+     "At the first start after a restore, whether the backup's users or the declared ones win."},
     {"change-stream", kText, &Settings::change_stream, "", kAny, kClusterWide,
      "Key of the stream in database 0 that records every change; empty turns it off."},
     {"change-stream-keys", kList, &Settings::change_stream_keys, "", kAny, kClusterWide,

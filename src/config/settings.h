@@ -157,6 +157,7 @@ struct Settings : engine::ClusterSettings {
   // What an empty cluster starts from.
   std::vector<std::string> restore_from;
   std::string restore_until;
+  std::string restore_users;
 
   // Scripts.
   int64_t script_steps = 0;

@@ -1,5 +1,7 @@
 #include "server/node/declared_users.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <cstdlib>
 #include <filesystem>
@@ -14,6 +16,7 @@
 #include "config/config_file.h"
 #include "config/loader.h"
 #include "config/text_file.h"
+#include "disk/data_directory.h"
 #include "disk/file.h"
 #include "engine/core/system_keys.h"
 #include "machine/shards/copy.h"
@@ -25,6 +28,7 @@ using commands::kDefaultUser;
 using commands::User;
 
 constexpr char kInitialMark = '?';
+constexpr char kRestoredMark = '!';
 
 std::string DigestOf(const User& user) { return commands::HashPassword(user.Describe()); }
 
@@ -103,11 +107,13 @@ void DeclaredUsers::Changes::DropSeen(const std::vector<User>& stored) {
     const auto line = set.find(name);
     if (line == set.end()) continue;
     const auto user = std::ranges::find(stored, name, &User::name);
-    // Revoked passwords are already left out, so one that the user lacks is new to the cluster.
+    // Revoked passwords are already left out, so one that the user lacks is new to the cluster. It
+    // may be newer than a backup, though, and it is no reason to enable a user again.
+    const bool may_change = user == stored.end() || (user->on() && origin != Origin::kRestored);
     const auto is_new = [&](const std::string& hash) {
       return user == stored.end() || std::ranges::count(user->password_hashes(), hash) == 0;
     };
-    if (std::ranges::any_of(line->second.user.password_hashes(), is_new)) continue;
+    if (may_change && std::ranges::any_of(line->second.user.password_hashes(), is_new)) continue;
     // A deleted user without a password leaves no trace, so only a founder may create one.
     const bool is_first = user == stored.end() ? origin == Origin::kFounder
                                                : DigestOf(*user) == DigestOf(User::Default());
@@ -129,14 +135,21 @@ Status DeclaredUsers::Open(const Config& config, bool log_is_empty, Origin origi
   std::istringstream lines(text.ok() && !log_is_empty ? *text : "");
   Changes changes;
   changes.origin = origin;
-  if (log_is_empty) {
+  // A backup has no record, and the members that join its cluster share its configuration.
+  const std::string mark = settings->data_dir + "/" + engine::kNewClusterMark;
+  const bool is_restored = log_is_empty ? !settings->restore_from.empty()
+                                        : !text.ok() && ::access(mark.c_str(), F_OK) == 0;
+  if (log_is_empty || (is_restored && settings->restore_users == "backup")) {
     Digests initial;
-    for (const auto& [name, line] : declared) initial[name] = kInitialMark + DigestOf(line.user);
+    for (const auto& [name, line] : declared) {
+      initial[name] = (is_restored ? kRestoredMark : kInitialMark) + DigestOf(line.user);
+    }
     WriteRecord(initial);
   }
   for (std::string digest, name; lines >> digest >> name;) {
     record_[name] = digest;
-    if (declared.contains(name) || digest.starts_with(kInitialMark)) continue;
+    if (declared.contains(name) || digest[0] == kInitialMark || digest[0] == kRestoredMark)
+      continue;
     if (name == kDefaultUser) {
       log::warn(
           "user default is no longer declared and keeps its rules; declare it to change them");
@@ -147,7 +160,11 @@ Status DeclaredUsers::Open(const Config& config, bool log_is_empty, Origin origi
   for (const auto& [name, line] : declared) {
     changes.record[name] = DigestOf(line.user);
     if (record_[name] != changes.record[name]) changes.set.emplace(name, line);
-    if (record_[name] == kInitialMark + changes.record[name]) changes.initial.insert(name);
+    const bool is_of_restore = record_[name] == kRestoredMark + changes.record[name];
+    if (is_of_restore) changes.origin = Origin::kRestored;
+    if (is_of_restore || record_[name] == kInitialMark + changes.record[name]) {
+      changes.initial.insert(name);
+    }
   }
   if (!record_.empty()) at_start_ = std::move(changes);
   return Status::Ok();

@@ -25,7 +25,7 @@ class Config;
 
 class DeclaredUsers {
  public:
-  enum class Origin : uint8_t { kFounder, kJoined };
+  enum class Origin : uint8_t { kFounder, kJoined, kRestored };
 
   // Compares the configuration with the record. Call it before the log gets any entry of this run.
   Status Open(const Config& config, bool log_is_empty, Origin origin);
@@ -51,8 +51,10 @@ class DeclaredUsers {
   Status Save(const std::string& path, const engine::View& view);
 
  private:
-  //   record := (['?'] digest ' ' name '\n')*     digest := SHA-256 of the line in ACL LIST, in hex
-  // The '?' marks a line with which the node started empty, until Store has decided on it.
+  //   record := (['?' | '!'] digest ' ' name '\n')*   digest := SHA-256 of the line in ACL LIST, in
+  //   hex
+  // The '?' marks a line with which the node started empty, until Store has decided on it. The
+  // '!' does the same for a start from a backup.
   using Digests = std::map<std::string, std::string>;
 
   struct Changes {
