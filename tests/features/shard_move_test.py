@@ -250,6 +250,20 @@ class FullDiskTest(unittest.TestCase):
             self.assertEqual([plain(cluster.live(shard)).keys() for shard in (0, 1)],
                              [[keys[1].encode()], []])
 
+    def test_a_batch_that_cannot_fit_is_not_copied(self):
+        with servers.Servers() as pool:
+            cluster = Sharded(pool)
+            small, large = tag_in(0, 99), tag_in(100, 199)
+            plain(cluster.live()).mset({small: "v", **{f"{large}{i}": "x" * 10**5 for i in range(50)}})
+            plain(cluster.live()).config_set("maxmemory", "2mb")
+            until(lambda: plain(cluster.live(1)).config_get("maxmemory")["maxmemory"] != "0")
+            cluster.order(0, 199, 1)
+            until(lambda: "target's maxmemory allows" in cluster.status()["moves"]["last_error"])
+            self.assertEqual(plain(cluster.live(1)).keys(), [small.encode()])
+            plain(cluster.live()).config_set("maxmemory", "0")
+            until(cluster.is_settled)
+            self.assertEqual(plain(cluster.live(1)).dbsize(), 51)
+
 
 if __name__ == "__main__":
     unittest.main()

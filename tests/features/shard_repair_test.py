@@ -106,6 +106,46 @@ class RepairCase(unittest.TestCase):
         self.succeed("check", "--data-dir", self.node(shard).data)
 
 
+class BeforeTheFirstAddTest(RepairCase):
+    SHARDS = 1
+
+    def roll_back_over_the_add(self, *commands):
+        for command in (f"SET {LOW}k old", f"SET {HIGH}k stays", *commands):
+            ask(self.node(0).port, command)
+        data = self.node(0).data
+        self.servers.stop([self.node(0)])
+        shutil.copytree(data, f"{data}.snapshot")
+        self.start(0)
+        for command in ("EVAL \"redis.call('SELECT', 1) redis.call('FLUSHDB')\" 0",
+                        "CONFIG SET cluster-strict yes"):
+            ask(self.node(0).port, command)
+        self.cluster.add()
+        self.cluster.move(0, 99, 1)
+        plain(self.node(1)).set(f"{LOW}k", "new")
+        self.servers.stop([self.node(0)])
+        shutil.rmtree(data)
+        shutil.move(f"{data}.snapshot", data)
+        self.start(0)
+
+    def test_shard_0_detaches_and_is_attached_again(self):
+        self.assertIn("WRONGSHARD", ask(self.node(0).port, "SHARDLINK 0 " + "0" * 40))
+        self.roll_back_over_the_add("CONFIG SET cluster-strict no")
+        until(lambda: self.cluster.status(0)["detached"])
+        self.assertFalse(is_healthy(self.node(0)))
+        self.assertIn("CLUSTERDOWN", ask(self.node(0).port, f"SET {LOW}k other"))
+        self.attach(0, 1)
+        self.assertEqual(self.cluster.client().get(f"{LOW}k"), b"new")
+        self.assertEqual(self.cluster.client().get(f"{HIGH}k"), b"stays")
+        self.cluster.move(0, 99, 0)
+        self.assertEqual(plain(self.node(0)).get(f"{LOW}k"), b"new")
+        self.assert_undamaged(0)
+
+    def test_shard_0_with_other_databases_stops_taking_writes(self):
+        self.roll_back_over_the_add("CONFIG SET cluster-strict no",
+                                    "EVAL \"redis.call('SELECT', 1) redis.call('SET', 'k', 1)\" 0")
+        until(lambda: "READONLY" in ask(self.node(0).port, f"SET {LOW}k other"))
+
+
 class RestoreTest(RepairCase):
     def test_the_newest_users_and_options_outlast_a_restore_of_either_shard(self):
         self.cluster.move(0, 99, 1)

@@ -66,6 +66,9 @@ inline constexpr uint8_t kPackedRenewals = kEqualRoutes;
 inline constexpr uint8_t kStrictNumbers = kEqualRoutes;
 // A limit undoes the whole transaction or script, and memory is charged as it is really used.
 inline constexpr uint8_t kBacklogs = kEqualRoutes;
+// The cluster remembers its standbys and its cutover, and a live import loads a new snapshot beside
+// the old one.
+inline constexpr uint8_t kWayBack = kEqualRoutes;
 inline constexpr uint8_t kMachineVersion = kEqualRoutes;
 
 // No release wrote versions 4 to 8, and this binary cannot compute them.

@@ -10,11 +10,13 @@
 #include <tuple>
 #include <vector>
 
+#include "base/log.h"
 #include "base/text/encodings.h"
 #include "engine/core/machine_version.h"
 #include "engine/core/system_keys.h"
 #include "features/sharding/node/gossip.h"
 #include "features/sharding/node/messages.h"
+#include "features/sharding/state/cluster_name.h"
 #include "features/sharding/state/directory.h"
 #include "features/sharding/state/directory_edits.h"
 #include "features/sharding/state/link_secret.h"
@@ -90,8 +92,19 @@ Result<std::string> DescribeCandidate(Port& port) {
 }
 
 Result<std::string> RegisterShard(Port& port, std::string_view candidate) {
-  return AskDirectory(port, shards::kFirstShard, DirectoryRequest::kRegister, RandomName(),
-                      RandomName(), RandomName(), RandomName(), candidate);
+  return AskDirectory(port, shards::kFirstShard, DirectoryRequest::kRegister,
+                      shards::NewClusterName(*port.Peek(), RandomName()), RandomName(),
+                      RandomName(), RandomName(), candidate);
+}
+
+void RecallCluster(Port& port, std::string_view name) {
+  if (!shards::HasForgottenCluster(*port.Peek(), name)) return;
+  const Result<std::string> detached =
+      port.Propose(shards::kDirectoryItem, shards::EncodeFields(DirectoryRequest::kRecall, name));
+  if (detached.code() == Code::kReply && !shards::HasForgottenCluster(*port.Peek(), name)) return;
+  log::error("this group was rolled back to before its first shard add, and {}",
+             detached.ok() ? "is now detached; run metaStore shard attach"
+                           : "must be stopped: " + detached.status().message());
 }
 
 Status JoinCluster(Port& port, std::string_view map) {

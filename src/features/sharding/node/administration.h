@@ -44,4 +44,8 @@ Result<std::string> ReadLinkSecret(Port& port);
 // Takes a request of link_secret.h.
 Result<std::string> ChangeLinkSecret(Port& port, std::string_view request);
 
+// For a group without a map that is addressed as the first shard of this cluster. It detaches if
+// it has founded the cluster.
+void RecallCluster(Port& port, std::string_view name);
+
 }  // namespace metastore::sharding

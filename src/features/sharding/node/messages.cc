@@ -24,7 +24,7 @@ constexpr MessageHandler kHandlers[] = {
     {Method::kChangeFeed, AnswerChangeFeed}, {Method::kDigestSlots, AnswerDigest},
     {Method::kExchangeMaps, AnswerExchange}, {Method::kCheckJoined, AnswerCheckJoined},
     {Method::kOfferSlots, AnswerOffer},      {Method::kAskDecision, AnswerDecision},
-    {Method::kReadCopy, AnswerCopy},
+    {Method::kReadCopy, AnswerCopy},         {Method::kAskRoom, AnswerRoom},
 };
 
 constexpr std::array kRemoteItems = {shards::kMoveItem,      shards::kStepsItem,

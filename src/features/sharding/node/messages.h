@@ -20,6 +20,7 @@ enum class Method : uint8_t {
   kDigestSlots = 2,
   kOfferSlots = 3,
   kAskDecision = 4,
+  kAskRoom = 5,
   kReadCopy = 8,
   kCheckJoined = 16,
   kHttp = 32,  // features/sharding/node/http/forwarder.h

@@ -1,5 +1,7 @@
 #include "features/sharding/node/node_side.h"
 
+#include <algorithm>
+
 #include "config/config.h"
 #include "features/backup/node/options.h"
 #include "features/sharding/node/commands/forwarding.h"
@@ -8,6 +10,7 @@
 #include "features/sharding/node/commands/shard_commands.h"
 #include "features/sharding/node/options.h"
 #include "features/sharding/node/service.h"
+#include "replica/roles/disk_room.h"
 
 namespace metastore::sharding {
 namespace {
@@ -20,12 +23,15 @@ Service::Options OptionsOf(const server::NodeParts& parts) {
     for (const replica::PeerInfo& peer : server->replica().Info().peers) {
       commands_per_s += peer.commands_per_s.value_or(0);
     }
+    const uint64_t free = replica::FreeDiskBytes(settings->data_dir);
+    const auto reserve = static_cast<uint64_t>(settings->disk_reserve_bytes);
     return NodeFacts{.move_batch_bytes =
                          static_cast<uint64_t>(settings->Of<OptionValues>().shard_move_batch_bytes),
                      .move_bytes_per_s =
                          static_cast<uint64_t>(settings->Of<OptionValues>().shard_move_bytes_per_s),
                      .commands_per_s = commands_per_s,
                      .disk_nearly_full = server->DiskNearlyFull(),
+                     .disk_room_bytes = free - std::min(free, reserve),
                      .directory = settings->data_dir};
   };
   const auto archive = server->config().settings()->Of<backup::OptionValues>();

@@ -27,7 +27,8 @@ struct NodeFacts {
   uint64_t move_bytes_per_s = 0;  // 0: adapt to the load
   uint64_t commands_per_s = 0;    // of all members of this shard
   bool disk_nearly_full = false;
-  std::string directory;  // for temporary files; empty: keep them in memory
+  uint64_t disk_room_bytes = UINT64_MAX;  // above disk-reserve
+  std::string directory;                  // for temporary files; empty: keep them in memory
 };
 
 // kReply and kBusy are answers (machine/shards/items.h). Any other error of a Port means that the

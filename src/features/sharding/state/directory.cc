@@ -11,6 +11,7 @@
 #include "engine/core/uncharged.h"
 #include "features/backup/state/records.h"
 #include "features/coordination/state/lock.h"
+#include "features/sharding/state/cluster_name.h"
 #include "features/sharding/state/directory_edits.h"
 #include "features/sharding/state/link_secret.h"
 #include "features/sharding/state/shard_recovery/detach.h"
@@ -153,6 +154,8 @@ std::vector<replica::ItemType> Directory::ItemTypes() const {
   return {{kDirectoryItem, replica::Touches::kNoKeys, CheckOneArgument}};
 }
 
+std::vector<replica::RecordType> Directory::RecordTypes() const { return {{kWasShardedKey}}; }
+
 void Directory::Apply(const replica::Item& item, bool /*own*/, std::string* reply) {
   WriteItemReply(Run(item.args[0]), reply);
 }
@@ -172,6 +175,9 @@ void Directory::OnSettingsChanged() {
     for (it->Seek(prefix); it->Valid(); it->Next()) keys.emplace_back(it->key());
   }
   for (const std::string& key : keys) txn().Delete(engine::Family::kSystem, key);
+  if (txn().machine_version() >= engine::kWayBack) {
+    txn().Put(engine::Family::kSystem, kWasShardedKey, "");
+  }
   if (const engine::Interest* interest = txn().events().listeners()) {
     interest->Shared<Published>().SetMap(nullptr);
   }
@@ -192,6 +198,7 @@ Result<std::string> Directory::Run(std::string_view in) {
   if (!TakeFields(&in, request) || txn().machine_version() < engine::kSharding) return Malformed();
   if (request == DirectoryRequest::kRegister) return Register(in);
   if (request == DirectoryRequest::kJoin) return Join(in);
+  if (request == DirectoryRequest::kRecall) return Recall(in);
 
   const std::optional<ShardMap> before = ReadMap();
   if (!before) return NotSharded();
@@ -292,15 +299,39 @@ Result<std::string> Directory::Join(std::string_view in) {
   return EncodeWithoutSecret(*map);
 }
 
-// Has the effect of CONFIG SET cluster-strict yes.
-Status Directory::RequireStrictMode() {
-  const std::string batch = replica::SettingsBatch(replica::SettingsAction::kSet, raft::kNoNode,
-                                                   {{"cluster-strict", "yes"}});
+// The map is the one from the moment before the first shard was added, so `shard attach` treats the
+// group like any restored shard.
+Result<std::string> Directory::Recall(std::string_view in) {
+  ShardMap map;
+  if (txn().machine_version() < engine::kWayBack || !TakeFields(&in, map.cluster) ||
+      !HasForgottenCluster(txn(), map.cluster)) {
+    return Malformed();
+  }
+  map.shards = {{.name = map.cluster, .topology = OwnTopology()}};
+  // Keys outside database 0 prevent that. The group then at least stops taking writes.
+  if (Status strict = RequireStrictMode(); !strict.ok()) {
+    TurnOn("read-only");
+    return strict;
+  }
+  WriteShardMap(txn(), map);
+  shard_recovery::Detach(txn(), /*term=*/0);
+  return std::string();
+}
+
+// Has the effect of CONFIG SET, and returns its reply.
+std::string Directory::TurnOn(const char* option) {
+  const std::string batch =
+      replica::SettingsBatch(replica::SettingsAction::kSet, raft::kNoNode, {{option, "yes"}});
   std::string_view items = batch;
   replica::Item item;
   CHECK_OK(replica::TakeItem(&items, &item));
   std::string reply;
   host().features.Get<replica::ClusterOptions>().Apply(item, /*own=*/false, &reply);
+  return reply;
+}
+
+Status Directory::RequireStrictMode() {
+  const std::string reply = TurnOn("cluster-strict");
   return engine::SlotStatesOf(txn()) != nullptr ? Status::Ok() : ParseItemReply(reply).status();
 }
 

@@ -15,6 +15,7 @@ namespace metastore::shards {
 class Directory final : public replica::Feature {
  public:
   std::vector<replica::ItemType> ItemTypes() const override;
+  std::vector<replica::RecordType> RecordTypes() const override;
   void Apply(const replica::Item& item, bool own, std::string* reply) override;
   void OnSettingsChanged() override;
 
@@ -22,6 +23,8 @@ class Directory final : public replica::Feature {
   Result<std::string> Run(std::string_view in);
   Result<std::string> Register(std::string_view in);
   Result<std::string> Join(std::string_view in);
+  Result<std::string> Recall(std::string_view in);
+  std::string TurnOn(const char* option);
   Status RequireStrictMode();
   // With the own topology as of this item, which is the same on all replicas.
   std::optional<ShardMap> ReadMap() const;

@@ -16,6 +16,8 @@
 //   kRemove       map:bytes        the leaving shard's reply to kConfirmEmpty
 //   kAbandon      shard            removes a shard that never became active
 //   kGiveUp       shard            removes a lost shard; its slots are assigned afterwards
+//   kRecall       cluster:bytes    detaches a group that has forgotten this cluster
+//   (cluster_name.h)
 #pragma once
 
 #include <cstdint>
@@ -39,6 +41,7 @@ enum class DirectoryRequest : uint8_t {
   kRemove = 8,
   kAbandon = 9,
   kGiveUp = 10,
+  kRecall = 11,
 };
 
 inline constexpr uint64_t kAllOrders = 0;

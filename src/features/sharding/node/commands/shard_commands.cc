@@ -172,6 +172,10 @@ Status ShardLink(LocalContext& ctx, Args args, resp::Writer& reply) {
   sharding::Service* const service = ctx.server().Find<sharding::Service>();
   std::shared_ptr<const shards::ShardMap> map;
   if (service != nullptr) map = shards::PublishedOf(ctx.replica().interest()).map();
+  if (service != nullptr && map == nullptr && args[2].size() == replica::kNodeNameSize) {
+    service->Post(
+        [name = std::string(args[2])](Port& port) { sharding::RecallCluster(port, name); });
+  }
   RETURN_IF_ERROR(sharding::CheckLinkToken(map.get(), args[1], args[2]));
   if (args.size() > 4) return Status(Code::kSyntax);
   ctx.session().is_shard = true;

@@ -22,7 +22,6 @@ constexpr size_t kLinkWriteBytes = 64 << 10;
 constexpr size_t kLinkReadBytes = 16 << 10;
 
 Status Greet(client::Socket* socket, shards::ShardId to, const std::string& token) {
-  RETURN_IF_ERROR(socket->Connect());
   std::string bytes;
   resp::Writer writer(&bytes, 2);
   writer.Array(3);
@@ -46,6 +45,7 @@ Status Greet(client::Socket* socket, shards::ShardId to, const std::string& toke
 }
 
 Result<std::unique_ptr<client::Socket>> Dial(shards::ShardId to, const std::string& token,
+                                             const std::string& reminder,
                                              std::vector<client::Endpoint> members,
                                              const client::Cancelled& cancelled) {
   Status first_failure = Status::IoError("none of its members has announced an address");
@@ -55,8 +55,12 @@ Result<std::unique_ptr<client::Socket>> Dial(shards::ShardId to, const std::stri
     members[i].timeout_ms = is_quick ? kQuickDialMs : kPatientDialMs;
     const int64_t start_ns = SystemClock()->BootNs();
     auto socket = std::make_unique<client::Socket>(members[i], cancelled);
-    const Status greeted = Greet(socket.get(), to, token);
+    Status greeted = socket->Connect();
+    if (greeted.ok()) greeted = Greet(socket.get(), to, token);
     if (greeted.ok()) return socket;
+    if (!reminder.empty() && greeted.message().find("WRONGSHARD") != std::string::npos) {
+      std::ignore = Greet(socket.get(), to, reminder);
+    }
     if (i == 0) first_failure = greeted;
     // It may only be far away, so it gets a patient attempt after the others.
     if (is_quick && SystemClock()->BootNs() - start_ns >= kQuickDialMs * 1'000'000 / 2) {
@@ -73,13 +77,14 @@ bool HasTimedOut(const std::shared_ptr<LinkCall>& call) {
 }  // namespace
 
 Connection::Connection(shards::ShardId to, std::string token, std::vector<client::Endpoint> members,
-                       TaskPool* dialers, std::function<void()> wake, int64_t now_ms)
+                       TaskPool* dialers, std::function<void()> wake, int64_t now_ms,
+                       std::string reminder)
     : to_(to), token_(std::move(token)), last_progress_ms_(now_ms) {
   const auto promise = std::make_shared<std::promise<Dialed>>();
   dialed_ = promise->get_future();
   dialers->Run([to, token = token_, members = std::move(members), closed = closed_, promise,
-                wake = std::move(wake)] {
-    promise->set_value(Dial(to, token, members, [closed] { return closed->load(); }));
+                wake = std::move(wake), reminder = std::move(reminder)] {
+    promise->set_value(Dial(to, token, reminder, members, [closed] { return closed->load(); }));
     wake();
   });
 }

@@ -41,9 +41,11 @@ class Connection {
   static constexpr size_t kMaxUnsentBytes = 64 << 20;
   static constexpr size_t kMaxCalls = 16'384;
 
-  // Connects to the first of the members that accepts the token, and then calls `wake`.
+  // Connects to the first of the members that accepts the token, and then calls `wake`. Those that
+  // refuse it are sent the `reminder` (wire.h), unless that is empty.
   Connection(shards::ShardId to, std::string token, std::vector<client::Endpoint> members,
-             TaskPool* dialers, std::function<void()> wake, int64_t now_ms);
+             TaskPool* dialers, std::function<void()> wake, int64_t now_ms,
+             std::string reminder = {});
   ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;

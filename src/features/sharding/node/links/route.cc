@@ -24,6 +24,8 @@ constexpr int64_t kMaxIdleMs = 300'000;
 
 void Route::Follow(const shards::ShardMap& map) {
   token_ = LinkToken(map, to_);
+  // Until a slot has moved, a first shard that has forgotten the others is no second owner.
+  reminder_ = to_ == shards::kFirstShard && map.HighestEpoch() > 0 ? map.cluster : "";
   const replica::Topology& topology = map.Find(to_)->topology;
   const bool has_new_leader = topology.leader != topology_.leader;
   if (topology != topology_) {
@@ -72,7 +74,7 @@ Route::Entry* Route::Open(int64_t now_ms) {
   std::stable_partition(members.begin(), members.end(), [this](const client::Endpoint& member) {
     return member.Name() != avoided_;
   });
-  return &entries_.emplace_back(to_, token_, std::move(members), *dialing_, now_ms);
+  return &entries_.emplace_back(to_, token_, std::move(members), *dialing_, now_ms, reminder_);
 }
 
 void Route::Advance(bool all, int64_t now_ms) {

@@ -28,9 +28,9 @@ class Route {
 
   struct Entry {
     Entry(shards::ShardId to, std::string token, std::vector<client::Endpoint> members,
-          const Dialing& dialing, int64_t now_ms)
-        : connection(to, std::move(token), std::move(members), dialing.pool, dialing.wake, now_ms) {
-    }
+          const Dialing& dialing, int64_t now_ms, std::string reminder)
+        : connection(to, std::move(token), std::move(members), dialing.pool, dialing.wake, now_ms,
+                     std::move(reminder)) {}
 
     Connection connection;
     bool is_retired = false;  // it takes no more calls
@@ -58,6 +58,7 @@ class Route {
   const shards::ShardId to_;
   const Dialing* const dialing_;
   std::string token_;
+  std::string reminder_;
   replica::Topology topology_;
   std::list<Entry> entries_;
   std::string avoided_;  // the member that failed last, which is tried last

@@ -6,7 +6,8 @@
 // shard that is addressed. A server that has taken over an old address therefore refuses it, and
 // learns nothing that another shard would accept. Without a message, the command only checks the
 // token; a connection starts with that, because a client that has not logged in may send no large
-// arguments before it.
+// arguments before it. If shard 0 refuses the token, the cluster's name is sent in its place, in
+// case that shard has forgotten the cluster (features/sharding/state/cluster_name.h).
 //
 // The reply is that of shards::WriteItemReply. Any other error means that there is no answer.
 #pragma once

@@ -19,6 +19,7 @@
 #include "machine/shards/published.h"
 #include "machine/shards/recovery_requests.h"
 #include "machine/shards/removed_shard.h"
+#include "machine/space_limit.h"
 #include "types/core/loads.h"
 
 namespace metastore::sharding {
@@ -169,8 +170,15 @@ class Mover {
     return *move;
   }
 
+  // A slot that does not fit begins a move too, so that the abort records the cause.
   Result<Outgoing> Begin(const shards::MoveOrder& order, const SlotSet& slots) {
-    const uint64_t limit = port_.facts().move_batch_bytes;
+    const Result<std::string> answer = port_.Call(order.to, MessageFor(Method::kAskRoom, ""));
+    if (!IsAnswer(answer.status())) return answer.status();
+    uint64_t room = UINT64_MAX;  // An older version does not tell.
+    std::string_view cause;
+    if (std::string_view in = answer.ok() ? std::string_view(*answer) : ""; !in.empty())
+      TakeFields(&in, room, cause);
+    const uint64_t limit = std::min(room, port_.facts().move_batch_bytes);
     SlotSet batch;
     uint64_t bytes = 0;
     const std::unique_ptr<engine::View> view = port_.Peek();
@@ -180,7 +188,11 @@ class Mover {
       batch.Add(slot);
       bytes += more;
     }
-    return Propose(EncodeFields(MoveRequest::kBegin, order.to, batch.Encode(), order.epoch, bytes));
+    Result<Outgoing> move =
+        Propose(EncodeFields(MoveRequest::kBegin, order.to, batch.Encode(), order.epoch, bytes));
+    if (!move.ok() || bytes <= room) return move;
+    return shards::Refusal(fmt::format("the next slot has {} bytes, and the target's {} allows {}",
+                                       bytes, cause, room));
   }
 
   // Takes a batch of the slots as far as Release. Conclude does the rest, also after an error.
@@ -346,6 +358,20 @@ Result<std::string> AnswerDecision(Port& port, std::string_view request) {
   if (const auto move = shards::ReadOutgoing(**view)) open.push_back(*move);
   if (std::ranges::count(open, id, &Outgoing::id) > 0) return shards::NotYet("the move is open");
   return std::string(shard_recovery::ReadRecovery(**view).decisions[to].released >= id ? "1" : "");
+}
+
+Result<std::string> AnswerRoom(Port& port, std::string_view /*request*/) {
+  // The margin is for the shard's own clients. Data is stored twice until the log is truncated.
+  constexpr uint64_t kMarginBytes = 64 << 20;
+  const uint64_t disk = (std::max(port.facts().disk_room_bytes, kMarginBytes) - kMarginBytes) / 2;
+  const std::unique_ptr<engine::View> view = port.Peek();
+  const engine::ClusterSettings settings = engine::ReadClusterSettings(*view);
+  const auto memory = static_cast<uint64_t>(
+      std::max<int64_t>(0, settings.maxmemory_bytes - replica::UsedBytes(*view, settings)));
+  const bool is_memory =
+      settings.maxmemory_bytes > 0 && settings.maxmemory_policy == "noeviction" && memory < disk;
+  return EncodeFields(is_memory ? memory : disk,
+                      std::string_view(is_memory ? "maxmemory" : "free disk space"));
 }
 
 Result<std::string> AnswerOffer(Port& port, std::string_view slots) {

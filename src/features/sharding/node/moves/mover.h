@@ -21,5 +21,8 @@ Result<std::string> AnswerDecision(Port& port, std::string_view request);
 // Method::kOfferSlots: replies with those of the slots that this shard would accept now. It spares
 // the source from beginning moves that would be refused.
 Result<std::string> AnswerOffer(Port& port, std::string_view slots);
+// Method::kAskRoom: replies with the logical bytes that can arrive before this shard would refuse
+// its own clients' writes, and with the name of that limit.
+Result<std::string> AnswerRoom(Port& port, std::string_view request);
 
 }  // namespace metastore::sharding
