@@ -40,6 +40,7 @@ help-all: help
 	@echo "make arm64-test    cross-build for arm64; golden logs and a mixed cluster under qemu-user"
 	@echo "make deploy-test   lint and render deploy/, and run the result in namespaces"
 	@echo "make migrate-test  metaStore migrate from Sentinel and Redis Cluster, under load"
+	@echo "make procedures-test  seeded migrations and rollbacks with kills, restarts and failovers"
 	@echo "make runbook-test   the runbook, from 0.3.0 on, under systemd-nspawn"
 	@echo "make first-day-test the first-day page on three systems under systemd-nspawn"
 	@echo "make object-storage-test  backups through rclone to a local SeaweedFS, and back"

@@ -5,6 +5,7 @@
 #include "machine/feature.h"
 #include "raft/membership.h"
 #include "types/core/loads.h"
+#include "types/core/shadow_databases.h"
 #include "types/core/watch.h"
 #include "types/script_store.h"
 
@@ -47,6 +48,8 @@ bool IsScriptSource(SystemRecord record) {
   return record.name == std::string_view(id.data(), id.size());
 }
 
+bool AreShadows(std::string_view value) { return value.size() == engine::kDatabases; }
+
 bool IsUser(SystemRecord record) {
   const auto no_commands = [](std::string_view) -> const commands::CommandSpec* { return nullptr; };
   return commands::User::Decode(record.name, record.value, no_commands).has_value();
@@ -77,6 +80,7 @@ std::vector<RecordType> AllRecordTypes() {
       {engine::kUserPrefix, IsUser, "the user {} does not decode"},
       {types::kLoadPrefix, Decodes<types::Load::Decode>, "the import {} does not decode"},
       {types::kStagedPrefix},
+      {types::kShadowsKey, IsSingle<AreShadows>, "the shadow databases do not decode"},
   };
   for (const Feature* feature : Features()) {
     for (const RecordType& type : feature->RecordTypes()) all.push_back(type);

@@ -654,7 +654,7 @@ void Connection::Sweep(int64_t now_ms) {
   int64_t timeout_s = loop_->dispatcher().limits().timeout_s;
   // Whoever waits for a reply, for messages or for what MONITOR shows has nothing to say.
   if (session_->has_slots() || session_->subscriptions() > 0 || session_->monitor ||
-      reading_back_ != nullptr || awaits_turn_) {
+      session_->sync.is_streaming || reading_back_ != nullptr || awaits_turn_) {
     busy_ms_ = now_ms;
   }
   const int64_t silent_since_ms = std::max<int64_t>(session_->last_command_ms, busy_ms_);

@@ -130,6 +130,7 @@ class FileReader {
   bool ReadAuxiliary() {
     std::string_view value;
     if (!ReadName() || !decoder_.String(&value)) return false;
+    if (name_ == kLibraryField) return Visited(visitor_.OnLibrary(value));
     if (name_ == "valkey-ver") values_.UseValkeyTypes();
     return Visited(visitor_.OnAuxiliary(name_, value));
   }

@@ -72,6 +72,14 @@ void WriteHead(uint16_t version, int64_t wall_ms, Output& out) {
 
 }  // namespace
 
+void WriteLibrary(std::string_view code, const FileOptions& options, Output& out) {
+  if (options.loads_library && !options.loads_library(code)) {
+    return WriteAuxiliary(kLibraryField, code, out);
+  }
+  out.Byte(kRdbLibrary);
+  out.Bytes(code);
+}
+
 Status WriteFile(const engine::View& view, const FileOptions& options, const Sink& sink) {
   Output out(sink);
   const Result<uint16_t> version = ChooseVersion(view, options, out);
@@ -82,8 +90,7 @@ Status WriteFile(const engine::View& view, const FileOptions& options, const Sin
     WriteAuxiliary(kChangeStreamField, engine::ReadClusterSettings(view).change_stream, out);
   }
   for (const types::Library& library : types::AllLibraries(view)) {
-    out.Byte(kRdbLibrary);
-    out.Bytes(library.code);
+    WriteLibrary(library.code, options, out);
     if (!out.Continue()) break;
   }
   const std::string omitted =
@@ -120,9 +127,7 @@ Status WriteFileOfShards(std::span<const engine::View* const> views, const FileO
   std::set<std::string> libraries;
   for (const engine::View* view : views) {
     for (const types::Library& library : types::AllLibraries(*view)) {
-      if (!libraries.insert(library.name).second) continue;
-      out.Byte(kRdbLibrary);
-      out.Bytes(library.code);
+      if (libraries.insert(library.name).second) WriteLibrary(library.code, options, out);
     }
     const std::string stream = engine::ReadClusterSettings(*view).change_stream;
     const auto write = [&](types::KeyPlace place, const types::Record& record) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <span>
 #include <string_view>
 
@@ -23,7 +24,12 @@ struct FileOptions {
   bool functions_only = false;
   bool omits_change_stream = false;
   bool allows_modules = true;
+  bool is_for_valkey = false;  // only for those who ask a node for the file
+  // Null: all. Any other library is stored in kLibraryField, which only metaStore reads.
+  std::function<bool(std::string_view code)> loads_library = nullptr;
 };
+
+void WriteLibrary(std::string_view code, const FileOptions& options, Output& out);
 
 // kInvalidArgument, before the first byte, if the version cannot hold a key. Other errors are the
 // sink's.

@@ -16,6 +16,9 @@
 
 namespace metastore::rdb {
 
+// An auxiliary field with the code of a function library that other servers would refuse.
+inline constexpr std::string_view kLibraryField = "metastore-library";
+
 inline constexpr uint16_t kUsualVersion = 10;            // Redis 7.0; the oldest that is written
 inline constexpr uint16_t kActiveTimesVersion = 11;      // Redis 7.2, Valkey 7.2 and 8
 inline constexpr uint16_t kFieldDeadlinesVersion = 12;   // Redis 7.4

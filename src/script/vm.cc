@@ -58,6 +58,16 @@ int CompileChunk(lua_State* lua, const char* chunk, bool stops_collector = true)
   return 0;
 }
 
+// For the chunk that was compiled last.
+int ReplaceGlobals(lua_State* lua) {
+  const auto& program = *static_cast<const std::string_view*>(lua_touserdata(lua, 1));
+  lua_rawgeti(lua, LUA_REGISTRYINDEX, kScriptPlace);
+  if (!Interface::CompileText(lua, program, kLibraryChunk)) return lua_error(lua);
+  lua_call(lua, 0, 1);
+  lua_setfenv(lua, -2);
+  return 0;
+}
+
 void SetGlobal(lua_State* lua, const char* name, std::span<const std::string_view> strings) {
   lua_pushstring(lua, name);
   PushStrings(lua, strings);
@@ -269,7 +279,7 @@ Result<std::string> Vm::Compile(std::string_view source) {
 }
 
 Result<std::string> Vm::Load(std::string_view source, std::vector<Function>* functions,
-                             uint64_t memory_bytes) {
+                             uint64_t memory_bytes, std::string_view globals) {
   if (lua_ == nullptr) Prepare();
   Restore(library_base_);
   Begin(Limits().Within(memory_bytes));
@@ -289,6 +299,7 @@ Result<std::string> Vm::Load(std::string_view source, std::vector<Function>* fun
   };
   const char* doing = "compiling function: ";
   int failed = lua_cpcall(lua_, compile, &source);
+  if (failed == 0 && !globals.empty()) failed = lua_cpcall(lua_, ReplaceGlobals, &globals);
   if (failed == 0) {
     doing = "registering functions: ";
     loading_ = functions;

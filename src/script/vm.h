@@ -102,9 +102,10 @@ class Vm final : private Arena {
   // alone.
   Result<std::string> Compile(std::string_view source);
   // Runs a library, which registers its functions. A library that is not stored yet may be held to
-  // `memory_bytes`, for its heap and again for what it registers.
+  // `memory_bytes`, for its heap and again for what it registers. `globals`, unless empty, is a
+  // program that returns the table which the library sees instead of the usual globals.
   Result<std::string> Load(std::string_view source, std::vector<Function>* functions,
-                           uint64_t memory_bytes = 0);
+                           uint64_t memory_bytes = 0, std::string_view globals = {});
   // If set, Compile and Load ask it as a run asks Host::MayContinue. It must not throw.
   std::function<bool(uint64_t steps)> poll;
 

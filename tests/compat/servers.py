@@ -158,6 +158,18 @@ class Servers:
         self._wait_for(server, "PING", "+PONG")
         return server
 
+    def redis_from_file(self, name, lines, binary=None):
+        """The real one, with a configuration file that it can rewrite."""
+        (port,) = self.ports(1)
+        directory = self.directory / name
+        directory.mkdir()
+        config = directory / "redis.conf"
+        config.write_text("\n".join([f"bind {HOST}", f"port {port}", f"dir {directory}", 'save ""',
+                                     *lines, ""]))
+        server = self._start(name, [str(binary or redis_binary()), str(config)], port, 0)
+        self._wait_for(server, "PING", "+PONG")
+        return server
+
     def sentinel(self, name, binary):
         """A real Sentinel that monitors nothing."""
         (port,) = self.ports(1)

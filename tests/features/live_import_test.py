@@ -79,6 +79,12 @@ def compare(source, target, *flags):
     return tool("compare", f"{HOST}:{source.port}", f"redis://{HOST}:{target.port}", *flags)
 
 
+def renaming(names):
+    """Redis propagates a renamed command under its new name, which metaStore does not know."""
+    return [word for name in map(bytes.decode, names)
+            for word in ("--rename-command", name, "NEW" + name)]
+
+
 class Gate:
     """A proxy that passes `allowance` bytes of replies once a client has sent `trigger`."""
 
@@ -255,11 +261,15 @@ class FailoverTest(Case):
 
 
 class ImportTest(Case):
-    def check_random_commands(self, source, **dialect):
-        mix = Mix(random.Random(SEED), **dialect)
+    def check_random_commands(self, source, renamed=(), **dialect):
+        pick = random.Random(SEED)
+        mix = Mix(pick, **dialect)
 
         def write(count):
-            commands = mix.batch(count)
+            commands = [[b"NEW" * (name.upper() in renamed) + name, *args]
+                        for name, *args in mix.batch(count)]
+            for _ in range(count // 40 if renamed else 0):
+                commands.insert(pick.randrange(count), ("SELECT", pick.randrange(3)))
             # The last digits of stored distances depend on the math library.
             for db in range(16):
                 commands += [("SELECT", db), ("DEL", *DISTANCES)]
@@ -275,8 +285,8 @@ class ImportTest(Case):
         run(source, "FUNCTION", "LOAD", "REPLACE", LIBRARY)
         # The reference is a real replica, because a master does not propagate every change: a
         # BITFIELD whose writes all overflow still grows the string.
-        replica = self.servers.redis("replica", ["--replicaof", HOST, str(source.port)],
-                                     source.command[0])
+        replica = self.servers.redis("replica", ["--replicaof", HOST, str(source.port),
+                                                 *renaming(renamed)], source.command[0])
 
         def assert_same_as_replica():
             end = info(source)["master_repl_offset"]
@@ -299,6 +309,13 @@ class ImportTest(Case):
         source = self.redis(binary=REDIS_8)
         script(source, "SELECT 9; HSETEX h EX 1000 FIELDS 1 f v")
         self.check_random_commands(source, current=True)
+
+    def test_random_commands_in_several_databases_of_which_many_are_copied_again(self):
+        renamed = (b"APPEND INCRBY SETRANGE SETBIT PFADD HSET HDEL LPUSH LMOVE LTRIM SADD SMOVE "
+                   b"SUNIONSTORE ZADD ZINCRBY ZUNIONSTORE XADD XACK GEOADD RENAME").split()
+        source = self.redis(*renaming(renamed), binary=REDIS_8)
+        self.check_random_commands(source, renamed, current=True)
+        self.assertRegex(self.node.log_tail(1000), "copying from .* again")
 
     def test_random_commands_on_valkey(self):
         source = self.redis(binary=VALKEY)

@@ -115,7 +115,8 @@ class CopyTest(RollbackCase):
         # Earlier releases made the tag from the name alone.
         tag = binascii.crc_hqx(str(name).encode(), 0)
         run(master, "CONFIG", "SET", "min-replicas-to-write", 10**9 + tag * 10_000)
-        self.assertIn("now read-only", self.migrate(master, "--rollback"))
+        self.assertIn('key "old"', self.migrate(master, "--rollback", code=1))
+        self.assertIn("now read-only", self.migrate(master, "--rollback", "--overwrite-source"))
 
 
 class OtherClusterTest(RollbackCase):
@@ -131,9 +132,8 @@ class OtherClusterTest(RollbackCase):
         self.assertIn('CONFIG SET change-stream "changes"', advice)
         self.assertIn(r'''CONFIG SET change-stream-keys "it's\"*" there''', advice)
         run(leader, "FT.CREATE", "late", "SCHEMA", "f", "TAG")
-        output = self.migrate(leader, "--no-cutover")
-        self.assertIn('the search index "late" was not created', output)
-        self.assertNotIn("early", output)
+        self.assertNotIn("search index", self.migrate(leader, "--no-cutover"))
+        self.assertEqual(sorted(run(self.node, "FT._LIST")), [b"early", b"late"])
         self.migrate(source, "--flush")
         for node in old:
             self.assertIn("read only", run(node, "SET", "late", 1))

@@ -119,10 +119,7 @@ class FormsTest(StandbyCase):
         self.await_standby(standby)
         self.assertEqual(script(standby, "EXISTS changes no;GET n"), [0, b"1"])
         script(self.node, "CONFIG SET change-stream other;DEL changes")
-        self.await_standby(standby)
-        output = compare(standby, self.node)[1]
-        self.assertEqual(re.findall(r'"(\w+)"', output), ["other"], output)
-        self.assertEqual(info(standby, "stats")["unexpected_error_replies"], 0)
+        self.assert_follows(standby)
 
 
 class FailureTest(StandbyCase):

@@ -327,7 +327,8 @@ class ScenarioRun {
       follow::Step{follow::Step::Kind::kCommands, body, progress.offset + 1}.AppendTo(&request);
     } else {
       const auto kind = static_cast<follow::Step::Kind>(std::stoi(words[2]));
-      follow::Step{kind, words[3], std::stoull(words[4])}.AppendTo(&request);
+      const uint64_t extra = words.size() > 5 ? std::stoull(words[5]) : 0;
+      follow::Step{kind, words[3], std::stoull(words[4]), extra}.AppendTo(&request);
     }
     return request;
   }

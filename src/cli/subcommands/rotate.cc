@@ -165,6 +165,15 @@ Result<bool> HasOnlyNewPassword(const doctor::Node& member, const Rotation& rota
   return hashes.size() == 1 && hashes[0].text == commands::HashPassword(rotation.value);
 }
 
+// field := "stored_login" number ':' user ' ' the server that logs in as that user
+void NameStoredLogins(const doctor::Node& member, const std::string& user) {
+  for (const auto& [field, login] : member.fields) {
+    if (!field.starts_with("stored_login") || !login.starts_with(user + " ")) continue;
+    PrintLine("Set masterauth to the new password on" + login.substr(user.size()) +
+              ", and save that, or it stops at its next reconnection.");
+  }
+}
+
 Status RotatePassword(Members members, const Rotation& rotation) {
   const client::Endpoint first = members.front().endpoint;
   const bool is_default = rotation.user == commands::kDefaultUser;
@@ -189,6 +198,7 @@ Status RotatePassword(Members members, const Rotation& rotation) {
   RETURN_IF_ERROR(Run(first, {"ACL", "SETUSER", rotation.user, added}));
   PrintLine(fmt::format("Both passwords of {} work. The old one ends in {} s.", rotation.user,
                         rotation.overlap_s));
+  NameStoredLogins(members.front(), rotation.user);
   std::fflush(stdout);
   std::this_thread::sleep_for(std::chrono::seconds(std::min(rotation.overlap_s, kMaxOverlapS)));
 

@@ -22,6 +22,7 @@
 #include "types/core/logical_size.h"
 #include "types/core/module_type.h"
 #include "types/core/revision.h"
+#include "types/core/shadow_databases.h"
 #include "types/hash.h"
 #include "types/legacy/conversion.h"
 #include "types/list.h"
@@ -176,6 +177,8 @@ void StateCheck::Remember(std::string_view prefix, std::string_view name, std::s
   } else if (prefix == engine::kDeadDatabasePrefix) {
     use_[static_cast<uint8_t>(name[0])] = value[0] == 1 ? Use::kRemoved : Use::kDead;
     next_meta_key_[static_cast<uint8_t>(name[0])] = value.substr(1 + sizeof(uint64_t));
+  } else if (prefix == types::kShadowsKey) {
+    for (const char shadow : value) use_[static_cast<uint8_t>(shadow)] = Use::kDead;
   } else if (prefix == engine::kConversionKey) {
     if (const uint64_t id = types::Conversion::Decode(value)->target; id != 0) KnowCollection(id);
   } else if (prefix == engine::kRevisionKey) {

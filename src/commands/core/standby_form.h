@@ -12,9 +12,11 @@ enum class StandbyForm : uint8_t {
   kMessage,     // unchanged, although it changes no data
   kNothing,     // it changes no key, although it wakes clients by a name
   kDeadlines,   // PEXPIREAT, PERSIST or DEL for each
-  kElements,    // one command for each change inside a hash or stream
+  kElements,    // one command for each change inside a hash, stream or document
   kLibraries,   // all function libraries if they have changed, and otherwise as kKeys
-  kJson,        // unchanged if the standby follows the same rules, and otherwise as kKeys
+  kJson,        // unchanged if the standby follows the same rules, and otherwise as kElements
+  kIndex,       // unchanged, but only to a metaStore cluster
+  kIndexDrop,   // the same without its options; the documents are deleted one by one later
   kSet,         // unchanged without options, and otherwise as kKeys
   kListRemove,  // the same unless it has the lowest count, which Redis 8.8 refuses
   kFilter,      // unchanged; needs the modules

@@ -8,6 +8,8 @@
 namespace metastore::json {
 namespace {
 
+constexpr uint64_t kEmptyContainerBytes = 2;
+
 std::string_view Between(const char* begin, const char* end) { return {begin, end}; }
 
 // The empty text before the closing quote or bracket.
@@ -23,10 +25,13 @@ std::string_view ElementAt(const Value& inline_array, uint64_t index) {
 WritableDocument::WritableDocument(engine::Txn& txn, int db, std::string_view key, Work* work)
     : key_(txn, db, key), work_(work) {
   const types::Record* record = key_.found();
+  types::ElementObserver* const observer = types::ElementObserver::Of(txn);
+  if (observer != nullptr) log_.emplace(observer, 0);
   if (record == nullptr || record->header().type != kJsonType) return;
   deadline_ms_ = record->header().deadline_ms;
   packed_ = record->payload();
   header_ = types::CollectionHeader::Take(&packed_);
+  if (observer != nullptr) log_.emplace(observer, header_.count);
   if (!header_.spread()) return;
   root_kind_ = KindOfTag(packed_[0]);
   storage_ = {{txn, header_.id, types::TreeKind::kElements}, header_.count};
@@ -43,6 +48,7 @@ bool WritableDocument::Seek(const Location& location) {
   depth_ = 0;
   holders_.clear();
   entry_ = {};
+  if (log_) log_->SelectRoot();
   return location.ForEachStep([this](const Location::Step& step) { return Enter(step); });
 }
 
@@ -51,6 +57,7 @@ bool WritableDocument::Enter(const Location::Step& step) {
   Children child(*value_);
   if (!(step.is_name ? child.Find(step.name) : child.MoveTo(step.index))) return false;
   ++depth_;
+  if (log_) step.is_name ? log_->SelectMember(step.name) : log_->SelectElement(child.index());
   Value found = child.value();
   if (value_->split()) {
     holders_.push_back(value_->prefix());
@@ -141,6 +148,7 @@ void WritableDocument::StoreRow(std::string_view text) {
 }
 
 void WritableDocument::Replace(std::string_view text) {
+  if (log_) depth_ == 0 ? log_->GiveUp() : log_->Add("JSON.SET", {std::string(text)});
   if (depth_ == 0) return Reset(text);
   if (!value_->split()) return Splice(value_->text(), text);
   Grow(std::ssize(text) - static_cast<int64_t>(value_->TextBytes()));
@@ -161,6 +169,7 @@ void WritableDocument::RemoveEntry(std::string_view entry) {
 
 void WritableDocument::Remove() {
   CHECK_GT(depth_, 0u);
+  if (log_) log_->Add("JSON.DEL");
   if (!IsRow()) return RemoveEntry(entry_);
   RowWriter rows = Rows();
   const std::string holder = std::move(holders_.back());
@@ -178,6 +187,12 @@ void WritableDocument::Remove() {
 }
 
 void WritableDocument::AddMember(std::string_view name, std::string_view text) {
+  if (log_) {
+    // Some servers have deleted the key if an earlier edit has left the document empty.
+    if (header_.count == kEmptyContainerBytes) log_->GiveUp();
+    log_->SelectMember(name);
+    log_->Add("JSON.SET", {std::string(text)});
+  }
   if (!value_->split()) {
     std::string entry = value_->text().size() > 2 ? ",\"" : "\"";
     return Splice(AtEnd(value_->text()), entry.append(name).append("\":").append(text));
@@ -194,12 +209,14 @@ void WritableDocument::AddMember(std::string_view name, std::string_view text) {
 void WritableDocument::InsertElements(uint64_t index, std::string_view elements) {
   if (!value_->split()) {
     const std::string_view next = ElementAt(*value_, index);
+    if (log_) log_->AddInsertion(index, next.empty(), elements);
     if (!next.empty()) return Splice(next.substr(0, 0), std::string(elements) + ',');
     return Splice(AtEnd(value_->text()),
                   std::string(value_->text().size() > 2 ? "," : "").append(elements));
   }
   RowWriter rows = Rows();
   Head head = rows.GetHead(value_->prefix());
+  if (log_) log_->AddInsertion(index, index == head.size, elements);
   const int64_t bytes = std::ssize(elements) + (head.size > 0 ? 1 : 0);
   rows.InsertElements(value_->prefix(), index, &elements, &head);
   UpdateHead(value_->prefix(), head, bytes);
@@ -225,6 +242,7 @@ void WritableDocument::AddElements(uint64_t first, uint64_t end, Elements* eleme
 // It reads the kept or the removed elements, whichever are fewer.
 void WritableDocument::TrimElements(uint64_t first, uint64_t end) {
   if (first == end) return Replace("[]");
+  if (log_) log_->Add("JSON.ARRTRIM", {std::to_string(first), std::to_string(end - 1)});
   if (!value_->split()) {
     const std::string_view kept =
         Between(ElementAt(*value_, first).begin(), ElementAt(*value_, end - 1).end());
@@ -258,6 +276,7 @@ void WritableDocument::TrimElements(uint64_t first, uint64_t end) {
 }
 
 void WritableDocument::AppendToString(std::string_view escaped) {
+  if (log_) log_->Add("JSON.STRAPPEND", {'"' + std::string(escaped) + '"'});
   if (!value_->split()) return Splice(AtEnd(value_->text()), escaped);
   RowWriter rows = Rows();
   Head head = rows.GetHead(value_->prefix());
@@ -279,6 +298,8 @@ void WritableDocument::Save() {
   payload.reserve(32 + rest.size());
   header_.AppendTo(&payload);
   key_.Put(kJsonType, types::StringForm::kPlain, deadline_ms_, payload.append(rest));
+  if (log_ && header_.count == kEmptyContainerBytes) log_->GiveUp();
+  if (log_) log_->Send(key_.place());
   if (save_point_) save_point_->Keep();
   save_point_.reset();
 }
@@ -286,6 +307,8 @@ void WritableDocument::Save() {
 void WritableDocument::DeleteKey() {
   save_point_.reset();
   key_.Delete();
+  if (log_) log_->GiveUp();
+  if (log_) log_->Send(key_.place());
 }
 
 }  // namespace metastore::json

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "engine/core/save_point.h"
+#include "features/json/edit_log.h"
 #include "features/json/location.h"
 #include "features/json/row_writer.h"
 #include "features/json/value.h"
@@ -80,7 +81,8 @@ class WritableDocument {
   Work* const work_;
   std::optional<int64_t> deadline_ms_;
   types::CollectionHeader header_;
-  std::string_view packed_;  // in the record or in edited_
+  std::optional<EditLog> log_;  // while a standby needs it
+  std::string_view packed_;     // in the record or in edited_
   std::string edited_;
   Kind root_kind_ = Kind::kNull;  // if spread
   std::optional<Storage> storage_;

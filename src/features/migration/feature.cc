@@ -25,6 +25,7 @@ extern constinit const FeatureSpec kFeature = {.add_state = AddState,
                                                .add_commands = AddCommands,
                                                .make_service = MakeService,
                                                .describe = Describe,
-                                               .subcommands = kSubcommands};
+                                               .subcommands = kSubcommands,
+                                               .judge_group = cli::JudgeLibraries};
 
 }  // namespace metastore::migration

@@ -276,7 +276,8 @@ constexpr CommandSpec kSearchCommands[] = {
           "type(TAG|NUMERIC|TEXT|GEO|VECTOR) [option...])...",
           -5, commands::kWrite | commands::kDenyOom, FtCreate,
           "O(1), and O(N) in the background for N keys",
-          "Creates an index of hashes or JSON documents."),
+          "Creates an index of hashes or JSON documents.")
+        .Sends(commands::StandbyForm::kIndex),
     FtRow("ft.search name query [NOCONTENT] [VERBATIM] [WITHSCORES] [WITHOUTCOUNT] [RETURN (count "
           "[field...])] "
           "[SORTBY (sort-field [order(ASC|DESC)])] [LIMIT (offset count)] "
@@ -289,10 +290,12 @@ constexpr CommandSpec kSearchCommands[] = {
     FtRow("ft._list", 1, commands::kReadonly, FtList, "O(N) for N indexes", "Lists the indexes."),
     FtRow("ft.dropindex name [DD]", -2, commands::kWrite, FtDropIndex,
           "O(1), and O(N) in the background for N documents",
-          "Deletes an index and, with DD, its documents."),
+          "Deletes an index and, with DD, its documents.")
+        .Sends(commands::StandbyForm::kIndexDrop),
     FtRow("ft.drop name [KEEPDOCS]", -2, commands::kWrite, FtDrop,
           "O(1), and O(N) in the background for N documents",
-          "Deletes an index and, without KEEPDOCS, its documents."),
+          "Deletes an index and, without KEEPDOCS, its documents.")
+        .Sends(commands::StandbyForm::kIndexDrop),
     FtRow("ft.aggregate name query [step...]", -3, commands::kReadonly | commands::kLargeReply,
           FtAggregate, "O(M log M) for M matches",
           "Loads, groups, sorts and computes values of the documents that match a query.")
@@ -302,17 +305,21 @@ constexpr CommandSpec kSearchCommands[] = {
           "[option...])...",
           -6, commands::kWrite | commands::kDenyOom, FtAlter,
           "O(1), and O(N) in the background for N keys", "Adds fields to an index.")
+        .Sends(commands::StandbyForm::kIndex)
         .Since(engine::kFullSearch)
         .Replaces(&kOldAlter),
     FtRow("ft.aliasadd alias name", 3, commands::kWrite | commands::kDenyOom, FtAliasAdd,
           "O(N) for N aliases", "Gives an index another name.")
+        .Sends(commands::StandbyForm::kIndex)
         .Since(engine::kFullSearch)
         .Replaces(&kOldAliasAdd),
     FtRow("ft.aliasupdate alias name", 3, commands::kWrite | commands::kDenyOom, FtAliasUpdate,
           "O(N) for N aliases", "Makes an alias, new or not, stand for an index.")
+        .Sends(commands::StandbyForm::kIndex)
         .Since(engine::kFullSearch)
         .Replaces(&kOldAliasUpdate),
     FtRow("ft.aliasdel alias", 2, commands::kWrite, FtAliasDel, "O(1)", "Deletes an alias.")
+        .Sends(commands::StandbyForm::kIndex)
         .Since(engine::kFullSearch)
         .Replaces(&kOldAliasDel),
     Refused("ft.config [argument...]"),

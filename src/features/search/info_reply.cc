@@ -154,6 +154,13 @@ void WriteInfo(const engine::View& view, const Index& index, resp::Writer& reply
     map.Strings("stopwords_list", definition.StopWords());
   }
   WriteErrors(trees, map.Entry("Index Errors"));
+  // Redis has no such entry. A live import copies the aliases from it.
+  const bool has_aliases = view.machine_version() >= engine::kWayBack;
+  std::vector<std::string> aliases;
+  for (const Alias& alias : has_aliases ? AllAliases(view) : std::vector<Alias>()) {
+    if (alias.index == index.name) aliases.push_back(alias.name);
+  }
+  if (!aliases.empty()) map.Strings("aliases", aliases);
   // These differ between nodes, so apply must not see them.
   if (definition.has_content() && !view.in_apply()) {
     const std::shared_ptr<const Snapshot> snapshot = FindSnapshot(view, index);

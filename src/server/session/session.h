@@ -57,7 +57,10 @@ struct SyncOptions {
   bool accepts_end_mark = false;
   bool functions_only = false;
   bool allow_loss = false;
-  uint8_t rdb_version = 0;  // 0: the oldest that can hold the data
+  uint8_t rdb_version = 0;    // 0: the oldest that can hold the data
+  bool has_version = false;   // Valkey and metaStore announce one, and Redis does not
+  bool is_streaming = false;  // it has become a standby
+  std::optional<uint16_t> listening_port;
 };
 
 class Session {
@@ -99,6 +102,7 @@ class Session {
   std::shared_ptr<const void> download;
   ReplyMode reply_mode = ReplyMode::kOn;
   SyncOptions sync;
+  std::string announced_host;  // by REPLCONF
   // CLIENT CONSISTENCY; nothing: the node's default.
   std::optional<MaxStaleness> max_staleness;
   // Replies that are due are sent, then the connection is closed; nothing further is read.

@@ -1,5 +1,6 @@
-// ElementObserver: hears what writes do inside hashes and streams, where their arguments do not
-// tell. Only some nodes have one, so it must leave no trace in the state. Apply role.
+// ElementObserver: hears what writes do inside hashes, streams and values of modules, where their
+// arguments do not tell. Only some nodes have one, so it must leave no trace in the state. Apply
+// role.
 #pragma once
 
 #include <cstdint>
@@ -38,6 +39,11 @@ class ElementObserver {
   virtual void OnAcknowledged(KeyPlace place, std::string_view group, StreamId id) = 0;
   virtual void BeforeGroupSave(KeyPlace place, const Stream& stream, std::string_view name,
                                const StreamGroup& group) = 0;
+
+  // For the value of a module, after the write: a command that repeats a part of it on any server,
+  // or else that no command does.
+  virtual void OnEdit(int db, std::span<const std::string_view> command) = 0;
+  virtual void OnReplaced(KeyPlace place) = 0;
 
   // Null unless somebody listens.
   static ElementObserver*& Of(const engine::Txn& txn) { return txn.Attached<Slot>().observer; }

@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/check.h"
 #include "base/coding.h"
@@ -65,5 +66,9 @@ inline uint8_t PrefixOf(const engine::View& view, int db) {
 
 // The elements of a collection that no key has any more wait for Reclaim.
 void Bury(engine::Txn& txn, uint64_t id, Type type, uint8_t layout);
+// So do the keys of a prefix that no database has any more.
+void RetirePrefix(engine::Txn& txn, uint8_t prefix);
+// In ascending order, those that no database has and that do not wait for Reclaim.
+std::vector<uint8_t> UnusedPrefixes(const engine::View& view);
 
 }  // namespace metastore::types

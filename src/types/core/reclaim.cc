@@ -13,6 +13,7 @@
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/loads.h"
+#include "types/core/shadow_databases.h"
 #include "types/core/watch.h"
 #include "types/tree/whole_trees.h"
 
@@ -144,16 +145,6 @@ std::vector<DeadPrefix> DeadPrefixes(const View& view) {
   return dead;
 }
 
-// The lowest prefix that neither a database nor the queue holds.
-std::optional<uint8_t> UnusedPrefix(const View& view) {
-  std::array<bool, 255> used{};
-  for (uint8_t prefix : view.databases().prefix) used[prefix] = true;
-  for (const DeadPrefix& dead : DeadPrefixes(view)) used[dead.prefix] = true;
-  auto it = std::find(used.begin(), used.end(), false);
-  if (it == used.end()) return std::nullopt;
-  return static_cast<uint8_t>(it - used.begin());
-}
-
 void DeleteOneByOne(Txn& txn, int db) {
   engine::Events::Mute mute(&txn.events());
   std::vector<std::string> keys;
@@ -213,32 +204,48 @@ void Bury(Txn& txn, uint64_t id, Type type, uint8_t layout) {
   txn.Put(Family::kSystem, engine::DeadCollectionKey(txn.NewVersion()), std::move(value));
 }
 
+std::vector<uint8_t> UnusedPrefixes(const View& view) {
+  std::array<bool, 255> used{};
+  for (uint8_t prefix : view.databases().prefix) used[prefix] = true;
+  for (const DeadPrefix& dead : DeadPrefixes(view)) used[dead.prefix] = true;
+  for (uint8_t prefix : ShadowDatabases(view).value_or(view.databases()).prefix)
+    used[prefix] = true;
+  std::vector<uint8_t> unused;
+  for (size_t prefix = 0; prefix < used.size(); ++prefix) {
+    if (!used[prefix]) unused.push_back(static_cast<uint8_t>(prefix));
+  }
+  return unused;
+}
+
+void RetirePrefix(Txn& txn, uint8_t prefix) {
+  DeadPrefix dead = {prefix, kStageDead, txn.NewVersion(), {}};
+  if (txn.Counts(prefix).spread > 0) {
+    dead.stage = kStageHasCollections;
+    dead.next_meta_key = PrefixBytes(prefix);
+  }
+  txn.SetCounts(prefix, KeyCounts{});
+  txn.Put(Family::kSystem, engine::DeadDatabaseKey(prefix), dead.Encode());
+}
+
 namespace {
 
 void RemoveAllKeys(Txn& txn, int db) {
   txn.events().TouchDatabase(db);
   const uint8_t old_prefix = PrefixOf(txn, db);
   const int64_t keys = txn.Counts(old_prefix).keys;
-  const int64_t spread = txn.Counts(old_prefix).spread;
   if (keys == 0) return;
-  std::optional<uint8_t> new_prefix;
-  if (keys > kFlushOneByOneKeys) new_prefix = UnusedPrefix(txn);
-  if (!new_prefix) {
+  std::vector<uint8_t> unused;
+  if (keys > kFlushOneByOneKeys) unused = UnusedPrefixes(txn);
+  if (unused.empty()) {
     DeleteOneByOne(txn, db);
     return;
   }
   NoteDrop(txn, db);
   engine::DatabaseMap map = txn.databases();
-  map.prefix[db] = *new_prefix;
+  map.prefix[db] = unused.front();
   txn.SetDatabases(map);
-  txn.SetCounts(old_prefix, KeyCounts{});
-  txn.SetCounts(*new_prefix, KeyCounts{});
-  DeadPrefix dead = {old_prefix, kStageDead, txn.NewVersion(), {}};
-  if (spread > 0) {
-    dead.stage = kStageHasCollections;
-    dead.next_meta_key = PrefixBytes(old_prefix);
-  }
-  txn.Put(Family::kSystem, engine::DeadDatabaseKey(old_prefix), dead.Encode());
+  txn.SetCounts(unused.front(), KeyCounts{});
+  RetirePrefix(txn, old_prefix);
 }
 
 }  // namespace

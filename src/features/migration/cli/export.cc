@@ -32,14 +32,15 @@ int RunExport(CommandLine* line) {
   rdb::FileOptions file;
   const auto take_target = [&file](const std::string& target) {
     file.version = rdb::VersionOfTarget(target).value_or(0);
+    file.is_for_valkey = target.starts_with("valkey");
     if (file.version != 0) return Status::Ok();
     return Status::InvalidArgument("use redis-VERSION or valkey-VERSION, from 7.0 on");
   };
   line->Add("--output FILE", Into(&output),
             "appears only when it is complete; - is standard output");
   bool may_replace = false;
-  line->Add("--replace", Into(&may_replace), "delete the keys that the server has").needs =
-      "--into-url";
+  line->Add("--replace", Into(&may_replace), "delete the keys and functions that the server has")
+      .needs = "--into-url";
   line->Add("--target SERVER", take_target,
             "the server that will load it, such as redis-7.0, redis-8.8 or valkey-9.1\n"
             "(the oldest Redis that can hold the data)");
@@ -74,9 +75,12 @@ int RunExport(CommandLine* line) {
   if (output.empty()) {
     const Result<client::Endpoint> receiver = into.Resolve();
     if (!receiver.ok()) return line->Refuse(receiver.status().message());
-    return line->Finish(
-        transfer::ServerCopy{*endpoint, *receiver, temp_dir, may_replace, file.allow_loss}.Run());
+    const transfer::ServerCopy copy = {*endpoint, *receiver, temp_dir, may_replace,
+                                       file.allow_loss};
+    const Status copied = copy.Run();
+    return line->Finish(copied.ok() ? copy.Save() : copied);
   }
+  file = transfer::WithLibraryWarnings(file);
   if (source.from.empty()) {
     return line->Finish(transfer::ExportNode(*endpoint, file, output, temp_dir));
   }

@@ -128,6 +128,8 @@ int RunMigrate(CommandLine* line) {
   line->Add("--allow-loss", Into(&options.allow_loss),
             "copy back without what the source cannot hold, such as TTLs of hash fields")
       .needs = "--rollback";
+  line->Add("--overwrite-source", Into(&options.overwrite_source),
+            "with --rollback or --standby: replace data that may be newer than the cluster's");
   line->Add("--standby", Into(&options.standby),
             "after the cutover, let the source follow the cluster");
   options.temp_dir = DefaultTempDirectory();

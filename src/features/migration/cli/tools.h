@@ -1,8 +1,11 @@
 // The subcommands that move and compare data.
 #pragma once
 
+#include "cli/doctor/checks.h"
 #include "cli/subcommands/table.h"
 
 namespace metastore::cli {
 extern const Subcommand kMigrate, kImport, kExport, kCompare;
-}
+
+void JudgeLibraries(const std::vector<doctor::Node>& nodes, std::vector<doctor::Verdict>* verdicts);
+}  // namespace metastore::cli

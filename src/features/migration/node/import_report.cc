@@ -137,8 +137,10 @@ Table LiveImport(const std::optional<follow::Import>& current) {
 }  // namespace metastore::server
 
 void metastore::migration::Describe(server::Server& server, server::Report* report) {
+  const auto* const standbys = server.Find<standby::Service>();
+  if (standbys != nullptr && report->Begin("diagnosis")) standbys->Diagnose(report);
   if (!report->Begin("replication")) return;
-  if (const auto* standbys = server.Find<standby::Service>()) standbys->Describe(report);
+  if (standbys != nullptr) standbys->Describe(report);
   server.replica().AwaitShown();
   const std::unique_ptr<engine::View> view = server.replica().NewView();
   const std::optional<follow::Import> current = server::ReadImportForReport(*view);

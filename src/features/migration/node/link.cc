@@ -12,9 +12,9 @@
 #include "features/migration/node/recopier.h"
 #include "features/migration/node/snapshot_reader.h"
 #include "features/migration/node/source_indexes.h"
-#include "features/migration/node/standby/source.h"
 #include "features/migration/node/stream_decoder.h"
 #include "features/migration/state/slot_rules.h"
+#include "features/migration/state/standby/roster.h"
 
 namespace metastore::follow {
 namespace {
@@ -133,6 +133,10 @@ class Attempt {
     source_->Send({"REPLCONF", "version", kValkeyVersion});
     RETURN_IF_ERROR(source_->Receive().status());  // Redis replies with an error
     if (MachineVersion() >= engine::kRuleSets) RETURN_IF_ERROR(Identify());
+    if (is_metastore_) {
+      source_->Send({"REPLCONF", "ip-address", standby::NameOfCluster(node_.cluster)});
+      RETURN_IF_ERROR(source_->Receive().status());
+    }
     if (progress_.copy == Copy::kComplete) {
       source_->Send({"PSYNC", progress_.replication_id, std::to_string(progress_.offset + 1)});
     } else {
@@ -160,7 +164,7 @@ class Attempt {
     }
     // A node of metaStore begins a new stream after a restart, but its cluster has lost nothing.
     if (progress_.copy == Copy::kComplete && replication_id != progress_.replication_id &&
-        replication_id.starts_with(progress_.replication_id.substr(0, standby::kClusterDigits))) {
+        replication_id.starts_with(progress_.replication_id.substr(0, kClusterDigits))) {
       RETURN_IF_ERROR(emit_({Step::Kind::kInvalidate, {}}));
     }
     log::info("loading a snapshot from {}", endpoint_.Name());
@@ -170,14 +174,17 @@ class Attempt {
     const Result<std::string> indexes =
         rules_ ? ReadIndexDefinitions(reader_.get()) : std::string();
     RETURN_IF_ERROR(indexes.status());
+    const bool is_shadowed = MachineVersion() >= engine::kWayBack && !plan_.merges() &&
+                             progress_.copy >= Copy::kComplete;
     const EmitStep emit = [&](const Step& step) {
       RETURN_IF_ERROR(emit_(step));
-      const bool is_empty = step.kind == Step::Kind::kPurge;
-      return is_empty && !indexes->empty() ? emit_({Step::Kind::kCommands, *indexes})
-                                           : Status::Ok();
+      const bool is_replaced =
+          step.kind == (is_shadowed ? Step::Kind::kPublish : Step::Kind::kPurge);
+      return is_replaced && !indexes->empty() ? emit_({Step::Kind::kCommands, *indexes})
+                                              : Status::Ok();
     };
-    const Result<uint64_t> db =
-        ReadSnapshot(source_.get(), replication_id, slots_, emit, MachineVersion(), kept_slots_);
+    const Result<uint64_t> db = ReadSnapshot(source_.get(), replication_id, slots_, emit,
+                                             MachineVersion(), kept_slots_, is_shadowed);
     RETURN_IF_ERROR(db.status());
     progress_.replication_id = replication_id;
     progress_.db = *db;

@@ -51,6 +51,7 @@ class Service final : public server::NodeService {
 void AddCommands(server::CommandGroups* groups) {
   groups->Add(server::TransferCommands());
   groups->Add(server::OutboundCommands());
+  groups->Add(standby::RosterCommands());
 }
 
 std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts) {

@@ -9,6 +9,7 @@
 #include "rdb/chunk.h"
 #include "rdb/file_reader.h"
 #include "rdb/piece.h"
+#include "types/script_store.h"
 
 namespace metastore::follow {
 namespace {
@@ -35,7 +36,11 @@ class SnapshotVisitor final : public rdb::FileVisitor {
     }
     return chunks_->AddPiece(key, piece);
   }
-  Status OnLibrary(std::string_view code) override { return chunks_->AddLibrary(code); }
+  Status OnLibrary(std::string_view code) override {
+    if (!held_libraries) return chunks_->AddLibrary(code);
+    held_libraries->emplace_back(code);
+    return Status::Ok();
+  }
   Status OnUnsupported(const rdb::KeyHeader& key, std::string_view type) override {
     if (IsOfOtherShard(key)) return Status::Ok();
     return Status::Corruption(fmt::format("the key '{}' in database {} is not supported: {}",
@@ -54,6 +59,8 @@ class SnapshotVisitor final : public rdb::FileVisitor {
   }
 
   uint64_t stream_db() const { return stream_db_; }
+
+  std::optional<std::vector<std::string>> held_libraries;
 
  private:
   bool IsOfOtherShard(const rdb::KeyHeader& key) const {
@@ -89,7 +96,7 @@ Result<std::string> ReadNonEmptyLine(client::Client* source) {
 
 Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replication_id,
                               std::string_view slots, const EmitStep& emit, uint8_t machine_version,
-                              const std::optional<SlotSet>& kept_slots) {
+                              const std::optional<SlotSet>& kept_slots, bool is_shadowed) {
   const Result<std::string> head = ReadNonEmptyLine(source);
   RETURN_IF_ERROR(head.status());
   std::string mark;
@@ -108,7 +115,8 @@ Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replicati
   bool begun = false;
   const auto begin = [&] {
     if (std::exchange(begun, true)) return Status::Ok();
-    RETURN_IF_ERROR(emit({Step::Kind::kBeginSnapshot, replication_id, size}));
+    RETURN_IF_ERROR(
+        emit({Step::Kind::kBeginSnapshot, replication_id, size, is_shadowed ? 1U : 0U}));
     return emit({Step::Kind::kPurge});
   };
   rdb::ChunkBuilder chunks([&](const std::string& chunk) {
@@ -117,6 +125,7 @@ Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replicati
     return emit({Step::Kind::kChunk, chunk, in.offset()});
   });
   SnapshotVisitor visitor(&chunks, slots, machine_version, kept_slots);
+  if (is_shadowed) visitor.held_libraries.emplace();
   RETURN_IF_ERROR(rdb::ReadFile(in, visitor));
   RETURN_IF_ERROR(chunks.Flush());
   RETURN_IF_ERROR(begin());
@@ -126,6 +135,14 @@ Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replicati
   if (trailer != mark || (mark.empty() && in.left() != 0)) {
     return Status::Corruption("the snapshot has extra bytes after its checksum");
   }
+  if (!visitor.held_libraries) return visitor.stream_db();
+  std::string ids;
+  for (const std::string& code : *visitor.held_libraries) {
+    ids.append(types::ScriptIdOf(code).data(), sizeof(types::ScriptId));
+  }
+  RETURN_IF_ERROR(emit({Step::Kind::kPublish, ids}));
+  for (const std::string& code : *visitor.held_libraries) RETURN_IF_ERROR(chunks.AddLibrary(code));
+  RETURN_IF_ERROR(chunks.Flush());
   return visitor.stream_db();
 }
 

@@ -112,6 +112,10 @@ Result<std::string> ReadIndexDefinitions(client::Client* source) {
     if (info->IsNull()) continue;
     const Words words = CreationOf(name.text, *info);
     AppendCommand(0, std::vector<std::string_view>(words.begin(), words.end()), &commands);
+    for (const Value& alias : Member(*info, "aliases").children) {
+      const std::string_view args[] = {kIndexCommand, "FT.ALIASUPDATE", alias.text, name.text};
+      AppendCommand(0, args, &commands);
+    }
   }
   return commands;
 }

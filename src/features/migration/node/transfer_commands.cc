@@ -87,7 +87,12 @@ Status SetSyncOption(std::string_view name, std::string_view value, SyncOptions*
       return Custom("ERR rdb-version must be 10 to 14, or 80");
     }
     options->rdb_version = static_cast<uint8_t>(version);
-  } else if (!is("listening-port") && !is("ip-address") && !is("version")) {
+  } else if (is("listening-port")) {
+    uint64_t port = 0;
+    options->listening_port = static_cast<uint16_t>(ParseUint64(value, &port) ? port : 0);
+  } else if (is("version")) {
+    options->has_version = true;
+  } else if (!is("ip-address")) {
     return Custom("ERR Unrecognized REPLCONF option: " + std::string(name.substr(0, 128)));
   }
   return Status::Ok();
@@ -103,8 +108,12 @@ Status ReplConf(LocalContext& ctx, Args args, Writer& reply) {
     return Status::Ok();  // A reply would become part of the stream.
   }
   SyncOptions options = ctx.session().sync;
-  for (size_t i = 1; i < args.size(); i += 2)
+  for (size_t i = 1; i < args.size(); i += 2) {
     RETURN_IF_ERROR(SetSyncOption(args[i], args[i + 1], &options));
+    if (EqualsIgnoreCase(args[i], "ip-address") && standby::IsStandbyName(args[i + 1])) {
+      ctx.session().announced_host = args[i + 1];
+    }
+  }
   ctx.session().sync = options;
   reply.Ok();
   return Status::Ok();
@@ -136,8 +145,11 @@ Status Sync(commands::ReadContext& ctx, Args args, Writer& reply) {
       bytes.empty() ? reply.Step() : take(bytes);
       return Status::Ok();
     };
-    const Status status =
-        rdb::WriteFile(ctx.view(), {sync.rdb_version, sync.allow_loss, sync.functions_only}, sink);
+    const bool is_valkey = sync.has_version || sync.rdb_version == rdb::kValkey9Version;
+    const rdb::FileOptions options =
+        transfer::ForLoader(is_valkey ? transfer::Loader::kValkey : transfer::Loader::kRedis,
+                            {sync.rdb_version, sync.allow_loss, sync.functions_only});
+    const Status status = rdb::WriteFile(ctx.view(), options, sink);
     return status.ok() ? status : Custom("LOSSY " + status.message());
   };
   const std::string mark = sync.accepts_end_mark ? NewEndMark(ctx.random()) : "";

@@ -8,6 +8,7 @@
 #include "engine/core/system_keys.h"
 #include "machine/fields.h"
 #include "types/core/loads.h"
+#include "types/core/shadow_databases.h"
 
 namespace metastore::follow {
 namespace {
@@ -96,7 +97,7 @@ std::string Progress::Encode() const {
 std::optional<Progress> Progress::Decode(std::string_view value) {
   Progress progress;
   const auto take = [&value](auto&... fields) { return TakeFields(&value, fields...); };
-  if (!VisitProgress(progress, take) || progress.copy > Copy::kComplete ||
+  if (!VisitProgress(progress, take) || progress.copy > Copy::kOutdated ||
       progress.link > LinkState::kFailed || progress.unpurged_dbs > engine::kDatabases) {
     return std::nullopt;
   }
@@ -160,6 +161,7 @@ void EraseImport(engine::Txn& txn, const Plan& plan) {
     types::EndLoad(txn, LoadId(source));
     txn.Delete(Family::kSystem, ProgressKey(source));
   }
+  types::DropShadowDatabases(txn);
   txn.Delete(Family::kSystem, kFollowPrefix);
 }
 

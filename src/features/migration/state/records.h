@@ -22,6 +22,8 @@ namespace metastore::follow {
 
 // The leader runs one thread for each source.
 inline constexpr size_t kMaxSources = 128;
+// All replication IDs of one metaStore cluster begin with the same digits.
+inline constexpr size_t kClusterDigits = 24;
 
 struct Plan {
   // Whether the sources are the masters of a Redis Cluster.
@@ -42,7 +44,9 @@ struct Plan {
 };
 
 // Stored: never renumber.
-enum class Copy : uint8_t { kNone = 0, kPartial = 1, kComplete = 2 };
+// kOutdated: the data is an earlier state of the source, and stays until a new snapshot is
+// complete.
+enum class Copy : uint8_t { kNone = 0, kPartial = 1, kComplete = 2, kOutdated = 3 };
 enum class LinkState : uint8_t { kDown = 0, kUp = 1, kFailed = 2 };
 
 struct Progress {
@@ -105,7 +109,7 @@ std::optional<Import> ReadImport(const engine::View& view);
 
 void WritePlan(engine::Txn& txn, const Plan& plan);
 void WriteProgress(engine::Txn& txn, size_t source, const Progress& progress);
-// Also discards half-loaded keys.
+// Also discards half-loaded keys and snapshots.
 void EraseImport(engine::Txn& txn, const Plan& plan);
 
 // The ID of the source's snapshot in types/core/loads.h.

@@ -170,9 +170,10 @@ Status CheckCutover(const Import& current) {
     const bool failed = progress.link == LinkState::kFailed;
     if (!failed && progress.copy == Copy::kComplete) continue;
     return Custom(fmt::format(
-        "ERR the import from {} {}; REPLICAOF NO ONE FORCE ends it and keeps the data so far",
+        "ERR the import from {} {}; REPLICAOF NO ONE FORCE ends it and keeps {}",
         current.SourceName(source),
-        failed ? "has stopped: " + progress.error : "has not finished loading its snapshot"));
+        failed ? "has stopped: " + progress.error : "has not finished loading its snapshot",
+        progress.copy == Copy::kOutdated ? "the last complete copy" : "the data so far"));
   }
   return Status::Ok();
 }

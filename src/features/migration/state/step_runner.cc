@@ -14,6 +14,7 @@
 #include "features/migration/state/steps.h"
 #include "machine/deletion_work.h"
 #include "types/core/keyspace.h"
+#include "types/core/shadow_databases.h"
 #include "types/script_store.h"
 
 namespace metastore::follow {
@@ -33,6 +34,11 @@ Status LoadNextChunk(commands::WriteContext& ctx, Args args, resp::Writer& /*rep
   RETURN_IF_ERROR(CheckChunk(ctx.txn(), args[1]));
   const uint64_t number = types::FindLoad(ctx.txn(), args[0]).value_or(types::Load()).chunks;
   return commands::LoadChunk(ctx, args[0], number, args[1], commands::Existing::kReplace).status();
+}
+
+void Invalidate(const engine::Txn& txn, Progress* progress) {
+  const bool stays = txn.machine_version() >= engine::kWayBack && progress->copy >= Copy::kComplete;
+  progress->copy = stays ? Copy::kOutdated : Copy::kPartial;
 }
 
 class StepRunner {
@@ -98,7 +104,7 @@ class StepRunner {
       case Step::Kind::kResume:
         return SetLinkUp(step.body);
       case Step::Kind::kInvalidate:
-        progress_.copy = Copy::kPartial;
+        Invalidate(txn_, &progress_);
         return Status::Ok();
       case Step::Kind::kLag:
         if (step.extra != Step::kUnknownLag) progress_.source_offset = step.number;
@@ -120,6 +126,11 @@ class StepRunner {
       case Step::Kind::kEndCopies:
         if (!progress_.has_rules()) break;
         return EndCopies(step.body);
+      case Step::Kind::kPublish:
+        if (!types::ShadowDatabases(txn_)) break;
+        types::PublishShadowDatabases(txn_);
+        DeleteLibrariesExcept(step.body);
+        return Status::Ok();
     }
     return MalformedStep();
   }
@@ -263,23 +274,35 @@ class StepRunner {
     return reply.substr(1, reply.find('\r') - 1);
   }
 
+  void DeleteLibrariesExcept(std::string_view ids) {
+    for (const types::Library& library : types::AllLibraries(txn_)) {
+      const types::ScriptId id = types::ScriptIdOf(library.code);
+      if (ids.find(id.data(), 0, id.size()) == ids.npos) types::DeleteLibrary(txn_, library);
+    }
+  }
+
   Status BeginSnapshot(const Step& step) {
     // A source that restarted without its data must not erase the only remaining copy.
-    if (progress_.copy == Copy::kComplete && progress_.replication_id != step.body) {
+    const size_t digits = progress_.copy == Copy::kOutdated ? kClusterDigits : step.body.npos;
+    if (progress_.copy >= Copy::kComplete &&
+        progress_.replication_id.substr(0, digits) != step.body.substr(0, digits)) {
       return Status::Corruption(
           "the source has a new replication ID, so it was restarted or replaced and may have lost "
           "data");
     }
     Plan plan = ReadPlan(txn_).value();
     const bool reloads = progress_.copy != Copy::kNone;
-    if (plan.flush || (reloads && !plan.merges())) {
+    const bool is_shadowed = txn_.machine_version() >= engine::kWayBack && step.extra == 1;
+    types::DropShadowDatabases(txn_);
+    if (is_shadowed && !types::CreateShadowDatabases(txn_)) return Deferred();
+    if (!is_shadowed && (plan.flush || (reloads && !plan.merges()))) {
       for (int db = 0; db < engine::kDatabases; ++db) types::FlushDatabase(txn_, db);
-      for (const auto& library : types::AllLibraries(txn_)) types::DeleteLibrary(txn_, library);
+      DeleteLibrariesExcept("");
       plan.flush = false;
       WritePlan(txn_, plan);
     }
     types::BeginLoad(txn_, LoadId(source_));
-    progress_.copy = Copy::kPartial;
+    progress_.copy = is_shadowed ? Copy::kOutdated : Copy::kPartial;
     progress_.offset = progress_.source_offset = 0;
     progress_.stale = {};
     progress_.unpurged_dbs = reloads && plan.merges() ? engine::kDatabases : 0;
@@ -318,6 +341,8 @@ class StepRunner {
 
   Status LoadChunk(const Step& step) {
     txn_.Attached<commands::SourceRules>() = {};
+    std::optional<types::InShadowDatabases> hidden;
+    if (const auto shadows = types::ShadowDatabases(txn_)) hidden.emplace(txn_, *shadows);
     CommandSpec spec;
     spec.handler = LoadNextChunk;
     const std::string id = LoadId(source_);
@@ -361,7 +386,7 @@ void RunSteps(const ApplyContext& context, size_t source, uint64_t first, std::s
   }
   if (progress->stale.IsFull()) {
     progress->stale = {};
-    progress->copy = Copy::kPartial;
+    Invalidate(context.txn, progress);
     progress->token = 0;  // ends the link, whose successor asks for a snapshot
     if (progress->link == LinkState::kUp) progress->link = LinkState::kDown;
     log::warn("live import: too many keys must be copied again, so it takes a new snapshot");

@@ -37,7 +37,7 @@ struct Step {
   // Stored in the log: never renumber.
   enum class Kind : uint8_t {
     kCommands = 0,       // body: commands, applied atomically; number, extra: offset, db after them
-    kBeginSnapshot = 1,  // body: replication ID; number: size in bytes, or 0
+    kBeginSnapshot = 1,  // body: replication ID; number: size in bytes, or 0; extra: below
     kPurge = 2,          // deletes a merged source's earlier copy; repeats until that is done
     kChunk = 3,          // body: rdb/chunk.h; number: bytes of the snapshot read so far
     kEndSnapshot = 4,    // number, extra: the offset and db at which the stream starts
@@ -50,6 +50,9 @@ struct Step {
     kRules = 10,        // number: the commands::RuleSet of the source
     kBeginCopies = 11,  // kChunk steps follow, with values that the source had at this offset
     kEndCopies = 12,    // body: (db key:bytes exists)*, which are no longer stale
+    // From engine::kWayBack on, a snapshot whose `extra` is 1 is loaded into shadow databases. Its
+    // libraries follow this step, which replaces the data.
+    kPublish = 13,  // body: the ScriptId of each library that the snapshot has
   };
 
   static constexpr uint64_t kUnknownLag = UINT64_MAX;

@@ -6,6 +6,8 @@
 #include <thread>
 #include <utility>
 
+#include "base/clock.h"
+
 namespace metastore::compare {
 namespace {
 
@@ -87,11 +89,16 @@ class Comparison {
 
   Status FindSuspects(const Dataset::Keys& keys, Depth depth = Depth::kEverything) {
     if (options_.check) RETURN_IF_ERROR(options_.check());
-    const auto source = source_->Read(keys, depth);
+    auto source = source_->Read(keys, depth);
     RETURN_IF_ERROR(source.status());
-    const auto target = target_->Read(keys, depth);
+    auto target = target_->Read(keys, depth);
     RETURN_IF_ERROR(target.status());
+    // What has expired between the two reads is no difference.
+    const int64_t now_ms = SystemClock()->WallMs() + options_.ttl_tolerance_ms;
     for (size_t i = 0; i < keys.size(); ++i) {
+      if (db_ == 0 && (source_->IsChangeStream(keys[i]) || target_->IsChangeStream(keys[i])))
+        continue;
+      for (auto* side : {&source, &target}) (**side)[i].ExpireUntil(now_ms);
       if (depth == Depth::kEverything && NeedLongDocuments((*source)[i], (*target)[i])) {
         RETURN_IF_ERROR(FindSuspects({keys[i]}, Depth::kLongDocuments));
         continue;

@@ -50,11 +50,12 @@ Status Dataset::ConnectToMasters() {
 Status Dataset::ConnectToShards() {
   Result<transfer::ShardLayout> layout =
       transfer::ShardLayout::AskConfirmed(shards_[0].remote.client());
-  if (!layout.ok() || !layout->has_map()) return layout.status();
-  layout_ = std::move(*layout);
-  // Without this permission, the stream of one shard is compared like any other key.
+  RETURN_IF_ERROR(layout.status());
+  // Without this permission, the stream is compared like any other key.
   const Result<resp::Value> option = shards_[0].remote.Call({"CONFIG", "GET", "change-stream"});
   if (option.ok()) change_stream_ = FieldOf(*option, "change-stream").text;
+  if (!layout->has_map()) return Status::Ok();
+  layout_ = std::move(*layout);
   shards_.clear();
   for (const transfer::ShardLayout::Group& group : layout_->groups()) {
     RETURN_IF_ERROR(AddShard(client::Remote(group.members), group.slots));
@@ -117,8 +118,7 @@ Status Dataset::Scan(const std::string& pattern, const std::function<Status(cons
       cursor = page->children[0].text;
       Keys keys;
       for (resp::Value& key : page->children[1].children) {
-        const bool is_stream = !key.text.empty() && key.text == change_stream_;
-        if (layout_ && (is_stream || !shard.slots.ContainsKey(key.text))) continue;
+        if (layout_ && (IsChangeStream(key.text) || !shard.slots.ContainsKey(key.text))) continue;
         keys.push_back(std::move(key.text));
       }
       RETURN_IF_ERROR(visit(keys));

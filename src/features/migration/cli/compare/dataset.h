@@ -28,6 +28,9 @@ class Dataset {
   // kBusy if slots have moved between metaStore's shards, so that keys may have been missed.
   Status CheckUnmoved() const { return layout_ ? layout_->Confirm() : Status::Ok(); }
 
+  // Of database 0. Each cluster and shard records its own changes.
+  bool IsChangeStream(std::string_view key) const { return !key.empty() && key == change_stream_; }
+
   // Adds the databases that hold keys.
   Status ListDatabases(std::set<uint64_t>* databases);
   Result<Libraries> ListLibraries();
@@ -49,7 +52,7 @@ class Dataset {
 
   std::vector<Shard> shards_;
   std::optional<transfer::ShardLayout> layout_;
-  std::string change_stream_;  // if each shard has one under this key
+  std::string change_stream_;
 };
 
 }  // namespace metastore::compare

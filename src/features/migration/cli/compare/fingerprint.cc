@@ -9,14 +9,13 @@
 
 #include "base/format.h"
 #include "base/parse.h"
-#include "engine/core/table_hash.h"
 #include "features/migration/cli/compare/documents.h"
 #include "features/migration/cli/compare/module_values.h"
 
 namespace metastore::compare {
 namespace {
 
-using engine::TableHash;
+using compare::HashOf;
 using resp::Value;
 using std::to_string;
 
@@ -36,7 +35,7 @@ const Value& ElementOf(const Value& array, size_t index) {
 }
 
 uint64_t HashOf(const Value& value, uint64_t hash) {
-  hash = TableHash(value.text, hash + static_cast<uint64_t>(value.integer) + value.children.size());
+  hash = HashOf(value.text, hash + static_cast<uint64_t>(value.integer) + value.children.size());
   for (const Value& child : value.children) hash = HashOf(child, hash);
   return hash;
 }
@@ -164,15 +163,18 @@ class Reader {
   void ReadFieldTtls(Fingerprint* print, const Value& page) {
     std::vector<std::string> args = {"HPEXPIRETIME", print->key, "FIELDS",
                                      to_string(page.children.size() / 2)};
-    std::vector<uint64_t> names;
+    std::vector<uint64_t> hashes;
     for (size_t i = 0; i < page.children.size(); i += 2) {
       args.push_back(page.children[i].text);
-      names.push_back(HashOf(page.children[i], 0));
+      hashes.push_back(HashOf(ElementOf(page, i + 1), HashOf(page.children[i], 0)));
     }
-    Ask(print, std::move(args), [print, names](Value& times) {
-      for (size_t i = 0; i < names.size(); ++i) {
-        const Value& time = ElementOf(times, i);
-        if (time.integer > 0) print->details += HashOf(time, names[i]);
+    Ask(print, std::move(args), [print, hashes](Value& times) {
+      for (size_t i = 0; i < hashes.size(); ++i) {
+        // A field that has expired since it was read gets -2.
+        const int64_t time_ms = ElementOf(times, i).integer;
+        if (time_ms == -1) continue;
+        print->value -= hashes[i];
+        print->expiring.push_back({time_ms, hashes[i]});
       }
     });
   }
@@ -186,7 +188,7 @@ class Reader {
     Ask(print, {"XINFO", "GROUPS", print->key}, [=, this](Value& groups) {
       for (const Value& group : groups.children) {
         const std::string& name = FieldOf(group, "name").text;
-        print->details += HashOf(FieldOf(group, "last-delivered-id"), TableHash(name));
+        print->details += HashOf(FieldOf(group, "last-delivered-id"), HashOf(name));
         ReadPending(print, name, "-");
       }
     });
@@ -212,7 +214,7 @@ class Reader {
     if (start.empty()) return;
     const auto on_reply = [=, this](Value& page) {
       for (const Value& entry : page.children) {
-        const uint64_t id = HashOf(ElementOf(entry, 0), TableHash(group));
+        const uint64_t id = HashOf(ElementOf(entry, 0), HashOf(group));
         print->details += HashOf(ElementOf(entry, 1), id);
       }
       ReadPending(print, group, NextStart(page));
@@ -222,7 +224,7 @@ class Reader {
 
   void ReadDocument(Fingerprint* print, Depth depth) {
     Ask(print, {"JSON.GET", print->key}, [print, depth](Value& reply) {
-      print->value = TableHash(reply.text);
+      print->value = HashOf(reply.text);
       if (depth == Depth::kLongDocuments || reply.text.size() <= kMaxKeptDocumentBytes) {
         print->document = std::move(reply.text);
       }
@@ -243,11 +245,28 @@ class Reader {
   bool has_field_ttls_ = true;
 };
 
+uint64_t SumOfExpiring(const Fingerprint& print, bool with_times) {
+  uint64_t sum = 0;
+  for (const auto& [time_ms, hash] : print.expiring) {
+    sum += with_times ? HashOf(to_string(time_ms), hash) : hash;
+  }
+  return sum;
+}
+
 std::string ExpiryText(const Fingerprint& print) {
   return print.expire_at_ms < 0 ? "none" : to_string(print.expire_at_ms);
 }
 
 }  // namespace
+
+// A read-only cluster deletes nothing, so it may have a hash whose fields have all expired.
+void Fingerprint::ExpireUntil(int64_t time_ms) {
+  std::erase_if(expiring,
+                [=](const ExpiringField& field) { return field.expire_at_ms <= time_ms; });
+  const bool is_empty = type == "hash" && value == 0 && expiring.empty() && error.empty();
+  const bool has_expired = expire_at_ms == -2 || (expire_at_ms >= 0 && expire_at_ms <= time_ms);
+  if (is_empty || has_expired) *this = {key};
+}
 
 const Value& FieldOf(const Value& map, std::string_view name) {
   size_t i = 0;
@@ -275,14 +294,13 @@ std::string Difference(const Fingerprint& source, const Fingerprint& target, int
   if (source.type != target.type) {
     return fmt::format("a {} on the source, a {} on the target", source.type, target.type);
   }
-  if (source.value != target.value &&
+  if (source.value + SumOfExpiring(source, false) != target.value + SumOfExpiring(target, false) &&
       (source.type != kDocumentType || !AreSameDocument(source.document, target.document))) {
     return fmt::format("the {} values differ", source.type);
   }
-  if (source.details != target.details) {
-    return source.type == "hash" ? "the field TTLs differ"
-                                 : "the last ID, the groups or the pending entries differ";
-  }
+  if (SumOfExpiring(source, true) != SumOfExpiring(target, true)) return "the field TTLs differ";
+  if (source.details != target.details)
+    return "the last ID, the groups or the pending entries differ";
   if ((source.expire_at_ms < 0) != (target.expire_at_ms < 0) ||
       std::abs(source.expire_at_ms - target.expire_at_ms) > tolerance_ms) {
     return fmt::format("the expiry time is {} on the source, {} on the target", ExpiryText(source),

@@ -1,6 +1,6 @@
 #include "features/migration/cli/compare/module_values.h"
 
-#include "engine/core/table_hash.h"
+#include "features/migration/cli/compare/fingerprint.h"
 
 namespace metastore::compare {
 namespace {
@@ -21,7 +21,7 @@ void FilterHash::Add(std::string_view chunk) {
   constexpr size_t kBlockBytes = 4096;
   if (!has_header_) {
     has_header_ = true;
-    hash_ = engine::TableHash(WithoutBitsPerItem(std::string(chunk)));
+    hash_ = HashOf(WithoutBitsPerItem(std::string(chunk)));
     return;
   }
   while (!chunk.empty()) {
@@ -33,6 +33,6 @@ void FilterHash::Add(std::string_view chunk) {
   }
 }
 
-uint64_t FilterHash::Finish() const { return engine::TableHash(block_, hash_); }
+uint64_t FilterHash::Finish() const { return HashOf(block_, hash_); }
 
 }  // namespace metastore::compare

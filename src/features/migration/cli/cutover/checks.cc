@@ -9,7 +9,9 @@
 #include "base/parse.h"
 #include "cli/subcommands/progress.h"
 #include "client/server_info.h"
+#include "features/migration/cli/compare/fingerprint.h"
 #include "features/migration/node/module_commands.h"
+#include "features/migration/state/portable_libraries.h"
 
 namespace metastore::cutover {
 namespace {
@@ -145,6 +147,28 @@ std::set<std::string> CheckIndexes(const Deployment& source, const TargetState& 
         link.index_refusals, link.source, link.index_refusal));
   }
   return warnings;
+}
+
+Status CheckSourceCanHold(const Deployment& source, const client::Endpoint& cluster) {
+  const Server& master = *source.Masters()[0];
+  if (source.is_metastore) return Status::Ok();
+  const uint64_t limit = NumberIn(InfoField(master.info, "maxmemory"));
+  if (master.is_standby && limit > 0 && NumberIn(InfoField(master.info, "used_memory")) > limit) {
+    return Status::InvalidArgument(
+        master.endpoint.Name() +
+        " is above its maxmemory, so as a master it would evict keys or refuse writes; raise that, "
+        "or add --allow-loss");
+  }
+  const bool is_valkey = !InfoField(master.info, "valkey_version").empty();
+  const Result<resp::Value> libraries = Remote(cluster).Call({"FUNCTION", "LIST", "WITHCODE"});
+  if (!libraries.ok()) return Status::Ok();  // The comparison has the last word.
+  for (const resp::Value& library : libraries->children) {
+    const std::string& code = compare::FieldOf(library, "library_code").text;
+    if (Loads(is_valkey ? transfer::Loader::kValkey : transfer::Loader::kRedis, code)) continue;
+    return Status::InvalidArgument(transfer::DescribeRefusal(code) +
+                                   ", or add --allow-loss --no-compare to go back without it");
+  }
+  return Status::Ok();
 }
 
 }  // namespace metastore::cutover

@@ -21,4 +21,8 @@ Status CheckSource(const Deployment& source, Remote* target);
 std::set<std::string> CheckIndexes(const Deployment& source, const TargetState& state,
                                    Remote* target);
 
+// For a rollback: fails if the source would refuse a library of the cluster, or evict keys as soon
+// as it is a master.
+Status CheckSourceCanHold(const Deployment& source, const client::Endpoint& cluster);
+
 }  // namespace metastore::cutover

@@ -8,12 +8,15 @@
 #include <utility>
 
 #include "cli/subcommands/progress.h"
+#include "client/time_limit.h"
 #include "features/migration/cli/cutover/checks.h"
+#include "features/migration/cli/cutover/origin.h"
 #include "features/migration/cli/cutover/settings.h"
 #include "features/migration/cli/cutover/standby.h"
 #include "features/migration/cli/cutover/switchover.h"
 #include "features/migration/cli/cutover/target.h"
 #include "features/migration/cli/cutover/verification.h"
+#include "features/migration/state/standby/roster.h"
 
 namespace metastore::cutover {
 namespace {
@@ -28,17 +31,8 @@ constexpr milliseconds kRoundTime(1000);
 // Each snapshot costs the source a fork, so an import that keeps starting over is ended.
 constexpr uint64_t kMaxSnapshotsPerRun = 4;
 constexpr int kMaxCutoverAttempts = 3;
-
-// Failures of connections and elections pass, as do failovers of the source.
-bool MayPass(const Status& status) {
-  const auto mentions = [&](const char* code) {
-    return status.message().find(code) != std::string::npos;
-  };
-  return status.code() == Code::kIoError || status.code() == Code::kBusy ||
-         (status.code() == Code::kReply &&
-          (mentions("CLUSTERDOWN") || mentions("UNKNOWNOUTCOME") || mentions("LOADING") ||
-           mentions("TRYAGAIN") || mentions("MOVED") || mentions("cannot follow")));
-}
+// Scripts move the applications when the command exits, so it must not linger after a cutover.
+constexpr milliseconds kSummaryTime(1000);
 
 class Procedure {
  public:
@@ -62,7 +56,7 @@ class Procedure {
     if (source_.is_metastore) RETURN_IF_ERROR(CheckOtherCluster());
     const Result<bool> is_done = ResolveEarlierFence();
     RETURN_IF_ERROR(is_done.status());
-    if (*is_done) return Finish();
+    if (*is_done) return Finish(steady_clock::time_point::max());
     Remote node(options_.target);
     RETURN_IF_ERROR(CheckSource(source_, &node));
     WarnOfSettings(source_, &node);
@@ -79,7 +73,7 @@ class Procedure {
     if (!options_.no_compare) RETURN_IF_ERROR(Compare());
     if (options_.no_cutover || !options_.confirm()) return Outcome::kImporting;
     RETURN_IF_ERROR(CutOver());
-    return Finish();
+    return Finish(steady_clock::now() + kSummaryTime);
   }
 
  private:
@@ -125,6 +119,11 @@ class Procedure {
 
   // Returns true if the source's fence shows that an earlier run has cut over.
   Result<bool> ResolveEarlierFence() {
+    RETURN_IF_ERROR(Retry([this] {
+      Result<std::optional<Origin>> origin = Origin::Read(&target_);
+      if (origin.ok()) origin_ = std::move(*origin);
+      return origin.status();
+    }));
     bool has_fence = false;
     std::string open_master;
     for (const Server& server : source_.servers) {
@@ -134,7 +133,7 @@ class Procedure {
       if (fence.code() == Code::kIoError) return fence.status();
       if (!fence.ok() || !*fence) {
         if (server.holds_data) open_master = remote.name();
-      } else if (!state_.Raised(**fence)) {
+      } else if (!state_.Raised(**fence) && !(origin_ && origin_->fence == **fence)) {
         return Status::InvalidArgument(
             remote.name() +
             " was fenced by a migration to another cluster; roll that one back first");
@@ -153,6 +152,11 @@ class Procedure {
       options_.print("Lifting the fence of an interrupted cutover.");
       RETURN_IF_ERROR(LiftFences(source_));
       return false;
+    }
+    if (origin_ && origin_->was_rolled_back) {
+      return Status::InvalidArgument(
+          "the source still has a fence from a migration that was rolled back; --rollback lifts "
+          "it");
     }
     if (!open_master.empty() || !state_.links.empty()) {
       return Status::InvalidArgument(
@@ -311,6 +315,8 @@ class Procedure {
     for (int attempt = 1;; ++attempt) {
       RETURN_IF_ERROR(CatchUp(/*shows_progress=*/false));
       RETURN_IF_ERROR(CheckFenceable());
+      origin_ = Origin::Of(source_, state_);
+      RETURN_IF_ERROR(Retry([this] { return Record(); }));
       options_.print("Fencing the source and cutting over.");
       const auto start = steady_clock::now();
       Status status =
@@ -324,12 +330,49 @@ class Procedure {
     }
   }
 
+  Status Record() {
+    Status written = origin_->Write(&target_);
+    if (written.ok() || MayPass(written)) return written;
+    PrintNotice("Warning: a rollback may need --overwrite-source: " + written.message() + ".");
+    return Status::Ok();
+  }
+
+  Result<Outcome> Finish(steady_clock::time_point summary_deadline) {
+    SaveFences();
+    if (source_.is_metastore) {
+      Remote old(source_.servers[0].endpoint);
+      std::ignore = old.Call({"STANDBY", "FORGET", standby::NameOfCluster(state_.id)});
+    }
+    const Status following = options_.standby ? KeepAsStandby() : Status::Ok();
+    if (!following.ok()) {
+      return Status(following.code(), "the cluster has cut over, but " + following.message());
+    }
+    if (!options_.standby) RecordData(summary_deadline);
+    return Outcome::kCutOver;
+  }
+
+  // After a restart or a failover, only its data can prove that the source has taken no writes.
+  void RecordData(steady_clock::time_point deadline) {
+    if (!origin_ || !origin_->summary.empty() || source_.servers[0].is_standby ||
+        !origin_->HasSameMasters(source_, state_)) {
+      return;
+    }
+    const Status read = [&] {
+      const client::TimeLimit limit(deadline, "the time for that");
+      return origin_->Summarize(source_);
+    }();
+    if (read.ok() && origin_->Write(&target_).ok()) return;
+    options_.print(
+        "Run this command once more when the applications have moved. It then records a checksum\n"
+        "of the source, which a rollback needs if the source has restarted or failed over.");
+  }
+
   // Also fences replicas that have appeared or restarted since the cutover.
-  Result<Outcome> Finish() const {
-    const Status following = KeepAsStandby();
+  void SaveFences() const {
+    const FenceTag tag = origin_ ? origin_->fence : state_.tag;
     for (const Server& server : source_.servers) {
       Remote remote(server.endpoint);
-      Status status = server.failure.ok() ? RaiseFence(&remote, state_.tag) : server.failure;
+      Status status = server.failure.ok() ? RaiseFence(&remote, tag) : server.failure;
       if (!status.ok()) {
         PrintNotice("Warning: " + remote.name() + " may not be fenced: " + status.message() + ".");
         continue;
@@ -340,15 +383,15 @@ class Procedure {
           "Warning: {} loses its fence if it restarts: {}.", remote.name(),
           status.code() == Code::kNotFound ? "it has no configuration file" : status.message()));
     }
-    if (following.ok()) return Outcome::kCutOver;
-    return Status(following.code(), "the cluster has cut over, but " + following.message());
   }
 
-  Status KeepAsStandby() const {
-    if (!options_.standby) return Status::Ok();
+  Status KeepAsStandby() {
     options_.print(
         "The cluster takes writes, so move the applications now. Making the source its standby.");
-    return StartStandby(source_, options_.target);
+    const Result<bool> is_unwritten = IsUnwritten(source_, state_, origin_);
+    RETURN_IF_ERROR(is_unwritten.status());
+    if (!*is_unwritten) RETURN_IF_ERROR(CheckNothingIsLost(options_, source_));
+    return StartStandby(source_, options_.target, state_.stream_prefix);
   }
 
   const Options& options_;
@@ -357,6 +400,7 @@ class Procedure {
   Target target_;
   Deployment source_;
   TargetState state_;
+  std::optional<Origin> origin_;
   compare::KeysByDatabase busy_keys_;
   std::set<std::string> index_warnings_;  // already printed
   std::optional<uint64_t> first_snapshots_;

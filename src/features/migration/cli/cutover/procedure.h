@@ -1,5 +1,5 @@
-// `metaStore migrate`: moves a running Redis or Valkey into a cluster. It keeps no state of its
-// own. Each run reads how far the work has come from the two sides, and continues there.
+// `metaStore migrate`: moves a running Redis or Valkey into a cluster. Each run reads how far the
+// work has come from the two sides, and continues there.
 #pragma once
 
 #include <chrono>
@@ -21,6 +21,7 @@ struct Options {
   bool standby = false;
   bool accept_loss = false;
   bool allow_loss = false;
+  bool overwrite_source = false;
   std::string temp_dir;
   std::chrono::milliseconds max_pause{10'000};
   // Receives one line at the start of each step.

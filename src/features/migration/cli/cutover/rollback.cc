@@ -2,9 +2,12 @@
 // has acknowledged, and the cluster then stays read-only. A run that was stopped can be repeated.
 #include <algorithm>
 
+#include "base/parse.h"
 #include "cli/subcommands/progress.h"
 #include "client/server_info.h"
 #include "client/time_limit.h"
+#include "features/migration/cli/cutover/checks.h"
+#include "features/migration/cli/cutover/origin.h"
 #include "features/migration/cli/cutover/procedure.h"
 #include "features/migration/cli/cutover/rollback_pause.h"
 #include "features/migration/cli/cutover/standby.h"
@@ -12,6 +15,7 @@
 #include "features/migration/cli/cutover/target.h"
 #include "features/migration/cli/cutover/verification.h"
 #include "features/migration/cli/transfer/server_copy.h"
+#include "features/migration/state/standby/roster.h"
 
 namespace metastore::cutover {
 namespace {
@@ -29,13 +33,25 @@ Status CancelImports(const Options& options, const Deployment& source) {
     const Status ended = imports ? shard.CancelImport() : state.status();
     if (first.ok()) first = ended;
     has_ended |= imports;
+    if (imports && source.is_metastore) {
+      Remote old(source.servers[0].endpoint);
+      std::ignore = old.Call({"STANDBY", "FORGET", standby::NameOfCluster(state->id)});
+    }
   }
   if (has_ended && first.ok()) options.print("The import has ended.");
   return first;
 }
 
-// Whether the cluster has taken over. Fails if its data may not be the newer copy.
-Result<bool> HasCutOver(const Options& options, const Deployment& source) {
+// The cluster, if it has taken over and the source is to get its data.
+struct Takeover {
+  Target cluster;
+  TargetState state;
+  std::optional<Origin> origin;
+  bool is_proven = false;  // that the source has taken no writes since
+};
+using MaybeTakeover = std::optional<Takeover>;
+
+Result<MaybeTakeover> FindTakeover(const Options& options, const Deployment& source) {
   std::vector<FenceTag> tags;
   for (const Server* master : source.Masters()) {
     Remote remote(master->endpoint);
@@ -45,30 +61,49 @@ Result<bool> HasCutOver(const Options& options, const Deployment& source) {
   }
   const bool is_open = tags.size() < source.Masters().size();
   const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/true);
-  if (!layout.ok()) return is_open ? Result<bool>(false) : layout.status();
+  if (!layout.ok()) return is_open ? Result<MaybeTakeover>(MaybeTakeover()) : layout.status();
   Target target(*layout);
   const Result<TargetState> state = target.Read();
-  if (!state.ok()) return is_open ? Result<bool>(false) : state.status();
+  if (!state.ok()) return is_open ? Result<MaybeTakeover>(MaybeTakeover()) : state.status();
   const Result<uint64_t> keys = target.CountKeys();
   RETURN_IF_ERROR(keys.status());
+  const Result<std::string> read_only = Remote(options.target).Option("read-only");
+  const bool is_idle = *keys == 0 || (read_only.ok() && *read_only == "yes");
   // An open master may have writes that a copy would destroy.
   if (is_open) {
-    const Result<std::string> read_only = Remote(options.target).Option("read-only");
-    if (!state->links.empty() || *keys == 0 || (read_only.ok() && *read_only == "yes"))
-      return false;
+    if (!state->links.empty() || is_idle) return MaybeTakeover();
     return Status::InvalidArgument(
         "the source has no fence, so both sides may have taken writes; metaStore compare shows "
         "them");
   }
-  if (!state->Raised(tags[0])) {
-    return Status::InvalidArgument("the source was fenced by a migration to another cluster");
+  Result<std::optional<Origin>> origin = Origin::Read(&target);
+  RETURN_IF_ERROR(origin.status());
+  // A restore changes the cluster's tag, and keeps its record.
+  if (*origin && (*origin)->fence != tags[0]) origin->reset();
+  if (!*origin && !state->Raised(tags[0]) && !options.overwrite_source) {
+    return Status::InvalidArgument(
+        "the source was fenced by a migration to another cluster. If this one was restored from "
+        "that one, --overwrite-source copies it back");
   }
   if (!state->links.empty()) {
-    if (!state->IsPartial()) return false;
+    if (!state->IsPartial()) return MaybeTakeover();
     return Status::InvalidArgument("only some shards have cut over; finish the migration first");
   }
+  const bool was_rolled_back = *origin && (*origin)->was_rolled_back;
+  if (*keys == 0 && was_rolled_back) return MaybeTakeover();
   if (*keys == 0 && source.Keys() > 0) return Status::InvalidArgument("the cluster is empty");
-  return true;
+  const Result<bool> is_proven = IsUnwritten(source, *state, *origin);
+  RETURN_IF_ERROR(is_proven.status());
+  if (was_rolled_back && is_idle && !*is_proven && !options.overwrite_source)
+    return MaybeTakeover();
+  return MaybeTakeover(Takeover{std::move(target), *state, std::move(*origin), *is_proven});
+}
+
+transfer::ServerCopy CopyOf(const Options& options, const Deployment& source) {
+  transfer::ServerCopy copy = {options.target, source.Masters()[0]->endpoint, options.temp_dir,
+                               true};
+  copy.server.timeout_ms = options.source.endpoint.timeout_ms;
+  return copy;
 }
 
 Status CatchUpStandby(const Options& options, const Deployment& source, Remote* node,
@@ -99,8 +134,7 @@ Status CopyBack(const Options& options, const Deployment& source, Remote* node,
   const Server& master = *source.Masters()[0];
   options.print("Stopping the cluster's writes, and copying its data to the source.");
   RETURN_IF_ERROR(pause->Begin(node));
-  transfer::ServerCopy copy = {options.target, master.endpoint, options.temp_dir, true};
-  copy.server.timeout_ms = options.source.endpoint.timeout_ms;
+  transfer::ServerCopy copy = CopyOf(options, source);
   copy.needs_fence = true;
   copy.allow_loss = options.allow_loss;
   copy.loss_advice = "change that key, or add --allow-loss --no-compare to go back without that";
@@ -113,20 +147,62 @@ Status CopyBack(const Options& options, const Deployment& source, Remote* node,
   return pause->Confirm();
 }
 
-Status BringUpToDate(const Options& options, const Deployment& source) {
+// The source's data is about to stop matching the summary, so the record names its processes, for
+// a run that continues this one.
+Status AllowOverwriting(const Options& options, const Deployment& source, Takeover* takeover) {
+  RETURN_IF_ERROR(source.CheckRoles());
+  if (!takeover->is_proven) RETURN_IF_ERROR(CheckNothingIsLost(options, source));
+  if (!options.allow_loss) RETURN_IF_ERROR(CheckSourceCanHold(source, options.target));
+  if (!takeover->origin) return Status::Ok();
+  takeover->origin->masters = Origin::Of(source, takeover->state).masters;
+  takeover->origin->was_rolled_back = false;
+  return takeover->origin->Write(&takeover->cluster);
+}
+
+// A later run must not take a fence that is left over for a cutover. Returns the record.
+std::optional<Origin> RecordRollback(const Options& options, const Deployment& source) {
+  constexpr std::chrono::seconds kPatience(3);
+  const client::TimeLimit limit(std::chrono::steady_clock::now() + kPatience, "the time for that");
+  Target cluster{transfer::ShardLayout({options.target})};
+  ForgetStandby(source, &cluster.first_shard());
+  const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/false);
+  if (layout.ok()) cluster = Target(*layout);
+  Result<std::optional<Origin>> origin = Origin::Read(&cluster);
+  const auto was_fenced = [&origin](const Server& server) {
+    return (" " + (*origin)->servers).find(" " + server.endpoint.Name() + " ") != std::string::npos;
+  };
+  if (!origin.ok() || !*origin || std::ranges::none_of(source.servers, was_fenced))
+    return std::nullopt;
+  (*origin)->was_rolled_back = true;
+  std::ignore = (*origin)->Write(&cluster);
+  return *origin;
+}
+
+void WarnOfAbsentServers(const Origin& origin, const Deployment& source) {
+  for (const std::string& name : SplitAtAny(origin.servers, " ")) {
+    const auto is_it = [&name](const Server& server) { return server.endpoint.Name() == name; };
+    if (source.is_metastore || std::ranges::any_of(source.servers, is_it)) continue;
+    PrintNotice("Warning: " + name +
+                " was not found, and keeps its fence; run again when it is back.");
+  }
+}
+
+Status BringUpToDate(const Options& options, const Deployment& source, const TargetState& state,
+                     bool* has_copied) {
   Remote node(options.target);
   Remote master(source.Masters()[0]->endpoint);
   const Result<std::optional<uint64_t>> offset = FollowedOffset(&master, &node);
   RETURN_IF_ERROR(offset.status());
   if (source.is_metastore && !*offset) {
     options.print("Making the source a standby of the cluster.");
-    RETURN_IF_ERROR(StartStandby(source, options.target));
+    RETURN_IF_ERROR(StartStandby(source, options.target, state.stream_prefix));
   }
   Result<Members> cluster = Members::Of(options.target);
   RETURN_IF_ERROR(cluster.status());
   RollbackPause pause(source, std::move(*cluster));
-  Status done = *offset || source.is_metastore ? CatchUpStandby(options, source, &node, &pause)
-                                               : CopyBack(options, source, &node, &pause);
+  *has_copied = !*offset && !source.is_metastore;
+  Status done = *has_copied ? CopyBack(options, source, &node, &pause)
+                            : CatchUpStandby(options, source, &node, &pause);
   if (!done.ok()) pause.Cancel();
   return done;
 }
@@ -136,23 +212,32 @@ Status BringUpToDate(const Options& options, const Deployment& source) {
 Status RollBack(const Options& options) {
   const Result<Deployment> source = Explorer(options.source).Explore();
   RETURN_IF_ERROR(source.status());
-  const Result<bool> has_cut_over = options.accept_loss ? false : HasCutOver(options, *source);
-  if (!has_cut_over.ok()) {
-    return {has_cut_over.code(),
-            has_cut_over.status().message() +
+  Result<MaybeTakeover> found =
+      options.accept_loss ? MaybeTakeover() : FindTakeover(options, *source);
+  if (!found.ok()) {
+    return {found.code(),
+            found.status().message() +
                 ". With --accept-loss, the source opens without the cluster's writes"};
   }
-  if (*has_cut_over) {
-    RETURN_IF_ERROR(source->CheckRoles());
-    RETURN_IF_ERROR(BringUpToDate(options, *source));
+  MaybeTakeover& takeover = *found;
+  bool has_copied = false;
+  if (takeover) {
+    RETURN_IF_ERROR(AllowOverwriting(options, *source, &*takeover));
+    RETURN_IF_ERROR(BringUpToDate(options, *source, takeover->state, &has_copied));
   } else if (std::ranges::any_of(source->servers, &Server::is_standby)) {
     RETURN_IF_ERROR(PromoteStandby(*source));
   }
-  RETURN_IF_ERROR(LiftFences(*source, /*was_saved=*/true));
+  // The record only spares a later run from refusing, so the source does not wait for it.
+  RETURN_IF_ERROR(LiftFences(*source, /*always_saves=*/true));
   options.print(
-      *has_cut_over
+      takeover
           ? "The source takes writes, and has all those of the cluster, which is now read-only."
           : "The source takes writes. Nothing was copied from the cluster.");
+  if (const auto origin = RecordRollback(options, *source)) WarnOfAbsentServers(*origin, *source);
+  if (const Status saved = has_copied ? CopyOf(options, *source).Save() : Status::Ok();
+      !saved.ok()) {
+    PrintNotice("Warning: " + saved.message() + ".");
+  }
   const Status resumed = ResumeSentinels(*source);
   for (const Server& server : source->servers) {
     if (server.failure.ok() || (!server.holds_data && options.skip_unreachable)) continue;

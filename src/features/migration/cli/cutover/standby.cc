@@ -4,11 +4,13 @@
 
 #include <thread>
 
+#include "cli/subcommands/progress.h"
 #include "client/server_info.h"
 #include "features/migration/cli/cutover/fence.h"
 #include "features/migration/cli/cutover/info_text.h"
 #include "features/migration/cli/cutover/target.h"
 #include "features/migration/cli/transfer/server_copy.h"
+#include "features/migration/state/standby/roster.h"
 #include "rdb/rdb_format.h"
 
 namespace metastore::cutover {
@@ -19,7 +21,8 @@ using std::chrono::milliseconds;
 using std::chrono::steady_clock;
 
 constexpr std::string_view kDownAfter = "down-after-milliseconds";
-constexpr uint64_t kPausedMs = 1'000'000'000'000;
+constexpr uint64_t kPausedMs = 2'000'000'000;
+constexpr uint64_t kPausedQuorum = 1'000'000;
 constexpr milliseconds kPollInterval(10);
 // Sentinel asks a master for its role every 10 s, and a replica tries to connect every second.
 constexpr milliseconds kPatience(30'000);
@@ -34,11 +37,19 @@ Status SetSentinelPause(const Deployment& source, bool pauses) {
         const Result<resp::Value> master =
             sentinel.Call({"SENTINEL", "MASTER", source.sentinel_name});
         RETURN_IF_ERROR(master.status());
-        const uint64_t now = NumberIn(FieldOf(*master, kDownAfter).text);
-        if ((now >= kPausedMs) == pauses) return Status::Ok();
+        const uint64_t wait_ms = NumberIn(FieldOf(*master, kDownAfter).text);
+        const uint64_t quorum = NumberIn(FieldOf(*master, "quorum").text);
+        const uint64_t new_wait_ms = wait_ms % kPausedMs + (pauses ? kPausedMs : 0);
+        const uint64_t new_quorum = quorum % kPausedQuorum + (pauses ? kPausedQuorum : 0);
+        if (new_wait_ms == wait_ms && new_quorum == quorum) return Status::Ok();
+        if (new_wait_ms > INT32_MAX) {
+          return Status::InvalidArgument(sentinel.name() +
+                                         " has a down-after-milliseconds of over 40 hours");
+        }
         if (pauses || FieldOf(*master, "role-reported").text == "master") {
-          const std::string value = std::to_string(pauses ? now + kPausedMs : now - kPausedMs);
-          return sentinel.Call({"SENTINEL", "SET", source.sentinel_name, kDownAfter, value})
+          return sentinel
+              .Call({"SENTINEL", "SET", source.sentinel_name, kDownAfter,
+                     std::to_string(new_wait_ms), "quorum", std::to_string(new_quorum)})
               .status();
         }
         if (steady_clock::now() > deadline)
@@ -59,7 +70,7 @@ std::string_view TargetOption(std::string_view info) {
   return "redis-7.0";
 }
 
-Status PointRedisAt(const Deployment& source, const client::Endpoint& endpoint) {
+Status PointRedisAt(const Deployment& source, const client::Endpoint& endpoint, bool is_foreign) {
   Remote standby(source.Masters()[0]->endpoint);
   const Result<std::string> tls = standby.Option("tls-replication");
   if (endpoint.uses_tls != (tls.ok() && *tls == "yes")) {
@@ -74,18 +85,22 @@ Status PointRedisAt(const Deployment& source, const client::Endpoint& endpoint) 
   RETURN_IF_ERROR(
       standby.Call({"CONFIG", "SET", "masteruser", endpoint.user, "masterauth", endpoint.password})
           .status());
+  // A node refuses to replace the data of another cluster's stream.
+  if (is_foreign) RETURN_IF_ERROR(standby.Call({"REPLICAOF", "NO", "ONE"}).status());
   return standby.Call({"REPLICAOF", endpoint.host, std::to_string(endpoint.port)}).status();
 }
 
-Status Attach(const Deployment& source, const client::Endpoint& endpoint) {
+Status Attach(const Deployment& source, const client::Endpoint& endpoint,
+              std::string_view stream_prefix) {
   const Server& master = *source.Masters()[0];
+  const bool has_followed = InfoField(master.info, "master_replid").starts_with(stream_prefix);
   Remote standby(master.endpoint);
   Remote node(endpoint);
   RETURN_IF_ERROR(PrepareForStandby(&node, master.info));
   if (!source.is_metastore) {
-    RETURN_IF_ERROR(PointRedisAt(source, endpoint));
+    RETURN_IF_ERROR(PointRedisAt(source, endpoint, master.is_standby && !has_followed));
   } else if (const auto offset = FollowedOffset(&standby, &node); !offset.ok() || !*offset) {
-    RETURN_IF_ERROR(Follow(&standby, endpoint, /*is_cluster=*/false, /*flush=*/true,
+    RETURN_IF_ERROR(Follow(&standby, endpoint, /*is_cluster=*/false, /*flush=*/!has_followed,
                            /*sends_password=*/true));
   }
   for (auto deadline = steady_clock::now() + kPatience;;
@@ -120,15 +135,44 @@ Status PrepareForStandby(Remote* node, std::string_view standby_info) {
                       name, wanted));
     }
     RETURN_IF_ERROR(node->Call({"CONFIG", "SET", name, wanted}).status());
+    PrintNotice(
+        fmt::format("{} now has {} {}. If its configuration sets that option, change it there too.",
+                    node->name(), name, wanted));
   }
   return Status::Ok();
 }
 
-Status StartStandby(const Deployment& source, const client::Endpoint& node) {
-  const Status following = Attach(source, node);
-  if (following.ok()) return following;
+Status StartStandby(const Deployment& source, const client::Endpoint& node,
+                    std::string_view stream_prefix) {
+  const Status following = Attach(source, node, stream_prefix);
+  if (following.ok()) {
+    Remote master(source.Masters()[0]->endpoint);
+    const Status saved = SaveSettings(&master);
+    if (!saved.ok()) PrintNotice("Warning: " + master.name() + " stops following if it restarts.");
+    return following;
+  }
   if (PromoteStandby(source).ok()) std::ignore = ResumeSentinels(source);
   return {following.code(), "the source cannot be a standby: " + following.message()};
+}
+
+// The node names a standby by the address that it sees, which may not be the one used here.
+void ForgetStandby(const Deployment& source, Remote* node) {
+  const client::Endpoint& master = source.Masters()[0]->endpoint;
+  std::string name = master.Name();
+  if (source.is_metastore) {
+    const Result<resp::Value> info = Remote(master).Call({"INFO", "raft"});
+    if (info.ok()) name = standby::NameOfCluster(InfoField(info->text, "raft_cluster_id"));
+  }
+  const Result<resp::Value> roster = node->Call({"STANDBY", "LIST"});
+  if (!roster.ok()) return;
+  std::vector<std::string> on_its_port;
+  for (const resp::Value& word : roster->children) {
+    if (word.text.ends_with(fmt::format(":{}", master.port))) on_its_port.push_back(word.text);
+  }
+  if (source.Masters()[0]->is_standby && on_its_port.size() == 1 && !source.is_metastore) {
+    name = on_its_port[0];
+  }
+  std::ignore = node->Call({"STANDBY", "FORGET", name});
 }
 
 Result<std::optional<uint64_t>> FollowedOffset(Remote* standby, Remote* node) {

@@ -1,8 +1,10 @@
 // Makes the old master a standby of the cluster, and a master again.
 //
-// Sentinel would replace a master that follows another server. It is therefore told to wait, in a
-// number that also records the former setting, as the fence does:
-//   down-after-milliseconds := 1,000,000,000,000 + former value
+// Sentinel would replace a master that follows another server. It is therefore told to wait, and to
+// need more votes than there can be, in numbers that also record the former settings. Sentinel
+// reads both from its file as 32-bit numbers, so the wait alone would end after 23 days.
+//   down-after-milliseconds := 2,000,000,000 + former value       0.4.0 added 10^12
+//   quorum                  := 1,000,000 + former value
 #pragma once
 
 #include <optional>
@@ -16,7 +18,10 @@ namespace metastore::cutover {
 Status PrepareForStandby(Remote* node, std::string_view standby_info);
 
 // Returns when the source's master has the data of the node. After a failure it is a master again.
-Status StartStandby(const Deployment& source, const client::Endpoint& node);
+Status StartStandby(const Deployment& source, const client::Endpoint& node,
+                    std::string_view stream_prefix);
+// Removes the source from the cluster's list of standbys, if it is on it.
+void ForgetStandby(const Deployment& source, Remote* node);
 
 // The position of a standby that follows this node. Nothing if it does not.
 Result<std::optional<uint64_t>> FollowedOffset(Remote* standby, Remote* node);

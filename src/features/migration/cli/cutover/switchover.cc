@@ -43,7 +43,7 @@ std::set<std::string> NamesOf(const std::vector<const Server*>& servers) {
   return names;
 }
 
-// A server that restarts loses its fence.
+// A server that restarts before it has saved its fence loses it.
 Status CheckFences(const Deployment& source) {
   for (const Server* server : Reachable(source)) {
     Remote remote(server->endpoint);
@@ -85,6 +85,11 @@ Status AwaitLastWrites(const Switchover& plan, Target* target) {
     if (client::TimeLimit::Exceeded() == nullptr) return equal;
     return Status::IoError(
         "comparing the busy keys takes longer than --max-pause; raise it, or use --no-compare");
+  }
+  // A server that restarts must come back fenced. The command warns of failures later.
+  for (const Server* server : Reachable(*fenced)) {
+    Remote remote(server->endpoint);
+    std::ignore = SaveSettings(&remote);
   }
   return CheckFences(*fenced);
 }
@@ -172,7 +177,7 @@ Status Switchover::Run() const {
                             ", so the target may lack writes; empty it and run the command again");
 }
 
-Status LiftFences(const Deployment& source, bool was_saved) {
+Status LiftFences(const Deployment& source, bool always_saves) {
   if (source.is_metastore) {
     return source.members.OnAny([](Remote* node) { return LiftFence(node).status(); });
   }
@@ -182,7 +187,7 @@ Status LiftFences(const Deployment& source, bool was_saved) {
     Remote remote(servers[i]->endpoint);
     const Result<bool> lifted = LiftFence(&remote);
     // An earlier run may have lifted the fence without saving that.
-    if (lifted.ok() && (was_saved || (*lifted && !source.sentinel_name.empty()))) {
+    if (lifted.ok() && (always_saves || *lifted)) {
       if (const Status saved = SaveSettings(&remote);
           !saved.ok() && saved.code() != Code::kNotFound) {
         PrintNotice("Warning: " + saved.message() +

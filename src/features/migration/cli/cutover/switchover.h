@@ -30,8 +30,8 @@ struct Switchover {
 std::chrono::milliseconds ReserveOf(std::chrono::milliseconds max_pause);
 
 // Tries all servers that answered at once, and returns the first failure. For a metaStore cluster,
-// any node will do. With `was_saved`, or under Sentinel, which saves the settings of the servers
-// that it reconfigures, their configuration files are rewritten too.
-Status LiftFences(const Deployment& source, bool was_saved = false);
+// any node will do. It rewrites the configuration file of each server that had a fence, and with
+// `always_saves` of the others too.
+Status LiftFences(const Deployment& source, bool always_saves = false);
 
 }  // namespace metastore::cutover

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "client/server_info.h"
+#include "features/migration/node/standby/source.h"
 
 namespace metastore::cutover {
 namespace {
@@ -22,6 +23,8 @@ Status AddState(Remote* shard, TargetState* state) {
   if (state->imports.empty()) {
     const std::string_view cluster = InfoField(info, "raft_cluster_id");
     state->identity = fmt::format("{}{}", cluster, InfoField(info, "history_id"));
+    state->id = cluster;
+    state->stream_prefix = standby::StreamPrefix(cluster, InfoField(info, "history_id"));
     state->tag = TagOf(state->identity);
     state->released_tag = TagOf(cluster);
   }
@@ -168,6 +171,16 @@ Status Target::CallAll(client::Client::ArgList args) {
     if (first.ok()) first = status;
   }
   return first;
+}
+
+bool MayPass(const Status& status) {
+  const auto mentions = [&](const char* code) {
+    return status.message().find(code) != std::string::npos;
+  };
+  return status.code() == Code::kIoError || status.code() == Code::kBusy ||
+         (status.code() == Code::kReply &&
+          (mentions("CLUSTERDOWN") || mentions("UNKNOWNOUTCOME") || mentions("LOADING") ||
+           mentions("TRYAGAIN") || mentions("MOVED") || mentions("cannot follow")));
 }
 
 Status Follow(Remote* shard, const client::Endpoint& master, bool is_cluster, bool flush,

@@ -38,7 +38,9 @@ struct TargetState {
   bool IsPartial() const;
   bool Raised(FenceTag fence) const { return fence == tag || fence == released_tag; }
 
-  std::string identity;  // the cluster's ID and history
+  std::string id;
+  std::string identity;       // the cluster's ID and history
+  std::string stream_prefix;  // of the replication IDs of its standbys
   FenceTag tag = 0;
   FenceTag released_tag = 0;  // without the history, as earlier releases made it
   std::vector<std::string> replication_ids;
@@ -55,6 +57,7 @@ class Target {
   // The state is at least as new as the call.
   Result<TargetState> Read();
   Result<uint64_t> CountKeys();
+  Remote& first_shard() { return shards_.front(); }
 
   // Starts the import, or points it at the current masters. `flush` applies only to the shards that
   // import according to `state`. Without `sends_password`, the nodes use their masterauth.
@@ -71,6 +74,9 @@ class Target {
 
   std::vector<Remote> shards_;
 };
+
+// Failures of connections and elections pass, as do failovers of the source.
+bool MayPass(const Status& status);
 
 // Makes the node's group import from this server.
 Status Follow(Remote* shard, const client::Endpoint& master, bool is_cluster, bool flush,

@@ -26,12 +26,6 @@ Result<compare::Totals> CompareSides(const Deployment& source, const client::End
 
 Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
                                            const client::Endpoint& target) {
-  const Result<std::string> change_stream = Remote(target).Option("change-stream");
-  RETURN_IF_ERROR(change_stream.status());
-  const Result<std::string> old_stream =
-      source.is_metastore ? Remote(source.servers[0].endpoint).Option("change-stream")
-                          : change_stream;
-  RETURN_IF_ERROR(old_stream.status());
   Progress bar("comparing", source.Keys(), Progress::Unit::kKeys);
 
   compare::KeysByDatabase busy;
@@ -40,7 +34,6 @@ Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
   compare::Options options;
   options.on_difference = [](const std::string& /*line*/) {};
   options.on_different_key = [&](uint64_t db, const std::string& key) {
-    if (db == 0 && !key.empty() && (key == *change_stream || key == *old_stream)) return;
     if (++count <= kMaxBusyKeys) busy[db].push_back(key);
   };
   options.on_progress = [&](const compare::Totals& totals) {
@@ -54,6 +47,24 @@ Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
   RETURN_IF_ERROR(CompareSides(source, target, options).status());
   RETURN_IF_ERROR(options.check());
   return busy;
+}
+
+Result<std::vector<std::string>> FindLosses(const Deployment& source,
+                                            const client::Endpoint& target) {
+  std::vector<std::string> losses;
+  compare::Options options;
+  options.on_difference = [&losses](const std::string& line) {
+    if (!line.ends_with("only on the target") && losses.size() < kMaxPrintedDifferences) {
+      losses.push_back(line);
+    }
+  };
+  options.on_progress = [](const compare::Totals& /*totals*/) {};
+  options.check = [&losses] {
+    return losses.size() < kMaxPrintedDifferences ? Status::Ok() : Status::NotFound();
+  };
+  const Status compared = CompareSides(source, target, options).status();
+  if (losses.empty()) RETURN_IF_ERROR(compared);
+  return losses;
 }
 
 Status CompareAgain(const Deployment& source, const client::Endpoint& target,

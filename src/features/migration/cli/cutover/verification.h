@@ -15,6 +15,10 @@ inline constexpr size_t kMaxBusyKeys = 100'000;
 Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
                                            const client::Endpoint& target);
 
+// Describes some of the keys and libraries of the source that the target lacks or has changed.
+Result<std::vector<std::string>> FindLosses(const Deployment& source,
+                                            const client::Endpoint& target);
+
 // Also compares the functions. Prints the differences and fails if there are any.
 Status CompareAgain(const Deployment& source, const client::Endpoint& target,
                     const compare::KeysByDatabase& keys);

@@ -16,6 +16,7 @@
 #include "features/migration/cli/transfer/scratch_file.h"
 #include "features/migration/cli/transfer/shard_export.h"
 #include "features/migration/cli/transfer/shard_layout.h"
+#include "features/migration/state/portable_libraries.h"
 #include "rdb/rdb_format.h"
 #include "replica/log_access.h"
 #include "types/script_store.h"
@@ -30,6 +31,13 @@ std::string OnlyOneShard(const SlotSet& slots) {
 // Fails before the first key if the node turns out to be one of several shards.
 class WholeFile final : public Inventory {
  public:
+  explicit WholeFile(const rdb::FileOptions& options) : options_(options) {}
+
+  // The node has already set it aside, so this only warns.
+  Status OnLibrary(std::string_view code) override {
+    if (options_.loads_library) options_.loads_library(code);
+    return Status::Ok();
+  }
   Status OnAuxiliary(std::string_view name, std::string_view value) override {
     if (name != rdb::kSlotsField) return Status::Ok();
     const SlotSet slots = SlotSet::Decode(value).value_or(SlotSet());
@@ -37,6 +45,9 @@ class WholeFile final : public Inventory {
     return Status::InvalidArgument("the node has " + OnlyOneShard(slots) +
                                    "; to export all shards, the user needs +shard|map");
   }
+
+ private:
+  const rdb::FileOptions& options_;
 };
 
 void WarnOfIndex(std::string_view name) {
@@ -83,7 +94,8 @@ Status WriteOutput(const std::string& path, const std::function<Status(const rdb
   return Status::Ok();
 }
 
-Status Download(client::Client& client, const std::string& mark, const rdb::Sink& sink) {
+Status Download(client::Client& client, const std::string& mark, const rdb::FileOptions& options,
+                const rdb::Sink& sink) {
   // The last bytes received may be the mark, which is no part of the file.
   std::string held;
   rdb::Input in([&](char* buffer, size_t size) -> Result<size_t> {
@@ -95,7 +107,7 @@ Status Download(client::Client& client, const std::string& mark, const rdb::Sink
     held.erase(0, ready);
     return read;
   });
-  WholeFile inventory;
+  WholeFile inventory(options);
   RETURN_IF_ERROR(rdb::ReadFile(in, inventory));
   if (in.Skip(mark.size()) && in.buffered().empty() && held == mark) return Status::Ok();
   RETURN_IF_ERROR(in.source_status());
@@ -116,6 +128,16 @@ void WarnOfDifferentLibraries(std::span<const engine::View* const> views) {
 
 }  // namespace
 
+rdb::FileOptions WithLibraryWarnings(rdb::FileOptions options) {
+  const Loader loader = options.is_for_valkey ? Loader::kValkey : Loader::kRedis;
+  options.loads_library = [loader](std::string_view code) {
+    if (Loads(loader, code)) return true;
+    PrintNotice("warning: " + DescribeRefusal(code) + ". Only metaStore will load this one.");
+    return false;
+  };
+  return options;
+}
+
 Status DownloadFile(const client::Endpoint& endpoint, const rdb::FileOptions& options,
                     const std::string& temp_dir, const rdb::Sink& sink) {
   const auto client = client::Client::Connect(endpoint, WasInterrupted);
@@ -126,7 +148,7 @@ Status DownloadFile(const client::Endpoint& endpoint, const rdb::FileOptions& op
   if (layout->has_map()) return WriteAllShards(client->get(), options, temp_dir, sink);
   RETURN_IF_ERROR(RequestFile(**client, options));
   const Result<std::string> mark = AwaitFile(**client);
-  return mark.ok() ? Download(**client, *mark, sink) : mark.status();
+  return mark.ok() ? Download(**client, *mark, options, sink) : mark.status();
 }
 
 Status ExportNode(const client::Endpoint& endpoint, const rdb::FileOptions& options,

@@ -12,6 +12,9 @@
 
 namespace metastore::transfer {
 
+// Sets aside the libraries that the file's server would refuse, and names them.
+rdb::FileOptions WithLibraryWarnings(rdb::FileOptions options);
+
 // Downloads the file with SYNC, and validates it on the way. A node with several shards stands for
 // all of them, which needs space in `temp_dir`.
 Status DownloadFile(const client::Endpoint& endpoint, const rdb::FileOptions& options,

@@ -14,6 +14,8 @@ Status RequestFile(client::Client& client, const rdb::FileOptions& options) {
     args.push_back("rdb-version");
     args.push_back(version);
   }
+  // Only Valkey sends this option.
+  if (options.is_for_valkey) args.insert(args.end(), {"version", "9.0.0"});
   RETURN_IF_ERROR(client.Call(args).status());
   client.Send({"SYNC"});
   return client.Flush();

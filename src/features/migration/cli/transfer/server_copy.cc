@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <memory>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -17,6 +18,7 @@
 #include "features/migration/cli/transfer/file_request.h"
 #include "features/migration/cli/transfer/inventory.h"
 #include "features/migration/cli/transfer/scratch_file.h"
+#include "features/migration/state/portable_libraries.h"
 #include "rdb/decoder.h"
 #include "rdb/file_reader.h"
 #include "rdb/rdb.h"
@@ -126,8 +128,10 @@ class Receiver {
 // Sends each key of a file as it is encoded there. Its end shows when the next item begins.
 class KeySender final : public rdb::FileVisitor {
  public:
-  KeySender(const ScratchFile& file, uint16_t version, std::vector<Receiver>* receivers)
+  KeySender(const ScratchFile& file, uint16_t version, Loader loader,
+            std::vector<Receiver>* receivers)
       : version_(version),
+        loader_(loader),
         receivers_(*receivers),
         in_(file.ReadFrom(0), file.size()),
         again_(file.ReadFrom(0), file.size()),
@@ -137,9 +141,9 @@ class KeySender final : public rdb::FileVisitor {
     RETURN_IF_ERROR(rdb::ReadFile(in_, *this));
     RETURN_IF_ERROR(status_);
     for (Receiver& receiver : receivers_) RETURN_IF_ERROR(receiver.ReplaceLibraries(libraries_));
-    PrintNotice("copied " + CountKeys(keys_));
     return Status::Ok();
   }
+  uint64_t keys() const { return keys_; }
 
   void OnOpcode(uint8_t /*opcode*/) override {
     const uint64_t length = in_.offset() - 1 - again_.offset();
@@ -155,7 +159,7 @@ class KeySender final : public rdb::FileVisitor {
     return status_;
   }
   Status OnLibrary(std::string_view code) override {
-    libraries_.emplace_back(code);
+    if (Loads(loader_, code)) libraries_.emplace_back(code);
     return Status::Ok();
   }
   Status OnUnsupported(const rdb::KeyHeader& key, std::string_view /*type*/) override {
@@ -186,6 +190,7 @@ class KeySender final : public rdb::FileVisitor {
   }
 
   const uint16_t version_;
+  const Loader loader_;
   std::vector<Receiver>& receivers_;
   rdb::Input in_;
   rdb::Input again_;  // at the start of the item that in_ is reading
@@ -209,6 +214,53 @@ Result<std::vector<client::Master>> FindMasters(client::Remote* server, std::str
   RETURN_IF_ERROR(nodes.status());
   if (nodes->is_resharding) return Status::InvalidArgument("finish the server's resharding first");
   return nodes->masters;
+}
+
+client::Remote RemoteOf(client::Endpoint like, const client::Master& master) {
+  like.host = master.host;
+  like.port = master.port;
+  return like;
+}
+
+Result<uint64_t> CountEvictions(const client::Endpoint& like, std::span<const client::Master> all) {
+  uint64_t evicted = 0;
+  for (const client::Master& master : all) {
+    const Result<std::string> info = RemoteOf(like, master).Info();
+    RETURN_IF_ERROR(info.status());
+    evicted += cutover::NumberIn(InfoField(*info, "evicted_keys"));
+  }
+  return evicted;
+}
+
+Status CheckIsEmpty(client::Remote* server) {
+  const Result<std::string> info = server->Info();
+  RETURN_IF_ERROR(info.status());
+  const uint64_t keys = cutover::CountKeys(*info);
+  const uint64_t libraries = cutover::NumberIn(InfoField(*info, "number_of_libraries"));
+  if (keys + libraries == 0) return Status::Ok();
+  return Status::InvalidArgument(
+      fmt::format("{} has keys or functions: {} and {} libraries; --replace deletes them",
+                  server->name(), CountKeys(keys), libraries));
+}
+
+// Managed services have no CONFIG, and persist by their own rules.
+Status AwaitSnapshot(client::Remote server) {
+  const Result<std::string> rules = server.Option("save");
+  if (!rules.ok() || rules->empty()) return Status::Ok();
+  // A snapshot that is in progress may be older than the copy.
+  for (bool has_asked = false;; std::this_thread::sleep_for(std::chrono::milliseconds(20))) {
+    RETURN_IF_ERROR(CheckInterrupt());
+    const Result<std::string> info = server.Info();
+    if (!info.ok() || InfoField(*info, "aof_enabled") == "1") return info.status();
+    if (InfoField(*info, "rdb_bgsave_in_progress") == "1") continue;
+    if (has_asked && InfoField(*info, "rdb_last_bgsave_status") == "ok") return Status::Ok();
+    if (has_asked) return Status::IoError(server.name() + " has the data, but cannot save it");
+    const Status asked = server.Call({"BGSAVE"}).status();
+    has_asked = asked.ok();
+    if (asked.ok() || asked.message().find("in progress") != std::string::npos) continue;
+    PrintNotice("warning: the data is not saved yet: " + asked.message());
+    return Status::Ok();
+  }
 }
 
 }  // namespace
@@ -239,7 +291,10 @@ Status ServerCopy::Run() const {
   const auto keep = [&file](std::string_view bytes) {
     return bytes.empty() ? CheckInterrupt() : file.Append(bytes);
   };
-  if (const Status got = DownloadFile(cluster, {*version, allow_loss}, temp_dir, keep); !got.ok()) {
+  const bool is_valkey = !InfoField(*info, "valkey_version").empty();
+  const rdb::FileOptions options = WithLibraryWarnings(
+      {.version = *version, .allow_loss = allow_loss, .is_for_valkey = is_valkey});
+  if (const Status got = DownloadFile(cluster, options, temp_dir, keep); !got.ok()) {
     std::string text = got.message();
     const size_t advice = text.rfind(kLossAdvice);
     if (advice != text.npos) text.replace(advice, kLossAdvice.size(), loss_advice);
@@ -255,18 +310,17 @@ Status ServerCopy::Run() const {
   if (inventory.highest_db() > 0 && !masters->front().slots.empty()) {
     return Status::InvalidArgument("a Redis Cluster cannot hold the keys outside database 0");
   }
+  if (const Result<std::string> count = first.Option("databases");
+      count.ok() && !count->empty() &&
+      cutover::NumberIn(*count) <= static_cast<uint64_t>(inventory.highest_db())) {
+    return Status::InvalidArgument(fmt::format("{} has no database {}; raise databases there",
+                                               server.Name(), inventory.highest_db()));
+  }
   if (prepare) RETURN_IF_ERROR(prepare());
   std::vector<Receiver> receivers;
   for (const client::Master& master : *masters) {
-    client::Endpoint endpoint = server;
-    endpoint.host = master.host;
-    endpoint.port = master.port;
-    client::Remote remote(endpoint);
-    const Result<std::string> state = remote.Info();
-    RETURN_IF_ERROR(state.status());
-    if (!may_replace && cutover::CountKeys(*state) > 0) {
-      return Status::InvalidArgument(remote.name() + " has keys; --replace deletes them");
-    }
+    client::Remote remote = RemoteOf(server, master);
+    if (!may_replace) RETURN_IF_ERROR(CheckIsEmpty(&remote));
     // Managed services have no CONFIG, and no fence either.
     const Result<std::string> fence = remote.Option(kFenceOption);
     const bool is_fenced = fence.ok() && cutover::NumberIn(*fence) > 0;
@@ -275,8 +329,36 @@ Status ServerCopy::Run() const {
     RETURN_IF_ERROR(connection.status());
     receivers.emplace_back(std::move(*connection), is_fenced ? *fence : "0", master.slots);
   }
-  for (Receiver& receiver : receivers) RETURN_IF_ERROR(receiver.Write(0, {"FLUSHALL"}));
-  return KeySender(file, *version, &receivers).Run();
+  for (Receiver& receiver : receivers) {
+    RETURN_IF_ERROR(receiver.Write(0, {"FLUSHALL"}));
+    RETURN_IF_ERROR(receiver.Flush());
+  }
+  const Result<uint64_t> before = CountEvictions(server, *masters);
+  RETURN_IF_ERROR(before.status());
+  KeySender sender(file, *version, is_valkey ? Loader::kValkey : Loader::kRedis, &receivers);
+  RETURN_IF_ERROR(sender.Run());
+  const Result<uint64_t> after = CountEvictions(server, *masters);
+  RETURN_IF_ERROR(after.status());
+  if (*after > *before) {
+    const std::string loss = fmt::format("{} has evicted {} of {}", server.Name(), *after - *before,
+                                         CountKeys(sender.keys()));
+    if (!allow_loss)
+      return Status::InvalidArgument(loss + "; raise its maxmemory, or add --allow-loss");
+    PrintNotice("warning: " + loss);
+  }
+  PrintNotice("copied " + CountKeys(sender.keys()));
+  return Status::Ok();
+}
+
+Status ServerCopy::Save() const {
+  client::Remote first(server);
+  const Result<std::string> info = first.Info();
+  RETURN_IF_ERROR(info.status());
+  const Result<std::vector<client::Master>> masters = FindMasters(&first, *info);
+  RETURN_IF_ERROR(masters.status());
+  for (const client::Master& master : *masters)
+    RETURN_IF_ERROR(AwaitSnapshot(RemoteOf(server, master)));
+  return Status::Ok();
 }
 
 }  // namespace metastore::transfer

@@ -18,11 +18,13 @@ struct ServerCopy {
   // The server is changed only after the whole snapshot has arrived in `temp_dir`. Its keys and
   // functions are then replaced. A server that min-replicas-to-write closes stays closed to others.
   Status Run() const;
+  // A server that persists by snapshots would lose the copy in a crash. This waits for one.
+  Status Save() const;
 
   client::Endpoint cluster;
   client::Endpoint server;  // a master; in a Redis Cluster it stands for all
   std::string temp_dir;
-  bool may_replace = false;  // otherwise the server must have no keys
+  bool may_replace = false;  // otherwise the server must have no keys or functions
   bool allow_loss = false;
   bool needs_fence = false;
   std::function<Status()> prepare = nullptr;  // runs just before the server is changed

@@ -15,6 +15,7 @@
 #include "features/migration/cli/transfer/scratch_file.h"
 #include "features/migration/cli/transfer/shard_layout.h"
 #include "features/migration/cli/transfer/shard_snapshot.h"
+#include "features/migration/state/portable_libraries.h"
 #include "rdb/rdb_format.h"
 
 namespace metastore::transfer {
@@ -101,19 +102,9 @@ Status WriteKeys(Snapshots& snapshots, const std::string& temp_dir, rdb::Output&
   return Status::Ok();
 }
 
-// code := "#!" engine " name=" name LF ...
-std::string LibraryName(const std::string& code) {
-  constexpr std::string_view kLabel = "name=";
-  std::vector<std::string> words;
-  if (!SplitWords(code.substr(0, code.find('\n')), &words)) return code;
-  for (const std::string& word : words) {
-    if (EqualsIgnoreCase(word.substr(0, kLabel.size()), kLabel)) return word.substr(kLabel.size());
-  }
-  return code;
-}
-
 // A server refuses a file that has a library twice.
-Status WriteLibraries(const Snapshots& snapshots, rdb::Output& out) {
+Status WriteLibraries(const Snapshots& snapshots, const rdb::FileOptions& options,
+                      rdb::Output& out) {
   std::map<std::string, std::string_view> written;
   for (const ShardSnapshot& snapshot : snapshots) {
     for (const std::string& code : snapshot.libraries()) {
@@ -123,9 +114,7 @@ Status WriteLibraries(const Snapshots& snapshots, rdb::Output& out) {
                                        rdb::QuoteName(known->first) +
                                        "; send the same FUNCTION LOAD REPLACE to each");
       }
-      if (!is_new) continue;
-      out.Byte(rdb::kRdbLibrary);
-      out.Bytes(code);
+      if (is_new) rdb::WriteLibrary(code, options, out);
     }
   }
   return Status::Ok();
@@ -150,7 +139,7 @@ Status WriteAllShards(client::Client* node, const rdb::FileOptions& options,
   out.Byte(rdb::kRdbSelect);
   out.Length(0);
   RETURN_IF_ERROR(WriteKeys(*snapshots, temp_dir, out));
-  RETURN_IF_ERROR(WriteLibraries(*snapshots, out));
+  RETURN_IF_ERROR(WriteLibraries(*snapshots, options, out));
   return out.FinishFile();
 }
 

@@ -13,11 +13,13 @@
 #include "config/config.h"
 #include "engine/core/system_keys.h"
 #include "features/migration/node/options.h"
+#include "features/migration/node/standby/expectations.h"
 #include "rdb/file_writer.h"
 #include "rdb/rdb_format.h"
 #include "server/node/isolation.h"
 #include "server/node/server.h"
 #include "server/session/push.h"
+#include "types/script_store.h"
 
 namespace metastore::standby {
 namespace {
@@ -43,6 +45,19 @@ Abilities AbilitiesOf(const migration::OptionValues& options) {
           options.standby_modules};
 }
 
+// A standby that listens is Redis or Valkey. Tools and other clusters can take every library.
+transfer::Loader LoaderOf(const server::SyncOptions& sync) {
+  if (!sync.listening_port) return transfer::Loader::kMetaStore;
+  return sync.has_version ? transfer::Loader::kValkey : transfer::Loader::kRedis;
+}
+
+std::string NameOf(const server::Session& session) {
+  std::string name = session.announced_host;
+  if (!session.sync.listening_port) return name;
+  if (name.empty()) name = session.peer_address.substr(0, session.peer_address.rfind(':'));
+  return fmt::format("{}:{}", name, *session.sync.listening_port);
+}
+
 Status Gone() { return Status(Code::kNotFound); }
 
 }  // namespace
@@ -53,6 +68,7 @@ class Service::Sender {
       : service_(*service),
         link_(*link),
         sync_(session.sync),
+        user_(session.user_name),
         pushed_bytes_(session.bytes_out + session.reply_bytes()) {}
 
   Status Run(const std::optional<Source::Position>& from) {
@@ -65,7 +81,7 @@ class Service::Sender {
       position_ = *from;
       link_.acknowledged = position_.offset;
       RETURN_IF_ERROR(Push(fmt::format("+CONTINUE {}\r\n", position_.id)));
-    } else if (Status sent = SendSnapshot(from.has_value()); !sent.ok()) {
+    } else if (Status sent = SendSnapshot(from); !sent.ok()) {
       if (has_begun_ || sent.code() == Code::kNotFound) return sent;
       position_ = {};
       std::this_thread::sleep_for(has_read_keys_ ? kPauseAfterFailure : seconds(0));
@@ -79,8 +95,10 @@ class Service::Sender {
       const MutexLock lock(service_.mutex_);
       service_.failure_.clear();
     }
-    for (;;) {
+    for (heard_at_ = Clock::now();;) {
       link_.sent = position_.offset;
+      Remember();
+      RETURN_IF_ERROR(CheckHeard());
       Result<std::string> bytes = service_.source_.Read(position_, kPushBytes);
       RETURN_IF_ERROR(bytes.status());
       position_.offset += bytes->size();
@@ -91,10 +109,36 @@ class Service::Sender {
   }
 
  private:
-  Status SendSnapshot(bool announces) {
-    const Abilities abilities = AbilitiesOf(OptionsOf(service_.server_));
-    const Result<Source::Snapshot> snapshot = service_.source_.Join(abilities);
+  void Remember() {
+    if (link_.name.empty() || Clock::now() < remember_at_) return;
+    const bool is_done = RememberStandby(service_.server_, service_.log_, link_.name, user_);
+    remember_at_ = is_done ? Clock::time_point::max() : Clock::now() + seconds(1);
+  }
+
+  // Tools never acknowledge, and nor does a standby that is still loading.
+  Status CheckHeard() {
+    const Clock::time_point now = Clock::now();
+    const uint64_t count = link_.acknowledgements;
+    if (std::exchange(acknowledgements_, count) != count || count == 0) heard_at_ = now;
+    if (now - heard_at_ < seconds(1) ||
+        now - heard_at_ <= seconds(OptionsOf(service_.server_).repl_timeout_s)) {
+      return Status::Ok();
+    }
+    return Status::IoError("it has acknowledged nothing within repl-timeout");
+  }
+
+  Status SendSnapshot(const std::optional<Source::Position>& from) {
+    const bool announces = from.has_value();
+    if (!service_.has_streamed_) AdoptOptionsOf(service_.server_, service_.log_, link_.name);
+    Abilities abilities = AbilitiesOf(OptionsOf(service_.server_));
+    abilities.loader = LoaderOf(sync_);
+    // Another cluster protects its data by itself.
+    const Result<Source::Snapshot> snapshot =
+        service_.source_.Join(abilities, from && sync_.listening_port ? from->id : "");
     RETURN_IF_ERROR(snapshot.status());
+    service_.has_streamed_ = true;
+    abilities = snapshot->abilities;
+    Remember();
     position_ = snapshot->position;
     link_.acknowledged = position_.offset;
     has_read_keys_ = true;
@@ -136,11 +180,10 @@ class Service::Sender {
       if (!bytes.empty()) RETURN_IF_ERROR(take(bytes));
       return KeepUp();
     };
-    return rdb::WriteFile(view,
-                          {.version = abilities.rdb_version,
-                           .omits_change_stream = true,
-                           .allows_modules = abilities.has_modules},
-                          sink);
+    const rdb::FileOptions options = {.version = abilities.rdb_version,
+                                      .omits_change_stream = true,
+                                      .allows_modules = abilities.has_modules};
+    return rdb::WriteFile(view, transfer::ForLoader(abilities.loader, options), sink);
   }
 
   // During the snapshot: sends keepalives, and fails if the stream has ended.
@@ -188,12 +231,16 @@ class Service::Sender {
   Service& service_;
   Link& link_;
   const server::SyncOptions sync_;
+  const std::string user_;
   uint64_t pushed_bytes_;      // as the session counts what it has sent
   Source::Position position_;  // without an ID while a refusal is sent
   bool has_read_keys_ = false;
   bool has_begun_ = false;  // to send the file
   Clock::time_point check_at_;
   uint64_t checks_ = 0;
+  Clock::time_point remember_at_;
+  Clock::time_point heard_at_;
+  uint64_t acknowledgements_ = 0;  // by then
 };
 
 Service::Service(const server::NodeParts& parts)
@@ -206,7 +253,7 @@ void Service::Stop() {
   threads_.Stop();
 }
 
-Status Service::Serve(const server::Session& session, std::optional<Source::Position> from) {
+Status Service::Serve(server::Session& session, std::optional<Source::Position> from) {
   const MutexLock lock(mutex_);
   if (session.kind() != server::SessionKind::kResp ||
       std::ranges::count(links_, session.id(), &Link::session_id) > 0) {
@@ -219,6 +266,8 @@ Status Service::Serve(const server::Session& session, std::optional<Source::Posi
   const auto link = links_.emplace(links_.end());
   link->session_id = session.id();
   link->address = session.peer_address;
+  link->name = NameOf(session);
+  session.sync.is_streaming = true;
   const auto sender = std::make_shared<Sender>(this, &*link, session);
   threads_.Run([this, link, sender, from = std::move(from)] { Finish(link, sender->Run(from)); });
   return Status::Ok();
@@ -252,6 +301,10 @@ void Service::Acknowledge(uint64_t session_id, uint64_t offset) {
   const std::optional<Source::Position> end = source_.End();
   if (end && link->sent != 0 && offset > link->acknowledged && offset <= end->offset) {
     link->acknowledged = offset;
+  }
+  if (end && link->sent != 0 && link->acknowledged >= link->goal) {
+    link->goal = end->offset;
+    link->goal_set_at = Clock::now();
   }
 }
 
@@ -290,6 +343,32 @@ void Service::Tend() {
   if (needed == UINT64_MAX) return source_.Close();
   const migration::OptionValues options = OptionsOf(server_);
   source_.Tend(needed, static_cast<uint64_t>(options.standby_backlog_bytes), AbilitiesOf(options));
+  FindWithheldLibraries();
+}
+
+void Service::FindWithheldLibraries() {
+  std::string withheld;
+  for (const types::Library& library : types::AllLibraries(*server_.replica().NewView())) {
+    if (transfer::Loads(source_.loader(), library.code)) continue;
+    withheld += withheld.empty() ? transfer::DescribeRefusal(library.code)
+                                 : "; likewise " + rdb::QuoteName(library.name);
+  }
+  const MutexLock lock(mutex_);
+  if (std::exchange(withheld_, withheld) == withheld || withheld.empty()) return;
+  log::warn("not sent to the standbys: {}", withheld);
+}
+
+void Service::Diagnose(server::Report* report) const {
+  const std::unique_ptr<engine::View> view = server_.replica().NewView();
+  const raft::NodeId self = server_.replica().Info().id;
+  // Only a node that has any is asked for its libraries, which needs a quorum.
+  const std::string_view libraries = engine::kLibraryPrefix;
+  const auto it =
+      view->NewIterator(engine::Family::kSystem, libraries, engine::PrefixEnd(libraries));
+  it->Seek(libraries);
+  report->Field("has_libraries", it->Valid() ? 1 : 0);
+  const MutexLock lock(mutex_);
+  DescribeRoster(*view, self, links_, report);
 }
 
 void Service::Describe(server::Report* report) const {
@@ -302,9 +381,10 @@ void Service::Describe(server::Report* report) const {
     const uint64_t offset = link.acknowledged;
     const uint64_t lag = end && offset != 0 ? end->offset - std::min(end->offset, offset) : 0;
     const char* const state = link.sent == 0 ? "loading" : "streaming";
-    report->Line(fmt::format("standby{}:addr={},state={},offset={},lag_bytes={}", table.rows.size(),
-                             link.address, state, offset, lag));
-    table.rows.push_back({{link.address}, {state}, {server::Bytes(lag)}});
+    report->Line(fmt::format("standby{}:addr={},state={},offset={},lag_bytes={},name={}",
+                             table.rows.size(), link.address, state, offset, lag, link.name));
+    table.rows.push_back(
+        {{link.name.empty() ? link.address : link.name}, {state}, {server::Bytes(lag)}});
     most_lag = std::max(most_lag, lag);
   }
   report->Field("standbys", links_.size()).Gauge("Servers that follow this node with PSYNC.");
@@ -317,6 +397,10 @@ void Service::Describe(server::Report* report) const {
     report->Field("standby_offset", end->offset);
   }
   if (!links_.empty()) report->tables.push_back(std::move(table));
+  if (!links_.empty() && !withheld_.empty()) {
+    report->alarms.push_back(
+        {"standby_lacks_library", "Not sent to the standbys: " + withheld_ + "."});
+  }
   if (failure_.empty() || Clock::now() - failed_at_ > kAlarmTime) return;
   report->alarms.push_back(
       {"standby_failed", fmt::format("A standby cannot follow: {}. It copies all data again when "

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "base/task_pool.h"
+#include "features/migration/node/standby/link.h"
 #include "features/migration/node/standby/source.h"
 #include "server/node/node_service.h"
 #include "server/report/report.h"
@@ -26,20 +27,15 @@ class Service {
   void EverySecond();
 
   // I/O role. `from` is absent for SYNC. The reply comes with the stream.
-  Status Serve(const server::Session& session, std::optional<Source::Position> from);
+  Status Serve(server::Session& session, std::optional<Source::Position> from);
   void Acknowledge(uint64_t session_id, uint64_t offset);
+  // For the sections replication and diagnosis.
   void Describe(server::Report* report) const;
+  void Diagnose(server::Report* report) const;
 
  private:
   using Clock = std::chrono::steady_clock;
   class Sender;
-  struct Link {
-    uint64_t session_id = 0;
-    std::string address;
-    std::atomic<uint64_t> acknowledged{0};
-    std::atomic<uint64_t> acknowledgements{0};
-    std::atomic<uint64_t> sent{0};  // the offset; 0 until it has its snapshot
-  };
   // What a standby that has left would need in order to continue.
   struct Hold {
     uint64_t offset;
@@ -49,17 +45,20 @@ class Service {
   void Finish(std::list<Link>::iterator link, const Status& ended);
   void DropLinks();
   void Tend();
+  void FindWithheldLibraries();
 
   server::Server& server_;
   replica::LogAccess log_;
   Source source_;
   std::atomic<bool> is_tending_{false};
+  std::atomic<bool> has_streamed_{false};
 
   mutable Mutex mutex_;
   std::list<Link> links_ GUARDED_BY(mutex_);
   std::list<Hold> holds_ GUARDED_BY(mutex_);
   std::string failure_ GUARDED_BY(mutex_);  // until a standby streams again, or none has tried
   Clock::time_point failed_at_ GUARDED_BY(mutex_);
+  std::string withheld_ GUARDED_BY(mutex_);  // describes the libraries that the stream lacks
 
   TaskPool threads_{"standby", kMaxStandbys + 1};
 };

@@ -16,6 +16,8 @@ namespace {
 
 // Some tools never acknowledge an offset of 0.
 constexpr uint64_t kFirstOffset = 1;
+// Ends the ID of each stream, and tells it from the random IDs of Redis.
+constexpr std::string_view kIdSuffix = "57a2db";
 constexpr std::string_view kPing = "*1\r\n$4\r\nPING\r\n";
 
 // Shows the keys and fields that have expired but are not deleted yet. The stream deletes them
@@ -53,17 +55,16 @@ Status CheckMayServe(const engine::View& view) {
   return Status::Ok();
 }
 
-std::string NewId(const std::string& cluster, const engine::View& view) {
-  const std::string history_id = std::to_string(engine::ReadEntrySettings(view).history_id);
+std::string NewId(const std::string& prefix) {
   std::random_device random;
-  return fmt::format("{}{:08x}{:08x}", StreamPrefix(cluster, history_id), random(), random());
+  return fmt::format("{}{:08x}{:02x}{}", prefix, random(), random() % 256, kIdSuffix);
 }
 
 }  // namespace
 
 std::string StreamPrefix(std::string_view cluster, std::string_view history_id) {
   const std::string history = fmt::format("{} {}", cluster, history_id);
-  return types::ToHex(types::ScriptIdOf(history)).substr(0, kClusterDigits);
+  return types::ToHex(types::ScriptIdOf(history)).substr(0, follow::kClusterDigits);
 }
 
 Source::Source(replica::LogAccess* log, std::string cluster, std::string directory)
@@ -73,20 +74,28 @@ Source::Source(replica::LogAccess* log, std::string cluster, std::string directo
       directory_(std::move(directory)) {}
 
 // The lock keeps others from collecting entries that the View lacks.
-Result<Source::Snapshot> Source::Join(Abilities abilities) {
+Result<Source::Snapshot> Source::Join(Abilities abilities, std::string_view former_id) {
   const MutexLock lock(mutex_);
   Result<std::unique_ptr<engine::View>> view = log_.Read();
   RETURN_IF_ERROR(view.status());
   RETURN_IF_ERROR(CheckMayServe(**view));
+  const std::string prefix =
+      StreamPrefix(cluster_, std::to_string(engine::ReadEntrySettings(**view).history_id));
+  if (former_id.ends_with(kIdSuffix) && !former_id.starts_with(prefix)) {
+    return Status::InvalidArgument(
+        "it has followed another cluster, or this one before a restore, and may have newer data; "
+        "to discard that, run REPLICAOF NO ONE on it and then REPLICAOF again");
+  }
   CollectUpTo(UINT64_MAX);
+  if (backlog_) abilities.loader = std::min(abilities.loader, loader());
   if (!backlog_ || recording_.abilities.load() != abilities) {
-    CloseLocked(Status::InvalidArgument("standby-target or standby-modules was changed"));
+    CloseLocked(Status::InvalidArgument("a standby that needs another format has connected"));
     recording_.queue.Open(++number_);
     recording_.abilities = abilities;
     recording_.id = number_;
     backlog_.emplace(directory_);
     const MutexLock id_lock(id_mutex_);
-    id_ = NewId(cluster_, **view);
+    id_ = NewId(prefix);
     ping_bytes_ = 0;
   }
   // Apply records from the start of an entry on, so the View must include one that began later.
@@ -100,7 +109,8 @@ Result<Source::Snapshot> Source::Join(Abilities abilities) {
   if (!backlog_) return ended_;
   const MutexLock id_lock(id_mutex_);
   return Snapshot{std::make_unique<UnexpiredView>(std::move(*view)),
-                  {id_, kFirstOffset + backlog_->end()}};
+                  {id_, kFirstOffset + backlog_->end()},
+                  abilities};
 }
 
 void Source::CollectUpTo(uint64_t index) {
@@ -131,6 +141,7 @@ void Source::Tend(uint64_t offset, uint64_t max_bytes, Abilities abilities) {
   const MutexLock lock(mutex_);
   CollectUpTo(UINT64_MAX);
   if (!backlog_) return;
+  abilities.loader = loader();
   if (recording_.abilities.load() != abilities) {
     return CloseLocked(Status::InvalidArgument("standby-target or standby-modules was changed"));
   }

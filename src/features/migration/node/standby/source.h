@@ -15,7 +15,6 @@
 namespace metastore::standby {
 
 // All streams of one cluster have these digits of their ID in common.
-inline constexpr size_t kClusterDigits = 24;
 std::string StreamPrefix(std::string_view cluster, std::string_view history_id);
 
 class Source {
@@ -27,12 +26,15 @@ class Source {
   struct Snapshot {
     std::unique_ptr<engine::View> view;
     Position position;
+    Abilities abilities;
   };
 
   Source(replica::LogAccess* log, std::string cluster, std::string directory);
 
-  // Starts recording if necessary, and returns a state with the position that follows it.
-  Result<Snapshot> Join(Abilities abilities);
+  // Starts recording if necessary, and returns a state with the position that follows it. A stream
+  // that is meant for a stricter Loader is kept. Fails if `former_id` is of another cluster's
+  // stream.
+  Result<Snapshot> Join(Abilities abilities, std::string_view former_id);
   // The next bytes, if any. Fails if the stream has ended, or has dropped them. It also takes over
   // what apply has recorded, so call it often.
   Result<std::string> Read(const Position& position, size_t max_bytes);
@@ -43,6 +45,7 @@ class Source {
 
   // Behind all writes that this node has applied. Nothing without a stream. It never waits.
   std::optional<Position> End() const;
+  transfer::Loader loader() const { return recording_.abilities.load().loader; }
 
  private:
   void CollectUpTo(uint64_t index) REQUIRES(mutex_);

@@ -138,7 +138,9 @@ void Effects::AddDeadline(KeyPlace place) {
 void Effects::AddLibraries() {
   const engine::NodeLocalWork uncharged;
   std::vector<std::string> codes;
-  for (const types::Library& library : types::AllLibraries(txn_)) codes.push_back(library.code);
+  for (const types::Library& library : types::AllLibraries(txn_)) {
+    if (transfer::Loads(abilities_.loader, library.code)) codes.push_back(library.code);
+  }
   const std::string payload = types::DumpLibraries(codes);
   const size_t before = std::exchange(libraries_hash_, std::hash<std::string>()(payload));
   if (before == libraries_hash_) return;

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "commands/core/context.h"
+#include "features/migration/state/portable_libraries.h"
 #include "types/core/element_observer.h"
 
 namespace metastore::standby {
@@ -16,6 +17,7 @@ namespace metastore::standby {
 struct alignas(4) Abilities {
   uint16_t rdb_version = 0;
   bool has_modules = false;
+  transfer::Loader loader = transfer::Loader::kRedis;
   bool operator==(const Abilities&) const = default;
 };
 
@@ -65,6 +67,8 @@ class Effects final : public types::ElementObserver {
   void OnAcknowledged(types::KeyPlace place, std::string_view group, types::StreamId id) override;
   void BeforeGroupSave(types::KeyPlace place, const types::Stream& stream, std::string_view name,
                        const types::StreamGroup& group) override;
+  void OnEdit(int db, commands::Args command) override { Add(db, {}, command); }
+  void OnReplaced(types::KeyPlace place) override { AddKey(place); }
 
   std::string WallTime(int64_t deadline_ms) const;
 

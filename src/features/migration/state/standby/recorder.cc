@@ -157,8 +157,11 @@ Recorder::Form Recorder::Classify(const commands::CommandSpec& spec, Args args) 
     const bool has_same_rules = abilities.has_modules &&
                                 abilities.rdb_version == rdb::kReleasedEntriesVersion &&
                                 commands::RuleSetOf(txn()) == commands::RuleSet::kRedis88;
-    return has_same_rules ? Form::kUnchanged : Form::kKeys;
+    if (has_same_rules) return Form::kUnchanged;
+    return abilities.has_modules ? Form::kElements : Form::kKeys;
   }
+  const bool is_index = form == Form::kIndex || form == Form::kIndexDrop;
+  if (is_index && abilities.loader != transfer::Loader::kMetaStore) return Form::kKeys;
   return form;
 }
 
@@ -189,7 +192,10 @@ void Recorder::Express(Form form, int db, Args args, std::string_view reply) {
       [[fallthrough]];
     case Form::kUnchanged:
     case Form::kMessage:
+    case Form::kIndex:
       return effects_->Add(db, {}, args);
+    case Form::kIndexDrop:
+      return effects_->Add(db, {"FT.DROPINDEX", args[1]});
     case Form::kLibraries:
       return effects_->AddLibraries();
     case Form::kSetPop:

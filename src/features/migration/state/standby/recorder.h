@@ -10,6 +10,7 @@
 
 #include "commands/core/write_rules.h"
 #include "features/migration/state/standby/effects.h"
+#include "features/migration/state/standby/roster.h"
 #include "machine/feature.h"
 #include "machine/spool_queue.h"
 
@@ -33,6 +34,7 @@ class Recorder final : public replica::Feature,
   void BeginEntry() override;
   void BetweenItems(const replica::Item* next) override;
   void EndEntry() override;
+  std::vector<replica::RecordType> RecordTypes() const override { return RosterRecordTypes(); }
 
  private:
   using Form = commands::StandbyForm;

@@ -1,0 +1,102 @@
+#include "features/migration/cli/cutover/origin.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+
+#include "cli/subcommands/progress.h"
+#include "client/server_info.h"
+#include "features/migration/cli/compare/summary.h"
+#include "features/migration/cli/cutover/verification.h"
+#include "machine/fields.h"
+
+namespace metastore::cutover {
+namespace {
+
+using client::InfoField;
+
+// A promotion moves the replication ID to the second field.
+constexpr std::string_view kIdFields[] = {"master_replid", "master_replid2"};
+
+std::string LineOf(const Server& master, const TargetState& cluster, std::string_view id_field) {
+  return fmt::format("{} {} {}\n", cluster.identity, InfoField(master.info, "run_id"),
+                     InfoField(master.info, id_field));
+}
+
+Status Connect(const Deployment& source, compare::Dataset* dataset) {
+  return dataset->Connect(source.Masters()[0]->endpoint, source.is_cluster);
+}
+
+}  // namespace
+
+Origin Origin::Of(const Deployment& source, const TargetState& cluster) {
+  Origin origin;
+  origin.fence = cluster.tag;
+  for (const Server* master : source.Masters()) {
+    origin.masters += LineOf(*master, cluster, kIdFields[0]);
+  }
+  for (const Server& server : source.servers) origin.servers += server.endpoint.Name() + " ";
+  return origin;
+}
+
+Result<std::optional<Origin>> Origin::Read(Target* cluster) {
+  const Result<resp::Value> reply = cluster->first_shard().Call({"CUTOVER"});
+  if (!reply.ok() && (reply.code() != Code::kReply || MayPass(reply.status())))
+    return reply.status();
+  Origin origin;
+  std::string_view in = reply.ok() ? std::string_view(reply->text) : "";
+  const bool exists = TakeFields(&in, origin.fence, origin.was_rolled_back, origin.masters,
+                                 origin.summary, origin.servers);
+  return exists ? std::optional(origin) : std::nullopt;
+}
+
+Status Origin::Write(Target* cluster) const {
+  std::string record;
+  PutFields(&record, fence, was_rolled_back, masters, summary, servers);
+  return cluster->first_shard().Call({"CUTOVER", record}).status();
+}
+
+bool Origin::HasSameMasters(const Deployment& source, const TargetState& cluster) const {
+  return std::ranges::all_of(source.Masters(), [&](const Server* master) {
+    return std::ranges::any_of(kIdFields, [&](std::string_view field) {
+      return masters.find(LineOf(*master, cluster, field)) != masters.npos;
+    });
+  });
+}
+
+Status Origin::Summarize(const Deployment& source) {
+  compare::Dataset dataset;
+  RETURN_IF_ERROR(Connect(source, &dataset));
+  Result<std::string> made = compare::Summarize(&dataset);
+  if (made.ok()) summary = std::move(*made);
+  return made.status();
+}
+
+Result<bool> IsUnwritten(const Deployment& source, const TargetState& cluster,
+                         const std::optional<Origin>& origin) {
+  // A server that was opened after its promotion would have no fence, or a later ID.
+  const auto is_from_cluster = [&](std::string_view field) {
+    return InfoField(source.Masters()[0]->info, field).starts_with(cluster.stream_prefix);
+  };
+  if (std::ranges::any_of(kIdFields, is_from_cluster)) return true;
+  if (!origin) return false;
+  // Operators open and close a metaStore cluster by hand, so only its data can tell.
+  const bool trusts_fence = !source.is_metastore || origin->summary.empty();
+  if (trusts_fence && origin->HasSameMasters(source, cluster)) return true;
+  compare::Dataset dataset;
+  RETURN_IF_ERROR(Connect(source, &dataset));
+  return compare::IsUnwrittenSince(&dataset, origin->summary);
+}
+
+Status CheckNothingIsLost(const Options& options, const Deployment& source) {
+  if (options.overwrite_source) return Status::Ok();
+  const Result<std::vector<std::string>> losses = FindLosses(source, options.target);
+  if (!losses.ok() || losses->empty()) return losses.status();
+  for (const std::string& line : *losses) PrintNotice(line);
+  return Status::InvalidArgument(
+      "the source may have taken writes since the cutover, and a copy would destroy the keys above "
+      "and any others that metaStore compare shows. If the cluster has the newer data, add "
+      "--overwrite-source. If the source has, use --rollback --accept-loss");
+}
+
+}  // namespace metastore::cutover
