@@ -311,8 +311,9 @@ class ImportTest(Case):
         self.check_random_commands(source, current=True)
 
     def test_random_commands_in_several_databases_of_which_many_are_copied_again(self):
-        renamed = (b"APPEND INCRBY SETRANGE SETBIT PFADD HSET HDEL LPUSH LMOVE LTRIM SADD SMOVE "
-                   b"SUNIONSTORE ZADD ZINCRBY ZUNIONSTORE XADD XACK GEOADD RENAME").split()
+        # Not those as which Redis propagates others, because its own replica would refuse them.
+        renamed = (b"APPEND INCRBY SETRANGE SETBIT PFADD HINCRBY HSETNX LPUSH LSET LTRIM SADD "
+                   b"SMOVE SUNIONSTORE ZREM ZINCRBY ZUNIONSTORE XADD RENAME COPY MOVE").split()
         source = self.redis(*renaming(renamed), binary=REDIS_8)
         self.check_random_commands(source, renamed, current=True)
         self.assertRegex(self.node.log_tail(1000), "copying from .* again")

@@ -92,7 +92,9 @@ class Run:
                         for view in views)
                     and all((state.get("master_port"), state.get("master_link_status"))
                             == (master.port, "up") for state in states) and master)
-        return until(agreed, explain=lambda: [each.log_tail(8) for each in self.sentinels])
+        # Sentinel closes the clients of a server that it reconfigures.
+        return until(agreed, ignoring=redis.ConnectionError,
+                     explain=lambda: [each.log_tail(8) for each in self.sentinels])
 
     def restart(self, group):
         i = self.pick.randrange(len(group))
@@ -112,8 +114,9 @@ class Run:
             offset = info(master)["master_repl_offset"]
             until(lambda: all(info(each)["master_repl_offset"] >= offset for each in self.redises))
             self.log.append(f"fail over from {master.name}")
-            until(lambda: run(self.sentinels[0], "SENTINEL", "FAILOVER", "app") == b"OK")
-            until(lambda: self.await_settled() is not master)
+            # Sentinel gives up on a failover if it has no fresh report of a replica.
+            until(lambda: run(self.sentinels[0], "SENTINEL", "FAILOVER", "app") == b"OK"
+                  and self.await_settled() is not master, explain=self.sentinels[0].log_tail)
 
     def start_tool(self, flags):
         return subprocess.Popen(

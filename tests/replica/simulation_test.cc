@@ -18,7 +18,7 @@ constexpr uint64_t kSeeds = test::kSanitized ? 15 : 40;
 
 TEST(ReplicaSimulationTest, ALiveImportAppliesEachCommandOnce) {
   int64_t imported = 0;
-  for (uint64_t seed = 1; seed <= FromEnvironment("SEEDS", 5); ++seed) {
+  for (uint64_t seed = 1; seed <= FromEnvironment("SEEDS", 20); ++seed) {
     const SimulationResult result = RunSimulation({.seed = seed, .live_import = true});
     ASSERT_TRUE(result.ok) << "seed " << seed << ": " << result.failure;
     imported += result.imported;

@@ -13,7 +13,7 @@ namespace {
 // If this fails, give the command's arguments values in vocabulary.cc. Otherwise the fuzzer checks
 // only its errors.
 TEST(RoutesTest, EveryCommandSucceedsInSomeSequence) {
-  constexpr int kSequences = 6000;
+  constexpr int kSequences = 30'000;
   std::set<std::string> unseen;
   std::map<const commands::CommandSpec*, std::string> names;
   for (const server::Command* command : AllCommands()) {

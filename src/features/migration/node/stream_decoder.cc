@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <set>
+
 #include "base/log.h"
 #include "base/parse.h"
 #include "commands/core/keys.h"
@@ -123,13 +125,21 @@ Status StreamDecoder::AddUnknownCommand() {
 }
 
 Status StreamDecoder::AddStaleKeys(const std::vector<resp::Value>& keys) {
+  // A command such as MOVE also writes its keys in a database that one of its arguments names.
+  std::set<uint64_t> databases = {db_};
+  for (const std::string_view arg : args_) {
+    uint64_t db = 0;
+    if (options_.slots.empty() && ParseUint64(arg, &db) && db < engine::kDatabases)
+      databases.insert(db);
+  }
   args_ = {kStaleCommand, args_[0]};
   for (const resp::Value& key : keys) {
     if (!client::OwnsKey(options_.slots, key.text)) return ForeignKey(key.text);
     if (!options_.kept_slots || options_.kept_slots->ContainsKey(key.text))
       args_.push_back(key.text);
   }
-  if (args_.size() > 2) AppendCommand(db_, args_, &commands_);
+  if (args_.size() == 2) return Status::Ok();
+  for (const uint64_t db : databases) AppendCommand(db, args_, &commands_);
   return Status::Ok();
 }
 

@@ -55,7 +55,8 @@ Status Remember(WriteContext& ctx, Args args, resp::Writer& reply) {
 
 Status Forget(WriteContext& ctx, Args args, resp::Writer& reply) {
   std::string value;
-  const bool exists = ctx.txn().Get(Family::kSystem, KeyOf(args[2]), &value);
+  const bool exists =
+      ctx.txn().Get(Family::kSystem, KeyOf(args[2].substr(0, kMaxNameBytes + 1)), &value);
   if (exists) ctx.txn().Delete(Family::kSystem, KeyOf(args[2]));
   reply.Integer(exists ? 1 : 0);
   return Status::Ok();

@@ -191,8 +191,8 @@ class Mover {
     Result<Outgoing> move =
         Propose(EncodeFields(MoveRequest::kBegin, order.to, batch.Encode(), order.epoch, bytes));
     if (!move.ok() || bytes <= room) return move;
-    return shards::Refusal(fmt::format("the next slot has {} bytes, and the target's {} allows {}",
-                                       bytes, cause, room));
+    return shards::Refusal(
+        fmt::format("{}: the next slot has {} bytes, and {} fit", cause, bytes, room));
   }
 
   // Takes a batch of the slots as far as Release. Conclude does the rest, also after an error.
@@ -371,7 +371,8 @@ Result<std::string> AnswerRoom(Port& port, std::string_view /*request*/) {
   const bool is_memory =
       settings.maxmemory_bytes > 0 && settings.maxmemory_policy == "noeviction" && memory < disk;
   return EncodeFields(is_memory ? memory : disk,
-                      std::string_view(is_memory ? "maxmemory" : "free disk space"));
+                      std::string_view(is_memory ? "the slots would exceed the target's maxmemory"
+                                                 : "the target's disk is nearly full"));
 }
 
 Result<std::string> AnswerOffer(Port& port, std::string_view slots) {

@@ -22,7 +22,7 @@ Result<std::string> AnswerDecision(Port& port, std::string_view request);
 // the source from beginning moves that would be refused.
 Result<std::string> AnswerOffer(Port& port, std::string_view slots);
 // Method::kAskRoom: replies with the logical bytes that can arrive before this shard would refuse
-// its own clients' writes, and with the name of that limit.
+// its own clients' writes, and with a clause that names that limit.
 Result<std::string> AnswerRoom(Port& port, std::string_view request);
 
 }  // namespace metastore::sharding
