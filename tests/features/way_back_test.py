@@ -61,7 +61,7 @@ class WayBackCase(MigrationCase, StandbyCase):
 
 
 class OverwriteTest(WayBackCase):
-    def revive_fence(self, *flags):
+    def revive_fence(self, *flags, before=(), after=()):
         """Returns a fenced master with newer data: a replica that has missed the rollback."""
         master = self.durable()
         replica = self.durable(f"replicaof {HOST} {master.port}")
@@ -69,12 +69,15 @@ class OverwriteTest(WayBackCase):
         until(lambda: run(replica, "GET", "balance") == b"100")
         self.migrate(master)
         self.early_backup = self.backup()
+        pipeline(self.node, before)
         self.servers.kill(replica)
         until(lambda: info(master)["connected_slaves"] == 0)
         self.assertIn(f"{url(replica)} was not found", self.migrate(master, "--rollback", *flags))
         pipeline(master, [("SET", key, "paid") for key in ORDERS])
         replica = self.servers.restart(replica)
         until(lambda: run(replica, "EXISTS", *ORDERS) == len(ORDERS))
+        pipeline(master, after)
+        until(lambda: run(replica, "DBSIZE") == run(master, "DBSIZE"))
         self.servers.kill(master)
         run(replica, "REPLICAOF", "NO", "ONE")
         self.assertTrue(refuses_writes(replica))
@@ -84,6 +87,20 @@ class OverwriteTest(WayBackCase):
         live = self.revive_fence()
         self.assertIn("Nothing was copied", self.migrate(live, "--rollback"))
         self.assertEqual(script(live, f"EXISTS {' '.join(ORDERS)};SET k 1"), [len(ORDERS), b"OK"])
+
+    def test_a_drained_queue_does_not_pass_for_the_data_of_the_cutover(self):
+        live = self.revive_fence(before=[("RPUSH", "jobs", "pay")], after=[("DEL", "jobs", *ORDERS)])
+        self.assertIn("Nothing was copied", self.migrate(live, "--rollback"))
+        self.assertEqual(run(live, "KEYS", "*"), [b"balance"])
+
+    def test_a_source_that_was_opened_and_closed_by_hand_is_not_overwritten(self):
+        (source,) = self.servers.metastore(1, "source")
+        run(source, "SET", "a", 1)
+        self.migrate(source, "--standby")
+        script(source, "REPLICAOF NO ONE;CONFIG SET read-only no;SET order 1;"
+               "CONFIG SET read-only yes")
+        for flag in ("--rollback", "--standby"):
+            self.assertIn('key "order"', self.migrate(source, flag, code=1))
 
     def test_no_other_step_replaces_the_live_data_either(self):
         live = self.revive_fence("--accept-loss")
@@ -105,7 +122,6 @@ class OverwriteTest(WayBackCase):
         self.migrate(master)
         script(self.node, "SET old 2;DEL long h")
         until(lambda: run(master, "KEYS", "brief*") == [])
-        master = self.bounce(master)
         fence = run(master, "CONFIG", "GET", "min-replicas-to-write")[1]
         for write, undo in (("HSET h c 4", "HSET h c 3"), ("SET new 1 EX 8000", "DEL new"),
                             ("SELECT 2;DEL s", "SELECT 2;SADD s a")):
@@ -114,6 +130,7 @@ class OverwriteTest(WayBackCase):
                 run(master, "CONFIG", "SET", "min-replicas-to-write", fence)
                 if code:
                     self.assertIn("--overwrite-source", self.migrate(master, "--rollback", code=1))
+        master = self.bounce(master)
         self.migrate(master, "--rollback")
         self.assertEqual(script(master, "GET old;EXISTS long h"), [b"2", 0])
 
@@ -212,6 +229,15 @@ class LibraryTest(WayBackCase):
             self.servers.kill(server)
         self.assertIn('"lib1"', self.node.log_tail(200))
         self.assertIn('"lib1"', tool("doctor", url(self.node))[1])
+
+    def test_libraries_that_only_some_versions_load_spare_the_others(self):
+        for name, top_level in (("logs", "redis.log(redis.LOG_DEBUG, 'x')"), ("zero", "--\0"),
+                                ("old", "if redis.REDIS_VERSION_NUM < 0x070200 then x() end")):
+            run(self.node, "FUNCTION", "LOAD", library(name, top_level))
+        for binary, expected in ((VALKEY, ["old"]), (None, [])):
+            server = self.standby(binary)
+            self.assertEqual(library_names(server), expected)
+        self.assertIn('"logs"', tool("doctor", url(self.node))[1])
 
     def test_another_cluster_gets_them_all_and_a_rollback_names_them(self):
         master = self.redis()
@@ -332,6 +358,12 @@ class SecondClusterTest(WayBackCase):
             until(lambda: self.search(self.second, "a") == [1, b"new"])
         self.servers.stop([self.second])
         self.assertIn("clean", tool("check", "--data-dir", self.second.data)[1])
+
+    def test_its_loss_is_noticed(self):
+        run(self.second, "REPLICAOF", HOST, self.node.port)
+        until(lambda: run(self.node, "STANDBY", "LIST"))
+        self.servers.kill(self.second)
+        self.await_alarm("standby_missing", f"cluster-{HOST}:")
 
     def test_indexes_and_aliases_make_the_round_trip(self):
         script(self.second, "HSET h f v;FT.CREATE i SCHEMA f TAG;FT.ALIASADD early i;"

@@ -18,13 +18,14 @@ void JudgeLibraries(const std::vector<doctor::Node>& nodes,
   std::vector<std::string> names;
   for (const resp::Value& library : libraries->children) {
     const std::string& code = compare::FieldOf(library, "library_code").text;
-    if (Loads(transfer::Loader::kRedis, code)) continue;
+    if (Loads(transfer::Loader::kAll, code)) continue;
     names.push_back(rdb::QuoteName(transfer::LibraryName(code)));
   }
   if (names.empty()) return;
-  verdicts->push_back({"functions", fmt::format("Redis would refuse these libraries, so it gets "
-                                                "none of them from an export or as a standby: {}",
-                                                fmt::join(names, ", "))});
+  verdicts->push_back(
+      {"functions", fmt::format("Redis or Valkey would refuse these libraries, and "
+                                "does not get them from an export or as a standby: {}",
+                                fmt::join(names, ", "))});
 }
 
 }  // namespace metastore::cli

@@ -22,24 +22,37 @@ local function refuse() error('hidden') end
 local function only(visible)
   return setmetatable({}, {__index = setmetatable(visible, {__index = refuse}), __newindex = refuse})
 end
-local names = 'register_function log LOG_DEBUG LOG_VERBOSE LOG_NOTICE LOG_WARNING '
-  .. 'REDIS_VERSION REDIS_VERSION_NUM'
-if valkey then names = names .. ' SERVER_NAME VALKEY_VERSION VALKEY_VERSION_NUM' end
-local api = {}
+-- Valkey shows log too, but crashes if a library calls it while loading.
+local names = 'register_function LOG_DEBUG LOG_VERBOSE LOG_NOTICE LOG_WARNING '
+  .. (valkey and 'SERVER_NAME VALKEY_VERSION VALKEY_VERSION_NUM' or 'log')
+local api = {REDIS_VERSION = version, REDIS_VERSION_NUM = number, log = refuse}
 for name in names:gmatch('%S+') do api[name] = redis[name] end
 api = only(api)
 return only({redis = api, server = valkey and api or nil})
 )";
 
-Loader FirstLoaderOf(std::string_view code) {
+// A library may test the version, so it must load under the oldest and the newest.
+constexpr std::pair<Loader, std::string_view> kServers[] = {
+    {Loader::kRedis, "local version, number, valkey = '7.0.0', 0x070000"},
+    {Loader::kRedis, "local version, number, valkey = '8.8.0', 0x080800"},
+    {Loader::kValkey, "local version, number, valkey = '7.2.4', 0x070204, true"}};
+
+Loader RefusersOf(std::string_view code) {
   script::Vm vm(script::Dialect::kValkey9);
   const std::string_view body = code.substr(std::min(code.find('\n'), code.size()));
-  for (const Loader loader : {Loader::kRedis, Loader::kValkey}) {
-    std::string globals = loader == Loader::kValkey ? "local valkey = true" : "local valkey";
+  // Valkey reads a library only up to a zero byte.
+  Loader refusers = code.find('\0') == code.npos ? Loader::kMetaStore : Loader::kValkey;
+  for (const auto& [loader, locals] : kServers) {
     std::vector<script::Function> functions;
-    if (vm.Load(body, &functions, 0, globals.append(kLoadingGlobals)).ok()) return loader;
+    if (!vm.Load(body, &functions, 0, std::string(locals).append(kLoadingGlobals)).ok()) {
+      refusers = refusers | loader;
+    }
   }
-  return Loader::kMetaStore;
+  return refusers;
+}
+
+bool AreDisjoint(Loader a, Loader b) {
+  return (static_cast<uint8_t>(a) & static_cast<uint8_t>(b)) == 0;
 }
 
 }  // namespace
@@ -51,15 +64,17 @@ bool Loads(Loader loader, std::string_view code) {
   const types::ScriptId id = types::ScriptIdOf(code);
   {
     const MutexLock lock(mutex);
-    if (const auto known = cache.find(id); known != cache.end()) return known->second <= loader;
+    if (const auto known = cache.find(id); known != cache.end()) {
+      return AreDisjoint(known->second, loader);
+    }
   }
   // A thread of its own has none of the running command's budgets.
-  Loader first = Loader::kMetaStore;
-  std::thread([&] { first = FirstLoaderOf(code); }).join();
+  Loader refusers = Loader::kAll;
+  std::thread([&] { refusers = RefusersOf(code); }).join();
   const MutexLock lock(mutex);
   if (cache.size() >= kMaxCachedLibraries) cache.clear();
-  cache[id] = first;
-  return first <= loader;
+  cache[id] = refusers;
+  return AreDisjoint(refusers, loader);
 }
 
 rdb::FileOptions ForLoader(Loader loader, rdb::FileOptions options) {
@@ -80,8 +95,7 @@ std::string LibraryName(std::string_view code) {
 
 std::string DescribeRefusal(std::string_view code) {
   return "the function library " + rdb::QuoteName(LibraryName(code)) +
-         " uses a name that Redis hides while it loads a library; outside its functions, use only "
-         "redis.register_function and redis.log";
+         " would not load on that server; outside its functions, use only redis.register_function";
 }
 
 }  // namespace metastore::transfer

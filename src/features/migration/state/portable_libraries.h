@@ -10,8 +10,11 @@
 
 namespace metastore::transfer {
 
-// Each loads all that the one before it does.
-enum class Loader : uint8_t { kRedis, kValkey, kMetaStore };
+// A set of kinds of server. metaStore, which loads everything, is in each.
+enum class Loader : uint8_t { kMetaStore = 0, kRedis = 1, kValkey = 2, kAll = 3 };
+inline Loader operator|(Loader a, Loader b) {
+  return static_cast<Loader>(static_cast<uint8_t>(a) | static_cast<uint8_t>(b));
+}
 
 // Runs the library unless the result is cached, and charges no work. Any thread.
 bool Loads(Loader loader, std::string_view code);

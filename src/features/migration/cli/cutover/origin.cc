@@ -80,9 +80,8 @@ Result<bool> IsUnwritten(const Deployment& source, const TargetState& cluster,
   };
   if (std::ranges::any_of(kIdFields, is_from_cluster)) return true;
   if (!origin) return false;
-  // Operators open and close a metaStore cluster by hand, so only its data can tell.
-  const bool trusts_fence = !source.is_metastore || origin->summary.empty();
-  if (trusts_fence && origin->HasSameMasters(source, cluster)) return true;
+  // The data is the better proof, because an operator can open and close a server by hand.
+  if (origin->summary.empty()) return origin->HasSameMasters(source, cluster);
   compare::Dataset dataset;
   RETURN_IF_ERROR(Connect(source, &dataset));
   return compare::IsUnwrittenSince(&dataset, origin->summary);

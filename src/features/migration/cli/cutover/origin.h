@@ -24,6 +24,8 @@ struct Origin {
   bool HasSameMasters(const Deployment& source, const TargetState& cluster) const;
   // Reads all data of the source, which must be fenced.
   Status Summarize(const Deployment& source);
+  // For a source whose data is no longer that of the cutover.
+  void DropProofs() { masters = summary = ""; }
 
   FenceTag fence = 0;
   bool was_rolled_back = false;

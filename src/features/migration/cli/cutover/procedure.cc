@@ -391,7 +391,10 @@ class Procedure {
     const Result<bool> is_unwritten = IsUnwritten(source_, state_, origin_);
     RETURN_IF_ERROR(is_unwritten.status());
     if (!*is_unwritten) RETURN_IF_ERROR(CheckNothingIsLost(options_, source_));
-    return StartStandby(source_, options_.target, state_.stream_prefix);
+    RETURN_IF_ERROR(StartStandby(source_, options_.target, state_.stream_prefix));
+    if (!origin_) return Status::Ok();
+    origin_->DropProofs();
+    return Retry([this] { return Record(); });
   }
 
   const Options& options_;

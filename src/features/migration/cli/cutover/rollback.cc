@@ -154,6 +154,7 @@ Status AllowOverwriting(const Options& options, const Deployment& source, Takeov
   if (!takeover->is_proven) RETURN_IF_ERROR(CheckNothingIsLost(options, source));
   if (!options.allow_loss) RETURN_IF_ERROR(CheckSourceCanHold(source, options.target));
   if (!takeover->origin) return Status::Ok();
+  takeover->origin->DropProofs();
   takeover->origin->masters = Origin::Of(source, takeover->state).masters;
   takeover->origin->was_rolled_back = false;
   return takeover->origin->Write(&takeover->cluster);
@@ -174,6 +175,7 @@ std::optional<Origin> RecordRollback(const Options& options, const Deployment& s
   if (!origin.ok() || !*origin || std::ranges::none_of(source.servers, was_fenced))
     return std::nullopt;
   (*origin)->was_rolled_back = true;
+  (*origin)->DropProofs();
   std::ignore = (*origin)->Write(&cluster);
   return *origin;
 }

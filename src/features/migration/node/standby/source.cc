@@ -87,7 +87,7 @@ Result<Source::Snapshot> Source::Join(Abilities abilities, std::string_view form
         "to discard that, run REPLICAOF NO ONE on it and then REPLICAOF again");
   }
   CollectUpTo(UINT64_MAX);
-  if (backlog_) abilities.loader = std::min(abilities.loader, loader());
+  if (backlog_) abilities.loader = abilities.loader | loader();
   if (!backlog_ || recording_.abilities.load() != abilities) {
     CloseLocked(Status::InvalidArgument("a standby that needs another format has connected"));
     recording_.queue.Open(++number_);

@@ -9,6 +9,7 @@
 #include "commands/core/help.h"
 #include "engine/core/system_keys.h"
 #include "machine/fields.h"
+#include "types/script_store.h"
 
 namespace metastore::standby {
 namespace {
@@ -120,6 +121,17 @@ std::optional<Expected> Expected::Decode(std::string_view value) {
   const bool is_whole =
       TakeFields(&value, standby.node, standby.target, standby.has_modules, standby.user);
   return is_whole && value.empty() ? std::optional(standby) : std::nullopt;
+}
+
+std::string NameOfCluster(std::string_view cluster_id) {
+  const std::string hash = types::ToHex(types::ScriptIdOf(cluster_id)).substr(0, 8);
+  if (cluster_id.starts_with("http://")) cluster_id.remove_prefix(7);
+  std::string name = "cluster-";
+  for (const char c : cluster_id.substr(0, 100)) {
+    if (!IsStandbyName({&c, 1})) break;
+    name += c;
+  }
+  return name + "-" + hash;
 }
 
 bool IsStandbyName(std::string_view name) {

@@ -28,9 +28,8 @@ struct Expected {
   std::string name = {};  // HOST:PORT, or NameOfCluster
 };
 
-inline std::string NameOfCluster(std::string_view cluster_id) {
-  return "cluster-" + std::string(cluster_id);
-}
+// The ID may be a long list of URLs, so the name has only its first address, and a hash.
+std::string NameOfCluster(std::string_view cluster_id);
 // Names appear in INFO, logs and alarms.
 bool IsStandbyName(std::string_view name);
 
