@@ -173,7 +173,7 @@ class LintTest(unittest.TestCase):
         pod = of_kind(render({}), "StatefulSet")[0]["spec"]["template"]["spec"]
         container, = pod["containers"]
         path = container["lifecycle"]["preStop"]["exec"]["command"][-1]
-        self.assertIn(f"-- touch {path}\n", (ROOT / "docs/operating/installing.md").read_text())
+        self.assertIn(f"-- touch {path}\n", (ROOT / "docs/operating/kubernetes.md").read_text())
         mount, = (m for m in container["volumeMounts"] if m["mountPath"] == os.path.dirname(path))
         self.assertNotIn("readOnly", mount)
         self.assertIn(mount["name"], [v["name"] for v in pod["volumes"] if "emptyDir" in v])

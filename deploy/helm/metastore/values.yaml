@@ -1,8 +1,8 @@
-# Raising this adds members. Before lowering it, see docs/operating/installing.md#kubernetes.
+# Raising this adds members. Before lowering it, see docs/operating/kubernetes.md.
 replicas: 3
 
 # Raft groups of `replicas` pods each. More than one needs Redis Cluster clients. Before changing
-# this on an installed release, see docs/operating/installing.md#shards.
+# this on an installed release, see docs/operating/kubernetes.md#shards.
 shards: 1
 # Whether each installation and upgrade with several shards evens out their data.
 rebalance: true
@@ -29,7 +29,7 @@ tls:
   authClients: true
 
 persistence:
-  # Before changing this on an installed release, see docs/operating/installing.md#enlarging-the-volumes.
+  # Before changing this on an installed release, see docs/operating/kubernetes.md#enlarging-the-volumes.
   size: 10Gi
   # Empty means the default class.
   storageClass: ""
