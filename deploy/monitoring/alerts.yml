@@ -9,6 +9,16 @@ groups:
         annotations:
           summary: Prometheus cannot scrape the node.
           description: Check the process, the network and the scrape credentials.
+      # A pod without an address is no target, so its `up` series ends instead of becoming 0.
+      - alert: MetaStoreClusterGone
+        expr: >-
+          count by (namespace, job) (last_over_time(up{job=~".*metastore.*"}[1d]))
+          unless count by (namespace, job) (up{job=~".*metastore.*"})
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus finds no node of the cluster.
+          description: Check why its pods are missing or pending. If you removed it, silence this alert.
       - alert: MetaStoreNoLeader
         expr: metastore_raft_leader_id == 0
         for: 1m
@@ -123,7 +133,7 @@ groups:
           summary: New writes cannot be restored from the log archive.
           description: Check the volume of backup-dir; the status page gives the cause.
       - alert: MetaStoreBackupOld
-        expr: time() - (max by (job) (metastore_last_backup_timestamp_seconds) != 0) > 2 * 86400
+        expr: time() - (max by (namespace, job) (metastore_last_backup_timestamp_seconds) != 0) > 2 * 86400
         labels: {severity: warning}
         annotations:
           summary: The newest backup of the cluster is more than two days old.
@@ -133,36 +143,36 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The TLS certificate or its CA expires within 14 days.
-          description: Renew it and run CONFIG SET tls-cert-file.
+          description: Renew the files, which the node then loads. If it refuses them, its log gives the cause.
       - alert: MetaStoreImportFailed
-        expr: max by (job) (metastore_alarm{name="import_failed"}) == 1
+        expr: max by (namespace, job) (metastore_alarm{name="import_failed"}) == 1
         labels: {severity: critical}
         annotations:
           summary: The live import has stopped, and the cluster stays read-only.
           description: Fix the cause shown by metaStore status, and repeat REPLICAOF.
       - alert: MetaStoreImportLinkDown
-        expr: max by (job) (metastore_alarm{name="import_link_down"}) == 1
+        expr: max by (namespace, job) (metastore_alarm{name="import_link_down"}) == 1
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: The live import cannot reach its source, so the copy is falling behind.
           description: Check the source, the credentials and the TLS options.
       - alert: MetaStoreShardDetached
-        expr: max by (job) (metastore_alarm{name="shard_detached"}) == 1
+        expr: max by (namespace, job) (metastore_alarm{name="shard_detached"}) == 1
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: A restored shard serves no slots.
           description: Run metaStore shard attach, with a shard that kept running as --url.
       - alert: MetaStoreMoveStuck
-        expr: max by (job) (metastore_alarm{name="shard_move_stuck"}) == 1
+        expr: max by (namespace, job) (metastore_alarm{name="shard_move_stuck"}) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: A slot move is waiting for another shard, and its slots may be unavailable.
           description: Start or reconnect the shard that metaStore status names.
       - alert: MetaStoreMovesAborting
-        expr: max by (job, shard) (increase(metastore_shard_moves_aborted_total[15m])) > 3
+        expr: max by (namespace, job, shard) (increase(metastore_shard_moves_aborted_total[15m])) > 3
         labels: {severity: warning}
         annotations:
           summary: Slot moves from shard {{ $labels.shard }} are aborted repeatedly.
@@ -186,3 +196,17 @@ groups:
         annotations:
           summary: The 99th percentile of {{ $labels.kind }} latency exceeds 250 ms.
           description: Run metaStore doctor, also with --slow-commands and --hot-keys.
+      - alert: MetaStoreStandbyMissing
+        expr: max by (namespace, job) (metastore_alarm{name="standby_missing"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: A standby is not connected, so it lacks new writes.
+          description: Start the standby that metaStore status names, or run STANDBY FORGET.
+      - alert: MetaStoreStandbyBehind
+        expr: max by (namespace, job) (metastore_alarm{name="standby_behind"}) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: A standby is still copying the data or lacks recent writes.
+          description: Check the network and the load of the standby that metaStore status names.

@@ -18,6 +18,26 @@ tests:
               description: Check the process, the network and the scrape credentials.
   - interval: 1m
     input_series:
+      - series: up{job="metastore",namespace="good",instance="replaced"}
+        values: 1+0x10 stale
+      - series: up{job="metastore",namespace="good",instance="new"}
+        values: _x11 1+0x30
+      - series: up{job="metastore",namespace="bad",instance="1"}
+        values: 1+0x10 stale
+      - series: up{job="metastore",namespace="bad",instance="2"}
+        values: 1+0x10 stale
+      - series: up{job="other",namespace="good"}
+        values: 1+0x10 stale
+    alert_rule_test:
+      - alertname: MetaStoreClusterGone
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, namespace: bad, job: metastore}
+            exp_annotations:
+              summary: Prometheus finds no node of the cluster.
+              description: Check why its pods are missing or pending. If you removed it, silence this alert.
+  - interval: 1m
+    input_series:
       - series: metastore_raft_leader_id{instance="good"}
         values: 1+0x29 0 2+0x9
       - series: metastore_raft_leader_id{instance="bad"}
@@ -305,7 +325,7 @@ tests:
           - exp_labels: {severity: warning, instance: bad}
             exp_annotations:
               summary: The TLS certificate or its CA expires within 14 days.
-              description: Renew it and run CONFIG SET tls-cert-file.
+              description: Renew the files, which the node then loads. If it refuses them, its log gives the cause.
   - interval: 1m
     input_series:
       - series: metastore_alarm{name="no_leader",job="good"}
@@ -430,3 +450,35 @@ tests:
             exp_annotations:
               summary: The 99th percentile of write latency exceeds 250 ms.
               description: Run metaStore doctor, also with --slow-commands and --hot-keys.
+  - interval: 1m
+    input_series:
+      - series: metastore_alarm{name="standby_missing",namespace="good",job="db"}
+        values: _x27 1+0x10
+      - series: metastore_alarm{name="standby_missing",namespace="bad",job="db",instance="1"}
+        values: 1+0x40
+      - series: metastore_alarm{name="standby_missing",namespace="bad",job="db",instance="2"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreStandbyMissing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: bad, job: db}
+            exp_annotations:
+              summary: A standby is not connected, so it lacks new writes.
+              description: Start the standby that metaStore status names, or run STANDBY FORGET.
+  - interval: 1m
+    input_series:
+      - series: metastore_alarm{name="standby_behind",namespace="good",job="db"}
+        values: _x27 1+0x10
+      - series: metastore_alarm{name="standby_behind",namespace="bad",job="db",instance="1"}
+        values: 1+0x40
+      - series: metastore_alarm{name="standby_behind",namespace="bad",job="db",instance="2"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreStandbyBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, namespace: bad, job: db}
+            exp_annotations:
+              summary: A standby is still copying the data or lacks recent writes.
+              description: Check the network and the load of the standby that metaStore status names.
