@@ -1,10 +1,12 @@
 #!/bin/bash
 # Mirrors a backup-dir to object storage while its nodes keep writing to it:
 #
-#   upload.sh BACKUP_DIR REMOTE:BUCKET/PATH
+#   upload.sh BACKUP_DIR REMOTE:BUCKET/PATH [NODE_ID]
 #
 # Unlike `rclone sync`, it never leaves a manifest without its files, and an empty or unmounted
 # BACKUP_DIR deletes nothing. Configure rclone as usual, by its file or by RCLONE_* variables.
+# NODE_ID limits it to one node's backups, so that nodes that share a directory can each run it.
+# The Helm chart runs a copy in rclone's image, so it must also work in BusyBox's shell.
 set -euo pipefail
 export LC_ALL=C
 
@@ -21,16 +23,16 @@ upload() {
   local from=$1 to=$2 manifest
   # Manifests are listed first, because the node writes them after their files.
   list "$from" backups >"$work/manifests"
-  [[ -s $work/manifests ]] || return 0
+  [ -s "$work/manifests" ] || return 0
   list "$from" files >"$work/data"
-  [[ ! -d $from/log ]] || list "$from" log >>"$work/data"
+  [ ! -d "$from/log" ] || list "$from" log >>"$work/data"
 
   rclone mkdir "$to"
   rclone lsf --recursive --files-only "$to" | sort >"$work/remote"
   comm -23 "$work/data" "$work/remote" | rclone copy --files-from-raw - "$from" "$to"
   # The node removes a manifest before its files, so one that still exists has lost none.
   while read -r manifest; do
-    [[ -e $from/$manifest ]] || fail "a backup expired during the upload; run this again"
+    [ -e "$from/$manifest" ] || fail "a backup expired during the upload; run this again"
   done <"$work/manifests"
   comm -23 "$work/manifests" "$work/remote" | while read -r manifest; do
     rclone copyto "$from/$manifest" "$to/$manifest"
@@ -45,7 +47,7 @@ upload() {
   local oldest_kept newest_expired
   oldest_kept=$(sed -n '1s/-.*//p' "$work/manifests")
   newest_expired=$(sed -n '/^backups\//s/-.*//p' "$work/expired" | tail -n 1)
-  if [[ ! $newest_expired < $oldest_kept ]]; then
+  if [ ! "$newest_expired" \< "$oldest_kept" ]; then
     echo "upload.sh: $to has backups that $from has lost; deleting nothing there" >&2
     return 0
   fi
@@ -53,12 +55,14 @@ upload() {
   sed -En '/^(files|log)\//p' "$work/expired" | rclone delete --files-from-raw - "$to"
 }
 
-[[ $# == 2 ]] || fail "usage: upload.sh BACKUP_DIR REMOTE:BUCKET/PATH"
-root=$(realpath -- "$1")
+[ $# = 2 ] || [ $# = 3 ] || fail "usage: upload.sh BACKUP_DIR REMOTE:BUCKET/PATH [NODE_ID]"
+root=$(CDPATH= cd -- "$1" && pwd -P) || fail "$1 holds no backup; check that it is mounted"
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
+# A remote without a path, such as one of type crypt, takes no slash after its colon.
+case $2 in *:) remote=$2 ;; *) remote=${2%/}/ ;; esac
 uploaded=
-for repository in "$root"/cluster-*/node-*; do
-  [[ ! -d $repository/backups ]] || upload "$repository" "${2%/}${repository#"$root"}"
+for repository in "$root"/cluster-*/node-${3:+$3-}*; do
+  [ ! -d "$repository/backups" ] || upload "$repository" "$remote${repository#"$root"/}"
 done
-[[ -n $uploaded ]] || fail "$1 holds no backup; check that it is mounted"
+[ -n "$uploaded" ] || fail "$1 holds no backup; check that it is mounted"

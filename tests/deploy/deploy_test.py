@@ -8,6 +8,8 @@ import json
 import os
 import pathlib
 import random
+import re
+import shutil
 import signal
 import ssl
 import subprocess
@@ -25,10 +27,12 @@ from waiting import until
 
 CHART = ROOT / "deploy/helm/metastore"
 TLS = {"tls": {"enabled": True, "existingSecret": "certificate"}}
+# Without it, each rendering generates another password.
+OWN_SECRET = {"auth": {"existingSecret": "mine"}}
 
 
-def render(values, *options):
-    text = run("helm", "template", "db", CHART, "--namespace", "prod", "--values", "-", *options,
+def render(values, *options, chart=CHART):
+    text = run("helm", "template", "db", chart, "--namespace", "prod", "--values", "-", *options,
                input=json.dumps(values), stderr=subprocess.PIPE)
     return [item for item in yaml.safe_load_all(text) if item]
 
@@ -37,15 +41,25 @@ def of_kind(objects, kind):
     return [item for item in objects if item["kind"] == kind]
 
 
+def shards_jobs(objects):
+    return [job for job in of_kind(objects, "Job") if job["metadata"]["name"].endswith("-shards")]
+
+
+def pod_of(values):
+    return of_kind(render(values), "StatefulSet")[0]["spec"]["template"]
+
+
 class InstalledRelease(http.server.BaseHTTPRequestHandler):
     """As much of the Kubernetes API as Helm needs to look up the server's `stateful_sets`."""
 
-    RESOURCES = {"/api/v1": ("Secret", "Service"), "/apis/apps/v1": ("StatefulSet",),
+    RESOURCES = {"/api/v1": ("Secret", "Service", "ServiceAccount", "Pod"),
+                 "/apis/apps/v1": ("StatefulSet",),
+                 "/apis/rbac.authorization.k8s.io/v1": ("Role", "RoleBinding"),
                  "/apis/batch/v1": ("Job",), "/apis/policy/v1": ("PodDisruptionBudget",)}
 
     def documents(self):
         versions = {name: {"groupVersion": f"{name}/v1", "version": "v1"}
-                    for name in ("apps", "batch", "policy")}
+                    for name in ("apps", "batch", "policy", "rbac.authorization.k8s.io")}
         yield "/version", {"major": "1", "minor": "34", "gitVersion": "v1.34.0"}
         yield "/api", {"kind": "APIVersions", "versions": ["v1"]}
         yield "/apis", {"kind": "APIGroupList", "groups": [
@@ -130,7 +144,7 @@ class LintTest(unittest.TestCase):
         for item in (before, after):
             del item["spec"]["template"]
         self.assertEqual(after, before)
-        self.assertEqual(of_kind(render(one), "Job"), [])
+        self.assertEqual(shards_jobs(render(one)), [])
 
     def test_unsafe_changes_of_shards_are_refused(self):
         for installed, shards, named in ((3, 2, "db-metastore-s2 exists"), (2, 1, "shard remove"),
@@ -172,22 +186,118 @@ class LintTest(unittest.TestCase):
     def test_the_documented_stop_file_is_writable_and_ends_with_its_pod(self):
         pod = of_kind(render({}), "StatefulSet")[0]["spec"]["template"]["spec"]
         container, = pod["containers"]
-        path = container["lifecycle"]["preStop"]["exec"]["command"][-1]
+        path = container["lifecycle"]["preStop"]["exec"]["command"][-2]
         self.assertIn(f"-- touch {path}\n", (ROOT / "docs/operating/kubernetes.md").read_text())
         mount, = (m for m in container["volumeMounts"] if m["mountPath"] == os.path.dirname(path))
         self.assertNotIn("readOnly", mount)
         self.assertIn(mount["name"], [v["name"] for v in pod["volumes"] if "emptyDir" in v])
 
     def test_larger_volumes_change_no_pod(self):
-        before, after = (of_kind(render({"persistence": {"size": size}}), "StatefulSet")[0]["spec"]
-                         for size in ("10Gi", "50Gi"))
+        before, after = (of_kind(render({"persistence": {"size": size}, **OWN_SECRET}),
+                                 "StatefulSet")[0]["spec"] for size in ("10Gi", "50Gi"))
         self.assertNotEqual(before.pop("volumeClaimTemplates"), after.pop("volumeClaimTemplates"))
         self.assertEqual(before, after)
+
+    def test_the_chart_has_current_copies_of_shared_files(self):
+        for path in (ROOT / "deploy/monitoring/alerts.yml", ROOT / "deploy/backup/upload.sh"):
+            self.assertEqual((CHART / "files" / path.name).read_text(), path.read_text(),
+                             f"copy {path} to {CHART}/files")
+
+    def test_the_defaults_of_0_4_0_give_the_same_objects(self):
+        """`helm upgrade --reuse-values` puts them in the place of values.yaml."""
+        chart = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "chart"
+        shutil.copytree(CHART, chart)
+        (chart / "values.yaml").write_text(
+            run("git", "-C", ROOT, "show", "11332d48:deploy/helm/metastore/values.yaml"))
+        features = {name: {"enabled": True}
+                    for name in ("backup", "networkPolicy", "prometheusRule", "sentinel")}
+        for values in ({}, {**features, "shards": 2, "serviceAccount": {"create": True},
+                            "s3": {"backupPath": "b/new", "restorePath": "b/old"}}):
+            values.update(OWN_SECRET)
+            self.assertEqual(render(values, chart=chart), render(values))
+
+    def test_names_labels_and_the_digest_reach_every_object(self):
+        digest = "sha256:" + "0" * 64
+        for override, name in (("nameOverride", "db-kv"), ("fullnameOverride", "kv")):
+            objects = render({override: "kv", "commonLabels": {"team": "a"}, "shards": 2,
+                              "image": {"digest": digest}, "serviceAccount": {"create": True}})
+            for item in objects:
+                self.assertRegex(item["metadata"]["name"], f"^{name}($|-)")
+                pod = item.get("spec", {}).get("template", item)
+                self.assertEqual([part["metadata"]["labels"]["team"] for part in (item, pod)],
+                                 ["a", "a"])
+                for container in pod.get("spec", {}).get("containers", ()):
+                    self.assertEqual(container["image"], f"metastore@{digest}")
+
+    def test_additions_to_the_pod_keep_what_the_chart_sets(self):
+        rule, mount = {"topologyKey": "rack"}, {"name": "extra", "mountPath": "/extra"}
+        required = "requiredDuringSchedulingIgnoredDuringExecution"
+        pod = pod_of({"affinity": {"podAntiAffinity": {required: [rule]}, "nodeAffinity": {"a": 1}},
+                      "podLabels": {"tier": "data", "app.kubernetes.io/name": "other"},
+                      "serviceAccount": {"name": "mine"}, "extraVolumes": [{"name": "extra"}],
+                      "extraVolumeMounts": [mount], "extraContainers": [{"name": "beside"}],
+                      "extraInitContainers": [{"name": "before"}]})
+        spec = pod["spec"]
+        self.assertEqual(pod["metadata"]["labels"],
+                         {**pod_of({})["metadata"]["labels"], "tier": "data"})
+        self.assertEqual([term["topologyKey"] for term in spec["affinity"]["podAntiAffinity"][
+            required]], ["kubernetes.io/hostname", "rack"])
+        self.assertEqual(spec["affinity"]["nodeAffinity"], {"a": 1})
+        self.assertEqual(spec["serviceAccountName"], "mine")
+        self.assertEqual([item["name"] for item in spec["initContainers"] + spec["containers"]],
+                         ["before", "metastore", "beside"])
+        self.assertIn({"name": "extra"}, spec["volumes"])
+        self.assertIn(mount, spec["containers"][0]["volumeMounts"])
+
+    def test_a_load_balancer_can_lack_the_http_port(self):
+        objects = render({"sentinel": {"enabled": True}, "service": {
+            "type": "LoadBalancer", "separateHttp": True, "loadBalancerSourceRanges": ["::1/128"]}})
+        outer, inner, _ = (service["spec"] for service in of_kind(objects, "Service"))
+        self.assertEqual([(spec["type"], [port["port"] for port in spec["ports"]])
+                          for spec in (outer, inner)],
+                         [("LoadBalancer", [6379, 26379]), ("ClusterIP", [12380])])
+        self.assertEqual(outer["loadBalancerSourceRanges"], ["::1/128"])
+
+    def test_the_network_policy_admits_hooks_and_opens_the_peer_port_only_to_nodes(self):
+        scraper = {"namespaceSelector": {}}
+        objects = render({"shards": 2,
+                          "networkPolicy": {"enabled": True, "httpClients": [scraper]}})
+        policy = of_kind(objects, "NetworkPolicy")[0]["spec"]
+        nodes, clients, scrapers = policy["ingress"]
+        self.assertEqual(policy["podSelector"]["matchExpressions"][0]["values"],
+                         ["metastore", "metastore-s1"])
+        self.assertEqual(nodes, {"from": [{"podSelector": policy["podSelector"]}]})
+        self.assertEqual(clients["ports"], [{"port": 6379}, {"port": 12380}])
+        self.assertEqual(scrapers, {"from": [scraper], "ports": [{"port": 12380}]})
+        for hook in (shards_jobs(objects)[0]["spec"]["template"], *of_kind(objects, "Pod")):
+            self.assertEqual(clients["from"],
+                             [{"podSelector": {"matchLabels": hook["metadata"]["labels"]}}])
+
+    def test_every_alert_selects_only_its_release(self):
+        objects = render({"prometheusRule": {"enabled": True}, "fullnameOverride": "kv"})
+        group, = of_kind(objects, "PrometheusRule")[0]["spec"]["groups"]
+        shipped, = yaml.safe_load((CHART / "files/alerts.yml").read_text())["groups"]
+        self.assertEqual(len(group["rules"]), len(shipped["rules"]))
+        for rule in group["rules"]:
+            selectors = re.findall(r"\b(?:up|metastore_\w+)\b(\{.*?\})?", rule["expr"])
+            self.assertTrue(selectors, rule)
+            for selector in selectors:
+                self.assertRegex(selector, r'^\{namespace="prod",job=~?"kv"')
+
+    def test_a_rolling_update_needs_no_job_and_no_permissions(self):
+        objects = render({"rollout": {"strategy": "RollingUpdate"}})
+        self.assertEqual(of_kind(objects, "StatefulSet")[0]["spec"]["updateStrategy"]["type"],
+                         "RollingUpdate")
+        self.assertEqual(of_kind(objects, "Job") + of_kind(objects, "Role"), [])
 
     def test_mistaken_values_are_named(self):
         for values, named in (({"tls": {"enabled": True}}, "tls.existingSecret"),
                               ({"replicas": 0}, "replicas"), ({"replica": 3}, "replica"),
-                              ({"config": {"id": 1}}, "config.id")):
+                              ({"config": {"id": 1}}, "config.id"),
+                              ({"image": {"digest": "latest"}}, "digest"),
+                              ({"s3": {"backupPath": "bucket"}}, "backup.enabled"),
+                              ({"s3": {"restorePath": "s3://bucket"}}, "restorePath"),
+                              ({"commonLabels": {"app.kubernetes.io/name": "x"}}, "commonLabels")):
             with self.assertRaises(subprocess.CalledProcessError) as failure:
                 render(values)
             self.assertIn(named, failure.exception.stderr)
@@ -274,7 +384,7 @@ class ChartTest(RunningTest):
                 for key, text in self.secrets[volume["secret"]["secretName"]].items()}
 
     def run_hook(self, values):
-        job, = of_kind(render(values), "Job")
+        job, = shards_jobs(render(values))
         spec = job["spec"]["template"]["spec"]
         hook = Container(self.network, "hook", "hook", {}, files=self.mounted_secrets(spec))
         hook.command = spec["containers"][0]["command"]
@@ -349,7 +459,7 @@ class ChartTest(RunningTest):
     def test_the_same_with_tls_and_existing_secrets(self):
         self.issue_certificate()
         self.secrets["mine"] = {"password": "word\n", "cluster-secret": "other\n"}
-        self.exercise({**TLS, "auth": {"existingSecret": "mine"}})
+        self.exercise({**TLS, **OWN_SECRET})
         with self.assertRaises(redis.ConnectionError):
             self.ask(self.nodes[0], "PING", ssl_keyfile=None, ssl_certfile=None)
 

@@ -7,11 +7,30 @@ shards: 1
 # Whether each installation and upgrade with several shards evens out their data.
 rebalance: true
 
+rollout:
+  # How an upgrade or rollback replaces the pods; see docs/operating/kubernetes.md#changing-a-release.
+  #   OneByOne: a Job replaces broken pods first, then one healthy pod at a time. It replaces all at
+  #     once if tls.enabled or the cluster secret has changed.
+  #   Together: the Job replaces all pods at once, which interrupts the service.
+  #   RollingUpdate: Kubernetes replaces them by ordinal, and there is no Job.
+  strategy: OneByOne
+  # How long the Job waits for a pod before it fails.
+  waitSeconds: 240
+
+# Objects are named RELEASE-metastore. These replace `metastore` or the whole name. Do not change
+# them on an installed release, because pods with other names get new volumes.
+nameOverride: ""
+fullnameOverride: ""
+# Labels for all objects and pods.
+commonLabels: {}
+
 image:
   # Where you pushed the image built from deploy/Dockerfile.
   repository: metastore
   # Empty means the chart's appVersion.
   tag: ""
+  # If set, as sha256:..., it is used instead of the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
@@ -19,9 +38,11 @@ auth:
   # A Secret with the keys `password` and `cluster-secret`. If empty, the chart generates one and
   # keeps it on upgrade. Set it if you deploy with `helm template`, which generates new values each time.
   existingSecret: ""
+  # A Secret whose key `users.acl` has lines of the form `user NAME RULE ...`.
+  usersSecret: ""
 
 tls:
-  # TLS for Redis clients, HTTP and peers. Changing it needs a restart of all pods at once.
+  # TLS for Redis clients, HTTP and peers. Changing it restarts all pods at once.
   enabled: false
   # A Secret with the keys `tls.crt`, `tls.key` and `ca.crt`.
   existingSecret: ""
@@ -43,6 +64,37 @@ backup:
   existingClaim: ""
   size: 20Gi
   storageClass: ""
+
+s3:
+  # BUCKET/PATH to which each pod uploads its backups and log archive. It needs backup.enabled.
+  backupPath: ""
+  uploadSeconds: 60
+  # The backupPath of an earlier release, from which a new one restores. Remove it afterwards.
+  restorePath: ""
+  # The volume that holds the download, in the form of a pod's volume. Empty means an emptyDir.
+  restoreVolume: {}
+  # Empty means Amazon S3.
+  endpoint: ""
+  region: ""
+  # One of rclone's S3 providers. Empty means AWS, or Other with an endpoint.
+  provider: ""
+  # A Secret with the keys AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. If empty, rclone uses the
+  # identity of the service account or the machine.
+  existingSecret: ""
+  # A Secret whose key `password` encrypts the files before they leave the pod.
+  encryptionSecret: ""
+  # Further variables for rclone, in the form of a container's `env`.
+  extraEnv: []
+  image: rclone/rclone:1.71
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 512Mi}
+
+prometheusRule:
+  # The alerts of deploy/monitoring/alerts.yml, for this release. Needs the Prometheus Operator.
+  enabled: false
+  # The labels by which your Prometheus selects PrometheusRules.
+  labels: {}
 
 serviceMonitor:
   # Needs the Prometheus Operator.
@@ -73,9 +125,33 @@ antiAffinity:
   # If false, pods may share a machine, and its failure can then stop the cluster.
   required: true
   topologyKey: kubernetes.io/hostname
+# A pod's `affinity`. The rule of antiAffinity is added to it.
+affinity: {}
 
 service:
   type: ClusterIP
+  annotations: {}
+  # The networks that a LoadBalancer admits.
+  loadBalancerSourceRanges: []
+  # Moves the HTTP port to a ClusterIP Service named NAME-http, and so off a load balancer.
+  separateHttp: false
+
+sentinel:
+  # Opens port 26379, on which each pod identifies as a Sentinel.
+  enabled: false
+
+networkPolicy:
+  # Admits only the release's own pods, pods with the label NAME-client=true, and those below.
+  enabled: false
+  # Who may use the Redis, Sentinel and HTTP ports, in the form of a NetworkPolicy's `from`.
+  clients: []
+  # Who may use only the HTTP port, such as Prometheus.
+  httpClients: []
+
+serviceAccount:
+  create: false
+  # Empty means the release's name if `create` is set, and otherwise the namespace's default.
+  name: ""
   annotations: {}
 
 # How long a pod may wait for its peers and open its data before it is restarted.
@@ -87,6 +163,13 @@ clusterDomain: cluster.local
 # Set this if pods reach each other over IPv6.
 ipv6: false
 
+# Additions to each pod, in Kubernetes' own form. The mounts are for the metastore container.
+extraVolumes: []
+extraVolumeMounts: []
+extraContainers: []
+extraInitContainers: []
+
+podLabels: {}
 podAnnotations: {}
 podSecurityContext:
   runAsNonRoot: true

@@ -1,8 +1,12 @@
-# The hook that registers shards: add-shards.sh REBALANCE "NEW_HOST:PORT..." CONNECTION_OPTION...
-# Both subcommands continue where an earlier run has stopped.
+# The hook that registers shards:
+#
+#   add-shards.sh REBALANCE "RESTORED_HOST:PORT..." "NEW_HOST:PORT..." CONNECTION_OPTION...
+#
+# The subcommands continue where an earlier run has stopped.
 rebalance=$1
-groups=$2
-shift 2
+restored=$2
+groups=$3
+shift 3
 
 # The pods may still be starting or restarting.
 retry() {
@@ -14,5 +18,6 @@ retry() {
   done
 }
 
+[ -z "$restored" ] || retry metaStore shard attach $restored "$@"
 for group in $groups; do retry metaStore shard add "$group" "$@"; done
 [ "$rebalance" = false ] || retry metaStore shard rebalance "$@"

@@ -1,7 +1,13 @@
+{{/*
+`helm upgrade --reuse-values` keeps the defaults of the installed chart, so a value that 0.4.0 lacks
+may be unset. The templates read such values as `(.Values.a).b`, and repeat their defaults.
+*/}}
+
 {{/* Short enough for the suffixes that Kubernetes adds to a StatefulSet's name. */}}
 {{- define "metastore.name" -}}
-{{- $name := ternary .Release.Name (printf "%s-metastore" .Release.Name) (contains "metastore" .Release.Name) -}}
-{{- $name | replace "." "-" | trunc 52 | trimSuffix "-" -}}
+{{- $chart := .Values.nameOverride | default "metastore" -}}
+{{- $name := ternary .Release.Name (printf "%s-%s" .Release.Name $chart) (contains $chart .Release.Name) -}}
+{{- .Values.fullnameOverride | default $name | replace "." "-" | trunc 52 | trimSuffix "-" -}}
 {{- end -}}
 
 {{- define "metastore.selector" -}}
@@ -9,7 +15,6 @@ app.kubernetes.io/name: metastore
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end -}}
 
-{{/* `helm upgrade --reuse-values` from a chart without this value leaves it unset. */}}
 {{- define "metastore.shards" -}}
 {{- .Values.shards | default 1 -}}
 {{- end -}}
@@ -58,10 +63,74 @@ labels:
   {{- include "metastore.selector" . | nindent 2 }}
   app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
   app.kubernetes.io/managed-by: {{ .Release.Service }}
+  {{- with include "metastore.commonLabels" . | fromYaml }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end -}}
+
+{{- define "metastore.commonLabels" -}}
+{{- $own := list "name" "instance" "version" "managed-by" -}}
+{{- range $label, $_ := .Values.commonLabels -}}
+{{- if and (hasPrefix "app.kubernetes.io/" $label) (has (base $label) $own) -}}
+{{- fail (printf "commonLabels: the chart sets %s itself; remove it" $label) -}}
+{{- end -}}
+{{- end -}}
+{{- toYaml (.Values.commonLabels | default dict) -}}
+{{- end -}}
+
+{{- define "metastore.image" -}}
+{{- .Values.image.repository }}
+{{- with .Values.image.digest }}@{{ . }}{{ else }}:{{ .Values.image.tag | default .Chart.AppVersion }}{{ end -}}
+{{- end -}}
+
+{{- define "metastore.containerSecurity" -}}
+{allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+{{- end -}}
+
+{{- define "metastore.serviceAccount" -}}
+{{- (.Values.serviceAccount).name | default (ternary (include "metastore.name" .) "" (not (empty (.Values.serviceAccount).create))) -}}
+{{- end -}}
+
+{{- define "metastore.strategy" -}}
+{{- (.Values.rollout).strategy | default "OneByOne" -}}
+{{- end -}}
+
+{{/* The Service through which Prometheus finds a shard's pods, and after which it names the job. */}}
+{{- define "metastore.httpService" -}}
+{{- include "metastore.shardName" . }}{{ if .Values.service.separateHttp }}-http{{ end -}}
 {{- end -}}
 
 {{- define "metastore.secret" -}}
 {{- .Values.auth.existingSecret | default (include "metastore.name" .) -}}
+{{- end -}}
+
+{{/* The data of the Secret with the password. It is generated once for all templates. */}}
+{{- define "metastore.secretData" -}}
+{{- if not (hasKey .Values.auth "data") -}}
+{{- $data := (lookup "v1" "Secret" .Release.Namespace (include "metastore.secret" .)).data | default dict -}}
+{{- if not .Values.auth.existingSecret -}}
+{{- $data = merge $data (dict "password" (randAlphaNum 40 | b64enc) "cluster-secret" (randAlphaNum 40 | b64enc)) -}}
+{{- end -}}
+{{- $_ := set .Values.auth "data" $data -}}
+{{- end -}}
+{{- toJson .Values.auth.data -}}
+{{- end -}}
+
+{{/*
+Nodes read their Secrets at start, so a change must make the pods outdated. rollout.sh compares the
+digests of the cluster secrets to learn whether old and new pods accept each other.
+*/}}
+{{- define "metastore.checksums" -}}
+{{- with include "metastore.secretData" . | fromJson -}}
+{{- $users := dict -}}
+{{- with $.Values.auth.usersSecret }}{{ $users = (lookup "v1" "Secret" $.Release.Namespace .).data }}{{ end -}}
+{{- $digests := list -}}
+{{- range regexSplit "\\s+" (get . "cluster-secret" | b64dec | trim) -1 -}}
+{{- $digests = append $digests (print $.Release.Namespace "/" $.Release.Name "/" . | sha256sum | trunc 12) -}}
+{{- end -}}
+checksum/secrets: {{ list . $users | toJson | sha256sum | quote }}
+checksum/cluster-secrets: {{ join "," $digests | quote }}
+{{- end -}}
 {{- end -}}
 
 {{- define "metastore.cluster" -}}
@@ -70,6 +139,10 @@ labels:
 {{- if $i }},{{ end -}}
 http://{{ $name }}-{{ $i }}.{{ include "metastore.peerDomain" $ }}:12379
 {{- end -}}
+{{- end -}}
+
+{{- define "metastore.backupDir" -}}
+/backup/metastore{{ with .shard }}-s{{ . }}{{ end }}
 {{- end -}}
 
 {{/* The options that the chart sets. They are the same for every pod of a shard, which finds its id by name. */}}
@@ -93,8 +166,17 @@ tls-key-file: /etc/metastore/tls/tls.key
 tls-ca-cert-file: /etc/metastore/tls/ca.crt
 {{- end }}
 {{- if .Values.backup.enabled }}
-backup-dir: /backup/metastore{{ with .shard }}-s{{ . }}{{ end }}
+backup-dir: {{ include "metastore.backupDir" . }}
 log-archive: {{ .Values.backup.logArchive }}
+{{- end }}
+{{- if .Values.auth.usersSecret }}
+aclfile: /etc/metastore/users/users.acl
+{{- end }}
+{{- if (.Values.sentinel).enabled }}
+sentinel-port: 26379
+{{- end }}
+{{- if (.Values.s3).restorePath }}
+restore-from: /restore
 {{- end }}
 {{- end -}}
 

@@ -1,5 +1,5 @@
 {{- if not .Values.auth.existingSecret -}}
-{{- $installed := lookup "v1" "Secret" .Release.Namespace (include "metastore.secret" .) -}}
+{{- $data := include "metastore.secretData" . | fromJson -}}
 apiVersion: v1
 kind: Secret
 metadata:
@@ -11,6 +11,6 @@ metadata:
 type: Opaque
 data:
   {{- range list "password" "cluster-secret" }}
-  {{ . }}: {{ dig "data" . (randAlphaNum 40 | b64enc) $installed | quote }}
+  {{ . }}: {{ get $data . | quote }}
   {{- end }}
 {{- end }}

@@ -25,7 +25,7 @@ spec:
     matchLabels:
       {{- include "metastore.selector" . | nindent 6 }}
   endpoints:
-    # Only the clients' Service has this port, so each pod is scraped once.
+    # Only one Service of each shard has this port, so each pod is scraped once.
     - port: http
       path: /-/metrics
       interval: {{ quote .Values.serviceMonitor.interval }}

@@ -12,10 +12,29 @@ metadata:
   annotations: {{ toJson .Values.service.annotations }}
 spec:
   type: {{ .Values.service.type }}
+  {{- with .Values.service.loadBalancerSourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
   selector:
     {{- include "metastore.pods" . | nindent 4 }}
   ports:
     - {name: redis, port: 6379, targetPort: redis}
+    {{- if (.Values.sentinel).enabled }}
+    - {name: sentinel, port: 26379, targetPort: sentinel}
+    {{- end }}
+{{- if .Values.service.separateHttp }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "metastore.httpService" . }}
+  {{- include "metastore.metadata" . | nindent 2 }}
+spec:
+  type: ClusterIP
+  selector:
+    {{- include "metastore.pods" . | nindent 4 }}
+  ports:
+{{- end }}
     - {name: http, port: 12380, targetPort: http}
 {{- end }}
 {{- end }}
@@ -39,3 +58,6 @@ spec:
   ports:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: peer, port: 12379, targetPort: peer}
+    {{- if (.Values.sentinel).enabled }}
+    - {name: sentinel, port: 26379, targetPort: sentinel}
+    {{- end }}
