@@ -27,7 +27,7 @@ upload() {
   list "$from" files >"$work/data"
   [ ! -d "$from/log" ] || list "$from" log >>"$work/data"
 
-  rclone mkdir "$to"
+  rclone mkdir --quiet "$to"
   rclone lsf --recursive --files-only "$to" | sort >"$work/remote"
   comm -23 "$work/data" "$work/remote" | rclone copy --files-from-raw - "$from" "$to"
   # The node removes a manifest before its files, so one that still exists has lost none.

@@ -63,7 +63,7 @@ class Steps(unittest.TestCase):
         self.release = self.new_release(self._testMethodName[5:].replace("_", "-"))
 
     def new_release(self, namespace):
-        release = Release(namespace)
+        release = Release(self.plane, namespace)
         self.addCleanup(self.remove, release)
         return release
 
@@ -201,6 +201,7 @@ class Steps(unittest.TestCase):
         self.install()
         self.break_pod(PODS[0])
         self.release.helm("test", "db", succeeds=False)
+        self.assertIn("peer_down", self.release.kubectl("logs", "db-metastore-test"))
         before = self.release.uids()
         output = self.release.upgrade({"config": {"log-level": "warning"}}, "--set",
                                       "rollout.waitSeconds=20", succeeds=False)

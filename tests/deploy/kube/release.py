@@ -19,8 +19,8 @@ PATIENCE_S = 300
 
 
 class Release:
-    def __init__(self, namespace):
-        self.namespace = namespace
+    def __init__(self, plane, namespace):
+        self.api, self.namespace = plane.api, namespace
         self.service = f"db-metastore.{namespace}.svc.cluster.local"
         self.login = {}
         run("kubectl", "create", "namespace", namespace)
@@ -55,7 +55,8 @@ class Release:
             "apiVersion": "v1", "kind": "Secret", "metadata": {"name": name}, "stringData": data}))
 
     def pods(self):
-        items = self.get("pods", "--selector", "app.kubernetes.io/instance=db")["items"]
+        items = self.api("GET", f"/api/v1/namespaces/{self.namespace}/pods"
+                         "?labelSelector=app.kubernetes.io/instance=db")["items"]
         return {pod["metadata"]["name"]: pod for pod in items}
 
     def uids(self):
@@ -72,7 +73,7 @@ class Release:
         self.until(lambda: len(self.ready_pods()) == wanted)
 
     def until(self, condition):
-        # Most conditions start kubectl, which must not take the processor from the cluster.
+        # The polling must not take the processor from the cluster.
         return until(lambda: time.sleep(1) or condition(), ignoring=(OSError, redis.RedisError),
                      explain=self.describe, patience_s=PATIENCE_S)
 

@@ -37,7 +37,11 @@ metadata:
   name: {{ $name }}
   {{- include "metastore.metadata" . | nindent 2 }}
   annotations:
-    helm.sh/hook: post-upgrade,post-rollback
+    {{- /*
+    `helm install --wait` does not wait for the pods of an OnDelete set, so the Job does. A restore
+    may take hours, and restored shards become ready only after the next hook has attached them.
+    */}}
+    helm.sh/hook: {{ if not (.Values.s3).restorePath }}post-install,{{ end }}post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation
     helm.sh/hook-output-log-policy: hook-failed
     # Argo CD would run a post-upgrade hook only once all pods are ready.

@@ -1,9 +1,9 @@
-{{- $scheme := ternary "rediss" "redis" .Values.tls.enabled -}}
-{{- $urls := list (printf "%s://%s:6379" $scheme (include "metastore.name" .)) -}}
+{{- $scheme := ternary "https" "http" .Values.tls.enabled -}}
+{{- $urls := list -}}
 {{- range $shard := until (include "metastore.shards" $ | int) -}}
 {{- $set := include "metastore.shardName" (set (omit $) "shard" $shard) -}}
 {{- range until (int $.Values.replicas) -}}
-{{- $urls = append $urls (printf "%s://%s-%d.%s:6379" $scheme $set . (include "metastore.peerDomain" $)) -}}
+{{- $urls = append $urls (printf "%s://%s-%d.%s:12380" $scheme $set . (include "metastore.peerDomain" $)) -}}
 {{- end -}}
 {{- end -}}
 {{- $metadata := include "metastore.hookPodMetadata" . | fromYaml -}}
