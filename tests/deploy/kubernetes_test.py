@@ -68,7 +68,8 @@ class Steps(unittest.TestCase):
         return release
 
     def remove(self, release):
-        release.kubectl("delete", "statefulsets,jobs", "--all")
+        """Stops its pods without their preStop hooks, as if their machines were lost."""
+        release.kubectl("delete", "statefulsets,jobs", "--all", "--cascade=orphan")
         release.kubectl("delete", "pods", "--all", "--force", stderr=subprocess.DEVNULL)
 
     def install(self, values=None, **options):
@@ -149,7 +150,7 @@ class Steps(unittest.TestCase):
 
     def test_kill(self):
         self.install()
-        leader = PODS[self.release.ask(PODS[0], "INFO", "raft")["raft_leader_id"] - 1]
+        leader = PODS[self.release.ask(PODS[0], "INFO", "raft")["raft_leader"] - 1]
         for victims in ([leader], PODS):
             for pod in victims:
                 self.kubelet.kill(self.release.namespace, pod)
@@ -201,7 +202,7 @@ class Steps(unittest.TestCase):
         self.install()
         self.break_pod(PODS[0])
         self.release.helm("test", "db", succeeds=False)
-        self.assertIn("peer_down", self.release.kubectl("logs", "db-metastore-test"))
+        self.assertIn("No contact with", self.release.kubectl("logs", "db-metastore-test"))
         before = self.release.uids()
         output = self.release.upgrade({"config": {"log-level": "warning"}}, "--set",
                                       "rollout.waitSeconds=20", succeeds=False)
@@ -227,7 +228,7 @@ class Steps(unittest.TestCase):
     def test_waiting_pod(self):
         self.install()
         self.break_pod(PODS[0])
-        self.release.until(lambda: self.release.ask(PODS[2], "INFO", "raft")["raft_leader_id"] > 1)
+        self.release.until(lambda: self.release.ask(PODS[2], "INFO", "raft")["raft_leader"] > 1)
         before = self.release.uids()[PODS[2]]
         self.release.kubectl("delete", "pod", PODS[2], "--wait=false")
         self.release.until(lambda: "deleted but keeps running (wait"
@@ -316,7 +317,6 @@ class Steps(unittest.TestCase):
                                       "AWS_SECRET_ACCESS_KEY": "secret"})
             release.put_secret("encryption", {"password": "a long phrase"})
         self.install({**values, "backup": {"enabled": True},
-                      "config": {"log-archive-interval": 2000},
                       "s3": {**s3, "backupPath": "backups/db", "uploadSeconds": 10}})
         self.assert_nothing_lost()
         self.wait_for_uploads()
@@ -346,7 +346,7 @@ class Steps(unittest.TestCase):
         self.assertIn(b"n:10", self.back_up_and_restore({}))
 
     def test_restore_encrypted_shards(self):
-        self.assertNotIn(b"n:10", self.back_up_and_restore({"shards": 2},
+        self.assertNotIn(b"n:10", self.back_up_and_restore({"shards": 2, "replicas": 1},
                                                            encryptionSecret="encryption"))
 
 
