@@ -10,8 +10,8 @@ RUN make deps && make dist PGO="$PGO" \
     && tar -xzf dist/metastore-*.tar.gz --strip-components=1 -C /opt/metastore
 
 FROM debian:12-slim
-# curl is for health checks.
-RUN apt-get update && apt-get install -y --no-install-recommends curl \
+# curl is for health checks, and redis-tools has redis-cli.
+RUN apt-get update && apt-get install -y --no-install-recommends curl redis-tools \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 metastore \
     && useradd --uid 10001 --gid 10001 --home-dir /data --shell /usr/sbin/nologin metastore \
@@ -26,8 +26,10 @@ ENV PATH=/opt/metastore/bin:/usr/sbin:/usr/bin \
     METASTORE_ENABLE_DEBUG_COMMAND=no
 USER 10001:10001
 WORKDIR /data
-VOLUME /data
+# As a volume, /tmp stays writable under a read-only root. It is on disk, because checking a backup
+# restores it there.
+VOLUME /data /tmp
 EXPOSE 6379 12379 12380
 HEALTHCHECK --interval=5s --timeout=5s --start-period=60s \
-    CMD ["curl", "--fail", "--silent", "http://127.0.0.1:12380/-/ready"]
+    CMD ["curl", "--fail", "--silent", "--noproxy", "*", "http://127.0.0.1:12380/-/ready"]
 ENTRYPOINT ["metaStore"]

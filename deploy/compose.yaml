@@ -41,8 +41,9 @@ volumes:
   data2:
   data3:
 
+# podman-compose takes a path without ./ for the name of a volume.
 secrets:
   password:
-    file: secrets/password
+    file: ./secrets/password
   cluster-secret:
-    file: secrets/cluster-secret
+    file: ./secrets/cluster-secret
