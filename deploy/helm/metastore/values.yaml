@@ -85,7 +85,7 @@ s3:
   encryptionSecret: ""
   # Further variables for rclone, in the form of a container's `env`.
   extraEnv: []
-  image: rclone/rclone:1.71
+  image: rclone/rclone:1.73.3
   resources:
     requests: {cpu: 50m, memory: 128Mi}
     limits: {memory: 512Mi}

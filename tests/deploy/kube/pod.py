@@ -197,7 +197,8 @@ class Pod(threading.Thread):
 
     def stop(self, container):
         deadline = time.monotonic() + self.grace_s
-        if hook := container.spec.get("lifecycle", {}).get("preStop"):
+        hook = container.spec.get("lifecycle", {}).get("preStop")
+        if hook and container.process.pid():
             with contextlib.suppress(subprocess.TimeoutExpired):
                 container.process.execute(hook["exec"]["command"]).wait(self.grace_s)
         container.process.signal(signal.SIGTERM)

@@ -1,12 +1,13 @@
 # The hook that registers shards:
 #
-#   add-shards.sh REBALANCE "RESTORED_HOST:PORT..." "NEW_HOST:PORT..." CONNECTION_OPTION...
+#   add-shards.sh REBALANCE "RESTORED_URL..." "NEW_HOST:PORT..." --url=URL CONNECTION_OPTION...
 #
 # The subcommands continue where an earlier run has stopped.
 rebalance=$1
 restored=$2
 groups=$3
-shift 3
+url=$4
+shift 4
 
 # The pods may still be starting or restarting.
 retry() {
@@ -18,6 +19,7 @@ retry() {
   done
 }
 
+# `attach` takes a URL only for a shard that was not restored.
 [ -z "$restored" ] || retry metaStore shard attach $restored "$@"
-for group in $groups; do retry metaStore shard add "$group" "$@"; done
-[ "$rebalance" = false ] || retry metaStore shard rebalance "$@"
+for group in $groups; do retry metaStore shard add "$group" "$url" "$@"; done
+[ "$rebalance" = false ] || retry metaStore shard rebalance "$url" "$@"

@@ -1,7 +1,7 @@
 {{/* The containers that run rclone. */}}
 {{- define "metastore.rclone" -}}
 {{- $s3 := .Values.s3 -}}
-image: {{ $s3.image | default "rclone/rclone:1.71" | quote }}
+image: {{ $s3.image | default "rclone/rclone:1.73.3" | quote }}
 env:
   - {name: RCLONE_CONFIG, value: /dev/null}
   - {name: RCLONE_CONFIG_STORE_TYPE, value: s3}

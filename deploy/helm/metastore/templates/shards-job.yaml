@@ -4,7 +4,13 @@
 {{- range $shard := untilStep 1 (include "metastore.shards" $ | int) 1 -}}
 {{- $groups = append $groups (include "metastore.firstPod" (set (omit $) "shard" $shard)) -}}
 {{- end -}}
-{{- $restored := ternary (prepend $groups (include "metastore.firstPod" .)) list (not (empty (.Values.s3).restorePath)) -}}
+{{- $scheme := ternary "rediss" "redis" .Values.tls.enabled -}}
+{{- $restored := list -}}
+{{- if (.Values.s3).restorePath -}}
+{{- range prepend $groups (include "metastore.firstPod" .) -}}
+{{- $restored = append $restored (printf "%s://%s" $scheme .) -}}
+{{- end -}}
+{{- end -}}
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -22,6 +28,6 @@ spec:
       {{- include "metastore.hookPodMetadata" . | nindent 6 }}
     spec:
       {{- $arguments := list (toString .Values.rebalance) (join " " $restored) (join " " $groups) }}
-      {{- $arguments = append $arguments (printf "--url=%s://%s" (ternary "rediss" "redis" .Values.tls.enabled) (include "metastore.firstPod" .)) }}
+      {{- $arguments = append $arguments (printf "--url=%s://%s" $scheme (include "metastore.firstPod" .)) }}
       {{- include "metastore.clientPod" (merge (dict "script" "add-shards" "arguments" $arguments) (omit .)) | nindent 6 }}
 {{- end }}
