@@ -230,16 +230,20 @@ Status EnterCluster(const server::Settings& settings, const Founding& founding,
 Status AdmitJoin(server::Server* server, const std::string& user, const std::string& password) {
   if (!server->knows_users) return Status(Code::kUnavailable);
   const auto users = server->users();
-  const server::UserRef joiner =
-      users->Authenticate(server->limits(), user.empty() ? commands::kDefaultUser : user, password);
+  const server::AuditLog::Actor actor = {user.empty() ? commands::kDefaultUser : user,
+                                         "the peer port"};
+  const server::UserRef joiner = users->Authenticate(server->limits(), actor.user, password);
   if (joiner == nullptr) {
+    server->audit().FailedLogin(actor, users->Find(actor.user) != nullptr);
     return Status::InvalidArgument(
         "the cluster requires authentication: set join-user and join-password, or cluster-secret");
   }
   const std::array<std::string_view, 2> add = {"raft", "add"};
   if (server::MayRun(*joiner, *server->commands().Find(add[0])->FindSubcommand(add[1]), add)) {
+    server->audit().Write("join", actor, "asked to join a node");
     return Status::Ok();
   }
+  server->audit().Denied(actor, "command", "raft|add");
   return Status::InvalidArgument("join-user is not allowed to run RAFT ADD");
 }
 

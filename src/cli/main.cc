@@ -22,6 +22,7 @@
 #include "base/memory.h"
 #include "base/ticker.h"
 #include "base/version.h"
+#include "cli/certificate_watch.h"
 #include "cli/founding.h"
 #include "cli/memory_watch.h"
 #include "cli/own_address.h"
@@ -51,6 +52,7 @@
 #include "script/arena_space.h"
 #include "server/commands/client_scope.h"
 #include "server/commands/cluster_options.h"
+#include "server/commands/tls_options.h"
 #include "server/node/declared_users.h"
 #include "server/node/node_service.h"
 #include "server/node/peer_secrets.h"
@@ -440,21 +442,20 @@ void AnnounceReadiness(const Node& node, const net::IoLoops& loops) {
   NotifyServiceManager("READY=1");
 }
 
-void ReloadCertificates(Node* node) {
-  const std::shared_ptr<const server::Settings> settings = node->config->settings();
-  if (!settings->UsesTls()) return;
-  if (const Status loaded = node->tls.Load(*settings); !loaded.ok()) {
+void ReloadCertificates(server::Server* server) {
+  if (!server->config().settings()->UsesTls()) return;
+  if (const Status loaded = server::ReloadTlsFiles(server); !loaded.ok()) {
     return log::error("the TLS configuration is unchanged: {}", loaded.message());
   }
   log::info("reloaded the TLS files on SIGHUP");
 }
 
-void AwaitStopSignal(Node& node) {
+void AwaitStopSignal(Node& node, server::Server* server) {
   sigset_t signals = node.signals;
   sigaddset(&signals, SIGHUP);
   int signal_number = 0;
   while (sigwait(&signals, &signal_number) == 0 && signal_number == SIGHUP)
-    ReloadCertificates(&node);
+    ReloadCertificates(server);
   log::info("stopping{}", node.removed              ? ": removed from the cluster"
                           : signal_number == SIGINT ? " on SIGINT"
                                                     : " on SIGTERM");
@@ -462,7 +463,7 @@ void AwaitStopSignal(Node& node) {
 }
 
 // Serves clients until a signal arrives, and returns the exit code.
-int Serve(Node* node) {
+int Serve(Node* node, CertificateWatch* certificates) {
   const server::Settings& settings = *node->settings;
   server::Config* const config = node->config.get();
   replica::OwnedReplica* const replica = node->replica.get();
@@ -498,6 +499,13 @@ int Serve(Node* node) {
   replica->peer_calls()->Start(std::bind_front(server::AnswerPeerCall, &server));
   const Ticker budget_watch("budget", std::chrono::seconds(1),
                             [&] { memory_watch.OfferCommandMemory(); });
+  // Reading the files may block, so it has a thread of its own.
+  std::optional<Ticker> certificate_watch;
+  if (settings.UsesTls()) {
+    certificate_watch.emplace("certificates", std::chrono::seconds(1), [&] {
+      certificates->Check(*config->settings(), std::bind_front(server::ReloadTlsFiles, &server));
+    });
+  }
   int64_t logged_expiry_s = 0;
   const Ticker throughput_watch("throughput", std::chrono::seconds(1), [&] {
     const int64_t expiry_s = node->tls.ExpiryTimeS();
@@ -506,11 +514,12 @@ int Serve(Node* node) {
       log::error("{}", server::kCertificateExpired);
     }
     RefreshPeerSecrets(node);
+    server.audit().EverySecond();
     node->commands_per_s = server.Stats().commands_per_s;
     for (const auto& service : services) service->EverySecond();
   });
   AnnounceReadiness(*node, loops);
-  AwaitStopSignal(*node);
+  AwaitStopSignal(*node, &server);
   replica->HandOver();
   loops.Stop(kStopGraceMs);
   for (const auto& service : services) service->Stop();
@@ -537,6 +546,7 @@ int Main(const std::vector<std::string>& flags) {
     std::fprintf(stderr, "metaStore: %s\n", status.message().c_str());
     return cli::kExitBadFlags;
   }
+  CertificateWatch certificates(*node.settings);
   status = node.tls.Load(*node.settings);
   if (!status.ok()) return Fail(status, cli::kExitBadFlags);
   node.signals = BlockStopSignals();
@@ -549,7 +559,7 @@ int Main(const std::vector<std::string>& flags) {
   if (!status.ok()) return Fail(status, cli::kExitBadFlags);
   status = OpenNode(&node, &wait);
   if (wait.interrupted()) return 0;
-  return status.ok() ? Serve(&node) : Fail(status);
+  return status.ok() ? Serve(&node, &certificates) : Fail(status);
 }
 
 // A process may be started without standard streams. The next file or socket would take their

@@ -204,6 +204,7 @@ constexpr CommandSpec kSubcommands[] = {
               "Returns a payload from which FUNCTION RESTORE recreates all libraries."),
     ScriptRow("flush [flush-type(ASYNC|SYNC)]", -2, kChange, FunctionFlush, "7.0.0",
               "O(N) in the functions.", "Unloads every function library.")
+        .With(Trait::kAudited)
         .Tips("request_policy:all_shards response_policy:all_succeeded")
         .Sends(StandbyForm::kLibraries),
     ScriptRow("help", 2, kLoading | kStale, WriteHelp, "7.0.0", "O(1)",

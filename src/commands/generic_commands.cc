@@ -472,16 +472,19 @@ constexpr CommandSpec kTable[] = {
         .Tips("request_policy:all_shards response_policy:agg_sum"),
     Row("flushdb [flush-type(ASYNC@4.0.0|SYNC@6.2.0)]", -1, kWrite, kAclKeyspace | kAclDangerous,
         FlushDb, "server", "1.0.0", kFlushComplexity, "Empties the current database.")
+        .With(Trait::kAudited)
         .With(Trait::kReplacesDatabase, Trait::kChangesAllSlots)
         .Tips("request_policy:all_shards response_policy:all_succeeded")
         .Sends(StandbyForm::kUnchanged),
     Row("flushall [flush-type(ASYNC@4.0.0|SYNC@6.2.0)]", -1, kWrite, kAclKeyspace | kAclDangerous,
         FlushAll, "server", "1.0.0", kFlushComplexity, "Empties every database.")
+        .With(Trait::kAudited)
         .With(Trait::kReplacesDatabase, Trait::kChangesAllSlots)
         .Tips("request_policy:all_shards response_policy:all_succeeded")
         .Sends(StandbyForm::kUnchanged),
     Row("swapdb index1 index2", 3, kWrite | kFast, kAclKeyspace | kAclDangerous, SwapDb, "server",
         "4.0.0", "O(1)", "Exchanges the contents of two databases.")
+        .With(Trait::kAudited)
         .With(Trait::kReplacesDatabase, Trait::kNeedsOneGroup)
         .Sends(StandbyForm::kUnchanged)};
 

@@ -94,6 +94,7 @@ constexpr CommandSpec kSubcommands[] = {
         .Tips("request_policy:all_shards response_policy:agg_logical_and"),
     ScriptRow("flush [flush-type(ASYNC|SYNC)@6.2.0]", -2, kNoscript, ScriptFlush, "2.6.0",
               "O(N) in the scripts known.", "Empties the script cache on all nodes.")
+        .With(Trait::kAudited)
         .With(Trait::kCachesScripts)
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     ScriptRow("help", 2, kLoading | kStale, WriteHelp, "5.0.0", "O(1)",

@@ -28,7 +28,7 @@ class ScriptTrace {
   }
   void Begin(const NamedCommand& command, int db, Args args) {
     if (!active()) return;
-    if (events_->WantsCalls()) events_->Call(db, args);
+    if (events_->WantsCalls(command.spec->Has(Trait::kAudited))) events_->Call(db, args);
     NotifyReads(*command.spec, args, events_);
     began_ns_ = clock_->BootNs();
   }

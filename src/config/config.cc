@@ -55,6 +55,7 @@ Result<std::unique_ptr<Config>> Config::FromFlags(const std::vector<std::string>
   const Environment environment = ReadEnvironment(variables);
   if (flags.config_file.empty()) flags.config_file = environment.config_file;
   Loader loader(flags.dialect);
+  loader.ReadDefaults(environment);
   if (!flags.config_file.empty()) {
     loader.ReadFile(flags.config_file);
     // CONFIG REWRITE must find it whatever the working directory is by then.
@@ -66,6 +67,7 @@ Result<std::unique_ptr<Config>> Config::FromFlags(const std::vector<std::string>
   for (const std::string& error : flags.errors) loader.AddError("", error);
   for (const Directive& flag : flags.directives) loader.ReadFlag(flag);
   loader.Finish();
+  loader.CheckDefaultDirectory(environment);
   loader.CheckTogether();
   loader.ReadNamedFiles();
   RETURN_IF_ERROR(loader.status());

@@ -13,6 +13,7 @@ namespace metastore::server {
 namespace {
 
 constexpr std::string_view kPrefix = "METASTORE_";
+constexpr std::string_view kDefaultPrefix = "METASTORE_DEFAULT_";
 constexpr const char* kFileSuffix = "_FILE";
 
 // Kubernetes sets all but the last for each Service whose name starts with "metastore".
@@ -67,6 +68,13 @@ Result<std::string> ReadValueFile(const OptionSpec& option, const std::string& p
 }
 
 Status ReadVariable(const std::string& name, std::string value, Environment* environment) {
+  if (name.starts_with(kDefaultPrefix)) {
+    const std::string plain = std::string(kPrefix) + name.substr(kDefaultPrefix.size());
+    if (const OptionSpec* option = OptionOf(plain, "")) {
+      environment->defaults.push_back({option, name, std::move(value)});
+      return Status::Ok();
+    }
+  }
   // The whole name goes first: METASTORE_LOG_FILE is the option log-file.
   const OptionSpec* option = OptionOf(name, "");
   const bool names_file = option == nullptr;

@@ -1,5 +1,6 @@
 // Options from the environment: METASTORE_DATA_DIR sets data-dir, and METASTORE_REQUIREPASS_FILE
-// names a file that holds the value of requirepass. Other programs use the prefix too, Kubernetes
+// names a file that holds the value of requirepass. METASTORE_DEFAULT_DATA_DIR sets only the
+// default, which a configuration file overrides. Other programs use the prefix too, Kubernetes
 // among them, so an unknown variable is not an error.
 #pragma once
 
@@ -18,6 +19,7 @@ struct Environment {
   };
   std::string config_file;  // METASTORE_CONFIG
   std::vector<Value> values;
+  std::vector<Value> defaults;
   std::vector<std::string> unknown;  // names that deserve a warning
   std::vector<std::string> errors;   // these never quote a value
 };

@@ -137,6 +137,29 @@ void Loader::ReadText(std::string_view text, const std::string& path, bool on_di
   open_files_.pop_back();
 }
 
+void Loader::ReadDefaults(const Environment& environment) {
+  for (const Environment::Value& value : environment.defaults) {
+    const Status set = SetValue(*value.option, value.text, &loaded_.settings);
+    if (!set.ok()) AddError(value.variable, set.message());
+  }
+}
+
+// A node that starts empty beside its data would look as if it had lost that.
+void Loader::CheckDefaultDirectory(const Environment& environment) {
+  for (const Environment::Value& value : environment.defaults) {
+    const auto given = loaded_.given.find(value.option);
+    if (value.option->name != "data-dir" || given == loaded_.given.end() || !given->second)
+      continue;
+    std::error_code error;
+    const bool has_data = !fs::is_empty(value.text, error) && !error;
+    if (!has_data || fs::equivalent(value.text, loaded_.settings.data_dir, error)) continue;
+    AddError(places_[value.option->name],
+             fmt::format("the default data directory {0} is in use; move or delete it, or set "
+                         "METASTORE_DATA_DIR={0}",
+                         value.text));
+  }
+}
+
 void Loader::ReadVariables(const Environment& environment) {
   for (const std::string& error : environment.errors) AddError("", error);
   for (const Environment::Value& value : environment.values) {

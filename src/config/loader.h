@@ -49,6 +49,9 @@ class Loader {
   // Refuses `include` unless `on_disk` says that `path` is the text's place in the file system.
   void ReadText(std::string_view text, const std::string& path, bool on_disk);
   void ReadVariables(const Environment& environment);
+  // These two go before and after the file.
+  void ReadDefaults(const Environment& environment);
+  void CheckDefaultDirectory(const Environment& environment);
   void ReadFlag(const Directive& flag);
   // `place` is "file:line", a variable or a flag, or empty.
   void AddError(const std::string& place, const std::string& message);

@@ -91,6 +91,9 @@ constexpr OptionSpec kOptions[] = {
     {"tls-auth-clients", kChoice, &Settings::tls_auth_clients, "yes", OneOf("no yes optional"),
      kAtRunTime,
      "Whether clients must present a certificate; optional verifies one only if presented."},
+    {"tls-auth-clients-user", kChoice, &Settings::tls_auth_clients_user, "off", OneOf("off CN URI"),
+     kAtRunTime,
+     "The field of a client's certificate that names the user as which it is logged in."},
     {"tls-protocols", kText, &Settings::tls_protocols, "", kAny, kAtRunTime,
      "Allowed versions, in quotes, from TLSv1, TLSv1.1, TLSv1.2, TLSv1.3; empty means the last "
      "two."},

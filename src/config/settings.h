@@ -83,6 +83,7 @@ struct Settings : engine::ClusterSettings {
   std::string tls_ca_cert_file;
   std::string tls_ca_cert_dir;
   std::string tls_auth_clients;
+  std::string tls_auth_clients_user;
   std::string tls_protocols;
   std::string tls_ciphers;
   std::string tls_ciphersuites;

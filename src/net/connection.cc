@@ -185,6 +185,7 @@ void Connection::ShakeHands() {
   SetReading(state == TlsStream::Handshake::kWantsRead);
   SetWriting(state == TlsStream::Handshake::kWantsWrite);
   if (state != TlsStream::Handshake::kDone) return;
+  session_->certified_names = loop_->CertifiedNames(*tls_);
   AssignEvents(&OnReadable, &OnWritable);
   Start();
 }

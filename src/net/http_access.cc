@@ -49,22 +49,25 @@ HttpAccess Refuse(int status, std::string_view why) {
 }
 
 HttpAccess Authenticate(const server::Users& users, const server::Limits& limits,
-                        std::string_view header) {
+                        const HttpPeer& peer, std::string_view header) {
   constexpr std::string_view kScheme = "basic ";
   HttpAccess access;
   access.is_anonymous = !EqualsIgnoreCase(header.substr(0, kScheme.size()), kScheme);
   if (access.is_anonymous) {
-    if (users.AreOpen(limits)) access.user = users.Default();
+    access.user = users.FindCertified(peer.certified_names);
+    access.is_certified = access.user != nullptr;
+    access.is_anonymous = !access.is_certified;
+    if (access.is_anonymous && users.AreOpen(limits)) access.user = users.Default();
   } else {
     const std::string decoded = DecodeBase64(TrimBlanks(header.substr(kScheme.size())));
     const std::string_view pair = decoded;
     if (const size_t colon = pair.find(':'); colon != std::string_view::npos) {
-      const std::string_view name = colon == 0 ? commands::kDefaultUser : pair.substr(0, colon);
+      access.claimed_user = colon == 0 ? commands::kDefaultUser : pair.substr(0, colon);
       access.password = pair.substr(colon + 1);
-      access.user = users.Authenticate(limits, name, access.password);
+      access.user = users.Authenticate(limits, access.claimed_user, access.password);
     }
   }
-  if (access.user == nullptr) return Refuse(401, "this needs the password");
+  if (access.user == nullptr) access.refusal = HttpResponse::Text(401, "this needs the password");
   return access;
 }
 
@@ -72,7 +75,7 @@ HttpAccess Authenticate(const server::Users& users, const server::Limits& limits
 
 HttpResponse ForeignOriginRefusal() { return HttpResponse::Text(403, kForeignOriginError); }
 
-HttpAccess CheckAccess(server::Server& server, HttpPeer peer, const HttpRequest& request) {
+HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpRequest& request) {
   const auto settings = server.config().settings();
   const HttpTarget target = SplitTarget(request.target);
   // An orchestrator connects from another host, by IP address and without credentials.
@@ -104,9 +107,15 @@ HttpAccess CheckAccess(server::Server& server, HttpPeer peer, const HttpRequest&
   }
   if (target.route() == kHealthRoute) return {};
   HttpAccess access =
-      Authenticate(*server.users(), server.limits(), request.authorization.value_or(""));
+      Authenticate(*server.users(), server.limits(), peer, request.authorization.value_or(""));
   access.has_foreign_origin = foreign;
   return access;
+}
+
+void AuditRefusal(server::Server& server, const HttpPeer& peer, const HttpAccess& access) {
+  if (access.claimed_user.empty()) return;
+  server.audit().FailedLogin({access.claimed_user, peer.address},
+                             server.users()->Find(access.claimed_user) != nullptr);
 }
 
 std::optional<HttpResponse> CheckPermission(const commands::User& user,

@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "net/http_parser.h"
 #include "net/http_response.h"
@@ -16,12 +17,16 @@ struct HttpPeer {
   bool is_local = false;
   bool uses_tls = false;
   bool lacks_certificate = false;  // although tls-auth-clients requires one
+  std::string address = {};
+  std::vector<std::string> certified_names = {};
 };
 
 struct HttpAccess {
   std::optional<HttpResponse> refusal;
   server::UserRef user;  // null with a refusal, and for /-/health and the probes
   bool is_anonymous = false;
+  bool is_certified = false;  // the client's certificate has logged it in
+  std::string claimed_user;   // of Basic credentials, right or wrong
   std::string password;
   // Such a request may write a key, but not change the membership.
   bool has_foreign_origin = false;
@@ -30,8 +35,12 @@ struct HttpAccess {
 HttpResponse ForeignOriginRefusal();
 
 // Checks the certificate, Host, Origin, protected mode and Basic credentials against the users that
-// this node has applied. A request without credentials runs as `default`.
-HttpAccess CheckAccess(server::Server& server, HttpPeer peer, const HttpRequest& request);
+// this node has applied. A request without credentials runs as its certificate's user, or as
+// `default`.
+HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpRequest& request);
+
+// For a refusal that is sent. Access may be checked several times before that.
+void AuditRefusal(server::Server& server, const HttpPeer& peer, const HttpAccess& access);
 
 // A 403 unless the user may run this command.
 std::optional<HttpResponse> CheckPermission(const commands::User& user,

@@ -26,7 +26,7 @@ class HttpCaller {
   virtual ~HttpCaller() = default;
 
   virtual uint64_t id() const = 0;
-  virtual HttpPeer peer() const = 0;
+  virtual const HttpPeer& peer() const = 0;
   virtual const HttpRequest& request() const = 0;
   virtual std::string_view body() const = 0;
   // Null for a client of this node.

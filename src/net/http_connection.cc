@@ -35,14 +35,11 @@ std::string WrongPortError(const server::Server& server, bool uses_tls) {
 }
 
 // Runs no commands. Its kind makes the registry count it as a client.
-std::unique_ptr<server::Session> NewWatchClient(server::Server& server, int fd) {
+std::unique_ptr<server::Session> NewWatchClient(server::Server& server, int fd,
+                                                const HttpPeer& peer) {
   auto client = std::make_unique<server::Session>(
       server.clients().NextId(), server::SessionKind::kResp, server.clock().WallMs());
-  sockaddr_storage address = {};
-  socklen_t size = sizeof address;
-  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&address), &size) == 0) {
-    client->peer_address = AddressText(address);
-  }
+  client->peer_address = peer.address;
   client->fd = fd;
   client->name = "http-watch";
   return client;
@@ -57,7 +54,7 @@ HttpConnection::HttpConnection(IoLoop* loop, HttpServer* http, uint64_t id, int 
       id_(id),
       fd_(fd),
       tls_(std::move(tls)),
-      peer_(peer),
+      peer_(std::move(peer)),
       state_(tls_ == nullptr ? State::kReceiving : State::kHandshake),
       progress_ms_(http->NowMs()) {
   event_assign(&read_event_, loop->base(), fd, EV_READ | EV_PERSIST, &OnEvent, this);
@@ -86,6 +83,7 @@ void HttpConnection::ShakeHands() {
   if (result == TlsStream::Handshake::kDone) {
     state_ = State::kReceiving;
     peer_.lacks_certificate = tls_->LacksRequiredCertificate();
+    peer_.certified_names = loop_->CertifiedNames(*tls_);
     progress_ms_ = http_->NowMs();
   }
   SetReading(result != TlsStream::Handshake::kWantsWrite);
@@ -149,6 +147,7 @@ size_t HttpConnection::Parse(std::string_view bytes) {
         return bytes.size();
       case HttpParser::Event::kHead:
         loop_->stats().http_requests.Add(1);
+        head_ns_ = loop_->server().clock().BootNs();
         if (request().has_body) Admit();
         break;
       case HttpParser::Event::kBody:
@@ -174,7 +173,10 @@ void HttpConnection::Admit() {
   const bool users_may_change = !is_status && loop_->dispatcher().AwaitsUsers();
   HttpAccess access = CheckAccess(loop_->server(), peer_, request());
   if (access.refusal) {
-    if (!users_may_change || peer_.lacks_certificate) return Refuse(std::move(*access.refusal));
+    if (!users_may_change || peer_.lacks_certificate) {
+      AuditRefusal(loop_->server(), peer_, access);
+      return Refuse(std::move(*access.refusal));
+    }
     state_ = State::kAdmitting;
     return Schedule();
   }
@@ -231,7 +233,16 @@ void HttpConnection::FollowExchange() {
   if (exchange_->needs_advance()) Schedule();
 }
 
+void HttpConnection::CountResponse(int status) {
+  loop_->stats().CountHttpResponse(status);
+  const int64_t head_ns = std::exchange(head_ns_, 0);
+  if (head_ns == 0) return;
+  const int64_t elapsed_ns = loop_->server().clock().BootNs() - head_ns;
+  loop_->stats().http_latency.Record(static_cast<uint64_t>(elapsed_ns / 1000));
+}
+
 void HttpConnection::BeginEvents(HttpResponse head, WatchRequest watch) {
+  CountResponse(head.status);
   exchange_.reset();
   state_ = State::kWatching;
   keep_alive_ = false;
@@ -239,7 +250,7 @@ void HttpConnection::BeginEvents(HttpResponse head, WatchRequest watch) {
   if (!request().is_http_1_0) head.AddHeader("Transfer-Encoding", "chunked");
   head.AppendHead(loop_->server().clock().WallMs(), &out_head_);
   SetReading(true);
-  http_->AddWatcher(id_, this, std::move(watch), NewWatchClient(loop_->server(), fd_));
+  http_->AddWatcher(id_, this, std::move(watch), NewWatchClient(loop_->server(), fd_, peer_));
 }
 
 void HttpConnection::AppendChunk(std::string_view bytes) {
@@ -270,6 +281,7 @@ server::UserRef HttpConnection::Authorize(const WatchRequest& watch) {
 }
 
 void HttpConnection::Respond(HttpResponse response) {
+  CountResponse(response.status);
   exchange_.reset();
   DropBody();
   state_ = State::kSending;

@@ -49,7 +49,7 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   void Close();
 
   uint64_t id() const override { return id_; }
-  HttpPeer peer() const override { return peer_; }
+  const HttpPeer& peer() const override { return peer_; }
   const HttpRequest& request() const override { return parser_.request(); }
   std::string_view body() const override { return body_.empty() ? "" : body_.view(); }
   size_t unsent() const { return unsent_; }
@@ -88,6 +88,7 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   // Responds without reading the rest of the request.
   void Refuse(HttpResponse response);
   void FollowExchange();
+  void CountResponse(int status);
   void BeginEvents(HttpResponse head, WatchRequest watch);
   void AppendChunk(std::string_view bytes);
   void Flush();
@@ -116,6 +117,7 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   server::OutputBuffer backlog_;  // follows input_
   bool input_ended_ = false;      // behind backlog_
   HttpParser parser_;
+  int64_t head_ns_ = 0;  // when the request's head was complete; 0 before that
   InputBuffer body_;
   bool keeps_body_ = false;
   bool owes_continue_ = false;

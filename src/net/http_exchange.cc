@@ -104,7 +104,10 @@ void HttpExchange::Route() {
   // The users may have changed since the head was checked.
   users_were_known_ = dispatcher.KnowsUsers();
   access_ = Access();
-  if (access_.refusal) return Finish(*access_.refusal);
+  if (access_.refusal) {
+    AuditRefusal(loop_->server(), caller_->peer(), access_);
+    return Finish(*access_.refusal);
+  }
   if (target.is_status()) return RouteStatus(route);
   if (route.starts_with(kMembersPrefix)) return RouteMember(route.substr(kMembersPrefix.size()));
   if (target.is_keys_api()) return RouteKeysApi(route.substr(kKeysRoute.size()), target.query());
@@ -134,8 +137,10 @@ void HttpExchange::RouteStatus(std::string_view route) {
   if (!request_.is_read()) return Finish(HttpResponse::MethodNotAllowed("GET, HEAD"));
   if (route == kLiveRoute) return Finish(200, "live");
   if (route == kMayStopRoute) {
-    if (replica::MayStop(loop_->server().replica().Info())) return Finish(200, "may stop");
-    return Finish(503, "wait: another member is down or catching up");
+    const std::string reason = replica::ReasonToWait(loop_->server().replica().Info());
+    http_->ReportWait(reason);
+    if (reason.empty()) return Finish(200, "may stop");
+    return Finish(503, "wait: another member is down or catching up: " + reason);
   }
   if (route.starts_with(kStatusRoute)) {
     if (!Require({"info"})) return;
@@ -279,6 +284,9 @@ void HttpExchange::ChangeMembership() {
   } else {
     change.remove.push_back(member_);
   }
+  loop_->server().audit().Write(
+      "HTTP member", {access_.user->name(), caller_->peer().address},
+      fmt::format("asked over HTTP to {} node {}", adds ? "add" : "remove", member_));
   step_ = Step::kChangeMembership;
   auto answer = [loop = loop_, id = caller_->id()](const replica::ChangeResult& result) {
     loop->Post([loop, id, status = result.status] {
@@ -346,6 +354,7 @@ void HttpExchange::OpenSession() {
       loop_->server().clients().NextId(), server::SessionKind::kHttp, loop_->dispatcher().now_ms());
   session_->set_owner(caller_);
   session_->user = access_.user;
+  session_->peer_address = caller_->peer().address;
   session_->max_staleness = max_staleness_;
   if (users_were_known_ || step_ == Step::kProbe) return;
   session_->came_early = access_.is_anonymous;
@@ -572,6 +581,10 @@ void HttpExchange::FinishWithError(std::string_view reply) {
 
 bool HttpExchange::Require(std::initializer_list<std::string_view> command) {
   response_ = CheckPermission(*access_.user, command);
+  if (response_) {
+    loop_->server().audit().Denied({access_.user->name(), caller_->peer().address}, "command",
+                                   *command.begin());
+  }
   return !response_;
 }
 

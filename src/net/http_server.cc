@@ -59,12 +59,21 @@ void HttpServer::OnAccept(evconnlistener*, evutil_socket_t fd, sockaddr* address
   auto* http = static_cast<HttpServer*>(self);
   sockaddr_storage from = {};
   std::memcpy(&from, address, static_cast<size_t>(size));
-  const HttpPeer peer = {server::IsLoopbackClient(AddressText(from)), http->tls_ != nullptr};
+  HttpPeer peer = {.uses_tls = http->tls_ != nullptr, .address = AddressText(from)};
+  peer.is_local = server::IsLoopbackClient(peer.address);
   const uint64_t id = http->next_id_++;
   http->connections_[id] = std::make_unique<HttpConnection>(
       http->loop_, http, id, fd, peer.uses_tls ? http->tls_->AcceptHttpClient(fd) : nullptr, peer);
   http->loop_->stats().connections_received.Add(1);
   http->UpdateAccepting();
+}
+
+void HttpServer::ReportWait(const std::string& reason) {
+  constexpr int64_t kRepeatMs = 60'000;
+  const bool is_new = std::exchange(wait_reason_, reason) != reason;
+  if (reason.empty() || (!is_new && NowMs() - wait_reported_ms_ < kRepeatMs)) return;
+  wait_reported_ms_ = NowMs();
+  log::info("a planned stop of this node has to wait: {}", reason);
 }
 
 void HttpServer::OnAcceptError(evconnlistener*, void* self) {

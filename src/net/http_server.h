@@ -75,6 +75,9 @@ class HttpServer {
   bool stopping() const { return stopping_; }
   int64_t NowMs() const;  // monotonic
 
+  // Logs why /-/may-stop says no: when the reason changes, and once a minute.
+  void ReportWait(const std::string& reason);
+
  private:
   static void OnAccept(evconnlistener*, evutil_socket_t fd, sockaddr* address, int size,
                        void* self);
@@ -107,6 +110,8 @@ class HttpServer {
   int64_t get_served_ms_ = 0;
   // Last, because their exchanges use the members above.
   std::vector<std::unique_ptr<HttpExtension>> extensions_;
+  std::string wait_reason_;
+  int64_t wait_reported_ms_ = 0;
 };
 
 }  // namespace metastore::net

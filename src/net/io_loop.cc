@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "config/config.h"
 #include "engine/reads/disk_wait.h"
 #include "net/connection.h"
 #include "net/event_base.h"
@@ -46,6 +47,10 @@ class HandOverOnMiss final : private engine::DiskWait {
 };
 
 }  // namespace
+
+std::vector<std::string> IoLoop::CertifiedNames(const TlsStream& stream) {
+  return stream.CertifiedNames(server().config().settings()->tls_auth_clients_user);
+}
 
 IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials* tls,
                UnreadReplies* unread, InputTurns* input_turns)

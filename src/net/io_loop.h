@@ -87,6 +87,8 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   std::vector<std::string_view>& args() { return args_; }
   // Whether this turn has time for one more step of a handshake.
   bool TakeHandshake() { return handshakes_++ < kMaxHandshakesPerTurn; }
+  // The users that the certificate may log in, by tls-auth-clients-user.
+  std::vector<std::string> CertifiedNames(const TlsStream& stream);
 
   void AddStalled(Connection* connection);
   // The connection is deleted at the end of the turn.

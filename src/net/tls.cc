@@ -153,6 +153,33 @@ TlsStream::Handshake TlsStream::ShakeHands() {
   return Handshake::kFailed;
 }
 
+std::vector<std::string> TlsStream::CertifiedNames(std::string_view field) const {
+  std::vector<std::string> names;
+  const X509* const certificate = SSL_get0_peer_certificate(ssl_.get());
+  if (certificate == nullptr || SSL_get_verify_result(ssl_.get()) != X509_V_OK) return names;
+  const auto add = [&names](const ASN1_STRING* value) {
+    unsigned char* text = nullptr;
+    const int size = ASN1_STRING_to_UTF8(&text, value);
+    if (size > 0) names.emplace_back(text, text + size);
+    OPENSSL_free(text);
+  };
+  if (field == "CN") {
+    const X509_NAME* const subject = X509_get_subject_name(certificate);
+    const int at = X509_NAME_get_index_by_NID(subject, NID_commonName, -1);
+    if (at >= 0) add(X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, at)));
+  } else if (field == "URI") {
+    auto* const others = static_cast<GENERAL_NAMES*>(
+        X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr));
+    for (int i = 0; i < sk_GENERAL_NAME_num(others); ++i) {
+      const GENERAL_NAME* const other = sk_GENERAL_NAME_value(others, i);
+      if (other->type == GEN_URI) add(other->d.uniformResourceIdentifier);
+    }
+    GENERAL_NAMES_free(others);
+  }
+  ERR_clear_error();
+  return names;
+}
+
 bool TlsStream::LacksRequiredCertificate() const {
   return requires_certificate_ && SSL_get0_peer_certificate(ssl_.get()) == nullptr;
 }

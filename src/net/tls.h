@@ -14,6 +14,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/mutex.h"
 #include "base/status.h"
@@ -59,6 +60,10 @@ class TlsStream {
 
   // After the handshake of a stream from AcceptHttpClient.
   bool LacksRequiredCertificate() const;
+
+  // After the handshake: the values of this field of a verified certificate, as
+  // tls-auth-clients-user names it.
+  std::vector<std::string> CertifiedNames(std::string_view field) const;
 
   // `room` is at least kLeastRoom.
   ssize_t Receive(char* to, size_t room);

@@ -2,30 +2,38 @@
 #pragma once
 
 #include <cstddef>
+#include <string>
 
 #include "replica/replica.h"
 
 namespace metastore::replica {
 
-// False while another voter or a new member is down or catching up. A learner may always stop, and
-// so may a node that reaches no majority, because it has no quorum to preserve.
-inline bool MayStop(const ReplicaInfo& info) {
-  if (info.learner) return true;
+// Names the other voters and new members that are down or catching up; empty if the node may stop.
+// A learner always may, and so may a node that reaches no majority, because it has no quorum to
+// preserve.
+inline std::string ReasonToWait(const ReplicaInfo& info) {
   size_t voters = 1;
   size_t linked = 1;
-  bool is_whole = !info.joint;
+  std::string reason = info.joint ? "the membership is changing" : "";
   for (const PeerInfo& peer : info.peers) {
+    const char* state = nullptr;
     if (peer.learner) {
-      is_whole = is_whole && !peer.promote;
-      continue;
+      if (peer.promote) state = "is joining";
+    } else {
+      ++voters;
+      // A leader of an earlier release reports only whom the topology lists as down.
+      const TopologyNode* listed = FindNode(info.cluster->topology, peer.id);
+      if (peer.behind || (listed != nullptr && listed->down)) state = "is down or catching up";
+      if (peer.linked_since_ms == 0) state = "is not connected";
+      if (peer.linked_since_ms != 0) ++linked;
     }
-    ++voters;
-    if (peer.linked_since_ms != 0) ++linked;
-    // A leader of an earlier release reports only whom the topology lists as down.
-    const TopologyNode* listed = FindNode(info.cluster->topology, peer.id);
-    is_whole = is_whole && !peer.behind && (listed == nullptr || !listed->down);
+    if (state == nullptr) continue;
+    if (!reason.empty()) reason += ", ";
+    reason += "node " + std::to_string(peer.id) + " (" + peer.address + ") " + state;
   }
-  return (is_whole && linked == voters) || 2 * linked <= voters;
+  return info.learner || 2 * linked <= voters ? "" : reason;
 }
+
+inline bool MayStop(const ReplicaInfo& info) { return ReasonToWait(info).empty(); }
 
 }  // namespace metastore::replica

@@ -69,7 +69,7 @@ TEST_F(LoaderTest, ARedisFileOpensNothingThatRedisKeepsClosed) {
   EXPECT_EQ(Get("tls-cluster"), "yes");
   for (const char* line :
        {"rename-command FLUSHALL \"\"", "replicaof a 1", "slaveof a 1", "loadmodule auth.so",
-        "min-replicas-to-write 1", "tls-auth-clients-user CN", "unixsocketgroup wheel",
+        "min-replicas-to-write 1", "tls-auth-clients-user OU", "unixsocketgroup wheel",
         "sentinel monitor a b 1 2", "requirpass x", "port 0", "user default\u00a0off",
         "cluster-secret = x"}) {
     EXPECT_TRUE(LoadRedis(line).starts_with("f:1: ")) << line;

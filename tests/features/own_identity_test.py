@@ -150,6 +150,7 @@ class PreStopTest(StartingCase):
         until(lambda: all(map(self.may_stop, others)))
         self.servers.kill(down)
         until(lambda: not any(map(self.may_stop, others)))
+        until(lambda: "has to wait: node 1 (" in others[0].log_tail())
         hook = self.hook(others[0])
         self.assertIn("+ sleep 1\n", hook.stderr)
         self.assertEqual(self.hook(down).wait(60), 0)

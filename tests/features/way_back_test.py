@@ -7,7 +7,7 @@ import shutil
 import signal
 import unittest
 
-from live_import_test import (LIBRARY, NAMES, REDIS_8, SEED, VALKEY, compare, info, page, pipeline,
+from live_import_test import (LIBRARY, NAMES, REDIS_8, SEED, VALKEY, info, page, pipeline,
                               progress, run, script, tool)
 from migrate_support import MigrationCase, dictionary, refuses_writes, url
 from servers import HOST, end_on_signals
@@ -89,7 +89,8 @@ class OverwriteTest(WayBackCase):
         self.assertEqual(script(live, f"EXISTS {' '.join(ORDERS)};SET k 1"), [len(ORDERS), b"OK"])
 
     def test_a_drained_queue_does_not_pass_for_the_data_of_the_cutover(self):
-        live = self.revive_fence(before=[("RPUSH", "jobs", "pay")], after=[("DEL", "jobs", *ORDERS)])
+        live = self.revive_fence(before=[("RPUSH", "jobs", "pay")],
+                                 after=[("DEL", "jobs", *ORDERS)])
         self.assertIn("Nothing was copied", self.migrate(live, "--rollback"))
         self.assertEqual(run(live, "KEYS", "*"), [b"balance"])
 

@@ -1,10 +1,14 @@
 #include "cli/subcommands/server_flags.h"
 
+#include <unistd.h>
+
+#include <array>
 #include <cstdlib>
 #include <fstream>
 
 #include "base/parse.h"
 #include "config/config.h"
+#include "config/environment.h"
 #include "config/settings.h"
 #include "machine/membership_change.h"
 
@@ -16,6 +20,21 @@ constexpr uint16_t kHttpPort = 12380;
 constexpr int64_t kHttpTimeoutMs = 10'000;
 
 constexpr char kInstalledConfig[] = "/etc/metastore/metastore.conf";
+
+// The name by which the peers know the node, which is in its certificate. Empty if unknown.
+std::string OwnHost(const server::Settings& node) {
+  std::array<char, 256> own = {};
+  ::gethostname(own.data(), own.size() - 1);
+  std::string found;
+  for (size_t i = 0; i < node.cluster.size(); ++i) {
+    std::string host;
+    uint16_t port = 0;
+    if (!replica::SplitUrl(node.cluster[i], &host, &port)) continue;
+    if (!node.id_is_set && (host + ".").starts_with(std::string(own.data()) + ".")) return host;
+    if (i + 1 == static_cast<size_t>(node.id)) found = host;
+  }
+  return found;
+}
 
 }  // namespace
 
@@ -84,28 +103,31 @@ Result<client::Endpoint> ServerFlags::ResolveOrLocal(bool accepts_expired) const
   if (!endpoint.ok()) return endpoint;
   endpoint->tls.accepts_expired = accepts_expired;
   if (is_given_ || !url.empty()) return endpoint;
-  const char* const named = std::getenv("METASTORE_CONFIG");
+  const std::vector<std::string> variables = server::ProcessVariables();
+  std::vector<std::string> flags;
+  if (server::ReadEnvironment(variables).config_file.empty() &&
+      ::access(kInstalledConfig, R_OK) == 0) {
+    flags = {"--config", kInstalledConfig};
+  }
   std::string text;
-  const auto config =
-      server::Config::FromFlags({"--config", named ? named : kInstalledConfig}, &text);
+  const auto config = server::Config::FromFlags(flags, &text, variables);
   if (!config.ok()) return endpoint;
   const server::Settings& node = *(*config)->settings();
   const bool is_http = protocol_ == client::Protocol::kHttp;
-  const auto index = static_cast<size_t>(node.id - 1);
-  uint16_t peer_port = 0;
-  // The certificate has the name by which the peers know the node.
-  if (!(is_http ? node.tls_http : node.tls_port != 0) || index >= node.cluster.size() ||
-      !replica::SplitUrl(node.cluster[index], &endpoint->host, &peer_port)) {
-    return endpoint;
-  }
-  endpoint->port = static_cast<uint16_t>(is_http ? node.http_port : node.tls_port);
+  const bool uses_tls = is_http ? node.tls_http : node.tls_port != 0;
+  const std::string host = uses_tls ? OwnHost(node) : endpoint->host;
+  const int64_t port = is_http ? node.http_port : uses_tls ? node.tls_port : node.redis_port;
+  if (host.empty() || port <= 0 || (!uses_tls && node.requirepass.empty())) return endpoint;
+  endpoint->host = host;
+  endpoint->port = static_cast<uint16_t>(port);
+  if (endpoint->password.empty()) endpoint->password = node.requirepass;
+  if (!uses_tls) return endpoint;
   endpoint->uses_tls = true;
   endpoint->tls.ca_file = node.tls_ca_cert_file;
   if (node.tls_auth_clients == "yes") {
     endpoint->tls.certificate_file = node.tls_cert_file;
     endpoint->tls.key_file = node.tls_key_file;
   }
-  if (endpoint->password.empty()) endpoint->password = node.requirepass;
   return endpoint;
 }
 

@@ -20,8 +20,8 @@ class ServerFlags {
   // After CommandLine::Parse. Resolve also reads the password file and REDISCLI_AUTH.
   bool IsGiven() const { return is_given_; }
   Result<client::Endpoint> Resolve() const;
-  // Without any flag it names the TLS port of this machine's node, if that has one and its
-  // configuration file can be read.
+  // Without any flag it names this machine's node, with the TLS files and the password that the
+  // variables or the configuration file give that node.
   Result<client::Endpoint> ResolveOrLocal(bool accepts_expired = false) const;
 
   std::string url;  // public, so that an operand can set it too

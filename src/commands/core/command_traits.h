@@ -60,6 +60,8 @@ enum class Trait : uint8_t {
   kLinksShards,      // shards send it to each other
   kNamesLock,        // its first key is the name of a lock
 
+  kAudited,  // the log says who has sent it (server/node/audit_log.h)
+
   kCount,
 };
 

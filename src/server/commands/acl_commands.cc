@@ -384,6 +384,7 @@ constexpr CommandSpec kSubcommands[] = {
               "Lists the ACL category names, or the commands that one category contains."),
     Change("deluser username...", AclDelUser, "O(1) for each user given.",
            "Removes the given users and disconnects their clients.")
+        .With(commands::Trait::kAudited)
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     LocalSpec("dryrun username command [arg...]", -4, kOthers, 0, AclDryRun, "server", "7.0.0",
               "O(1).", "Checks a user's permissions for a command without running it."),
@@ -397,6 +398,7 @@ constexpr CommandSpec kSubcommands[] = {
               "Lists every user with its rules, as lines of an aclfile."),
     LocalSpec("load", 2, kOthers, 0, AclLoad, "server", "6.0.0", kPerUser,
               "Replaces the cluster's users with those of this node's aclfile.")
+        .With(commands::Trait::kAudited)
         .With(commands::Trait::kNeedsUsers),
     LocalSpec("log [operation(count:integer|RESET)]", -2, kOthers, 0, AclLogCommand, "server",
               "6.0.0", "O(N) in the entries returned.",
@@ -406,7 +408,8 @@ constexpr CommandSpec kSubcommands[] = {
         .With(commands::Trait::kNeedsUsers)
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     Sealed(Change("setuser username [rule...]", AclSetUser, "O(N) in the rules given.",
-                  "Applies rules to a user, creating the user if needed."))
+                  "Applies rules to a user, creating the user if needed.")
+               .With(commands::Trait::kAudited))
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     LocalSpec("users", 2, kOthers, 0, AclUsers, "server", "6.0.0", kPerUser,
               "Lists the names of all users."),

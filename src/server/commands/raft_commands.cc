@@ -161,21 +161,26 @@ constexpr CommandSpec kRaftSubcommands[] = {
     LocalSpec(
         "add id:integer url [LEARNER]", -4, kAdministers, kDangerous, RaftAdd, "server", "0.1.0",
         "O(1)",
-        "Adds a node as a learner. Without LEARNER, it becomes a voter once it has caught up."),
+        "Adds a node as a learner. Without LEARNER, it becomes a voter once it has caught up.")
+        .With(commands::Trait::kAudited),
     HelpSpec("server", "0.1.0", kAclSlow),
     LocalSpec("members", 2, kAdmin | kAnyTime, kDangerous, RaftMembers, "server", "0.1.0", "O(N)",
               "Returns the members of the cluster."),
     LocalSpec("promote id:integer", 3, kAdministers, kDangerous, RaftPromote, "server", "0.1.0",
-              "O(1)", "Promotes a learner to a voter once it has caught up."),
+              "O(1)", "Promotes a learner to a voter once it has caught up.")
+        .With(commands::Trait::kAudited),
     LocalSpec("reconfigure change(ADD (id:integer url [LEARNER])|REMOVE id:integer)...", -4,
               kAdministers, kDangerous, RaftReconfigure, "server", "0.1.0", "O(N)",
-              "Adds and removes several nodes in one membership change."),
+              "Adds and removes several nodes in one membership change.")
+        .With(commands::Trait::kAudited),
     LocalSpec("remove id:integer...", -3, kAdministers, kDangerous, RaftRemove, "server", "0.1.0",
-              "O(N)", "Removes nodes from the cluster; the removed nodes exit."),
+              "O(N)", "Removes nodes from the cluster; the removed nodes exit.")
+        .With(commands::Trait::kAudited),
     LocalSpec("status", 2, kAdmin | kAnyTime, kDangerous, RaftStatus, "server", "0.1.0", "O(N)",
               "Returns the status of this node and its peers."),
     LocalSpec("transfer [id:integer]", -2, kAdministers, kDangerous, RaftTransfer, "server",
-              "0.1.0", "O(1)", "Transfers leadership to the given node, or to the best candidate."),
+              "0.1.0", "O(1)", "Transfers leadership to the given node, or to the best candidate.")
+        .With(commands::Trait::kAudited),
 };
 
 constexpr CommandSpec kSpecs[] = {

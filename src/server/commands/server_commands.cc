@@ -560,11 +560,12 @@ constexpr CommandSpec kConfigSubcommands[] = {
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     LocalSpec("rewrite", 2, kAdminFlags, 0, ConfigRewrite, kGroup, "2.8.0", "O(1)",
               "Saves the current option values in this node's configuration file.")
+        .With(commands::Trait::kAudited)
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     LocalSpec("set data(parameter value)...", -4, kAdminFlags, 0, ConfigSet, kGroup, "2.0.0",
               "O(N) in the options given.",
               "Changes options on this node or, for cluster-wide and propagated ones, on all.")
-        .With(Trait::kSetsOptions)
+        .With(Trait::kSetsOptions, Trait::kAudited)
         .Redacts(IsSecretOption)
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
 };
@@ -628,11 +629,13 @@ constexpr CommandSpec kTable[] = {
     LocalSpec("shutdown [save-selector(NOSAVE|SAVE)] [NOW@7.0.0] [FORCE@7.0.0] [ABORT@7.0.0] "
               "[SAFE] [FAILOVER]",
               -1, kAdminFlags | kNoMulti | kAllowBusy, 0, Shutdown, kGroup, "1.0.0", "O(1)",
-              "Transfers leadership and stops this node."),
+              "Transfers leadership and stops this node.")
+        .With(commands::Trait::kAudited),
     DebugSpec().With(Trait::kDebugs).InScripts(ScriptDebugReply, engine::kCurrentRedis),
     LocalSpec("failover [TO target(host port:integer [FORCE])] [ABORT] [TIMEOUT milliseconds]", -1,
               kAdmin | kNoscript | kStale, 0, Failover, kGroup, "6.2.0", "O(1)",
               "Transfers leadership once the target has caught up.")
+        .With(commands::Trait::kAudited)
         .Since(engine::kCurrentRedis)
         .With(Trait::kMovesLeader),
     ContainerSpec("memory", kGroup, "4.0.0", "Reports memory use.", kMemorySubcommands),

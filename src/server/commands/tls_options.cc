@@ -15,6 +15,9 @@
 namespace metastore::server {
 namespace {
 
+// All who load the files take turns, so that the credentials always match the options.
+Mutex turn;
+
 bool IsTlsOption(std::string_view name) { return EqualsIgnoreCase(name.substr(0, 4), "tls-"); }
 
 // `words` is a CONFIG SET with at least one tls- option.
@@ -25,8 +28,6 @@ Status SetTlsOptions(Server* server, const std::vector<std::string>& words, Chec
     all.emplace_back(words[i], words[i + 1]);
     if (IsTlsOption(words[i])) tls.push_back(all.back());
   }
-  // These commands take turns, so that the credentials always match the options.
-  static Mutex turn;
   const MutexLock lock(turn);
   // Config is locked during Set, so this call only validates and the files are read afterwards.
   std::optional<Settings> wanted;
@@ -45,6 +46,11 @@ Status SetTlsOptions(Server* server, const std::vector<std::string>& words, Chec
 }
 
 }  // namespace
+
+Status ReloadTlsFiles(Server* server) {
+  const MutexLock lock(turn);
+  return server->ReloadTls(*server->config().settings());
+}
 
 Status WithTlsOptions(LocalContext& ctx, commands::Args args, const engine::SettingValues& changes,
                       CheckOptions check, SetOptions set, resp::Writer& reply) {

@@ -14,4 +14,7 @@ using CheckOptions = Status (*)(const Settings& before, const Settings& now);
 Status WithTlsOptions(LocalContext& ctx, commands::Args args, const engine::SettingValues& changes,
                       CheckOptions check, SetOptions set, resp::Writer& reply);
 
+// Reads the files that the options name now. Any thread that may wait for the disk.
+Status ReloadTlsFiles(Server* server);
+
 }  // namespace metastore::server

@@ -461,7 +461,7 @@ void Executor::EndTrace(const QueuedRead& read, const ReadResults& results) {
   const engine::CommitEvents* events = results.events.get();
   for (size_t i = 0; events != nullptr && i < events->size(); ++i) {
     const engine::Event event = (*events)[i];
-    if (event.kind == engine::EventKind::kCall) pushes_->ShowCall(event);
+    if (event.kind == engine::EventKind::kCall) pushes_->ShowCall(event, read.session);
     if (read.track) tracking_->Remember(read.session, event);
   }
 }

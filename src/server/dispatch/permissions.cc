@@ -74,9 +74,21 @@ bool IsInternalToHttp(const Session& session, const Command& command) {
 
 Status NotAuthenticated() { return errors::Custom("NOAUTH Authentication required."); }
 
+// A client whose certificate names no user stays `default`, and may use AUTH.
+void LogInByCertificate(Server* server, Session* session, const Users& users, bool knows_users) {
+  if (UserRef user = users.FindCertified(session->certified_names)) {
+    return LogIn(server, session, std::move(user));
+  }
+  if (!knows_users) return;
+  server->audit().Write("certificate", {session->certified_names[0], session->peer_address},
+                        "is named by a certificate, but is missing or disabled");
+  session->certified_names.clear();
+}
+
 }  // namespace
 
 void LogIn(Server* server, Session* session, UserRef user) {
+  session->certified_names.clear();
   server->clients().SetUser(session, user->name());
   session->user = std::move(user);
   session->users_version = 0;
@@ -221,6 +233,10 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
   }
   // These wait for the cluster's first answer only: without a quorum the operators must get in.
   if (!knows_users && !was_answered_ && NeedsUsers(command, args)) return Status(Code::kBusy);
+  if (!session->certified_names.empty()) {
+    if (!knows_users && !was_answered_) return Status(Code::kBusy);
+    LogInByCertificate(server_, session, Current(), knows_users);
+  }
   if ((knows_users && session->logged_in_early) || !TakeUser(session)) {
     Close(session);
     return NotAuthenticated();

@@ -31,18 +31,19 @@ void Pushes::Show(const Session& session, int db, const Command& command, comman
   ShowLine(MonitorLine(now_ms, db, client, command, args));
 }
 
-void Pushes::ShowCall(const engine::Event& call) {
+void Pushes::ShowCall(const engine::Event& call, const Session* caller) {
   std::vector<std::string_view> args;
   for (std::string_view rest = call.message; !rest.empty();) {
     CHECK(TakeBytes(&rest, &args.emplace_back()));
   }
   const Command& command = *server_->commands().Find(args[0]);
+  if (caller != nullptr) server_->audit().Ran(AuditLog::Actor::Of(*caller), call.db, command, args);
   ShowLine(MonitorLine(server_->clock().WallMs(), call.db, "lua", command, args));
 }
 
 size_t Pushes::Handle(const engine::Event& event) {
   if (event.kind != engine::EventKind::kCall || batches_->Find(event.origin) == nullptr) return 0;
-  ShowCall(event);
+  ShowCall(event, OriginOf(event.origin));
   return event.message.size();
 }
 

@@ -33,7 +33,7 @@ class Pushes : public Tracking::Loop, public EventListener {
             int64_t now_ms);
 
   // The same for an event of kCall.
-  void ShowCall(const engine::Event& call);
+  void ShowCall(const engine::Event& call, const Session* caller);
   // Shows the calls of the scripts that this loop has submitted.
   size_t Handle(const engine::Event& event) override;
 

@@ -198,6 +198,9 @@ bool Dispatcher::TakeLocal(Session* session, const Command* command, Args args) 
 }
 
 void Dispatcher::Show(const Session& session, const Command& command, Args args) {
+  if (AuditLog::Watches(command)) [[unlikely]] {
+    server_->audit().Ran(AuditLog::Actor::Of(session), session.db, command, args);
+  }
   if (server_->monitors().any()) pushes_.Show(session, session.db, command, args, turn_.wall_ms());
 }
 

@@ -146,9 +146,12 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
   if (writes && LacksRoomInLog(*session)) return Postpone(session, WaitsFor::kRoomInLog);
   if (!writes && session->in_log > 0) return Postpone(session, WaitsFor::kLog);
   const bool track = Taken(session, command, args);
-  for (size_t i = 0; i < transaction.size() && server_->monitors().any(); ++i) {
+  const bool is_monitored = server_->monitors().any();
+  for (size_t i = 0; i < transaction.size(); ++i) {
+    if (!is_monitored && !AuditLog::Watches(transaction.command(i))) continue;
     const Transaction::Queued queued = transaction.at(i);
     if (queued.kind == Transaction::Kind::kRefused) continue;
+    server_->audit().Ran(AuditLog::Actor::Of(*session), queued.db, *queued.command, queued.args);
     pushes_.Show(*session, queued.db, *queued.command, queued.args, turn_.wall_ms());
   }
   Show(*session, *command, args);

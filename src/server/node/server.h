@@ -19,6 +19,7 @@
 #include "commands/core/command_table.h"
 #include "config/limits.h"
 #include "replica/replica.h"
+#include "server/node/audit_log.h"
 #include "server/node/clients.h"
 #include "server/node/held_writes.h"
 #include "server/node/monitors.h"
@@ -103,6 +104,7 @@ class Server {
   std::vector<NodeService*> services;                 // likewise
   const AclLog& acl_log() const { return acl_log_; }
   AclLog& acl_log() { return acl_log_; }
+  AuditLog& audit() { return audit_; }
   // Of the owning loop.
   void RecordRefusal(const Session& session, std::string_view reason, std::string_view context,
                      std::string object, std::string_view user);
@@ -185,6 +187,7 @@ class Server {
   SlowLog large_replies_{clock_};
   const std::unique_ptr<KeyProfile> key_profile_;
   AclLog acl_log_;
+  AuditLog audit_;
   std::string run_id_;
   int64_t start_wall_ms_;
   int64_t start_boot_ns_;

@@ -87,6 +87,11 @@ void LoopStats::CountError(std::string_view reply) {
   if (commands::IsRefusedByOption(line)) refusal_ = {std::string(line), measured_ns_};
 }
 
+void LoopStats::CountHttpResponse(int status) {
+  const MutexLock lock(errors_mutex_);
+  ++http_responses_[status];
+}
+
 void LoopStats::AddTo(StatsSnapshot* sum) const {
   sum->commands_processed += commands_processed;
   sum->connections_received += connections_received;
@@ -112,6 +117,7 @@ void LoopStats::AddTo(StatsSnapshot* sum) const {
   sum->bytes_out_per_s += bytes_out_rate_.per_s;
   read_latency.AddTo(&sum->read_latency);
   write_latency.AddTo(&sum->write_latency);
+  http_latency.AddTo(&sum->http_latency);
   sum->commands.resize(commands_.size());
   for (size_t i = 0; i < commands_.size(); ++i) {
     sum->commands[i].calls += commands_[i].calls;
@@ -123,6 +129,7 @@ void LoopStats::AddTo(StatsSnapshot* sum) const {
     }
   }
   MutexLock lock(errors_mutex_);
+  for (const auto& [status, count] : http_responses_) sum->http_responses[status] += count;
   for (const auto& [kind, count] : errors_) sum->errors[kind] += count;
   if (!refusal_.line.empty() && refusal_.boot_ns >= sum->refusal.boot_ns) sum->refusal = refusal_;
 }

@@ -66,6 +66,8 @@ struct StatsSnapshot {
   uint64_t bytes_out_per_s = 0;
   Histogram read_latency;
   Histogram write_latency;
+  Histogram http_latency;
+  std::map<int, uint64_t> http_responses;  // by status code
   std::vector<CommandStats> commands;      // by Command::index
   std::map<std::string, uint64_t> errors;  // by the first word
   OptionRefusal refusal;
@@ -86,7 +88,7 @@ class LoopStats {
       bytes_out, keyspace_hits, keyspace_misses, error_replies, http_requests, turns, batches,
       query_limit_disconnections, output_limit_disconnections, evicted_clients, blocking_keys,
       group_blocking_keys, timed_waits, socket_reads, socket_writes;
-  PublishedHistogram read_latency, write_latency;
+  PublishedHistogram read_latency, write_latency, http_latency;
   PerCommand& command(uint32_t index) { return commands_[index]; }
 
   // One read from a client's socket, and one write to it.
@@ -104,6 +106,7 @@ class LoopStats {
   void Count(const Command& command, uint32_t argc, std::string_view reply);
   // An error that is replied: its line.
   void CountError(std::string_view reply);
+  void CountHttpResponse(int status);
   // To be called about once a second: the rates are those since the last call.
   void MeasureRates(int64_t now_ns);
 
@@ -121,6 +124,7 @@ class LoopStats {
   int64_t measured_ns_ = 0;
   mutable Mutex errors_mutex_;
   std::map<std::string, uint64_t, std::less<>> errors_ GUARDED_BY(errors_mutex_);
+  std::map<int, uint64_t> http_responses_ GUARDED_BY(errors_mutex_);
   OptionRefusal refusal_ GUARDED_BY(errors_mutex_);
 };
 

@@ -33,6 +33,13 @@ UserRef Users::Authenticate(const Limits& limits, std::string_view name,
   return AsShown(*user, limits).Accepts(password) ? user : nullptr;
 }
 
+UserRef Users::FindCertified(const std::vector<std::string>& names) const {
+  for (const std::string& name : names) {
+    if (UserRef user = Find(name); user != nullptr && user->on()) return user;
+  }
+  return nullptr;
+}
+
 bool Users::AreOpen(const Limits& limits) const {
   return default_->on() && default_->no_password() && limits.requirepass.empty();
 }

@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -32,6 +33,8 @@ class Users {
   // Null: a wrong password, or nobody of that name may log in.
   UserRef Authenticate(const Limits& limits, std::string_view name,
                        std::string_view password) const;
+  // The first enabled user with one of these names from a certificate, or null.
+  UserRef FindCertified(const std::vector<std::string>& names) const;
   // Clients are `default` without logging in.
   bool AreOpen(const Limits& limits) const;
   // With requirepass among the passwords of `default`.

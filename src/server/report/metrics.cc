@@ -115,6 +115,16 @@ std::string MetricsText(Server& server) {
             "Time from accepting a command to answering it.");
   text.Buckets("command_latency_seconds", "read", stats.read_latency);
   text.Buckets("command_latency_seconds", "write", stats.write_latency);
+  text.Type("http_request_duration_seconds", "histogram",
+            "Time from the head of an HTTP request to the start of its response.");
+  text.Buckets("http_request_duration_seconds", "", stats.http_latency);
+  text.Type("http_responses_total", "counter", "HTTP responses, by status code.");
+  // A counter that appears with its first event has no rate for that event.
+  std::map<int, uint64_t> responses = stats.http_responses;
+  for (const int status : {200, 401, 403, 500, 503}) responses.try_emplace(status);
+  for (const auto& [status, count] : responses) {
+    text.Sample("http_responses_total", Label("code", status), count);
+  }
 
   text.Gauge("raft_is_leader", "1 on the leader.", raft.role == raft::Role::kLeader ? 1 : 0);
   text.Gauge("raft_apply_lag", "Committed entries not yet applied.",

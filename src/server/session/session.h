@@ -82,6 +82,8 @@ class Session {
   bool came_early = false;
   // By a password that may have been taken away since: it has to log in again then.
   bool logged_in_early = false;
+  // From its certificate. They log it in at its first command, when the node knows the users.
+  std::vector<std::string> certified_names;
   bool is_shard = false;       // it has proved to be another shard, and may send large messages
   bool must_be_shard = false;  // protected mode refuses its other commands
   // The first parked read, while it runs on another thread, which shares it.

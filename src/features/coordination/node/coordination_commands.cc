@@ -276,6 +276,7 @@ constexpr CommandSpec kSpecs[] = {
     Row("raiserev revision:integer", 2, commands::kWrite | commands::kAdmin | commands::kNoscript,
         {}, RaiseRevision,
         "Invalidates all revisions and locks; later revisions are greater than the given number.")
+        .With(commands::Trait::kAudited)
         .With(commands::Trait::kBrief, commands::Trait::kChangesAllSlots),
     Row("revision key", 2, kFastRead, {1, 1, 1}, Revision,
         "Returns a key's revision, which increases with every change to the key."),

@@ -290,10 +290,12 @@ constexpr CommandSpec kClusterSubcommands[] = {
     CurrentRow(
         "failover [options(FORCE|TAKEOVER)]", -2, kAdminister, ClusterFailover, "3.0.0",
         "Transfers leadership to this node. A majority is required, even with FORCE or TAKEOVER.")
+        .With(commands::Trait::kAudited)
         .With(Trait::kMovesLeader),
     CurrentRow("flushslot slot [flush-type(ASYNC|SYNC)]", -3, kWrite | kAdmin | kNoAsyncLoading,
                ClusterFlushSlot, "9.0.0", "Deletes the keys of a slot.",
                "O(N) in the keys of the slot.", kAclKeyspace)
+        .With(commands::Trait::kAudited)
         .With(commands::Trait::kNamesSlot)
         .Sends(commands::StandbyForm::kRestart),
     CurrentRow("forget node-id", 3, kAdminister, ClusterForget, "3.0.0",
@@ -312,6 +314,7 @@ constexpr CommandSpec kClusterSubcommands[] = {
     CurrentRow("setslot slot subcommand(IMPORTING importing|MIGRATING migrating|NODE node|STABLE)",
                -4, kAdminister, ClusterSetSlot, "3.0.0",
                "Always fails; move slots with `metaStore shard`.")
+        .With(commands::Trait::kAudited)
         .Since(engine::kSharding),
     CurrentRow("slot-stats filter(SLOTSRANGE slotsrange(start-slot:integer "
                "end-slot:integer)|ORDERBY orderby(metric [LIMIT limit] [order(ASC|DESC)]))",

@@ -242,6 +242,7 @@ constexpr CommandSpec kSubcommands[] = {
               "Reports whether this node can reach a majority."),
     LocalSpec("failover master-name", 3, kAdmin | kNoMulti, 0, Failover, kGroup, "2.8.4", "O(1)",
               "Transfers leadership to another node.")
+        .With(commands::Trait::kAudited)
         .With(Trait::kMovesLeader),
     LocalSpec("get-master-addr-by-name master-name", 3, kAdmin, 0, GetMasterAddress, kGroup,
               "2.8.4", "O(1)", "Returns the leader's address."),

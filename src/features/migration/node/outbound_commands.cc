@@ -152,7 +152,7 @@ constexpr CommandSpec ReplicaOfRow(Signature signature, std::string_view since) 
                    "server", since, "O(1)",
                    "Makes the cluster replicate from a Redis server; NO ONE stops that and allows "
                    "writes.")
-      .With(Trait::kReachesData);
+      .With(Trait::kReachesData, Trait::kAudited);
 }
 
 constexpr CommandSpec MigrateRow() {

@@ -281,7 +281,8 @@ std::span<const commands::CommandSpec> ClusterSubcommands() {
   constexpr uint32_t kOrdersMoves = kAdminister | commands::kAfterReplies;
   static constexpr commands::CommandSpec kRows[] = {
       CurrentRow("cancelslotmigrations", 2, kOrdersMoves, ClusterCancelSlotMigrations, "9.0.0",
-                 "Cancels the pending moves of slots from this shard."),
+                 "Cancels the pending moves of slots from this shard.")
+          .With(commands::Trait::kAudited),
       CurrentRow("getslotmigrations", 2, kAdminister, ClusterGetSlotMigrations, "9.0.0",
                  "Lists the moves of slots to or from this shard."),
       CurrentRow(
@@ -289,12 +290,14 @@ std::span<const commands::CommandSpec> ClusterSubcommands() {
           "NODE node-id)...",
           -4, kOrdersMoves, ClusterMigrateSlots, "9.0.0",
           "Starts moving slots of this shard to the shard of a node.")
+          .With(commands::Trait::kAudited)
           .Since(engine::kSharding),
       CurrentRow(
           "migration subcommand(IMPORT import(start-slot:integer end-slot:integer)...|CANCEL "
           "cancel(ID task-id|ALL)|STATUS status([ID task-id]|[ALL]))",
           -4, kOrdersMoves, ClusterMigration, "8.4.0",
           "Starts moving slots to this shard, or lists or cancels such moves.")
+          .With(commands::Trait::kAudited)
           .Since(engine::kSharding),
   };
   return kRows;

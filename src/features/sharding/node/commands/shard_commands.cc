@@ -210,36 +210,46 @@ constexpr uint32_t kChangesShards =
 
 constexpr CommandSpec kShardSubcommands[] = {
     ShardRow("activate shard:integer", 3, kChangesShards, ChangeShard<sharding::ActivateShard>,
-             "Lets a shard that has joined take slots; a step of `metaStore shard add`."),
+             "Lets a shard that has joined take slots; a step of `metaStore shard add`.")
+        .With(commands::Trait::kAudited),
     ShardRow("cancel", 2, kChangesShards, ShardCancel,
-             "Cancels all pending moves of slots, and keeps the shards that were leaving."),
+             "Cancels all pending moves of slots, and keeps the shards that were leaving.")
+        .With(commands::Trait::kAudited),
     ShardRow("candidate", 2, kChangesShards, ShardCandidate,
              "Checks that this group can become a shard; a step of `metaStore shard add`."),
     ShardRow("giveup shard:integer", 3, kChangesShards, ChangeShard<sharding::GiveUpShard>,
-             "Removes a lost shard; a step of `metaStore shard remove --accept-loss`."),
+             "Removes a lost shard; a step of `metaStore shard remove --accept-loss`.")
+        .With(commands::Trait::kAudited),
     HelpSpec("cluster", "0.1.0").Since(engine::kSharding),
     ShardRow("join map", 3, kChangesShards, ShardJoin,
              "Makes this empty group a shard; a step of `metaStore shard add`.")
+        .With(commands::Trait::kAudited)
         .Redacts(IsAfterSubcommand),
     ShardRow("leave shard:integer", 3, kChangesShards, ChangeShard<sharding::LetShardLeave>,
-             "Stops a shard from taking slots; a step of `metaStore shard remove`."),
+             "Stops a shard from taking slots; a step of `metaStore shard remove`.")
+        .With(commands::Trait::kAudited),
     ShardRow("map", 2, kAnyTime, ShardMapCommand,
              "Returns the encoded shard map for the command-line tools, or null."),
     ShardRow("meet map", 3, kChangesShards, ShardMeet,
              "Learns another shard's addresses from its map, and connects to it."),
     ShardRow("move shard:integer range(first:integer last:integer)...", -5, kChangesShards,
-             ShardMove, "Starts moving slots to a shard, and returns before they have moved."),
+             ShardMove, "Starts moving slots to a shard, and returns before they have moved.")
+        .With(commands::Trait::kAudited),
     ShardRow("probe members", 3, kChangesShards, ShardProbe,
              "Checks that this node can connect to a group; a step of `metaStore shard add`."),
     ShardRow("recover step [argument...]", -3, kChangesShards, ShardRecover,
              "Returns restored shards to service; a step of `metaStore shard attach`.")
+        .With(commands::Trait::kAudited)
         .Redacts(IsAfterSubcommand),
     ShardRow("register candidate", 3, kChangesShards, ShardRegister,
-             "Lists a group as a joining shard; a step of `metaStore shard add`."),
+             "Lists a group as a joining shard; a step of `metaStore shard add`.")
+        .With(commands::Trait::kAudited),
     ShardRow("remove shard:integer", 3, kChangesShards, ChangeShard<sharding::RemoveShard>,
-             "Removes a leaving shard that has no slots; a step of `metaStore shard remove`."),
+             "Removes a leaving shard that has no slots; a step of `metaStore shard remove`.")
+        .With(commands::Trait::kAudited),
     ShardRow("secret [change(step secret)]", -2, kChangesShards, ShardSecret,
              "Returns or changes the link secret; a step of `metaStore rotate link-secret`.")
+        .With(commands::Trait::kAudited)
         .Redacts(IsAfterSubcommand),
     ShardRow("sizes cursor:integer", 3, commands::kAdmin | commands::kNoMulti, ShardSizes,
              "Returns the next cursor, and the number, keys and bytes of some of this shard's "

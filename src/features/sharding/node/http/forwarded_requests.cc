@@ -33,7 +33,10 @@ class ForwardedRequests::Request final : public HttpCaller {
   }
 
   uint64_t id() const override { return id_; }
-  HttpPeer peer() const override { return {}; }
+  const HttpPeer& peer() const override {
+    static const HttpPeer kPeer = {.address = "another shard"};
+    return kPeer;
+  }
   const HttpRequest& request() const override { return decoded_->request; }
   std::string_view body() const override { return decoded_->body; }
   const Forwarding* forwarding() const override { return &decoded_->forwarding; }

@@ -21,9 +21,11 @@ constexpr std::string_view kRemovedShardError = "this node's shard was removed; 
 
 // Each node has its own requirepass, so no other can check it.
 constexpr std::string_view kByRequirepass = "requirepass";
+constexpr std::string_view kByCertificate = "certificate";
 
-// The hash of the client's password, kByRequirepass, or nothing if the user needs no password.
+// The hash of the client's password, one of those two, or nothing if the user needs no password.
 std::string CredentialOf(const HttpAccess& access, const std::string& requirepass) {
+  if (access.is_certified) return std::string(kByCertificate);
   if (access.user->name() == commands::kDefaultUser && !requirepass.empty() &&
       access.password == requirepass) {
     return std::string(kByRequirepass);
@@ -34,6 +36,7 @@ std::string CredentialOf(const HttpAccess& access, const std::string& requirepas
 bool Admits(const commands::User& user, const Forwarding& forwarding) {
   return user.id() == forwarding.user_id && user.on() &&
          (user.no_password() || forwarding.credential == kByRequirepass ||
+          forwarding.credential == kByCertificate ||
           std::ranges::count(user.password_hashes(), forwarding.credential) > 0);
 }
 
