@@ -1,5 +1,6 @@
 // ScriptTrace: reports the commands that the scripts of this node's clients call: as events for key
-// tracking and MONITOR, and as sums for INFO commandstats. No script's result depends on it.
+// tracking, MONITOR and the audit log, and as sums for INFO commandstats. No script's result
+// depends on it.
 #pragma once
 
 #include <cstdint>
@@ -28,16 +29,21 @@ class ScriptTrace {
   }
   void Begin(const NamedCommand& command, int db, Args args) {
     if (!active()) return;
-    if (events_->WantsCalls(command.spec->Has(Trait::kAudited))) events_->Call(db, args);
+    if (events_->WantsCalls() && !command.spec->Has(Trait::kAudited)) events_->Call(db, args);
     NotifyReads(*command.spec, args, events_);
     began_ns_ = clock_->BootNs();
   }
-  void End(const NamedCommand& command, std::string_view reply) {
+  void End(const NamedCommand& command, int db, Args args, std::string_view reply) {
     if (!active()) return;
     CallStats& stats = StatsOf(command);
     ++stats.calls;
     stats.ns += static_cast<uint64_t>(clock_->BootNs() - began_ns_);
     stats.failed += reply.starts_with('-');
+    if (!command.spec->Has(Trait::kAudited) || node() == nullptr) return;
+    // No number of other events may hide it from the audit log, which takes only so many.
+    constexpr uint64_t kMaxAudited = 1000;
+    const bool is_due = !reply.starts_with('-') && stats.calls - stats.failed <= kMaxAudited;
+    if (is_due || events_->WantsCalls()) events_->Call(db, args);
   }
 
   // Null unless the script's client is this node's.

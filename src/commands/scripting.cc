@@ -228,7 +228,7 @@ class Scripting::Caller final : public Host {
     trace.Begin(command, db_, args);
     const Answer answer =
         local ? RunLocal(command, args, reply) : RunHandler(command.spec, args, protocol, out);
-    trace.End(command, *out);
+    trace.End(command, db_, args, *out);
     call_weight_ += work_ * kWeightPerCommandStep;
     return answer;
   }

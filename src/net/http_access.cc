@@ -49,12 +49,12 @@ HttpAccess Refuse(int status, std::string_view why) {
 }
 
 HttpAccess Authenticate(const server::Users& users, const server::Limits& limits,
-                        const HttpPeer& peer, std::string_view header) {
+                        const std::vector<std::string>& certified_names, std::string_view header) {
   constexpr std::string_view kScheme = "basic ";
   HttpAccess access;
   access.is_anonymous = !EqualsIgnoreCase(header.substr(0, kScheme.size()), kScheme);
   if (access.is_anonymous) {
-    access.user = users.FindCertified(peer.certified_names);
+    access.user = users.FindCertified(certified_names);
     access.is_certified = access.user != nullptr;
     access.is_anonymous = !access.is_certified;
     if (access.is_anonymous && users.AreOpen(limits)) access.user = users.Default();
@@ -106,8 +106,11 @@ HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpR
     return Refuse(403, server::kProtectedModeError);
   }
   if (target.route() == kHealthRoute) return {};
+  const std::vector<std::string> no_names;
   HttpAccess access =
-      Authenticate(*server.users(), server.limits(), peer, request.authorization.value_or(""));
+      Authenticate(*server.users(), server.limits(),
+                   settings->tls_auth_clients_user == "off" ? no_names : peer.certified_names,
+                   request.authorization.value_or(""));
   access.has_foreign_origin = foreign;
   return access;
 }

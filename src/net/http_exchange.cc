@@ -214,7 +214,9 @@ void HttpExchange::RouteWatch() {
     if (!parsed.ok()) return Finish(400, parsed.message());
   }
   response_ = CheckWatchPermission(*access_.user, watch_);
-  if (!response_) Run(Step::kOpenWatch, {"WATCH", kKeysRoute});
+  if (!response_) return Run(Step::kOpenWatch, {"WATCH", kKeysRoute});
+  loop_->server().audit().Denied({access_.user->name(), caller_->peer().address}, "watch of",
+                                 watch_.key);
 }
 
 void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {

@@ -5,6 +5,8 @@ import http.client
 import re
 import unittest
 
+import redis
+
 import servers
 from live_import_test import page, pipeline, run, script
 from waiting import until
@@ -47,11 +49,20 @@ class AuditTest(AuditCase):
             'sent "flushall"', 'sent "FLUSHDB" in database 2', 'sent "FLUSHDB" "SYNC"',
             'sent "SCRIPT" "FLUSH"', 'sent "FLUSHALL" "ASYNC"'])
 
+    def test_a_script_cannot_hide_a_flush_behind_other_events(self):
+        listener = self.enterContext(redis.Redis(servers.HOST, self.node.port).pubsub())
+        listener.subscribe("c")
+        listener.get_message(timeout=60)
+        run(self.node, "EVAL", "for i = 1, 34 do redis.call('PUBLISH', 'c', ('x'):rep(2^20)) end "
+            "for i = 1, 2000 do redis.pcall('FLUSHALL', 'wrong') end redis.call('FLUSHALL')", 0)
+        self.assertEqual(self.events(), [("default", 'sent "FLUSHALL"')])
+
     def test_changes_name_their_user_and_no_secret_even_if_mistyped(self):
         script(self.node, "ACL SETUSER boss on >hush1 ~* +@all;AUTH boss hush1;"
                "ACL SETUSER app hush2;ACL SETUSER app (>hush3);MULTI;ACL SETUSER app >hush4;EXEC;"
                "CONFIG SET masterauth hush5 timeout 7;CONFIG SET requirepas hush6;"
-               "CONFIG SET masterauth two hush7 hush8;REPLICAOF no one hush9;RAFT REMOVE 9")
+               "CONFIG SET masterauth two hush7 hush8;REPLICAOF no one hush9;RAFT REMOVE 9;"
+               "ACL SETUSER >hushA on;CONFIG SET join http://u:hushB@127.0.0.1:x")
         run(self.node, "ACL", "DELUSER", "a\nb")
         events = self.events()
         self.assertNotIn("hush", self.log())
@@ -68,12 +79,14 @@ class AuditTest(AuditCase):
                "EVAL redis.call('DEL','app:1') 0")
         for method, path, credentials, status in (
                 ("PUT", "/k", b"app:hush", 401), ("GET", "/k", b"hush:", 401),
-                ("GET", "/k", b"app:pw", 403), ("GET", "/-/metrics", b"app:pw", 403)):
+                ("GET", "/k", b"app:pw", 403), ("GET", "/-/metrics", b"app:pw", 403),
+                ("GET", "/-/keys/k?watch", b"app:pw", 403)):
             self.assertEqual(self.request(method, path, credentials), status)
         self.request("DELETE", "/-/members/9")
         failed = [("app", "failed to log in"), ("(unknown)", "failed to log in")]
         denied = [("app", "was denied the " + what) for what in (
-            'key "other"', 'command "flushall"', 'command "del"', 'key "k"', 'command "info"')]
+            'key "other"', 'command "flushall"', 'command "del"', 'key "k"', 'command "info"',
+            'watch of "k"')]
         self.assertEqual(self.events()[1:], [*failed, *denied[:3], *failed, *denied[3:],
                                              ("default", "asked over HTTP to remove node 9")])
 

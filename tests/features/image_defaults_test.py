@@ -1,6 +1,7 @@
 """The variables of an image rank below a mounted file, and the tools read them as the node does."""
 
 import os
+import socket
 import subprocess
 import unittest
 
@@ -30,7 +31,8 @@ class ImageDefaultsTest(unittest.TestCase):
                                 stdout=subprocess.DEVNULL)
         self.addCleanup(node.wait)
         self.addCleanup(node.kill)
-        until(lambda: servers.ask(self.port, "PING"), ignoring=(OSError,))
+        host = variables.get("METASTORE_BIND", servers.HOST)
+        until(lambda: socket.create_connection((host, self.port)), ignoring=(OSError,)).close()
         return node
 
     def test_the_file_overrides_a_default_and_a_variable_overrides_both(self):
@@ -56,6 +58,10 @@ class ImageDefaultsTest(unittest.TestCase):
     def test_a_bad_default_is_named(self):
         self.environment["METASTORE_DEFAULT_TIMEOUT"] = "soon"
         self.assertIn("METASTORE_DEFAULT_TIMEOUT: ", self.tool().stdout)
+
+    def test_the_tools_go_to_the_address_that_the_node_binds(self):
+        self.start(METASTORE_BIND="127.0.0.2")
+        until(lambda: self.tool("status").returncode == 0, explain=lambda: self.tool("status"))
 
     def test_status_and_doctor_use_the_password_file(self):
         (self.root / "password").write_text("secret\n")

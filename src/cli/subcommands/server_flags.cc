@@ -36,6 +36,17 @@ std::string OwnHost(const server::Settings& node) {
   return found;
 }
 
+// Another program may have the node's port on an address that the node does not bind.
+std::string BoundHost(const server::Settings& node) {
+  std::string first;
+  for (std::string_view address : node.bind) {
+    if (address.starts_with('-')) address.remove_prefix(1);
+    if (address == "*" || address == "0.0.0.0" || address == "127.0.0.1") return "127.0.0.1";
+    if (first.empty()) first = address == "::*" || address == "::" ? "::1" : address;
+  }
+  return first;
+}
+
 }  // namespace
 
 ServerFlags::ServerFlags(CommandLine* line, client::Protocol protocol, const std::string& side)
@@ -115,9 +126,9 @@ Result<client::Endpoint> ServerFlags::ResolveOrLocal(bool accepts_expired) const
   const server::Settings& node = *(*config)->settings();
   const bool is_http = protocol_ == client::Protocol::kHttp;
   const bool uses_tls = is_http ? node.tls_http : node.tls_port != 0;
-  const std::string host = uses_tls ? OwnHost(node) : endpoint->host;
+  const std::string host = uses_tls ? OwnHost(node) : BoundHost(node);
   const int64_t port = is_http ? node.http_port : uses_tls ? node.tls_port : node.redis_port;
-  if (host.empty() || port <= 0 || (!uses_tls && node.requirepass.empty())) return endpoint;
+  if (host.empty() || port <= 0) return endpoint;
   endpoint->host = host;
   endpoint->port = static_cast<uint16_t>(port);
   if (endpoint->password.empty()) endpoint->password = node.requirepass;

@@ -48,9 +48,11 @@ void Events::Read(std::string_view key) {
 }
 
 void Events::Call(int db, std::span<const std::string_view> args) {
-  size_t total_bytes = bytes();
-  for (const std::string_view arg : args) total_bytes += arg.size();
-  if (total_bytes > kMaxTraceBytes) return;
+  // The callers bound the number of short calls.
+  constexpr size_t kShortCallBytes = 256;
+  size_t call_bytes = 0;
+  for (const std::string_view arg : args) call_bytes += arg.size();
+  if (call_bytes > kShortCallBytes && bytes() + call_bytes > kMaxTraceBytes) return;
   std::string encoded;
   for (const std::string_view arg : args) PutBytes(&encoded, arg);
   Add(EventKind::kCall, db, {}, encoded);

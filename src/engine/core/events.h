@@ -250,9 +250,7 @@ class Events {
   }
   // Read and Call require WantsReads and WantsCalls.
   bool WantsReads() const { return IsOwn() && interest_->trackers(); }
-  bool WantsCalls(bool is_audited = false) const {
-    return IsOwn() && (is_audited || interest_->monitors()) && bytes() < kMaxTraceBytes;
-  }
+  bool WantsCalls() const { return IsOwn() && interest_->monitors() && bytes() < kMaxTraceBytes; }
   void Read(std::string_view key);
   void Call(int db, std::span<const std::string_view> args);
   // These three are never dropped. The caller bounds them.

@@ -42,8 +42,12 @@ bool IsPlainRule(std::string_view rule) {
 bool MayShow(const Command& command, Args args, size_t i) {
   constexpr size_t kPlainWords = 3;
   const commands::CommandSpec& spec = *command.spec;
+  const size_t scheme_end = args[i].find("://");
+  if (scheme_end != args[i].npos && args[i].find('@', scheme_end) != args[i].npos) return false;
   if (i < 2) return true;
-  if (spec.seal != nullptr) return i < kPlainWords || IsPlainRule(args[i]);
+  if (spec.seal != nullptr) {
+    return i < kPlainWords ? args[i].find_first_of("<>#!") != 0 : IsPlainRule(args[i]);
+  }
   if (IsSecret(command, args, i)) return false;
   if (!spec.Has(Trait::kSetsOptions)) return spec.is_secret == nullptr || i < kPlainWords;
   std::string name(args[i - i % 2].substr(0, kMaxWordBytes));
@@ -77,7 +81,8 @@ void AuditLog::Ran(Actor actor, int db, const Command& command, Args args) {
 }
 
 void AuditLog::Denied(Actor actor, std::string_view reason, std::string_view object) {
-  Write("denial", actor, fmt::format("was denied the {} {}", reason, Quoted(object)));
+  Write(fmt::format("denied {}", reason), actor,
+        fmt::format("was denied the {} {}", reason, Quoted(object)));
 }
 
 void AuditLog::FailedLogin(Actor actor, bool user_exists) {
