@@ -132,6 +132,7 @@ def sources():
         "Events awaiting": of("net/io_loop.h", "kMaxWaitingEventBytes"),
         "Keys read and": [events / 2],
         "Messages in one": [events],
+        "Remembered": of("features/migration/state/standby/roster.cc", "kMaxExpected"),
         "Tracked keys": [option("tracking-table-max-keys")],
         "Headers": of("net/http_parser.h", "kMaxHttpHeaderBytes"),
         "Body": of("net/http_parser.h", "kMaxHttpBodyBytes"),
