@@ -95,7 +95,7 @@ class ImportTest(Case):
     def test_new_filters_are_copied_from_a_source_with_other_or_unknown_defaults(self):
         self.call("BF.INSERT f CAPACITY 1000 ITEMS a")
         dump = self.call("DUMP f")
-        commands = ("BF.ADD filter b", "BF.ADD f a", "BF.INSERT g ITEMS a", "BF.RESERVE h 0.1 5")
+        commands = ("BF.ADD filter b", "BF.ADD f a", "BF.INSERT g ITEMS a", "BF.RESERVE h 0.1 50")
         for options in ({**DEFAULT_OPTIONS, "bf-initial-size": "1000"}, None):
             info = self.follow(Source(rdb_file(VALUES), *commands, "SET done 1", options=options,
                                       dumps=dict.fromkeys("fgh", dump)))
