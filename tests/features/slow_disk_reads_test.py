@@ -113,7 +113,7 @@ sentinel|ckquorum sentinel|master sentinel|primary sentinel|replicas sentinel|se
 sentinel|slaves sentinel|get-master-addr-by-name sentinel|get-primary-addr-by-name: mymaster
 """
 RUN_IN_THE_LOG = """eval evalsha fcall publish spublish script|flush script|load acl|deluser
-acl|setuser""".split()
+acl|setuser standby|forget standby|remember""".split()
 CHANGE_THE_CLUSTER = """shutdown failover replicaof slaveof raft|add raft|promote raft|reconfigure
 raft|remove raft|transfer cluster|failover cluster|meet cluster|reset sentinel|failover""".split()
 ROUTES = """/k7 /long /absent /-/keys/k7 /-/keys/long /-/keys/absent /-/keys/hash /-/keys
