@@ -52,6 +52,7 @@ without-test: $(BUILD)/metaStore
 quick-test: test-deps
 	+@$(AGAIN) --output-sync=target $(QUICK_TESTS:%=run-unit-%)
 	python3 tests/project/docs_test.py
+	python3 tests/project/requests_test.py
 
 .PHONY: client-tests project-test test-random
 client-tests:
@@ -68,6 +69,7 @@ PYTHON_TEST := METASTORE=$(BUILD)/metaStore PYTHONPATH=tests/compat:tools /usr/b
 project-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/project/readme_test.py -v
 	$(PYTHON_TEST) tests/project/docs_test.py -v
+	$(PYTHON_TEST) tests/project/requests_test.py -v
 	$(PYTHON_TEST) tests/project/limits_test.py -v
 	$(PYTHON_TEST) tests/project/tools_test.py -v
 	$(PYTHON_TEST) tests/project/command_line_test.py -v
