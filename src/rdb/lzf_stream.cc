@@ -8,6 +8,8 @@ constexpr size_t kWindowBytes = 128 << 10;
 
 }  // namespace
 
+// A back reference reaches at most kMaxDistance bytes into the output. Once the caller has read the
+// whole window, only that many bytes are kept, and further runs are decoded after them.
 size_t LzfStream::Read(char* buffer, size_t size) {
   if (delivered_ == window_.size()) {
     if (window_.size() > kMaxDistance) window_.erase(0, window_.size() - kMaxDistance);

@@ -135,6 +135,8 @@ std::string Page::Slice(size_t first, size_t end) const {
   return entries;
 }
 
+// AddRows changes only children_, so the counts in a branch's heap may be stale. They end each
+// entry, and are replaced here.
 void Page::AppendEntries(size_t first, size_t end, std::string* out) const {
   out->reserve(out->size() + bytes_);
   for (size_t i = first; i < end; ++i) {
@@ -291,6 +293,8 @@ size_t Page::SearchHeads(uint64_t head, size_t first) const {
   return at + (slots_[at].head < head ? 1 : 0);
 }
 
+// Heads are in the same order as keys, so a search of the slots alone narrows the answer to the
+// entries that share the key's head. Only those are read from the heap and compared in full.
 size_t Page::Search(std::string_view key, size_t first, bool skip_equal) const {
   if (first == size()) return first;
   const uint64_t head = HeadOf(key);

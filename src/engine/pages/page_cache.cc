@@ -48,6 +48,8 @@ bool PageCache::Shard::Admits(const StoredPage& stored) const {
   return stored.page != nullptr && !stored.excerpt && MemoryOf(stored.page) <= capacity_bytes / 2;
 }
 
+// The CLOCK algorithm with a counter: a use gives a page lives, each visit of the hand takes one,
+// and a page that has none left is evicted.
 void PageCache::Shard::Evict() {
   while (table.size() > 0 && stats.bytes + table.memory_bytes() > capacity_bytes) {
     auto& slot = table.slot(clock_hand += kClockStride);
@@ -109,6 +111,10 @@ void PageCache::Prefetch(std::span<const PageId> ids) {
   }
 }
 
+// The page was read without the lock, and a later commit may have changed it since. LastChange is
+// never earlier than the page's last change. If it is not after `commit`, the page has therefore
+// been current from LastChange until now. Pages that share an element of `changed` can cause a
+// needless refusal, but never a stale hit.
 void PageCache::Fill(const PageId& id, StoredPage stored, uint64_t commit) {
   Shard& shard = ShardOf(id);
   const MutexLock lock(shard.mutex);

@@ -58,6 +58,9 @@ void PageWrites::Prefetch(std::span<const PageId> ids) {
   }
 }
 
+// Edits are only appended, so their length is enough to undo them. It is noted at the first edit of
+// an existing Change under each save point. A new Change needs no Undo, because a rollback drops it
+// whole.
 PageWrites::Change& PageWrites::Touch(const PageId& id) {
   const size_t* position = positions_.Find(id);
   if (position == nullptr) {

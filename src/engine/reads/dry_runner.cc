@@ -177,6 +177,10 @@ std::shared_ptr<DryRunner::Run> DryRunner::Start(NewView new_view, Work work) {
   return run;
 }
 
+// Each pass runs the work from its start, and gets further with what the previous pass has missed,
+// typically by one level of each tree. Reads that do not depend on each other miss in the same
+// pass, so the waits for the disk follow the longest chain of dependent reads instead of their
+// number. It ends when a pass misses nothing, or at a limit.
 void DryRunner::Repeat(const NewView& new_view, const Work& work, const std::shared_ptr<Run>& run) {
   // A pass takes only part of the space, so that the first commands get all their levels.
   Misses misses(run.get(), std::clamp<size_t>(max_bytes_ / kBlockBytes / 4, 1, kMaxMissesPerPass));

@@ -123,6 +123,11 @@ class Removals {
   }
 
   // Whether the key has had a record since its token, other than the expired one that it had then.
+  //
+  // Each such record is either still stored or has left a mark, so the two add up to their number.
+  // They are counted under every prefix that the key's database has had since the token. A
+  // collision of hashes, or a drop of one of those prefixes, can report a change that did not
+  // happen, but cannot hide one.
   bool HadRecord(const engine::View& view, const Watched& key) const {
     const uint64_t since = PositionOf(key.token);
     std::set<uint8_t> prefixes = {PrefixOf(view, key.db)};

@@ -75,6 +75,9 @@ uint64_t ListTree::HiddenWeightBefore(uint64_t rank) const {
   return from_back ? hidden_weight_ - weight : weight;
 }
 
+// An index counts visible rows, and a rank counts all rows. Every hidden row lies within
+// FilteredRanks, so before that range the two are equal, and after it they differ by the number of
+// hidden rows. Within it, visible rows are counted from the nearer end.
 uint64_t ListTree::ScanFor(uint64_t index) const {
   CHECK_LE(index, size_);
   const auto [first, end] = FilteredRanks();
@@ -159,6 +162,9 @@ void WritableListTree::Trim(uint64_t start, uint64_t count) {
   StoreFilters();
 }
 
+// The first kMaxErasedByRemove matches are erased at once. The scan only counts the others, and one
+// filter from the lowest to the highest of their ranks hides them. That is exact, because the scan
+// passes over no visible match.
 uint64_t WritableListTree::Remove(std::string_view value, uint64_t limit, bool reverse) {
   uint64_t removed = 0, first = UINT64_MAX, end = 0;
   TreeCursor row = rows_.At(reverse ? rows_.size() - 1 : 0);
@@ -205,6 +211,9 @@ void WritableListTree::EraseRanks(uint64_t first, uint64_t end) {
   }
 }
 
+// Alternately skips a run of rows that differ from the filter's value, and erases a run of equal
+// ones. The filter's start moves along, so it still covers all that it has to hide when kSweepBytes
+// ends the step.
 void WritableListTree::SweepFirstFilter() {
   Filter& filter = filters_.front();
   TreeCursor row = rows_.At(filter.first);

@@ -207,6 +207,9 @@ uint64_t CountDetached(const engine::View& view) {
   return Tree(view, kDetachedId, TreeKind::kElements).size();
 }
 
+// The queue of detached pages is the only state of the sweep. A branch is replaced in it by its
+// children, and a leaf is deleted. Every page that is left thus stays reachable from the queue, and
+// a call can stop after any page.
 void SweepDetached(engine::Txn& txn, const VisitDetached& on_score) {
   WritableTree detached(txn, kDetachedId, TreeKind::kElements);
   if (detached.size() == 0) return;
@@ -256,6 +259,9 @@ void SweepOneScore(engine::Txn& txn, uint64_t collection, const VisitDetached& o
   }
 }
 
+// The walk adds up the hashes of the pages and external values that it reaches, and a scan does the
+// same for all that are stored. A leaked page, or one with two parents, makes the sums differ, so
+// no set of visited pages is needed.
 Status CheckTrees(const engine::View& view, uint64_t collection, TreeKinds kinds, bool ordered) {
   TreeCheck check(view, ordered);
   for (const TreeKind kind : kinds) {

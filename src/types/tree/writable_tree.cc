@@ -312,6 +312,10 @@ void WritableTree::Replace(const Path& path, std::string_view value, size_t head
   if (bytes > kMaxLeafBytes) SplitUpwards(path, End::kNone);
 }
 
+// Splits the pages of the path from the leaf upwards, and stops at the first that fits. A split
+// moves rows only between children of one parent, so the counts above that parent stay right. The
+// tree is found by its root's number, so an overfull root moves its entries to a new only child,
+// which is then split.
 void WritableTree::SplitUpwards(const Path& path, End end) {
   for (size_t i = path.depth; i-- > 0; end = End::kNone) {
     if (!SplitChild(path.branches[i].number, path.branches[i].index, end)) return;
@@ -373,6 +377,10 @@ void WritableTree::Cut(uint64_t first, uint64_t end, bool detach) {
   ShrinkRoot();
 }
 
+// Removes the ranks [first, end) of a subtree. Children that lie wholly within the range are
+// unlinked in one edit, and with `detach` they are not even read. The recursion enters only
+// children that keep some rows, which are at most two on each level. The caller corrects its own
+// count for this page, and merges the page if it has become small.
 void WritableTree::CutBelow(uint64_t number, uint64_t first, uint64_t end, bool detach) {
   const PageRef page = Read(number);
   CHECK_LT(first, end);
@@ -434,6 +442,9 @@ void WritableTree::MergeIfSmall(uint64_t parent, size_t index) {
   if (index > 0) MergeWithNext(parent, index - 1);
 }
 
+// Moves the entries of the child after `index` into the child at `index`, if they fit. A branch's
+// first key is ignored and may be stale, so the first entry that moves takes the parent's separator
+// as its key.
 bool WritableTree::MergeWithNext(uint64_t parent, size_t index) {
   const PageRef page = Read(parent);
   const uint64_t left_number = page->ChildNumber(index);
