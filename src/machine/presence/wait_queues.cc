@@ -289,6 +289,10 @@ void WaitQueues::StartRounds(const Round& cause) {
   touched_.clear();
 }
 
+// Works through ready_ until it is empty. A served BLMOVE writes another key, whose queue then
+// joins the list with the confirmations of the round that caused the write. A queue stays marked as
+// ready while it is served, so the waits that end meanwhile do not add it again. Afterwards a round
+// is still open only if it has stopped at a wait whose node has not vouched.
 bool WaitQueues::ServeReady(uint64_t voucher) {
   changed_ = true;
   txn().events().set_origin({});
@@ -309,6 +313,10 @@ bool WaitQueues::ServeReady(uint64_t voucher) {
   return left_open;
 }
 
+// Offers the key to its waits in their order, and skips pops of another type. No wait may overtake
+// one that could be served, so the first such wait that lacks its node's confirmation stops the
+// walk. The walk ends early when the key holds nothing to pop and every XREADGROUP is ruled out:
+// one that finds nothing rules out the readers of its group that would find no more.
 bool WaitQueues::ServeQueue(Queue* queue) {
   std::optional<types::Type> type = TypeAt(txn(), *queue->key);
   // Before version 10, every reader with CLAIM ran.
@@ -355,6 +363,9 @@ size_t WaitQueues::Drain(const Queue& queue, const Member& member, Drained* drai
   return members;
 }
 
+// The command runs under a save point. Its effects stay only if its node has vouched, its user is
+// permitted, it has found something, and the reply fits the entry. Otherwise the run leaves no
+// trace, and the keys that it has touched start no rounds.
 WaitQueues::Offer WaitQueues::OfferTo(Member* member, const Round& round) {
   if (!IsServable(member->wait)) {
     End(member, {});  // its node retries it, and that try is held or refused

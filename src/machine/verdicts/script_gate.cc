@@ -112,6 +112,10 @@ void ScriptGate::NoteProgress(const commands::ScriptProgress& progress) {
   progress_ = {progress.steps, progress.is_long || is_heavy};
 }
 
+// A script that begins in a part that is already long is deferred: while it is short, it counts as
+// work of that part. Once it becomes long itself, or the Referee stops the part, the part is ended
+// first, because runs must not overlap. If the part stands, the script continues as a run of its
+// own. Otherwise the script is stopped, and End enforces the part's ruling.
 bool ScriptGate::MayContinue(const commands::ScriptProgress& progress) {
   NoteProgress(progress);
   if (deferred_) {

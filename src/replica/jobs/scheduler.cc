@@ -53,6 +53,10 @@ int64_t Scheduler::Run(const Conditions& node) {
   return throttles ? std::min(next_ns, next_cycle_ns_) : next_ns;
 }
 
+// Measures a job, and starts its next step if one is due. A job has at most one step in flight, and
+// each step is judged by the measurement after it. If it has left Backlog::progress unchanged, it
+// was futile, and the pause grows with each such step. If it made progress and a job that scales
+// still has a unit of backlog, the next step follows at once.
 void Scheduler::Visit(size_t job, const Round& round) {
   Slot& slot = slots_[job];
   const JobTraits& traits = slot.job->traits();

@@ -41,6 +41,10 @@ bool LogScripts::MayContinue(const commands::ScriptProgress& progress) {
   return !must_stop_.load(std::memory_order_relaxed);
 }
 
+// Replicas must reach the same outcome however far each has got. An abort in the log therefore
+// always holds, but a commit holds only if this replica has not stopped the run. One that has, for
+// a shutdown or a snapshot, gives up the entry instead. Without a verdict, a long run that can be
+// aborted waits for one, and any other run stands.
 std::optional<Ruling> LogScripts::Decide(const commands::ScriptProgress& progress,
                                          std::string_view limit_error) {
   const Verdict* verdict = current_.abortable ? index_.Find(current_.id) : nullptr;
@@ -110,6 +114,8 @@ void LogScripts::Update(raft::Index shown) {
     if (!verdict->aborts() && !has_ended) Settle(KillOutcome::kCommitted);
     changed_.NotifyAll();
   } else if (current_.is_long && shown + 1 >= current_.id.entry) {
+    // The log up to this index has no verdict on the run, so it lets no replica get past it. All
+    // earlier entries are visible here, so the visible state is current for reads up to that index.
     readable_through_.store(index_.last_index(), std::memory_order_release);
   }
 }

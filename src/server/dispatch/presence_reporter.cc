@@ -173,8 +173,10 @@ void PresenceReporter::SubmitChore(const std::string& report) {
   });
 }
 
-// An election or a long script delays every node's confirmation. The probe tells that apart from
-// the silence of one node.
+// An election or a long script delays every node's confirmation. A probe tells that apart from the
+// silence of one node: the first report gives up on the rounds up to index 0, which changes
+// nothing. Only if that is applied, and a watched round stays open for as long again, does a second
+// report cancel the waits of the silent nodes.
 void PresenceReporter::WatchOldestRound() {
   const replica::PresenceStatus::Summary& now = summary();
   if (now.oldest_round == 0 || now.oldest_round > watched_round_) {
