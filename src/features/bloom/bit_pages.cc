@@ -299,6 +299,10 @@ void WritableBitPages::RewriteLeaf(uint64_t offset, std::string_view bytes) {
   if (stored.count() > old_rows) CountRows(index, stored.count() - old_rows);
 }
 
+// The branches form a radix tree over the numbers of the leaves: page i of a level covers the
+// LeavesBelow(level) leaves from i * LeavesBelow(level) on, and exists only if one of them has a
+// row. The walk from the root therefore computes each child, and either adds to its count or links
+// it in. A new branch starts empty, and gets its first entry one level further down.
 void WritableBitPages::CountRows(uint64_t leaf, uint64_t rows) {
   std::string weight;
   PutVarint(&weight, rows * kStoredRowWeight);

@@ -53,6 +53,9 @@ UsageTable::Bucket& UsageTable::Shard::Probe(uint32_t tag, size_t step) {
   return buckets[index < buckets.size() ? index : index % buckets.size()];
 }
 
+// A tag is stored in one of kMaxProbes consecutive buckets. An insertion marks each full bucket
+// that it passes as overflowed, and a removal leaves the mark, so a search can stop at the first
+// bucket without one.
 UsageTable::Slot UsageTable::Shard::Find(uint32_t tag) {
   for (size_t step = 0; step < kMaxProbes; ++step) {
     Bucket& bucket = Probe(tag, step);
@@ -200,6 +203,10 @@ void UsageTable::ReportMarked() {
   }
 }
 
+// An insertion never fails. The shard doubles when it is three quarters full or none of the probed
+// buckets has a free slot. At its full size, the tag replaces the coldest entry of its first bucket
+// instead. forgotten_ms covers that entry's last use, so Find never reports the displaced key as
+// idle for longer than it was.
 UsageTable::Slot UsageTable::Insert(Shard& shard, uint32_t tag) {
   const bool may_grow = shard.buckets.size() < max_shard_buckets_;
   const bool crowded = may_grow && shard.entries > shard.buckets.size() * kSlots * 3 / 4;

@@ -155,6 +155,8 @@ bool VictimPool::Add(const engine::View& view, std::string_view meta_key, const 
   return true;
 }
 
+// One number orders the candidates. Expired keys rank highest, and then keys without a recorded
+// use. The others rank by idle time, which under LFU only breaks ties between equal frequencies.
 void VictimPool::RateByUsage(int64_t now_ms) {
   std::vector<uint64_t> ids;
   ids.reserve(candidates_.size());
@@ -180,7 +182,9 @@ void VictimPool::KeepColdest(size_t count) {
   candidates_.resize(count);
 }
 
-// Keys that share a hash tag are neighbours, so a window can consist of hot keys alone.
+// Keys that share a hash tag are neighbours, so a window can consist of hot keys alone. The median
+// of the latest windows' medians estimates that of all keys, and no key that is warmer stays a
+// candidate. `windows` is the number that cover all keys once.
 void VictimPool::DropWarmerThanUsual(size_t windows) {
   KeepColdest(candidates_.size() / 2);
   medians_.push_back(candidates_.back().coldness);

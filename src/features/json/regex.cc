@@ -84,6 +84,8 @@ class Regex::Compiler {
     return code;
   }
 
+  // x{n,m} becomes n copies of x, and then m - n copies that each begin with a fork past that copy.
+  // Without an upper bound, a single such copy ends with a jump back to its fork.
   Code Quantified(Code atom) {
     size_t least = 0, most = kUnbounded;
     if (Take("+")) {
@@ -218,6 +220,11 @@ class Regex::Compiler {
   Regex regex_;
 };
 
+// Reads the text once, without backtracking. At each position, pending_ starts with the
+// instructions that any match begun earlier has reached, and with instruction 0 for a match that
+// begins here. Following them leads through forks, jumps and assertions to classes, and those that
+// accept the next character fill advanced_. An instruction is followed at most once per position,
+// which bounds the work and ends loops that consume nothing, such as (a*)*.
 class Regex::Searcher {
  public:
   explicit Searcher(const Regex& regex) : regex_(regex), visited_at_(regex.program_.size()) {}

@@ -85,6 +85,10 @@ class RowWriter::Run {
   std::vector<std::pair<size_t, size_t>> sizes_;
 };
 
+// Split and MakeSlot descend through the text together, and consume it from the front. The head is
+// written twice: first so that the children have a row to follow, and again when its sizes are
+// known. The rows of a split child sort after all of its container's own rows, so writing them does
+// not move the rank at which the container's Run inserts.
 void RowWriter::Split(const std::string& prefix, std::string_view* text) {
   const size_t bytes_before = text->size();
   Head head;

@@ -36,6 +36,9 @@ Members SortedMembers(const Value& object) {
   return members;
 }
 
+// The canonical texts of equal values differ at most in the order of their members, so they have
+// the same length. Only containers whose texts have that length but other bytes need to be taken
+// apart.
 bool EqualTexts(std::string_view a, std::string_view b, Work* work) {
   if (a.size() != b.size() || a[0] != b[0]) return false;
   work->Charge(Work::kValueSteps, a.size());

@@ -52,6 +52,10 @@ bool WritableDocument::Seek(const Location& location) {
   return location.ForEachStep([this](const Location::Step& step) { return Enter(step); });
 }
 
+// Only split containers have rows, and nothing within an inline value is split. In a spread
+// document, a path therefore leads through holders_, then to one row of the innermost holder, and
+// possibly on into that row's text. The text is copied to row_, so that value_ and entry_ point
+// into one string, from which Splice builds the new row.
 bool WritableDocument::Enter(const Location::Step& step) {
   if (value_->kind() != (step.is_name ? Kind::kObject : Kind::kArray)) return false;
   Children child(*value_);
@@ -239,7 +243,9 @@ void WritableDocument::AddElements(uint64_t first, uint64_t end, Elements* eleme
   }
 }
 
-// It reads the kept or the removed elements, whichever are fewer.
+// It reads the kept or the removed elements, whichever are fewer. The rows of split elements are
+// ordered by ID and not by index, so the removed ones form no single range. Either each removed
+// element is erased by its prefix, or the gaps between the prefixes of the kept ones are.
 void WritableDocument::TrimElements(uint64_t first, uint64_t end) {
   if (first == end) return Replace("[]");
   if (log_) log_->Add("JSON.ARRTRIM", {std::to_string(first), std::to_string(end - 1)});

@@ -31,6 +31,10 @@ class AttachPlanner {
     }
   }
 
+  // Give hands out only slots that have no owner yet, so no slot gets two, and the order of the
+  // steps is the order of precedence. Running shards come first, then those that are left out,
+  // sources that have kept the data of a released move, and the claims of restored shards. Nobody
+  // has the data of the slots that remain, so they are reported as losses.
   Result<AttachPlan> Run() {
     RETURN_IF_ERROR(CheckShards());
     for (const auto& [id, survey] : surveys_) Claim(survey);

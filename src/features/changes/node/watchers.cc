@@ -113,6 +113,10 @@ ReadEnd Watchers::Read(const types::Stream& stream, Group* group,
   return ReadEnd::kStopped;
 }
 
+// Every member of a group has been offered exactly the changes up to the group's position, which
+// advances after each visit. A watcher joins only when that position equals its own, and takes the
+// position with it when it leaves, so it neither misses nor repeats a change. The sweep stops at
+// the live group's position, where its members can change over.
 ReadEnd Watchers::Serve(const types::Stream& stream, Group* group) {
   std::vector<Watcher*> served;
   size_t count = 0, bytes = 0;

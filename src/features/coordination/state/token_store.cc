@@ -276,6 +276,9 @@ void TokenStore::CloseChunk(engine::Txn& txn) {
   open_chunk_.clear();
 }
 
+// A chunk holds tokens of one log entry, so they expire together. oldest_ms is only a lower bound
+// on the time of the first chunk. It spares most calls the read, and is raised to that chunk's time
+// whenever it suggests an expiry.
 void TokenStore::DropOldestIfExpired(engine::Txn& txn, const TokenLimits& limits) {
   if (!queue_.MayHaveExpired(txn.now_ms(), limits)) return;
   const std::string_view chunk = ReadChunk(txn, queue_.first);

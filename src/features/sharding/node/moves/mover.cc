@@ -196,6 +196,11 @@ class Mover {
   }
 
   // Takes a batch of the slots as far as Release. Conclude does the rest, also after an error.
+  //
+  // This is a two-phase commit that the source decides. The slots are copied and verified while
+  // they still take writes, and are frozen only for the last of those writes and the target's
+  // Prepare. The decision is the Release in this shard's log, so any failure before it can end in
+  // an abort.
   Status Move(const shards::MoveOrder& order, const SlotSet& slots) {
     // A source that was rolled back may still have an order for slots that it gave away long ago.
     RETURN_IF_ERROR(ReconcileWith(port_, order.to));
