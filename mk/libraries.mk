@@ -3,11 +3,11 @@
 PKG_CONFIG ?= pkg-config
 pkg_config = $(shell $(PKG_CONFIG) $(1) 2>/dev/null)
 LIBRARIES := lua5.1-c++ libevent libevent_pthreads spdlog fmt protobuf libxxhash libssl libcrypto \
-	libisal liblzf mpfr sleef CLI11 RapidJSON
+	libisal liblzf mpfr sleef CLI11 RapidJSON libutf8proc
 
 # The sources include <lua5.1/lua.hpp> and <liblzf/lzf.h>, so they need the parents of these
 # directories. SPDLOG_SHARED_LIB would export spdlog's symbols from the server.
-LIBRARY_CPPFLAGS := $(filter-out -I/usr/include -DSPDLOG_SHARED_LIB,$(patsubst %/lua5.1,%,\
+LIBRARY_CPPFLAGS := $(filter-out -I/usr/include -DSPDLOG_SHARED_LIB -DUTF8PROC_EXPORTS,$(patsubst %/lua5.1,%,\
 	$(patsubst %/liblzf,%,$(call pkg_config,--cflags rocksdb $(LIBRARIES)))))
 # Lua is linked statically because the linker wraps its internal functions.
 LIBRARY_LDLIBS := $(patsubst -llua5.1-c++,-l:liblua5.1-c++.a,$(call pkg_config,--libs $(LIBRARIES)))

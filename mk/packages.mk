@@ -4,7 +4,7 @@ BUILD_PACKAGES := g++ make pkgconf python3 librocksdb-dev libgflags-dev libsnapp
 	libbz2-dev zlib1g-dev libevent-dev libspdlog-dev libfmt-dev \
 	libprotobuf-dev protobuf-compiler libjemalloc-dev libxxhash-dev libssl-dev \
 	liblua5.1-0-dev libisal-dev liblzf-dev libmpfr-dev libsleef-dev libcli11-dev rapidjson-dev \
-	libhnswlib-dev libstemmer-dev
+	libhnswlib-dev libstemmer-dev libutf8proc-dev
 TEST_PACKAGES := libgtest-dev libgmock-dev libhiredis-dev redis-tools redis-server python3 \
 	python3-redis python3-rq python3-celery ruby-sidekiq curl openssl strace procps mold \
 	golang-go golang-gopkg-redis.v5-dev python3-jsonschema debhelper patchelf spin valgrind

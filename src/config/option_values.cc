@@ -232,6 +232,8 @@ Status SetValue(const OptionSpec& option, std::string_view text, Settings* setti
     return Bad(fmt::format("argument must not exceed {} bytes", engine::kMaxClusterSettingBytes));
   }
   if ((option.type == kMemory || option.type == kMemoryOrShare) && EqualsIgnoreCase(text, "auto")) {
+    if (option.auto_bytes != nullptr)
+      return SetNumber(option, static_cast<int64_t>(option.auto_bytes(MemoryLimit())), settings);
     const auto* const member = std::get_if<int64_t Settings::*>(&option.member);
     if (const auto bytes = AutoSize(member != nullptr ? *member : nullptr, MemoryLimit()))
       return SetNumber(option, *bytes, settings);

@@ -71,6 +71,8 @@ struct OptionSpec {
   OptionChange change;
   std::string_view why;         // one line
   std::string_view alias = {};  // an older name that Redis still takes
+  // What `auto` means for a size that a feature declares, in a process with this much memory.
+  uint64_t (*auto_bytes)(uint64_t memory_bytes) = nullptr;
 
   // The value in `settings`; T is what `type` makes of it.
   template <typename T>

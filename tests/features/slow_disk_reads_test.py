@@ -66,6 +66,7 @@ bf.card bf.info: filter
 bf.scandump: filter 1
 ft.search: index "@n:[70 80]"
 ft.aggregate: index * LOAD 1 n
+ft.hybrid: texts SEARCH word VSIM @v 0
 ft.info: index
 keys: k1*
 scan: 0
@@ -146,6 +147,9 @@ def fill(client):
     pipe.pfadd("counter", *range(100))
     pipe.geoadd("places", (1, 1, "a", 2, 2, "b"))
     pipe.execute_command("FT.CREATE", "index", "PREFIX", 1, "indexed", "SCHEMA", "n", "NUMERIC")
+    pipe.execute_command(*"FT.CREATE texts PREFIX 1 text: SCHEMA t TEXT v VECTOR FLAT 6 TYPE UINT8 "
+                          "DIM 1 DISTANCE_METRIC L2".split())
+    pipe.hset("text:1", mapping={"t": "word", "v": 1})
     pipe.hset("indexed", "n", 77)
     pipe.execute_command("JSON.SET", "document", "$",
                          json.dumps({f"m{i}": [i] for i in range(ELEMENTS)}))

@@ -188,19 +188,19 @@ class RepliesTest(unittest.TestCase):
                 ([*create, "TEXT", "PHONETIC", "dm:en"], "PHONETIC"),
                 ([*create, "VECTOR", "SVS-VAMANA", 0], "SVS-VAMANA"),
                 ("FT.CREATE x LANGUAGE klingon SCHEMA f TEXT".split(), "klingon"),
-                (["FT.HYBRID", "shop"], "FT.HYBRID"), (["FT.PROFILE", "shop"], "FT.PROFILE"),
+                (["FT.EXPLAIN", "shop"], "FT.EXPLAIN"), (["FT.PROFILE", "shop"], "FT.PROFILE"),
                 (["FT.SUGADD", "s", "a", 1], "FT.SUGADD"), (["FT.SYNDUMP", "shop"], "FT.SYNDUMP"),
                 ([*search, "red", "HIGHLIGHT"], "HIGHLIGHT"),
                 ([*search, "red shoes", "SLOP", 1], "SLOP"),
                 ([*search, "@name:(red"], "^Syntax error"),
                 ([*search, "@kind:{" + "x" * 4097 + "*}"], "limited to 4096 bytes"),
-                ([*search, "*=>[KNN 1 @v $p]", *near(0, 0)[:-2]], "^Syntax error"),
+                ([*search, "*=>[KNN 1 @v $p]", *near(0, 0)[:-1], 1], "^Syntax error"),
                 ([*search, "*=>[KNN 1 @v $p AS price]", *near(0, 0)],
                  "^Property `price` already exists in schema$"),
                 ([*search, "*=>[KNN 1 @v $p]", *near(0)],
                  r"^Error parsing vector similarity query: query vector blob size \(4\) does not "
                  r"match index's expected size \(8\)\.$"),
-                ("FT.AGGREGATE shop * APPLY upper(@kind) AS k".split(), "upper"),
+                ("FT.AGGREGATE shop * APPLY matched_terms() AS k".split(), "matched_terms"),
                 ("FT.AGGREGATE shop * GROUPBY 0 REDUCE STDDEV 1 @price".split(), "STDDEV")):
             with self.subTest(command=command):
                 self.assertRaisesRegex(redis.ResponseError, message, self.two, *command)
@@ -360,8 +360,34 @@ class NodesTest(BackupCase):
         info = connect(node).info("stats")
         self.assertLessEqual(info["search_memory_bytes"], limit)
         self.assertGreater(info["search_lag"], 0)
-        connect(node).execute_command("FT.DROPINDEX", "notes")
+        connect(node).config_set("search-memory", "100mb")
+        self.added_once_in_memory(node)
         until(lambda: not has_alarm(node, "search_memory_full"))
+        needed = connect(node).info("stats")["search_memory_bytes"]
+        connect(node).config_set("search-memory", needed * 11 // 10)
+        until(lambda: has_alarm(node, "search_memory_low"))
+        self.check(node)
+
+    def test_the_default_dialect_reaches_every_node(self):
+        nodes = self.servers.metastore(3)
+        Client(self, nodes[0])(*NOTES)
+        self.assertEqual(Client(self, nodes[2]).keys("notes", "@none:{x}"), [])
+        connect(nodes[1]).config_set("search-default-dialect", 2)
+        for node in nodes:
+            with self.assertRaisesRegex(redis.ResponseError, "Unknown field"):
+                Client(self, node).keys("notes", "@none:{x}")
+
+    def test_queries_search_the_graph_while_its_rows_are_reused(self):
+        node = self.start(6000, "--search-memory", "8mb", words=2)
+        self.added_once_in_memory(node)
+        client = Client(self, node)
+        for first in range(0, 6000, 100):
+            self.write(node, range(first, first + 100), words=2)
+            for key in self.random.sample(sorted(self.notes), 10):
+                reply = client("FT.SEARCH", "notes", "*=>[KNN 1 @v $p AS d]", "RETURN", 1, "d",
+                               *near(*self.notes[key][1]))
+                self.assertEqual(reply[2], ["d", "0"])
+        self.assertEqual(self.added_once_in_memory(node), 12_000)
 
     def test_a_long_query_does_not_hold_up_its_io_thread(self):
         node = self.start(1000, "--io-threads", "1", "--search-memory", "0", words=300)

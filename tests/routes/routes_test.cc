@@ -19,7 +19,7 @@ TEST(RoutesTest, EveryCommandSucceedsInSomeSequence) {
   for (const server::Command* command : AllCommands()) {
     unseen.insert(names[command->spec] = command->full_name);
   }
-  // These are not supported, or have an effect only when a node answers them by itself.
+  // These are not supported, or work only when a node answers them by itself.
   for (const std::string_view name : SplitAtAny(
            "debug function|kill script|kill sync ft.config ft.cursor ft.dictadd ft.dictdel "
            "ft.dictdump ft.explain ft.explaincli ft.hybrid ft.profile ft.spellcheck ft.sugadd "

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <utility>
 
 #include "engine/core/cluster_settings.h"
 #include "engine/core/machine_version.h"
@@ -27,13 +28,16 @@ struct SourceRules {
   std::optional<RuleSet> set;
 };
 
-// For reads. It reads records, so call it only where the rules differ.
-inline RuleSet RuleSetOf(const engine::View& view) {
+// For reads. It reads records, so call it only where the rules differ. If it reads the cluster's
+// settings, it leaves them in `*settings`.
+inline RuleSet RuleSetOf(const engine::View& view, engine::ClusterSettings* settings = nullptr) {
   if (view.machine_version() < engine::kRuleSets) return RuleSet::kVersion10;
   // A View outside the log claims the newest version, even while the cluster runs an older one.
   if (engine::ReadEntrySettings(view).machine_version == engine::kBoundedWork)
     return RuleSet::kVersion10;
-  const bool is_redis = engine::ReadClusterSettings(view).module_rules == "redis-8.8";
+  engine::ClusterSettings read = engine::ReadClusterSettings(view);
+  const bool is_redis = read.module_rules == "redis-8.8";
+  if (settings != nullptr) *settings = std::move(read);
   return is_redis ? RuleSet::kRedis88 : RuleSet::kRelease03;
 }
 

@@ -39,6 +39,7 @@ constexpr Field kFields[] = {
     {"cluster-strict", kBoundedWork, &ClusterSettings::cluster_strict},
     {"read-only", kReadOnlyOption, &ClusterSettings::read_only},
     {"module-rules", kRuleSets, &ClusterSettings::module_rules},
+    {"search-default-dialect", kExactAggregates, &ClusterSettings::search_default_dialect},
 };
 
 // The state stores these as text for the nodes, and no replicated result depends on them.

@@ -51,6 +51,7 @@ struct ClusterSettings {
   bool cluster_strict = false;
   bool read_only = false;
   std::string module_rules = "0.3.0";
+  int64_t search_default_dialect = 1;
 
   // False, without effect, for an unknown name or a value of the wrong type.
   bool Set(std::string_view name, std::string_view value);

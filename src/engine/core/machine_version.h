@@ -69,6 +69,8 @@ inline constexpr uint8_t kBacklogs = kEqualRoutes;
 // The cluster remembers its standbys and its cutover, and a live import loads a new snapshot beside
 // the old one.
 inline constexpr uint8_t kWayBack = kEqualRoutes;
+// FT.AGGREGATE computes with values as the index has them, and queries have more options.
+inline constexpr uint8_t kExactAggregates = kEqualRoutes;
 inline constexpr uint8_t kMachineVersion = kEqualRoutes;
 
 // No release wrote versions 4 to 8, and this binary cannot compute them.

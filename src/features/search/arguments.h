@@ -34,6 +34,7 @@ class Arguments {
   explicit Arguments(commands::Args args) : rest_(args) {}
 
   bool empty() const { return rest_.empty(); }
+  commands::Args rest() const { return rest_; }
   std::string_view next() const { return rest_.empty() ? std::string_view() : rest_.front(); }
   // The word that Skip or SkipAny passed last.
   std::string_view option() const { return option_; }

@@ -6,7 +6,7 @@
 #include "commands/core/rows.h"
 #include "engine/core/slot_states.h"
 #include "features/search/access.h"
-#include "features/search/aggregate/pipeline.h"
+#include "features/search/aggregate/hybrid.h"
 #include "features/search/arguments.h"
 #include "features/search/background.h"
 #include "features/search/indexer.h"
@@ -204,7 +204,7 @@ Status FtSearch(ReadContext& ctx, Args args, resp::Writer& reply) {
   const Result<Index> index = OpenForQuery(ctx, args);
   if (!index.ok()) return index.status();
   Result<SearchOptions> options =
-      SearchOptions::Parse(args.subspan(2), index->definition, commands::RuleSetOf(ctx.view()));
+      SearchOptions::Parse(args.subspan(2), index->definition, QueryOptions::For(ctx.view()));
   if (!options.ok()) return options.status();
   options->request.limits = SearchLimits::For(ctx.view());
   const Result<Matches> matches = Ask(ctx, *index, options->request, reply);
@@ -232,6 +232,14 @@ Status FtAggregate(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (!pipeline.ok()) return pipeline.status();
   Result<Matches> matches = Ask(ctx, *index, pipeline->request, reply);
   return matches.ok() ? pipeline->Run(ctx.view(), std::move(*matches), reply) : matches.status();
+}
+
+Status FtHybrid(ReadContext& ctx, Args args, resp::Writer& reply) {
+  if (!ctx.Has(engine::kExactAggregates)) return FtUnsupported(ctx, args, reply);
+  const Result<Index> index = OpenForQuery(ctx, args);
+  if (!index.ok()) return index.status();
+  const auto ask = [&](const SearchRequest& request) { return Ask(ctx, *index, request, reply); };
+  return RunHybrid(args.subspan(2), index->definition, ctx.view(), ask, reply);
 }
 
 Status FtInfo(ReadContext& ctx, Args args, resp::Writer& reply) {
@@ -269,6 +277,8 @@ constexpr CommandSpec kOldAlter = Refused("ft.alter");
 constexpr CommandSpec kOldAliasAdd = Refused("ft.aliasadd");
 constexpr CommandSpec kOldAliasDel = Refused("ft.aliasdel");
 constexpr CommandSpec kOldAliasUpdate = Refused("ft.aliasupdate");
+// The same up to version 11.
+constexpr CommandSpec kOldHybrid = Refused("ft.hybrid [argument...]");
 
 constexpr CommandSpec kSearchCommands[] = {
     FtRow("ft.create name [ON source(HASH|JSON)] [PREFIX (count prefix...)] [SCORE score] "
@@ -278,13 +288,15 @@ constexpr CommandSpec kSearchCommands[] = {
           "O(1), and O(N) in the background for N keys",
           "Creates an index of hashes or JSON documents.")
         .Sends(commands::StandbyForm::kIndex),
-    FtRow("ft.search name query [NOCONTENT] [VERBATIM] [WITHSCORES] [WITHOUTCOUNT] [RETURN (count "
-          "[field...])] "
-          "[SORTBY (sort-field [order(ASC|DESC)])] [LIMIT (offset count)] "
-          "[PARAMS (count [parameter...])] [DIALECT version]",
-          -3, commands::kReadonly | commands::kLargeReply, FtSearch,
-          "O(M log N) for M results, or for M matches of the most selective condition",
-          "Returns the documents of an index that match a query."),
+    FtRow(
+        "ft.search name query [NOCONTENT] [VERBATIM] [WITHSCORES] [WITHOUTCOUNT] [RETURN (count "
+        "[field...])] "
+        "[INFIELDS (count [text-field...])] [GEOFILTER (geo-field longitude latitude radius unit)] "
+        "[SORTBY (sort-field [order(ASC|DESC)])] [LIMIT (offset count)] "
+        "[PARAMS (count [parameter...])] [DIALECT version]",
+        -3, commands::kReadonly | commands::kLargeReply, FtSearch,
+        "O(M log N) for M results, or for M matches of the most selective condition",
+        "Returns the documents of an index that match a query."),
     FtRow("ft.info name", 2, commands::kReadonly, FtInfo, "O(log N)",
           "Returns the definition, size and progress of an index."),
     FtRow("ft._list", 1, commands::kReadonly, FtList, "O(N) for N indexes", "Lists the indexes."),
@@ -301,6 +313,12 @@ constexpr CommandSpec kSearchCommands[] = {
           "Loads, groups, sorts and computes values of the documents that match a query.")
         .Since(engine::kFullSearch)
         .Replaces(&kOldAggregate),
+    FtRow("ft.hybrid name SEARCH query VSIM field vector [option...]", -7,
+          commands::kReadonly | commands::kLargeReply, FtHybrid,
+          "That of a text query and a vector query",
+          "Fuses the rankings of a text query and a vector query.")
+        .Since(engine::kExactAggregates)
+        .Replaces(&kOldHybrid),
     FtRow("ft.alter name SCHEMA ADD (field [AS alias] type(TAG|NUMERIC|TEXT|GEO|VECTOR) "
           "[option...])...",
           -6, commands::kWrite | commands::kDenyOom, FtAlter,
@@ -329,7 +347,6 @@ constexpr CommandSpec kSearchCommands[] = {
     Refused("ft.dictdump [argument...]"),
     Refused("ft.explain [argument...]"),
     Refused("ft.explaincli [argument...]"),
-    Refused("ft.hybrid [argument...]"),
     Refused("ft.profile [argument...]"),
     Refused("ft.spellcheck [argument...]"),
     Refused("ft.sugadd [argument...]"),

@@ -3,6 +3,10 @@
 // A document that has a slot in the node's Snapshot is found through that. All others are read and
 // evaluated exactly: the newest, those that do not fit into memory, those whose hash fields have
 // expired, and those that a build has not reached. Distances always come from the stored vectors.
+//
+// The slots that may match are a bitmap, which only shrinks: by the words of the query, by its tags
+// and numbers where that is cheaper than testing them later, and by its vectors. Each slot that is
+// left is examined. A document without a slot is examined first, because scores need its words.
 #include <algorithm>
 #include <cmath>
 #include <utility>
@@ -10,6 +14,7 @@
 #include "base/memory_budget.h"
 #include "base/unwind.h"
 #include "features/search/derived/follower.h"
+#include "features/search/posting_table.h"
 #include "features/search/query_run.h"
 
 namespace metastore::search {
@@ -19,10 +24,10 @@ namespace {
 constexpr uint64_t kStepsPerCall = 128;
 // So many documents without a slot are always read for the statistics of scores.
 constexpr uint64_t kFreshForStatistics = 4096;
-// A vector query first reads the candidates of its filter if they are as few as this, or this
-// share.
-constexpr uint64_t kListedCandidates = 1024;
-constexpr uint64_t kSlotsPerListed = 64;
+// The costs of a candidate's row, of a posting and of a slot in a PostingTable, as in nearest.h.
+constexpr double kCandidateNs = 2000;
+constexpr double kPostingNs = 40;
+constexpr double kSiftNs = 10;
 
 // A document under examination. What is costly to know is filled in when it is needed.
 struct Subject {
@@ -49,7 +54,7 @@ class ContentSearcher : public QueryRun {
       };
       if (cursor && !VisitUnbuilt(*cursor, unbuilt)) throw unwind::LimitReached();
       ExamineFresh(&allowed);
-      ExamineSlots(Bound(condition_, allowed, /*is_positive=*/true, /*scans=*/true));
+      ExamineSlots(std::move(allowed));
       for (Subject& subject : kept_) Offer(subject);
       std::vector<Match> page = page_.Take(request_.offset, step_);
       if (orders_by_score_) std::ranges::for_each(page, [this](Match& each) { NameMatch(&each); });
@@ -71,23 +76,33 @@ class ContentSearcher : public QueryRun {
 
   void LoadSlots() {
     // The bitmaps that a query without nesting has at once.
-    MemoryBudget::Hold(5 * snapshot_->live.bits.bytes());
+    MemoryBudget::Hold(7 * snapshot_->live.bits.bytes());
     live_ = snapshot_->live;
     snapshot_->DropMissing(trees_.sequence(), pace_, &live_);
+    slotted_ = live_.count;
+    unread_ = live_.bits.None();
+    snapshot_->ForEachPart([this](const Snapshot::Part& part, size_t first) {
+      if (part.words || query_.patterns.empty()) return;
+      live_.bits.ForEach([this](size_t slot) { unread_.Set(slot); }, first, first + part.slots);
+      live_.count -= unread_.Count(first, first + part.slots);
+    });
+    live_.bits.Subtract(unread_);
     documents_ = live_.count;
     length_ = live_.length;
     for (const Pattern& pattern : query_.patterns) {
       std::vector<WordHit>& hits = hits_.emplace_back();
-      for (const auto& segment : snapshot_->segments) {
+      snapshot_->ForEachPart([&](const Snapshot::Part& part, size_t first) {
         const size_t held = hits.capacity(), start = hits.size();
-        segment->Find(pattern, index_.definition, language_, pace_, &hits);
-        const auto is_dead = [this](const WordHit& hit) { return !live_.bits[hit.slot]; };
-        hits.erase(
-            std::remove_if(hits.begin() + static_cast<ptrdiff_t>(start), hits.end(), is_dead),
-            hits.end());
+        if (part.words) part.words->Find(pattern, index_.definition, language_, pace_, &hits);
+        size_t kept = start;
+        for (WordHit hit : std::span(hits).subspan(start)) {
+          hit.slot += static_cast<uint32_t>(first);
+          if (live_.bits[hit.slot]) hits[kept++] = hit;
+        }
+        hits.resize(kept);
         MemoryBudget::Hold((hits.capacity() - held) * sizeof(WordHit));
         Count(kStepsPerCall);
-      }
+      });
       documents_with_.push_back(hits.size());
     }
   }
@@ -134,7 +149,8 @@ class ContentSearcher : public QueryRun {
   }
 
   std::optional<uint32_t> SlotOf(const Document& document) const {
-    return snapshot_->FindSlot(document.sequence());
+    const std::optional<uint32_t> slot = snapshot_->FindSlot(document.sequence());
+    return slot && unread_[*slot] ? std::nullopt : slot;
   }
 
   void ExamineChanged(std::string_view key, Document document) {
@@ -147,60 +163,123 @@ class ContentSearcher : public QueryRun {
     Examine({.match = {std::string(key)}, .sequence = sequence, .document = std::move(stored)});
   }
 
-  // Examines the stored documents without a slot. If the filter is selective, it finds those among
-  // its candidates, and leaves only the candidates' slots allowed.
+  // Leaves only the slots of the candidates that satisfy the tags and numbers.
+  void ListCandidates(bool examines_fresh, Bitmap* allowed) {
+    Bitmap listed = allowed->None();
+    const auto visit = [&](std::string_view key, Document stored) {
+      if (const std::optional<uint32_t> slot = SlotOf(stored)) {
+        if ((*allowed)[*slot] && Satisfies(stored)) listed.Set(*slot);
+      } else if (examines_fresh) {
+        ExamineStored(key, std::move(stored));
+      }
+    };
+    if (!VisitCandidates(visit)) throw unwind::LimitReached();
+    *allowed = std::move(listed);
+    is_narrowed_ = true;
+  }
+
+  // Examines the stored documents without a slot, or the filter's candidates if those are fewer.
   void ExamineFresh(Bitmap* allowed) {
-    const Candidates& candidates = plan_.candidates();
     const uint64_t fresh = trees_.documents().size() - live_.count;
-    const bool lists_fresh = candidates.rows < fresh && !(scores_ && fresh <= kFreshForStatistics);
-    const uint64_t most = query_.probes.empty()
-                              ? UINT64_MAX
-                              : std::max(kListedCandidates, live_.count / kSlotsPerListed);
-    if (lists_fresh ||
-        (!candidates.all_documents && candidates.rows < std::min(allowed->Count(), most))) {
-      Bitmap listed = allowed->None();
-      const auto visit = [&](std::string_view key, Document stored) {
-        if (const std::optional<uint32_t> slot = SlotOf(stored)) {
-          if ((*allowed)[*slot] && Satisfies(stored)) listed.Set(*slot);
-        } else if (lists_fresh) {
-          ExamineStored(key, std::move(stored));
-        }
-      };
-      if (!VisitCandidates(visit)) throw unwind::LimitReached();
-      *allowed = std::move(listed);
-    } else if (!candidates.all_documents) {
-      selectivity_ =
-          static_cast<double>(candidates.rows) / static_cast<double>(live_.count + fresh + 1);
+    if (plan_.candidates().rows < fresh && !(scores_ && fresh <= kFreshForStatistics)) {
+      return ListCandidates(/*examines_fresh=*/true, allowed);
     }
-    if (lists_fresh || fresh == 0) return;
-    for (auto row = trees_.sequence().At(live_.count); row.Valid(); row.Next()) {
+    if (fresh == 0) return;
+    unread_.ForEach([this](size_t slot) {
+      const std::string key = KeyOf(snapshot_->slot(slot).sequence);
+      ExamineStored(key, Stored(key));
+    });
+    for (auto row = trees_.sequence().At(slotted_); row.Valid(); row.Next()) {
       const std::string_view key = SequenceRow::At(row).key;
       ExamineStored(key, Stored(key));
     }
   }
 
-  void ExamineSlots(const Bitmap& allowed) {
-    has_statistics_ = true;
-    const auto examine = [this](size_t slot) {
-      Subject subject{.sequence = snapshot_->slot(slot).sequence,
-                      .slot = static_cast<uint32_t>(slot)};
-      if (needs_rows_) {
-        subject.match.key = KeyOf(subject.sequence);
-        subject.document = Stored(subject.match.key);
-        if (view_.Expired(subject.document->due_ms())) return Count(kStepsPerCall);
-      }
-      Examine(std::move(subject));
-    };
-    if (!query_.knn) {
-      if (needs_rows_ || request_.count > 0) return allowed.ForEach(examine);
-      total_ += allowed.Count();
-    } else if (query_.knn->k > 0) {
-      const Probe& probe = query_.probes.back();
-      FindNearest(snapshot_->vectors.at(probe.field), allowed,
-                  {probe.vector, query_.knn->k, query_.knn->ef, selectivity_, examine,
-                   [this] { return FarthestKept(); }},
-                  pace_);
+  // Removes the slots that fail the tags and numbers, if that costs less than `worth_ns`. It reads
+  // either the candidates' rows or only postings. Otherwise it returns what that would cost.
+  std::optional<double> NarrowWithin(double worth_ns, Bitmap* allowed) {
+    if (is_narrowed_) return INFINITY;
+    const Candidates& candidates = plan_.candidates();
+    const double listing_ns =
+        candidates.all_documents || candidates.rows > request_.limits.candidates
+            ? INFINITY
+            : kCandidateNs * static_cast<double>(candidates.rows);
+    double sifting_ns = kSiftNs * static_cast<double>(allowed->Count());
+    const MemoryBudget::Temporaries temporaries;
+    if (!table_ && sifting_ns < listing_ns) table_.emplace(view_, trees_, plan_, /*due=*/0);
+    const bool has_table = table_ && table_->cost() != UINT64_MAX;
+    sifting_ns += has_table ? kPostingNs * static_cast<double>(table_->cost()) : INFINITY;
+    if (std::min(listing_ns, sifting_ns) >= worth_ns) return std::min(listing_ns, sifting_ns);
+    if (listing_ns <= sifting_ns) {
+      ListCandidates(/*examines_fresh=*/false, allowed);
+    } else if (!table_->Sift(
+                   snapshot_->keys, [this] { return Step(); }, allowed)) {
+      throw unwind::LimitReached();
     }
+    table_.reset();
+    is_narrowed_ = true;
+    return std::nullopt;
+  }
+
+  void ExamineSlot(size_t slot) {
+    Subject subject{.sequence = snapshot_->slot(slot).sequence,
+                    .slot = static_cast<uint32_t>(slot)};
+    if (needs_rows_) {
+      subject.match.key = KeyOf(subject.sequence);
+      subject.document = Stored(subject.match.key);
+      if (view_.Expired(subject.document->due_ms())) return Count(kStepsPerCall);
+    }
+    Examine(std::move(subject));
+  }
+
+  // The share of the documents that pass the tags and numbers, at most.
+  double Selectivity() const {
+    if (is_narrowed_) return 1;
+    return static_cast<double>(plan_.candidates().rows + 1) /
+           static_cast<double>(trees_.documents().size() + 1);
+  }
+
+  void ExamineSlots(Bitmap allowed) {
+    has_statistics_ = true;
+    for (const Probe& range :
+         std::span(query_.probes).first(query_.probes.size() - (query_.knn ? 1 : 0))) {
+      NarrowWithin(ScanNs(snapshot_->vectors.at(range.field).codes, allowed.Count()), &allowed);
+    }
+    allowed = Bound(condition_, allowed, /*is_positive=*/true, /*scans=*/true);
+    if (query_.knn) return ExamineNearest(&allowed);
+    // The selectivity is only an upper bound, so a cheap test is tried whatever that is.
+    const double rejected = std::max(1 - Selectivity(), 0.25);
+    if (!is_narrowed_)
+      NarrowWithin(kSlotReadNs * rejected * static_cast<double>(allowed.Count()), &allowed);
+    if (needs_rows_ || request_.count > 0)
+      return allowed.ForEach([this](size_t slot) { ExamineSlot(slot); });
+    total_ += allowed.Count();
+  }
+
+  // A broad filter is tested on the nearest documents only. That can take long if few of those
+  // pass, so it stops once it has cost as much as applying the filter first, and then does that.
+  void ExamineNearest(Bitmap* allowed) {
+    if (query_.knn->k == 0) return;
+    const Probe& probe = query_.probes.back();
+    const VectorIndex& vectors = snapshot_->vectors.at(probe.field);
+    NearestRequest nearest = {probe.vector,
+                              query_.knn->k,
+                              query_.knn->ef,
+                              Selectivity(),
+                              [this](uint32_t slot) { ExamineSlot(slot); },
+                              [this] { return FarthestKept(); }};
+    if (!is_narrowed_) {
+      const double expected_ns = NearestNs(vectors, allowed->Count(), nearest);
+      nearest.budget_ns = NarrowWithin(expected_ns, allowed).value_or(INFINITY);
+      nearest.selectivity = Selectivity();
+    }
+    if (FindNearest(vectors, allowed, nearest, pace_)) return;
+    NarrowWithin(INFINITY, allowed);
+    // The query is far from the documents that pass, and there the graph is slower than a scan.
+    nearest.may_use_graph = false;
+    nearest.selectivity = 1;
+    nearest.budget_ns = INFINITY;
+    FindNearest(vectors, allowed, nearest, pace_);
   }
 
   std::string KeyOf(uint64_t sequence) const {
@@ -278,7 +357,8 @@ class ContentSearcher : public QueryRun {
 
   double FarthestKept() const {
     if (query_.knn->k == 0) return -INFINITY;
-    return kept_.size() < query_.knn->k ? INFINITY : kept_.front().match.distances.back();
+    if (kept_.size() < query_.knn->k) return query_.probes.back().radius;
+    return kept_.front().match.distances.back();
   }
   bool IsNearEnough(Subject& subject) {
     return DistanceOf(subject, query_.probes.size() - 1) <= FarthestKept();
@@ -381,9 +461,12 @@ class ContentSearcher : public QueryRun {
       HasRowLeaves() || !query_.probes.empty() || (!orders_by_score_ && request_.count > 0);
   PatternScan scan_{index_.definition, language_, query_.patterns, pace_};
   uint64_t uncounted_ = 0;
-  LiveSlots live_;
+  LiveSlots live_;        // without `unread_`
+  Bitmap unread_;         // the slots whose words the query needs and the snapshot lacks
+  uint64_t slotted_ = 0;  // the documents of both
   std::vector<std::vector<WordHit>> hits_;  // by pattern
-  double selectivity_ = 1;
+  bool is_narrowed_ = !HasRowLeaves();      // all allowed slots pass the tags and numbers
+  std::optional<PostingTable> table_;
 
   // The statistics of scores. They are complete once the documents without a slot are examined.
   bool has_statistics_ = false;

@@ -11,6 +11,8 @@
 // In an 'f' row, a key that is too long is cut off and followed by its hash.
 #pragma once
 
+#include <xxhash.h>
+
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -49,6 +51,17 @@ struct SequenceRow {
   uint64_t sequence;
   uint64_t hash;
   std::string_view key;
+};
+
+// Where keys are compared in bulk, 96 bits of their hash stand for them.
+struct KeyDigest {
+  static KeyDigest Of(std::string_view key) {
+    const XXH128_hash_t hash = XXH3_128bits(key.data(), key.size());
+    return {hash.high64, static_cast<uint32_t>(hash.low64)};
+  }
+
+  uint64_t high;
+  uint32_t low;
 };
 
 struct Failure {

@@ -166,7 +166,8 @@ void WriteInfo(const engine::View& view, const Index& index, resp::Writer& reply
     const std::shared_ptr<const Snapshot> snapshot = FindSnapshot(view, index);
     const types::Tree sequence = trees.sequence();
     map.Count("memory_bytes", snapshot->bytes());
-    map.Count("memory_lag", sequence.size() - sequence.Rank(SequenceKey(snapshot->watermark())));
+    map.Count("memory_lag", sequence.size() - sequence.Rank(SequenceKey(snapshot->watermark())) +
+                                snapshot->CountUnread());
     map.Count("graph_lag", snapshot->CountUnlinked());
   }
   map.End();

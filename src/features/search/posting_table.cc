@@ -1,7 +1,5 @@
 #include "features/search/posting_table.h"
 
-#include <xxhash.h>
-
 #include <algorithm>
 #include <array>
 #include <span>
@@ -27,6 +25,7 @@ class PostingTable::Batch {
  public:
   Batch(PostingTable* table, uint64_t pass) : table_(table), pass_(pass) {}
 
+  uint64_t pass() const { return pass_; }
   uint64_t keys() const { return keys_; }
   bool has_overflowed() const { return keys_ + 1 >= table_->cells_.size(); }
   void Begin(uint32_t bit, bool adds_keys) {
@@ -35,7 +34,8 @@ class PostingTable::Batch {
     adds_keys_ = adds_keys;
   }
   void Add(std::string_view key) {
-    const Cell cell = CellOf(key);
+    const KeyDigest digest = KeyDigest::Of(key);
+    const Cell cell = {digest.high, digest.low};
     if (table_->passes_ > 1 && cell.low % table_->passes_ != pass_) return;
     __builtin_prefetch(&table_->cells_[(cell.high >> 32) * table_->cells_.size() >> 32]);
     waiting_[size_++] = cell;
@@ -120,11 +120,6 @@ bool PostingTable::CanInvert(uint64_t postings, Operand* operand) const {
   return postings == trees_.documents().size();
 }
 
-PostingTable::Cell PostingTable::CellOf(std::string_view key) {
-  const XXH128_hash_t hash = XXH3_128bits(key.data(), key.size());
-  return {hash.high64, static_cast<uint32_t>(hash.low64)};
-}
-
 size_t PostingTable::Find(const Cell& wanted) const {
   for (size_t at = (wanted.high >> 32) * cells_.size() >> 32;;
        at = at + 1 < cells_.size() ? at + 1 : 0) {
@@ -137,7 +132,8 @@ bool PostingTable::Holds(uint32_t operands) const {
   if ((operands & kGoneBit) != 0 || (operands == 0 && !adds_all_)) return false;
   uint64_t& verdict = verdicts_[operands % kVerdicts];
   if (verdict >> 1 != operands) {
-    const bool holds = plan_.condition().Evaluate([&](const Condition& leaf, bool /*is_positive*/) {
+    const bool holds = plan_.condition().Evaluate([&](const Condition& leaf, bool is_positive) {
+      if (!leaf.has_terms()) return is_positive;
       const auto operand = std::ranges::find(operands_, &leaf, &Operand::condition);
       return (operands >> (operand - operands_.begin()) & 1) != (operand->is_inverted ? 1 : 0);
     });
@@ -145,10 +141,6 @@ bool PostingTable::Holds(uint32_t operands) const {
     verdict = uint64_t{operands} << 1 | (holds ? 1 : 0);
   }
   return (verdict & 1) != 0;
-}
-
-bool PostingTable::Matches(std::string_view key) const {
-  return Holds(cells_[Find(CellOf(key))].operands);
 }
 
 bool PostingTable::Note(const Operand& operand, Batch* batch,
@@ -176,8 +168,7 @@ bool PostingTable::Note(const Operand& operand, Batch* batch,
   return true;
 }
 
-std::optional<uint64_t> PostingTable::Count(const std::function<bool()>& step,
-                                            const std::function<bool(std::string_view)>& on_due) {
+void PostingTable::Allocate() {
   const uint64_t wanted = most_keys_ + most_keys_ / 2 + kBatchKeys;
   uint64_t cells = std::min(wanted, kMaxCells);
   const auto fits = [this](uint64_t bytes) {
@@ -188,15 +179,45 @@ std::optional<uint64_t> PostingTable::Count(const std::function<bool()>& step,
   MemoryBudget::Hold(cells * sizeof(Cell));
   passes_ = (wanted + cells - 1) / cells;
   verdicts_.assign(kVerdicts, UINT64_MAX);
+  cells_.resize(cells);
+}
+
+bool PostingTable::NoteAll(Batch* batch, const std::function<bool()>& step) {
+  if (batch->pass() > 0) std::ranges::fill(cells_, Cell());
+  view_.CountSteps(cells_.size() / 4);
+  for (size_t i = 0; i < operands_.size(); ++i) {
+    batch->Begin(uint32_t{1} << i, operands_[i].adds_keys);
+    if (!Note(operands_[i], batch, step)) return false;
+  }
+  batch->Flush();
+  return true;
+}
+
+bool PostingTable::Sift(const Rows& keys, const std::function<bool()>& step, Bitmap* slots) {
+  Allocate();
+  bool goes_on = true;
+  for (uint64_t pass = 0, tested = 0; pass < passes_ && goes_on; ++pass) {
+    Batch batch(this, pass);
+    if (!NoteAll(&batch, step)) return false;
+    if (batch.has_overflowed()) continue;
+    slots->ForEach([&](size_t slot) {
+      goes_on = goes_on && (++tested % 256 != 0 || step());
+      const auto key = keys.As<KeyDigest>(slot);
+      if (passes_ > 1 && key.low % passes_ != pass) return;
+      if (!Holds(OperandsOf(key))) slots->Clear(slot);
+    });
+  }
+  return goes_on;
+}
+
+std::optional<uint64_t> PostingTable::Count(const std::function<bool()>& step,
+                                            const std::function<bool(std::string_view)>& on_due) {
+  Allocate();
+  const size_t cells = cells_.size();
   uint64_t matches = 0, keys = 0;
   for (uint64_t pass = 0; pass < passes_; ++pass) {
-    cells_.assign(cells, {});
-    view_.CountSteps(cells / 4);
     Batch batch(this, pass);
-    for (size_t i = 0; i < operands_.size(); ++i) {
-      batch.Begin(uint32_t{1} << i, operands_[i].adds_keys);
-      if (!Note(operands_[i], &batch, step)) return std::nullopt;
-    }
+    if (!NoteAll(&batch, step)) return std::nullopt;
     batch.Begin(kGoneBit, adds_all_);
     uint64_t notes = 0;
     const bool has_ended = trees_.ForEachDue(due_, [&](std::string_view key, bool is_gone) {

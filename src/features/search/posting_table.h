@@ -14,6 +14,8 @@
 #include <string_view>
 #include <vector>
 
+#include "features/search/derived/bitmap.h"
+#include "features/search/derived/rows.h"
 #include "features/search/huge_pages.h"
 #include "features/search/plan.h"
 
@@ -36,7 +38,11 @@ class PostingTable {
                                 const std::function<bool(std::string_view)>& on_due);
   // Whether Count has left all keys in the table, so that Matches can answer for each document.
   bool is_whole() const { return passes_ == 1; }
-  bool Matches(std::string_view key) const;
+  bool Matches(std::string_view key) const { return Holds(OperandsOf(KeyDigest::Of(key))); }
+
+  // In place of Count: removes the slots whose stored document cannot match. `keys` has a KeyDigest
+  // for each slot. Words and vectors count as unknown. False if `step` returns false.
+  bool Sift(const Rows& keys, const std::function<bool()>& step, Bitmap* slots);
 
  private:
   struct Operand {
@@ -55,7 +61,9 @@ class PostingTable {
   class Batch;
 
   bool CanInvert(uint64_t postings, Operand* operand) const;
-  static Cell CellOf(std::string_view key);
+  void Allocate();
+  bool NoteAll(Batch* batch, const std::function<bool()>& step);
+  uint32_t OperandsOf(KeyDigest key) const { return cells_[Find({key.high, key.low})].operands; }
   size_t Find(const Cell& wanted) const;
   bool Holds(uint32_t operands) const;
   bool Note(const Operand& operand, Batch* batch, const std::function<bool()>& step) const;

@@ -36,6 +36,22 @@ Condition TagsWithPart(size_t number, const Field& field, std::string_view part,
   return {Condition::Kind::kTested, number, TermSet::Everything(), test, /*steps_per_test=*/4};
 }
 
+constexpr std::string_view kValidCircle = "a valid longitude and latitude, and a positive radius";
+constexpr std::string_view kValidUnit = "the unit m, km, mi or ft";
+
+bool IsValid(const types::GeoShape& circle) {
+  return types::IsValid(circle.centre) && circle.radius > 0 && !std::isinf(circle.radius);
+}
+
+bool SetUnit(std::string_view unit, types::GeoShape* circle) {
+  constexpr std::pair<std::string_view, double> kUnits[] = {
+      {"m", 1}, {"km", 1000}, {"mi", 1609.34}, {"ft", 0.3048}};
+  const auto* known =
+      std::ranges::find_if(kUnits, [&](auto& each) { return EqualsIgnoreCase(each.first, unit); });
+  if (known != std::end(kUnits)) circle->metres_per_unit = known->second;
+  return known != std::end(kUnits);
+}
+
 Condition PointsWithin(size_t field, const types::GeoShape& circle) {
   std::vector<Interval> boxes;
   for (const types::GeoScores& box : types::BoxesAround(circle)) {
@@ -194,7 +210,7 @@ class QueryParser : private QueryScanner {
     if (EndsGroup() || Sees("|")) return Error("expected a condition");
     const bool is_missing = Skip("ismissing(");
     if (is_full_ && !is_missing && !Sees("@")) {
-      if (!language_) language_.emplace(definition_);
+      if (!language_) language_.emplace(definition_, /*uses_unicode=*/!options_.in_apply);
       return TakeText(*this, *language_, text_fields_, &query_);
     }
     if (!Sees("@")) {
@@ -337,17 +353,10 @@ class QueryParser : private QueryScanner {
       RETURN_IF_ERROR(TakeNumber(number));
       Skip(",");
     }
-    if (!types::IsValid(circle.centre) || circle.radius <= 0 || std::isinf(circle.radius)) {
-      return ErrorAt(offset, "expected a valid longitude and latitude, and a positive radius");
-    }
+    if (!IsValid(circle)) return ErrorAt(offset, fmt::format("expected {}", kValidCircle));
     std::string unit;
     RETURN_IF_ERROR(TakeValue(&unit));
-    constexpr std::pair<std::string_view, double> kUnits[] = {
-        {"m", 1}, {"km", 1000}, {"mi", 1609.34}, {"ft", 0.3048}};
-    const auto* known = std::ranges::find_if(
-        kUnits, [&](auto& each) { return EqualsIgnoreCase(each.first, unit); });
-    if (known == std::end(kUnits)) return Error("expected the unit m, km, mi or ft");
-    circle.metres_per_unit = known->second;
+    if (!SetUnit(unit, &circle)) return Error(fmt::format("expected {}", kValidUnit));
     RETURN_IF_ERROR(Expect("]"));
     return PointsWithin(field, circle);
   }
@@ -392,7 +401,7 @@ class QueryParser : private QueryScanner {
   Query query_;
   std::optional<Language> language_;
   // Where words are looked for: in the innermost parentheses, and at this point.
-  FieldSet group_fields_ = definition_.FieldsOf(FieldType::kText);
+  FieldSet group_fields_ = definition_.FieldsOf(FieldType::kText) & options_.text_fields;
   FieldSet text_fields_ = group_fields_;
 };
 
@@ -402,6 +411,17 @@ bool ParseBound(std::string_view text, Bound* bound) {
 }
 
 }  // namespace
+
+QueryOptions QueryOptions::For(const engine::View& view) {
+  engine::ClusterSettings settings;
+  const commands::RuleSet rule_set = commands::RuleSetOf(view, &settings);
+  const bool is_exact =
+      view.machine_version() >= engine::kExactAggregates && RulesOf(rule_set).has_all_types;
+  return {.dialect = is_exact ? static_cast<uint64_t>(settings.search_default_dialect) : 1,
+          .rule_set = rule_set,
+          .is_exact = is_exact,
+          .in_apply = view.in_apply()};
+}
 
 Result<Query> ParseQuery(std::string_view text, const Definition& definition,
                          const QueryOptions& options) {
@@ -421,6 +441,20 @@ Result<Condition> ParseFilter(std::string_view field, std::string_view min, std:
     return Refusal("ERR FILTER needs two numbers");
   }
   return Condition::Terms(*number, Between(low.AsLow(), high.AsEnd()));
+}
+
+Result<Condition> ParseGeoFilter(commands::Args args, const Definition& definition) {
+  const std::optional<size_t> number = definition.FindField(args[0]);
+  if (!number || !definition.FieldsOf(FieldType::kGeo)[*number]) {
+    return Refusal("ERR GEOFILTER needs an indexed GEO field, not {}", Quoted(args[0]));
+  }
+  types::GeoShape circle;
+  if (!ParseDouble(args[1], &circle.centre.longitude) ||
+      !ParseDouble(args[2], &circle.centre.latitude) || !ParseDouble(args[3], &circle.radius) ||
+      !IsValid(circle) || !SetUnit(args[4], &circle)) {
+    return Refusal("ERR GEOFILTER needs {} with {}", kValidCircle, kValidUnit);
+  }
+  return PointsWithin(*number, circle);
 }
 
 }  // namespace metastore::search

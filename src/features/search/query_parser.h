@@ -36,13 +36,23 @@ inline constexpr size_t kMaxQueryDepth = 128;
 inline constexpr size_t kMaxQueryTerms = 4096;  // tags, ranges and words
 inline constexpr size_t kMaxProbes = 16;
 
+inline constexpr uint64_t kLastDialect = 4;
+// The end of the error for a vector in dialect 1.
+inline constexpr std::string_view kNeedsDialect = "a vector query needs DIALECT 2";
+
 struct QueryOptions {
+  // The defaults of the cluster and of the state machine that the View belongs to.
+  static QueryOptions For(const engine::View& view);
+
   commands::Args parameters = {};  // names and values in turn
   // In dialect 1, a condition on a field that is not indexed matches nothing. Later ones refuse it.
   uint64_t dialect = 1;
   commands::RuleSet rule_set = commands::RuleSet::kRedis88;
+  bool is_exact = true;  // from engine::kExactAggregates
+  bool in_apply = false;
   bool is_verbatim = false;
   bool keeps_stop_words = false;
+  FieldSet text_fields = FieldSet().set();  // of INFIELDS
 };
 
 // An error gives the offset at which the text stops making sense.
@@ -52,5 +62,10 @@ Result<Query> ParseQuery(std::string_view text, const Definition& definition,
 // The option FILTER of FT.SEARCH, which means `@field:[min max]`.
 Result<Condition> ParseFilter(std::string_view field, std::string_view min, std::string_view max,
                               const Definition& definition);
+// The option GEOFILTER, whose arguments mean `@field:[longitude latitude radius unit]`.
+Result<Condition> ParseGeoFilter(commands::Args args, const Definition& definition);
+
+// Adds a probe of this VECTOR field. `value` is the vector as a hash would hold it.
+Status AddProbe(const Definition& definition, size_t field, std::string_view value, Query* query);
 
 }  // namespace metastore::search

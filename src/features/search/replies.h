@@ -19,8 +19,10 @@ void WriteMatches(const commands::ReadContext& ctx, const Definition& definition
 
 void WriteInfo(const engine::View& view, const Index& index, resp::Writer& reply);
 
-// A distance or a computed number.
-std::string NumberText(double number);
+// A distance or a computed number. Without QueryOptions::is_exact, a large one has 12 digits.
+std::string NumberText(double number, bool is_exact = true);
+// From this dialect on, a path returns the array of all its matches instead of the first.
+inline constexpr uint64_t kArrayDialect = 3;
 // What a reply shows for a JSON path. None if nothing matches.
 std::optional<std::string> TextAt(const json::Path& path, const json::Value& root,
                                   uint64_t dialect);

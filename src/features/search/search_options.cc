@@ -1,6 +1,7 @@
 #include "features/search/search_options.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "base/memory_budget.h"
@@ -9,16 +10,15 @@
 namespace metastore::search {
 namespace {
 
-constexpr uint64_t kLastDialect = 4;
-
 class OptionParser {
  public:
-  OptionParser(commands::Args args, const Definition& definition, commands::RuleSet rule_set)
+  OptionParser(commands::Args args, const Definition& definition, const QueryOptions& defaults)
       : query_(args[0]),
         args_(args.subspan(1)),
         definition_(definition),
-        rules_(RulesOf(rule_set)) {
-    options_.rule_set = common_.query.rule_set = rule_set;
+        rules_(RulesOf(defaults.rule_set)),
+        common_{defaults} {
+    options_.rule_set = defaults.rule_set;
   }
 
   Result<SearchOptions> Run() {
@@ -77,6 +77,8 @@ class OptionParser {
     if (args_.Skip("RETURN")) return TakeReturn();
     if (args_.Skip("SORTBY")) return TakeSortBy();
     if (args_.Skip("FILTER")) return TakeFilter();
+    if (common_.query.is_exact && args_.Skip("GEOFILTER")) return TakeFilter();
+    if (common_.query.is_exact && args_.Skip("INFIELDS")) return TakeInFields();
     const Result<bool> is_common = common_.Take(args_);
     if (!is_common.ok() || *is_common) return is_common.status();
     if (args_.SkipAny({"WITHCOUNT", "WITHOUTCOUNT"})) {
@@ -152,11 +154,28 @@ class OptionParser {
     if (conditions_.size() == kMaxFilters) {
       return OverLimit("ERR FT.SEARCH is limited to {} filters", kMaxFilters);
     }
-    std::string_view field, min, max;
-    for (std::string_view* word : {&field, &min, &max}) RETURN_IF_ERROR(args_.Take(word));
-    Result<Condition> filter = ParseFilter(field, min, max, definition_);
+    const bool is_circle = args_.option() == "GEOFILTER";
+    std::array<std::string_view, 5> words;
+    for (std::string_view& word : std::span(words).first(is_circle ? 5 : 3))
+      RETURN_IF_ERROR(args_.Take(&word));
+    Result<Condition> filter = is_circle ? ParseGeoFilter(words, definition_)
+                                         : ParseFilter(words[0], words[1], words[2], definition_);
     if (!filter.ok()) return filter.status();
     conditions_.push_back(std::move(*filter));
+    return Status::Ok();
+  }
+
+  Status TakeInFields() {
+    commands::Args names;
+    RETURN_IF_ERROR(args_.TakeList(kMaxFields, &names));
+    if (!names.empty()) common_.query.text_fields.reset();
+    for (const std::string_view name : names) {
+      const std::optional<size_t> field = definition_.FindField(name);
+      if (!field || !definition_.FieldsOf(FieldType::kText)[*field]) {
+        return Refusal("ERR INFIELDS needs indexed TEXT fields, not {}", Quoted(name));
+      }
+      common_.query.text_fields.set(*field);
+    }
     return Status::Ok();
   }
 
@@ -197,6 +216,7 @@ Result<bool> CommonOptions::Take(Arguments& args) {
     if (!args.TakeNumber(kLastDialect, &query.dialect).ok() || query.dialect == 0) {
       return Refusal("ERR DIALECT needs a number from 1 to {}", kLastDialect);
     }
+    has_dialect = true;
   } else if (args.Skip("VERBATIM")) {
     query.is_verbatim = true;
   } else if (args.Skip("NOSTOPWORDS")) {
@@ -221,6 +241,13 @@ Result<bool> CommonOptions::Take(Arguments& args) {
 
 Result<Query> CommonOptions::Parse(std::string_view text, const Definition& definition) const {
   Result<Query> parsed = ParseQuery(text, definition, query);
+  // Dialect 1 has no vectors, so without DIALECT a query that has one is in dialect 2.
+  if (query.is_exact && !has_dialect && !parsed.ok() &&
+      parsed.status().message().ends_with(kNeedsDialect)) {
+    QueryOptions second = query;
+    second.dialect = 2;
+    parsed = ParseQuery(text, definition, second);
+  }
   if (!parsed.ok() || parsed->patterns.empty()) return parsed;
   if (limits_slop && parsed->patterns.size() > 1) {
     return Refusal("ERR SLOP and INORDER are not supported; use a phrase in double quotes");
@@ -233,8 +260,8 @@ Result<Query> CommonOptions::Parse(std::string_view text, const Definition& defi
 }
 
 Result<SearchOptions> SearchOptions::Parse(commands::Args args, const Definition& definition,
-                                           commands::RuleSet rule_set) {
-  return OptionParser(args, definition, rule_set).Run();
+                                           const QueryOptions& defaults) {
+  return OptionParser(args, definition, defaults).Run();
 }
 
 }  // namespace metastore::search

@@ -38,6 +38,7 @@ struct CommonOptions {
   Result<Query> Parse(std::string_view text, const Definition& definition) const;
 
   QueryOptions query;
+  bool has_dialect = false;
   bool limits_slop = false;
   std::optional<std::string_view> language = {};
 };
@@ -45,7 +46,7 @@ struct CommonOptions {
 struct SearchOptions {
   // `args` begin with the query.
   static Result<SearchOptions> Parse(commands::Args args, const Definition& definition,
-                                     commands::RuleSet rule_set = commands::RuleSet::kRedis88);
+                                     const QueryOptions& defaults);
 
   SearchRequest request;
   bool with_content = true;

@@ -19,9 +19,6 @@
 namespace metastore::search {
 namespace {
 
-// From this dialect on, a path returns the array of all its matches instead of the first.
-constexpr uint64_t kArrayDialect = 3;
-
 using Contents = std::vector<std::pair<std::string_view, Result<std::string>>>;
 
 void WriteContents(const Contents& contents, resp::Writer& reply) {
@@ -114,10 +111,13 @@ void WriteJson(const engine::View& view, const Match& match, const SearchOptions
 
 }  // namespace
 
-std::string NumberText(double number) {
-  constexpr double kWholeLimit = 1e18;
+std::string NumberText(double number, bool is_exact) {
+  constexpr double kWholeLimit = 1e18, kExponentLimit = 1e30;
   const bool is_whole = std::abs(number) < kWholeLimit && number == std::trunc(number);
   if (is_whole) return FormatInt64(static_cast<int64_t>(number));
+  if (is_exact && std::abs(number) >= kWholeLimit) {
+    return std::abs(number) < kExponentLimit ? fmt::format("{:.0f}", number) : FormatDouble(number);
+  }
   return std::isnan(number) ? "nan" : fmt::format("{:.12g}", number);
 }
 

@@ -24,13 +24,31 @@ constexpr Capitals kCapitals[] = {
     {0x388, 0x38a, 1, 37}, {0x38c, 0x38c, 1, 64}, {0x38e, 0x38f, 1, 63}, {0x391, 0x3a1, 1, 32},
     {0x3a3, 0x3ab, 1, 32}, {0x400, 0x40f, 1, 80}, {0x410, 0x42f, 1, 32}, {0x490, 0x4be, 2, 1}};
 
-uint32_t SmallLetter(uint32_t letter) {
+template <bool kRaises>
+uint32_t OtherCase(uint32_t letter) {
   for (const Capitals& run : kCapitals) {
-    if (letter >= run.first && letter <= run.last && (letter - run.first) % run.stride == 0) {
-      return letter + run.distance;
+    const uint32_t capital = kRaises ? letter - run.distance : letter;
+    if (capital >= run.first && capital <= run.last && (capital - run.first) % run.stride == 0) {
+      return kRaises ? capital : letter + run.distance;
     }
   }
   return letter;
+}
+
+// All letters of kCapitals take two bytes of UTF-8 in both forms.
+template <bool kRaises>
+void ChangeCase(std::string* text) {
+  for (size_t i = 0; i < text->size(); ++i) {
+    char* const at = text->data() + i;
+    at[0] = !kRaises                       ? ToLowerAscii(at[0])
+            : at[0] >= 'a' && at[0] <= 'z' ? static_cast<char>(at[0] - 'a' + 'A')
+                                           : at[0];
+    const uint32_t lead = static_cast<uint8_t>(at[0]), trail = static_cast<uint8_t>(at[1]);
+    if ((lead & 0xe0) != 0xc0 || (trail & 0xc0) != 0x80) continue;
+    const uint32_t letter = OtherCase<kRaises>((lead & 0x1f) << 6 | (trail & 0x3f));
+    at[0] = static_cast<char>(0xc0 | letter >> 6);
+    at[1] = static_cast<char>(0x80 | (letter & 0x3f));
+  }
 }
 
 bool HasNumberTerms(FieldType type) {
@@ -41,18 +59,8 @@ constexpr uint64_t kSign = uint64_t{1} << 63;
 
 }  // namespace
 
-// All letters of kCapitals take two bytes of UTF-8 in both forms.
-void FoldCase(std::string* text) {
-  for (size_t i = 0; i < text->size(); ++i) {
-    char* const at = text->data() + i;
-    at[0] = ToLowerAscii(at[0]);
-    const uint32_t lead = static_cast<uint8_t>(at[0]), trail = static_cast<uint8_t>(at[1]);
-    if ((lead & 0xe0) != 0xc0 || (trail & 0xc0) != 0x80) continue;
-    const uint32_t letter = SmallLetter((lead & 0x1f) << 6 | (trail & 0x3f));
-    at[0] = static_cast<char>(0xc0 | letter >> 6);
-    at[1] = static_cast<char>(0x80 | (letter & 0x3f));
-  }
-}
+void FoldCase(std::string* text) { ChangeCase<false>(text); }
+void RaiseCase(std::string* text) { ChangeCase<true>(text); }
 
 double NumberOf(std::string_view term) {
   const uint64_t bits = ReadBig64(term.data());

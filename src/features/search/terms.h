@@ -24,6 +24,8 @@ inline constexpr size_t kSortedTextBytes = 256;
 
 // Lower case, in ASCII and in the common Latin, Greek and Cyrillic letters.
 void FoldCase(std::string* text);
+// Upper case, in the same letters.
+void RaiseCase(std::string* text);
 
 // `number` must not be NaN.
 std::string NumberTerm(double number);

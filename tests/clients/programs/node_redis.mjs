@@ -106,6 +106,13 @@ async function textAndVectors(index) {
   same(near.documents, [
     { id: `${index}:2`, value: { d: "9" } }, { id: `${index}:1`, value: { d: "16" } },
   ]);
+  const fused = await ft.hybrid(index, {
+    SEARCH: { query: "shoes" },
+    VSIM: { field: "@v", vector: "$p", method: { type: "KNN", K: 2 } },
+    COMBINE: { method: { type: "RRF", CONSTANT: 0 }, YIELD_SCORE_AS: "rank" },
+    LOAD: "@body", LIMIT: { offset: 0, count: 1 }, PARAMS: { p: point(-1) },
+  });
+  same([fused.totalResults, fused.results], [2, [{ body: "running shoes", rank: "2" }]]);
   const kinds = await ft.aggregate(index, "*", {
     STEPS: [
       { type: "GROUPBY", properties: "@kind", REDUCE: { type: "COUNT", AS: "n" } },

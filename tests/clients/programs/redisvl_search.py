@@ -3,8 +3,8 @@
 import sys
 
 from redisvl.index import SearchIndex
-from redisvl.query import (AggregateHybridQuery, CountQuery, FilterQuery, MultiVectorQuery,
-                           TextQuery, Vector, VectorQuery, VectorRangeQuery)
+from redisvl.query import (AggregateHybridQuery, CountQuery, FilterQuery, HybridQuery,
+                           MultiVectorQuery, TextQuery, Vector, VectorQuery, VectorRangeQuery)
 from redisvl.query.filter import Geo, GeoRadius, Num, Tag, Text
 from redisvl.redis.utils import array_to_buffer
 
@@ -105,10 +105,37 @@ def scored_queries(index, notes):
                   "a query of two vector fields")
 
 
+def fused_queries(index, notes):
+    """FT.HYBRID, with windows that hold all of Bob's notes."""
+    bobs = [note for note in notes if note["user"] == "bob-2"]
+    similarity = {text: 1 - distance / 2 for text, distance in nearest(QUESTION, bobs)}
+
+    def rows(**options):
+        return index.query(HybridQuery(
+            "grey owls", "text", VECTOR, "flat", filter_expression=BOB, stopwords=None,
+            return_fields=["text"], num_results=len(bobs), yield_text_score_as="by_text",
+            yield_vsim_score_as="by_vector", **options))
+
+    for options in ({"vector_search_method": "KNN"},
+                    {"vector_search_method": "RANGE", "range_radius": 2}):
+        linear = rows(combination_method="LINEAR", linear_alpha=0.25,
+                      yield_combined_score_as="fused", **options)
+        expected = [(row["text"], float(row["by_text"]) / 4 + similarity[row["text"]] * 3 / 4)
+                    for row in linear]
+        equal(len(linear), len(bobs), "the number of fused results")
+        equal_ranking([(row["text"], row["fused"]) for row in linear],
+                      sorted(expected, key=lambda pair: -pair[1]), "a linear combination")
+    ranked = rows(combination_method="RRF", rrf_window=len(bobs), yield_combined_score_as="fused")
+    equal(round(sum(float(row["fused"]) for row in ranked), 6),
+          round(sum(2 / (61 + rank) for rank in range(len(bobs))), 6), "the reciprocal ranks")
+    equal(rows()[0]["text"], ranked[0]["text"], "the best result of the default combination")
+
+
 def queries(index, notes):
     equal(int(index.info()["num_docs"]), len(notes), "num_docs")
     filtered_queries(index, notes)
     scored_queries(index, notes)
+    fused_queries(index, notes)
 
 
 def main():

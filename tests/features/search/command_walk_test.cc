@@ -101,6 +101,7 @@ constexpr const char* kContentQueries[] = {
     "FT.SEARCH content ALTERNATIVES NOCONTENT",
     "FT.SEARCH content '-w7=>[KNN 4000000000 @v $p]' PARAMS 2 p 1234 DIALECT 2 LIMIT 0 2000",
     "FT.SEARCH content '@v:[VECTOR_RANGE 1e9 $p] ~w1' PARAMS 2 p 1234 DIALECT 2 LIMIT 0 2000",
+    "FT.HYBRID content SEARCH w1 VSIM @v 1234 LOAD * LIMIT 0 2000",
     "FT.AGGREGATE content w1 ADDSCORES LOAD * GROUPBY 1 @text REDUCE TOLIST 1 @__score"};
 
 struct Input {

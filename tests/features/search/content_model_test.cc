@@ -220,9 +220,9 @@ class ContentModel {
   void StartFollower() {
     follower_.reset();
     if (derived_ == Derived::kAbsent) return;
-    // The first chunks of the arrays take 92 KB, which leaves room for some of the words.
+    // The first chunks of the arrays take 112 KB, which leaves room for some of the words.
     const uint64_t max_bytes =
-        derived_ == Derived::kShortOfMemory ? 96'000 + random_.Uniform(6000) : 64 << 20;
+        derived_ == Derived::kShortOfMemory ? 116'400 + random_.Uniform(6000) : 64 << 20;
     follower_.emplace(Follower::Options{checkpoints_.path(), max_bytes, /*min_documents=*/4,
                                         /*min_dead_slots=*/8});
   }
@@ -352,7 +352,10 @@ class ContentModel {
     SCOPED_TRACE(fmt::format("{} slots, {} rounds ago: {}", snapshot->live.count,
                              moment.view == moments_.front().view ? "no" : "some",
                              testing::PrintToString(command)));
-    if (random_.OneIn(5)) return CompareGroups(moment, command, keys);
+    if (random_.OneIn(5)) {
+      CompareRows(moment, command, has_knn);
+      return CompareGroups(moment, command, keys);
+    }
     CompareSearch(moment, command, query, has_knn, keys);
   }
 
@@ -429,7 +432,42 @@ class ContentModel {
     }
   }
 
+  // Dialect 1 reads a query in another way, and the others do not.
+  uint64_t ChooseDialect(Command* command) {
+    const auto option = std::ranges::find(*command, "DIALECT");
+    if (option == command->end() || option[1] == "1") return 1;
+    option[1] = Choose({"2", "3", "4"});
+    return std::stoul(option[1]);
+  }
+
+  // FT.AGGREGATE must sort, filter and count as FT.SEARCH does.
+  void CompareRows(const Moment& moment, Command search, bool has_knn) {
+    ChooseDialect(&search);
+    Command aggregate = search;
+    aggregate[0] = "FT.AGGREGATE";
+    if (const std::string least = std::to_string(random_.Uniform(20));
+        !has_knn && random_.OneIn(2)) {
+      Append(&search, {"FILTER", "n", least, "+inf"});
+      Append(&aggregate, {"FILTER", "@n >= " + least});
+    }
+    const std::string field = Choose({"n", "t", "ts", "title", "body", has_knn ? "d" : "n"});
+    const std::string order = Choose({"ASC", "DESC"});
+    const Command page = {"LIMIT", std::to_string(random_.Uniform(4)), Choose({"0", "3", "1000"})};
+    Append(&search, {"SORTBY", field, order, "NOCONTENT"});
+    Append(&aggregate, {"WITHCOUNT", "LOAD", "1", "__key", "SORTBY", "2", "@" + field, order});
+    Append(&search, page);
+    Append(&aggregate, page);
+    resp::Value rows = node_.Read(*moment.view, aggregate);
+    for (resp::Value& row : rows.children) {
+      const auto name = std::ranges::find(row.children, "__key", &resp::Value::text);
+      if (name != row.children.end()) row = resp::Value(name[1]);
+    }
+    EXPECT_EQ(Show(rows), Show(node_.Read(*moment.view, search)))
+        << testing::PrintToString(aggregate);
+  }
+
   void CompareGroups(const Moment& moment, Command command, const Lines& keys) {
+    const bool has_arrays = ChooseDialect(&command) >= 3 && of_json_;
     const int least = static_cast<int>(random_.Uniform(10));
     command[0] = "FT.AGGREGATE";
     Append(
@@ -458,10 +496,13 @@ class ContentModel {
         sum += n;
       }
       const auto count = static_cast<int>(members.size());
-      expected += fmt::format(
-          " [t {} count {} sum {} min {} max {} avg {:.12g} distinct {} keys [{}]]",
-          tag == "~" ? "nil" : tag, count, count + 2 * sum, *distinct.begin(), *distinct.rbegin(),
-          1.0 * sum / count, distinct.size(), fmt::join(listed, " "));
+      expected +=
+          fmt::format(" [t {} count {} sum {} min {} max {} avg {:.12g} distinct {} keys [{}]]",
+                      tag == "~"   ? "nil"
+                      : has_arrays ? "[\"" + tag + "\"]"
+                                   : tag,
+                      count, count + 2 * sum, *distinct.begin(), *distinct.rbegin(),
+                      1.0 * sum / count, distinct.size(), fmt::join(listed, " "));
     }
     EXPECT_EQ(Show(node_.Read(*moment.view, command)), expected + "]");
   }

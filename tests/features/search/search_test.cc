@@ -152,7 +152,7 @@ TEST_F(SearchTest, ErrorsNameTheCauseAndThePosition) {
       {"FT.CREATE x SCHEMA a VECTOR FLAT 0", "needs TYPE"},
       {"FT.CREATE x SCHEMA a TAG a NUMERIC", "Duplicate field"},
       {"FT.CREATE x PREFIX 9 SCHEMA a TAG", "too few arguments after PREFIX"},
-      {"FT.HYBRID i *", "FT.HYBRID is not supported"},
+      {"FT.PROFILE i *", "FT.PROFILE is not supported"},
       {"FT.SEARCH x *", "no such index"},
       {"FT.SEARCH i * LIMIT 0 1000001", "from 0 to 1000000"},
       {"FT.SEARCH i * SORTBY x", "nor in schema"}};

@@ -6,11 +6,14 @@
 #include <array>
 #include <bit>
 #include <cmath>
+#include <functional>
 #include <optional>
+#include <set>
 
 #include "base/random.h"
 #include "features/search/derived/follower.h"
 #include "features/search/vector/codes.h"
+#include "tests/features/search/follow.h"
 #include "tests/features/search/node.h"
 #include "tests/support/seed.h"
 
@@ -74,10 +77,9 @@ TEST(DistanceTest, TheBoundOfTwoCodesIsNeverAboveTheDistance) {
     Codes codes(spec);
     codes.Add(added);
     for (const Codes::Added& query : vectors) {
-      const std::string code = codes.Encode(query.vector);
+      const Codes::Query code = codes.Encode(query.vector);
       for (const auto& [slot, vector] : vectors) {
-        ASSERT_LE(codes.Between(code.data(), codes[slot]).bound,
-                  Distance(spec, query.vector, vector))
+        ASSERT_LE(codes.Between(code, slot).bound, Distance(spec, query.vector, vector))
             << "round " << round << ", vectors " << query.slot << " and " << slot;
       }
     }
@@ -106,9 +108,7 @@ class RecallTest : public testing::Test {
     follower_.reset();
     follower_.emplace(Follower::Options{checkpoints_.path(), /*max_bytes=*/256 << 20});
   }
-  void Follow() {
-    for (const auto view = node_.NewView(); follower_->Advance(*view, 0);) continue;
-  }
+  void Follow() { FollowToTheEnd(&node_, &*follower_, &now_ms_); }
   std::shared_ptr<const Snapshot> snapshot() {
     const std::unique_ptr<engine::View> view = node_.NewView();
     return FindSnapshot(*view, *FindIndex(*view, "i"));
@@ -161,6 +161,7 @@ class RecallTest : public testing::Test {
   Node node_;
   const engine::ScratchDirectory checkpoints_;
   std::optional<Follower> follower_;
+  int64_t now_ms_ = 0;
 };
 
 TEST_F(RecallTest, TheGraphFindsTheNeighboursUnderFiltersAndAfterChurn) {
@@ -178,12 +179,16 @@ TEST_F(RecallTest, TheGraphFindsTheNeighboursUnderFiltersAndAfterChurn) {
   ExpectRecall("with dead vectors, after a restart");
 
   for (int round = 0; round < FromEnvironment("SEEDS", 1); ++round) {
-    for (int first = 0; first < kVectors; first += kVectors / 2) {
-      Write(first, first + kVectors / 2);
+    for (int first = 0; first < kVectors; first += kVectors / 8) {
+      Write(first, first + kVectors / 8);
       Follow();
     }
   }
-  EXPECT_LT(snapshot()->slots.size(), size_t{2 * kVectors});
+  EXPECT_LT(snapshot()->vectors.at(2).codes.size(), size_t{kVectors + kVectors / 2});
+  ASSERT_TRUE(follower_->Save(0, /*all=*/true).ok());
+  StartFollower();
+  Write(0, kVectors / 8);
+  Follow();
   ExpectRecall("after all vectors were replaced");
 }
 
@@ -202,6 +207,93 @@ TEST_F(EuclideanRecallTest, CopiesOfOneVectorDoNotHideTheNeighbours) {
   Write(0, kVectors);
   Follow();
   ExpectRecall("beside zero vectors");
+}
+
+// A new text gives a document a new slot, whose vector is a copy of the dead one's.
+TEST_F(EuclideanRecallTest, AVectorIsFoundAfterItsFirstCopyIsRemoved) {
+  Write(0, kVectors);
+  Follow();
+  for (int round = 0; round < 3; ++round) {
+    std::vector<Command> commands;
+    for (int i = 1; i < kVectors; i += 3)
+      commands.push_back({"HSET", std::to_string(i), "text", fmt::format("common {}", round)});
+    node_.Apply(commands);
+    Follow();
+  }
+  EXPECT_EQ(snapshot()->slots.size(), size_t{kVectors});
+  ExpectRecall("after the texts changed");
+}
+
+// These search a VectorIndex directly, and make sure that it is the graph that answers.
+class HardRecallTest : public testing::Test {
+ protected:
+  static constexpr uint32_t kVectors = 12'000, kDimensions = 32;
+  static constexpr int kQueries = 50;
+
+  Vector Point(double length) {
+    Vector point(kDimensions);
+    for (double& element : point) element = length * Fraction(random_);
+    return point;
+  }
+  void Build(Metric metric, const std::function<Vector()>& next) {
+    index_.emplace(VectorIndex{Codes(
+        {.is_hnsw = true, .metric = metric, .dimensions = kDimensions, .ef_construction = 64})});
+    std::vector<Codes::Added> added;
+    for (uint32_t slot = 0; slot < kVectors; ++slot)
+      added.push_back({slot, vectors_.emplace_back(next())});
+    index_->codes.Add(added);
+    while (index_->CountUnlinked() > 0) index_->graph.LinkNext(index_->codes, /*is_live=*/true);
+  }
+  // How many of the true ten it finds.
+  int Found(const Vector& query, bool* has_scanned = nullptr) {
+    std::vector<double> all;
+    Bitmap allowed(kVectors);
+    for (uint32_t slot = 0; slot < kVectors; ++slot) {
+      all.push_back(Distance(index_->codes.spec(), query, vectors_[slot]));
+      allowed.Set(slot);
+    }
+    std::multiset<double> kept;
+    uint64_t steps = 0;
+    const auto limit = [&] { return kept.size() < 10 ? INFINITY : *std::next(kept.begin(), 9); };
+    FindNearest(*index_, &allowed,
+                {query, 10, 10, 1, [&](uint32_t slot) { kept.insert(all[slot]); }, limit},
+                [&](uint64_t taken) { steps += taken; });
+    if (has_scanned != nullptr) *has_scanned = steps >= kVectors * StepsPerCode(index_->codes);
+    std::ranges::nth_element(all, all.begin() + 9);
+    return static_cast<int>(std::distance(kept.begin(), kept.upper_bound(all[9])));
+  }
+
+  Random random_{test::Seed()};
+  std::vector<Vector> vectors_;
+  std::optional<VectorIndex> index_;
+};
+
+TEST_F(HardRecallTest, InnerProductsOfVectorsWithVeryDifferentLengths) {
+  Build(Metric::kInnerProduct, [this] { return Point(std::exp(4 * Fraction(random_))); });
+  int found = 0;
+  for (int i = 0; i < kQueries; ++i) {
+    bool has_scanned = false;
+    found += Found(Point(std::exp(4 * Fraction(random_))), &has_scanned);
+    EXPECT_FALSE(has_scanned);
+  }
+  EXPECT_GE(found, 10 * kQueries * 97 / 100);
+}
+
+TEST_F(HardRecallTest, QueriesBetweenTightClusters) {
+  std::vector<Vector> centres(120);
+  for (Vector& centre : centres) centre = Point(1);
+  Build(Metric::kL2, [&] {
+    Vector point = Point(0.03);
+    std::ranges::transform(point, centres[random_.Uniform(centres.size())], point.begin(),
+                           std::plus());
+    return point;
+  });
+  for (int i = 0; i < kQueries; ++i) {
+    EXPECT_GE(Found(Point(1)), 9);
+    bool has_scanned = false;
+    EXPECT_GE(Found(vectors_[i], &has_scanned), 9);
+    EXPECT_FALSE(has_scanned);
+  }
 }
 
 }  // namespace

@@ -2,10 +2,12 @@
 #include <fmt/core.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <optional>
 
 #include "engine/core/metered_view.h"
 #include "features/search/derived/follower.h"
+#include "tests/features/search/follow.h"
 #include "tests/features/search/node.h"
 
 namespace metastore::search {
@@ -70,13 +72,14 @@ class SearchWorkTest : public testing::Test {
   // Returns how many documents it has read.
   uint64_t Follow() {
     const uint64_t before = follower_->totals().added;
-    for (const auto view = node_.NewView(); follower_->Advance(*view, 0);) continue;
+    FollowToTheEnd(&node_, &*follower_, &now_ms_);
     return follower_->totals().added - before;
   }
 
   Node node_;
   const engine::ScratchDirectory checkpoints_;
   std::optional<Follower> follower_;
+  int64_t now_ms_ = 0;
 };
 
 TEST_F(SearchWorkTest, BroadConditionsReadPostingsInsteadOfDocuments) {
@@ -215,18 +218,99 @@ TEST_F(SearchWorkTest, TheFollowerStopsAtItsMemoryLimit) {
   EXPECT_EQ(Ask("common").total, std::to_string(kDocuments));
 }
 
-TEST_F(SearchWorkTest, TheFollowerGoesOnWhenADocumentThatDidNotFitIsGone) {
+TEST_F(SearchWorkTest, ATextThatDoesNotFitKeepsNoOtherDocumentOut) {
   StartFollower(2 << 20);
   FillWithText(100);
-  node_.Apply({{"HSET", "big", "text", std::string(600'000, 'x')}});
-  ForEach(100, 200, "HSET k{0} text common");
-  EXPECT_EQ(Follow(), 100U);
-  EXPECT_TRUE(follower_->totals().is_full);
-  EXPECT_EQ(Ask("common").total, "200");
-  node_.Do("DEL big");
+  std::string book = "common";
+  for (int i = 0; i < 100'000; ++i) book += fmt::format(" b{}", i);
+  for (const bool is_deleted : {true, false}) {
+    node_.Apply({{"HSET", "book", "text", book, "v", "zzzz"}});
+    ForEach(100, 200, "HSET k{0} text common");
+    Follow();
+    EXPECT_EQ(follower_->totals().lag, 1U);
+    EXPECT_TRUE(follower_->totals().is_full);
+    EXPECT_EQ(Ask("common").total, "201");
+    ExpectPage("'*=>[KNN 1 @v $p]' PARAMS 2 p zzzz", 1, 100);
+    is_deleted ? void(node_.Do("DEL book")) : follower_->SetMaxBytes(64 << 20);
+    Follow();
+    EXPECT_EQ(follower_->totals().lag, 0U);
+    EXPECT_FALSE(follower_->totals().is_full);
+    ExpectPage("b99999", is_deleted ? 0 : 1, 100);
+  }
+}
+
+TEST_F(SearchWorkTest, TheMemoryLimitCanBeChangedAndWarnsBeforeItIsReached) {
+  FillWithText(kDocuments);
   Follow();
-  EXPECT_EQ(follower_->totals().lag, 0U);
-  EXPECT_FALSE(follower_->totals().is_full);
+  const uint64_t needed = follower_->totals().bytes;
+  EXPECT_FALSE(follower_->totals().is_nearly_full);
+  for (const uint64_t limit : {needed + needed / 8, needed / 2, needed + needed / 8}) {
+    follower_->SetMaxBytes(limit);
+    Follow();
+    EXPECT_LE(follower_->totals().bytes, limit);
+    EXPECT_TRUE(follower_->totals().is_nearly_full);
+    EXPECT_EQ(follower_->totals().is_full, limit < needed);
+    EXPECT_EQ(Ask("common").total, std::to_string(kDocuments));
+  }
+}
+
+TEST_F(SearchWorkTest, ReplacedDocumentsStayInMemoryAndAreReadOnce) {
+  constexpr int kReplaced = kDocuments / 50;
+  node_.Do("FT.CREATE i SCHEMA text TEXT v VECTOR FLAT 6 TYPE UINT8 DIM 200 DISTANCE_METRIC L2");
+  const auto write = [&](int first, int end, int round) {
+    ForEach(first, end,
+            fmt::format("HSET k{{0}} text 'common r{0} w{{0}}' v {{0:0199}}{0}", round));
+  };
+  write(0, kDocuments, 0);
+  Follow();
+  follower_->SetMaxBytes(follower_->totals().bytes * 13 / 10);
+  for (int i = 0; i < 3 * kDocuments; i += kReplaced) {
+    const int first = i * 7 % kDocuments;
+    write(first, first + kReplaced, 1 + i / kDocuments);
+    const auto view = node_.NewView();
+    const uint64_t added = follower_->totals().added;
+    while (follower_->Advance(*view, now_ms_))
+      ASSERT_LE(follower_->totals().lag, uint64_t{kReplaced});
+    ASSERT_EQ(follower_->totals().added - added, uint64_t{kReplaced}) << i;
+    now_ms_ += 100;
+  }
+  ExpectPage("r3", kDocuments, 300);
+  ExpectPage("'r0 | r1 | r2'", 0, 300);
+}
+
+TEST_F(SearchWorkTest, MemoryIsFreedAfterAMassDeletion) {
+  node_.Do("FT.CREATE i SCHEMA text TEXT v VECTOR FLAT 6 TYPE UINT8 DIM 200 DISTANCE_METRIC L2");
+  ForEach(0, kDocuments, "HSET k{0} text w{0} v {0:0200}");
+  Follow();
+  const uint64_t before = follower_->totals().bytes;
+  ForEach(kDocuments / 10, kDocuments, "DEL k{0}");
+  EXPECT_EQ(Follow(), 0U);
+  EXPECT_LT(follower_->totals().bytes, before / 5);
+  ExpectPage(fmt::format("'w7=>[KNN 3 @v $p]' PARAMS 2 p {:0200}", 0), 1, 100);
+}
+
+// The filters pass the documents that are farthest from the query, or almost none of a tenant's.
+TEST_F(SearchWorkTest, AFilteredVectorQueryDoesNotReadTheDocumentsThatFail) {
+  node_.Do(
+      "FT.CREATE i SCHEMA n NUMERIC half TAG v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC "
+      "L2");
+  std::vector<Command> commands;
+  for (int i = 0; i < kDocuments; ++i) {
+    const auto x = static_cast<float>(i);
+    commands.push_back({"HSET", fmt::format("k{}", i), "n", std::to_string(i), "half",
+                        i % 2 == 0 || i == kDocuments - 1 ? "0" : "1", "v",
+                        std::string(reinterpret_cast<const char*>(&x), sizeof(x))});
+  }
+  node_.Apply(commands);
+  Follow();
+  const std::string nearest = R"(=>[KNN 10 @v $p]' PARAMS 2 p "\x00\x00\x00\x00")";
+  for (const int per_mille : {2, 14, 25, 100, 500, 900}) {
+    const int first = kDocuments - kDocuments * per_mille / 1000;
+    ExpectPage(fmt::format("'@n:[{} +inf]{}", first, nearest), 10, kDocuments / 3);
+    ExpectPage(fmt::format("'(-@n:[0 ({}]){}", first, nearest), 10, kDocuments / 3);
+    ExpectPage(fmt::format("'(@n:[{} +inf] @half:{{0}} @half:{{1}}){}", first, nearest), 0,
+               kDocuments / 3);
+  }
 }
 
 TEST_F(SearchWorkTest, FewLargeDeadVectorsMakeRoomForLiveOnes) {

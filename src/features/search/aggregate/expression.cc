@@ -7,36 +7,8 @@
 #include "base/algorithms/elementary.h"
 #include "base/memory_budget.h"
 #include "features/search/query_scanner.h"
-#include "features/search/replies.h"
 
 namespace metastore::search {
-
-std::optional<double> AsNumber(const Cell& cell) {
-  if (const auto* number = std::get_if<double>(&cell)) return *number;
-  double number = 0;
-  const auto* text = std::get_if<std::string>(&cell);
-  return text != nullptr && ParseDouble(*text, &number) ? std::optional(number) : std::nullopt;
-}
-
-std::string AsText(const Cell& cell) {
-  if (const auto* text = std::get_if<std::string>(&cell)) return *text;
-  return std::holds_alternative<double>(cell) ? NumberText(std::get<double>(cell)) : "";
-}
-
-bool IsTrue(const Cell& cell) {
-  if (const auto* number = std::get_if<double>(&cell)) return *number != 0;
-  if (const auto* text = std::get_if<std::string>(&cell)) return !text->empty();
-  return cell != Cell();
-}
-
-size_t BytesOf(const Cell& cell) {
-  size_t bytes = sizeof(Cell);
-  if (const auto* text = std::get_if<std::string>(&cell)) bytes += text->size();
-  if (const auto* list = std::get_if<std::vector<std::string>>(&cell)) {
-    for (const std::string& element : *list) bytes += sizeof(std::string) + element.size();
-  }
-  return bytes;
-}
 
 class Expression::Parser : private QueryScanner {
  public:
@@ -93,8 +65,17 @@ class Expression::Parser : private QueryScanner {
       RETURN_IF_ERROR(Binary(0, depth + 1));
       return Expect(")");
     }
+    if (options_.is_exact && Skip("+")) {
+      RETURN_IF_ERROR(Emit({Op::kConstant, 0, 0.0}));
+      RETURN_IF_ERROR(Binary(kPowerLevel, depth + 1));
+      return Emit({Op::kAdd});
+    }
     const bool is_not = Skip("!");
-    if (!is_not && !Skip("-")) return Primary();
+    if (!is_not && !Skip("-")) {
+      const Builtin* called = nullptr;
+      RETURN_IF_ERROR(Primary(&called));
+      return called != nullptr ? Call(*called, depth) : Status::Ok();
+    }
     RETURN_IF_ERROR(Binary(is_not ? kNotLevel : kPowerLevel, depth + 1));
     return Emit({is_not ? Op::kNot : Op::kNegate});
   }
@@ -105,7 +86,18 @@ class Expression::Parser : private QueryScanner {
     return column.ok() ? Emit({op, *column}) : column.status();
   }
 
-  [[gnu::noinline]] Status Primary() {
+  Status Call(const Builtin& function, size_t depth) {
+    size_t count = 0;
+    for (; !Skip(")"); ++count) {
+      if (count > 0 && !Skip(",")) return Error("expected ',' or ')'");
+      RETURN_IF_ERROR(Binary(0, depth + 1));
+    }
+    RETURN_IF_ERROR(function.CheckCount(count));
+    return Emit({Op::kCall, count, {}, &function});
+  }
+
+  // Of a call, it reads only the name and the parenthesis, so that it is not part of the recursion.
+  [[gnu::noinline]] Status Primary(const Builtin** called) {
     if (Sees("@")) return Column(Op::kColumn);
     if (Sees("'") || Sees("\"")) {
       const char quote = text_[at_++];
@@ -126,6 +118,8 @@ class Expression::Parser : private QueryScanner {
     });
     if (double number = 0; ParseDouble(word, &number)) return Emit({Op::kConstant, 0, number});
     if (word.empty() || !Skip("(")) return ErrorAt(offset, "expected a number, a string or @name");
+    *called = options_.is_exact ? FindBuiltin(word) : nullptr;
+    if (*called != nullptr) return Status::Ok();
     if (!EqualsIgnoreCase(word, "exists"))
       return Refusal("ERR the function {} is not supported", Quoted(word));
     RETURN_IF_ERROR(Column(Op::kExists));
@@ -162,8 +156,8 @@ Cell Expression::Compare(Op op, const Cell& a, const Cell& b) {
 Result<Cell> Expression::Compute(Op op, const Cell& a, const Cell& b) {
   if (op == Op::kOr) return Cell(IsTrue(a) || IsTrue(b) ? 1.0 : 0.0);
   if (op == Op::kAnd) return Cell(IsTrue(a) && IsTrue(b) ? 1.0 : 0.0);
-  if (op < Op::kAdd) return Compare(op, a, b);
-  if (a == Cell() || b == Cell()) return Cell();
+  if (op < Op::kAdd) return Compare(op, ValueOf(a), ValueOf(b));
+  if (IsMissing(a) || IsMissing(b)) return Cell();
   const std::optional<double> x = AsNumber(a), y = AsNumber(b);
   if (!x || !y)
     return Refusal("ERR an expression needs a number, not {}", Quoted(AsText(x ? b : a)));
@@ -176,6 +170,7 @@ Result<Cell> Expression::Compute(Op op, const Cell& a, const Cell& b) {
 }
 
 Result<Cell> Expression::Evaluate(std::span<const Cell> row, const Pace& pace) const {
+  constexpr uint64_t kStepsPerCall = 32;
   const MemoryBudget::Temporaries temporaries;
   std::vector<Cell> stack;
   pace(2 * program_.size());
@@ -186,7 +181,14 @@ Result<Cell> Expression::Evaluate(std::span<const Cell> row, const Pace& pace) c
       MemoryBudget::Hold(BytesOf(cell));
       stack.push_back(cell);
     } else if (next.op == Op::kExists) {
-      stack.emplace_back(row[next.column] != Cell() ? 1.0 : 0.0);
+      stack.emplace_back(IsMissing(row[next.column]) ? 0.0 : 1.0);
+    } else if (next.op == Op::kCall) {
+      Result<Cell> result = next.function->Call(std::span(stack).last(next.column));
+      if (!result.ok()) return result;
+      pace(kStepsPerCall + StepsOf(*result));
+      MemoryBudget::Hold(BytesOf(*result));
+      stack.resize(stack.size() - next.column);
+      stack.push_back(std::move(*result));
     } else if (next.op == Op::kNot) {
       stack.back() = IsTrue(stack.back()) ? 0.0 : 1.0;
     } else {

@@ -1,29 +1,16 @@
-// The values in the rows of FT.AGGREGATE, and the expressions of APPLY and FILTER.
+// The expressions of APPLY and FILTER.
 #pragma once
 
 #include <cstdint>
 #include <functional>
-#include <optional>
 #include <span>
-#include <string>
 #include <string_view>
-#include <variant>
 #include <vector>
 
+#include "features/search/aggregate/functions.h"
 #include "features/search/query_parser.h"
 
 namespace metastore::search {
-
-// Missing, a number, a string, or the list of TOLIST.
-using Cell = std::variant<std::monostate, double, std::string, std::vector<std::string>>;
-
-std::optional<double> AsNumber(const Cell& cell);
-// Empty for a missing value or a list.
-std::string AsText(const Cell& cell);
-bool IsTrue(const Cell& cell);
-size_t BytesOf(const Cell& cell);
-// The cost of copying it, reading it as a number, or finding its place among others.
-inline uint64_t StepsOf(const Cell& cell) { return BytesOf(cell) / 8; }
 
 class Expression {
  public:
@@ -40,6 +27,7 @@ class Expression {
     kConstant,
     kColumn,
     kExists,
+    kCall,
     kNot,
     kNegate,
     kOr,
@@ -59,8 +47,9 @@ class Expression {
   };
   struct Instruction {
     Op op;
-    size_t column = 0;
+    size_t column = 0;  // of kCall, the number of arguments
     Cell constant = {};
+    const Builtin* function = nullptr;
   };
 
   static Cell Compare(Op op, const Cell& a, const Cell& b);

@@ -4,6 +4,7 @@
 
 #include "base/memory_budget.h"
 #include "features/json/document.h"
+#include "features/search/extractor.h"
 #include "features/search/replies.h"
 #include "types/hash.h"
 
@@ -13,13 +14,43 @@ namespace {
 constexpr uint64_t kStepsPerKey = 128;
 constexpr uint64_t kLoadedBytesPerStep = 64;
 
+Cell WithText(Cell value, std::string text, std::string group_text = {}) {
+  if (group_text.empty() && !IsMissing(value) && AsText(value) == text) return value;
+  return std::make_shared<const Styled>(
+      Styled{std::move(value), std::move(text), std::move(group_text)});
+}
+
+// The first match that is not null. In a NUMERIC field, as in its index, it is the first number.
+Cell FirstValue(const Loaded& loaded, const json::Value& root, std::string* json_text) {
+  Cell value;
+  const auto take = [&](const json::Value& match) {
+    if (match.kind() == json::Kind::kNull) return true;
+    MemoryBudget::Hold(2 * match.TextBytes());
+    *json_text = match.Text();
+    const bool is_string = match.kind() == json::Kind::kString && !loaded.source.path->IsRoot();
+    value = json::IsNumber(match.kind()) ? Cell(match.Number())
+                                         : Cell(is_string ? match.String() : *json_text);
+    return false;
+  };
+  json::ForEachMatch(*loaded.source.path, root, [&](const json::Value& match) {
+    if (loaded.type != FieldType::kNumeric || match.kind() != json::Kind::kArray)
+      return take(match);
+    for (json::Children element(match); element.Next();) {
+      if (!take(element.value())) return false;
+    }
+    return true;
+  });
+  return value;
+}
+
 class LoadStage final : public Stage {
  public:
-  LoadStage(const engine::View& view, const Definition& definition, uint64_t dialect,
+  LoadStage(const engine::View& view, const Definition& definition, const QueryOptions& options,
             std::vector<Loaded> loaded, bool loads_all)
       : view_(view),
         definition_(definition),
-        dialect_(dialect),
+        dialect_(options.dialect),
+        is_exact_(options.is_exact),
         loaded_(std::move(loaded)),
         loads_all_(loads_all) {}
 
@@ -33,26 +64,40 @@ class LoadStage final : public Stage {
   }
 
  private:
-  template <class Read>
-  void Fill(Row* row, Read read) const {
+  // read(loaded) returns the text, and restyle(loaded, cell) may change a cell that is a string.
+  template <class Read, class Restyle>
+  void Fill(Row* row, Read read, Restyle restyle) const {
+    constexpr size_t kExactDigits = 15;
     for (const Loaded& each : loaded_) {
-      std::optional<std::string> text =
-          each.source.identifier == "__key" ? row->key : read(each.source);
+      const bool is_key = each.source.identifier == "__key";
+      std::optional<std::string> text = is_key ? row->key : read(each.source);
       if (each.column == row->cells.size()) row->cells.emplace_back();
       Cell& cell = row->cells[each.column];
       cell = text ? Cell(std::move(*text)) : Cell();
       MemoryBudget::Hold(BytesOf(cell));
-      if (const auto number = each.is_numeric ? AsNumber(cell) : std::nullopt) cell = *number;
+      if (!text || (is_key && is_exact_)) continue;
+      std::string& loaded = std::get<std::string>(cell);
+      if (const auto number = each.type == FieldType::kNumeric ? AsNumber(cell) : std::nullopt) {
+        const bool is_long = is_exact_ && loaded.size() > kExactDigits &&
+                             loaded.find_first_not_of("-0123456789") == std::string::npos;
+        cell = is_long ? WithText(*number, std::move(loaded)) : *number;
+      } else if (is_exact_) {
+        restyle(each, &cell);
+      }
     }
   }
 
   Status FromHash(Row* row) const {
     const Result<types::Hash> hash = types::Hash::Find(view_, 0, row->key);
     if (!hash.ok()) return hash.status();
-    Fill(row, [&hash](const Returned& source) {
-      std::string value;
-      return hash->Get(source.identifier, &value) ? std::optional(std::move(value)) : std::nullopt;
-    });
+    Fill(
+        row,
+        [&hash](const Returned& source) {
+          std::string value;
+          return hash->Get(source.identifier, &value) ? std::optional(std::move(value))
+                                                      : std::nullopt;
+        },
+        [](const Loaded&, Cell*) {});
     if (!loads_all_) return Status::Ok();
     row->others.clear();
     hash->ForEach([&](std::string_view name, std::string_view value) {
@@ -71,8 +116,15 @@ class LoadStage final : public Stage {
     work.set_rules(json::RulesOf(definition_.rule_set));
     const Status status = json::WithinLimits([&] {
       const json::Document document(view_, record->payload(), &work);
-      Fill(row, [&](const Returned& source) {
+      const auto read = [&](const Returned& source) {
         return source.path ? TextAt(*source.path, document.root(), dialect_) : std::nullopt;
+      };
+      Fill(row, read, [&](const Loaded& loaded, Cell* cell) {
+        std::string first;
+        Cell value = FirstValue(loaded, document.root(), &first);
+        const bool is_array = dialect_ >= kArrayDialect && !first.empty();
+        *cell = WithText(std::move(value), std::get<std::string>(std::move(*cell)),
+                         is_array ? "[" + first + "]" : "");
       });
       if (loads_all_) {
         MemoryBudget::Hold(document.root().TextBytes());
@@ -87,6 +139,7 @@ class LoadStage final : public Stage {
   const engine::View& view_;
   const Definition& definition_;
   const uint64_t dialect_;
+  const bool is_exact_;
   const std::vector<Loaded> loaded_;
   const bool loads_all_;
 };
@@ -94,8 +147,37 @@ class LoadStage final : public Stage {
 }  // namespace
 
 std::unique_ptr<Stage> MakeLoad(const engine::View& view, const Definition& definition,
-                                uint64_t dialect, std::vector<Loaded> loaded, bool loads_all) {
-  return std::make_unique<LoadStage>(view, definition, dialect, std::move(loaded), loads_all);
+                                const QueryOptions& options, std::vector<Loaded> loaded,
+                                bool loads_all) {
+  return std::make_unique<LoadStage>(view, definition, options, std::move(loaded), loads_all);
+}
+
+std::unique_ptr<Stage> MakeSortTerms(const engine::View& view, const Definition& definition,
+                                     std::vector<size_t> fields) {
+  FieldSet wanted;
+  for (const size_t field : fields) wanted.set(field);
+  return MakeMap([&view, &definition, wanted, fields = std::move(fields),
+                  extractor = std::make_shared<const Extractor>(definition)](
+                     Row* row, const Pace& pace) -> Result<bool> {
+    const MemoryBudget::Temporaries temporaries;
+    const std::optional<types::Record> record = types::Peek(view, 0, row->key);
+    if (!record) return Status::NotFound();
+    Content content{wanted};
+    const Result<Document> document =
+        extractor->Extract(view, 0, row->key, record->header(), &content);
+    for (const size_t field : fields) {
+      std::string_view terms = document.ok() ? document->terms(field) : "";
+      Cell& cell = row->cells.emplace_back();
+      if (terms.empty()) continue;
+      const Field& sorted = definition.fields[field];
+      cell = sorted.type == FieldType::kText ? TextTerm(sorted, content.values[field][0])
+                                             : std::string(TakePart(&terms));
+      for (const std::string& value : content.values[field])
+        pace(value.size() / kLoadedBytesPerStep);
+    }
+    pace(kStepsPerKey + (document.ok() ? document->bytes().size() / 8 : 0));
+    return true;
+  });
 }
 
 }  // namespace metastore::search

@@ -12,11 +12,15 @@ namespace metastore::search {
 struct Loaded {
   Returned source;
   size_t column;
-  bool is_numeric;
+  std::optional<FieldType> type;  // if the value is indexed
 };
 
 // The View and the definition must outlive it. With `loads_all`, it also fills Row::others.
 std::unique_ptr<Stage> MakeLoad(const engine::View& view, const Definition& definition,
-                                uint64_t dialect, std::vector<Loaded> loaded, bool loads_all);
+                                const QueryOptions& options, std::vector<Loaded> loaded,
+                                bool loads_all);
+// Appends to each row the terms by which FT.SEARCH would sort these fields.
+std::unique_ptr<Stage> MakeSortTerms(const engine::View& view, const Definition& definition,
+                                     std::vector<size_t> fields);
 
 }  // namespace metastore::search

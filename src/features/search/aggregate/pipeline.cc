@@ -1,4 +1,4 @@
-// The arguments of FT.AGGREGATE. The options may follow the steps that depend on them, so the steps
+// The steps of FT.AGGREGATE. The options may follow the steps that depend on them, so the steps
 // are first only delimited, and made into stages once the query is known.
 #include "features/search/aggregate/pipeline.h"
 
@@ -19,22 +19,19 @@ std::string_view Bare(std::string_view name) { return name.substr(name.starts_wi
 
 class PipelineParser {
  public:
-  PipelineParser(commands::Args args, const Definition& definition, const engine::View& view)
-      : text_(args[0]), args_(args.subspan(1)), definition_(definition), view_(view) {}
+  PipelineParser(commands::Args steps, const Definition& definition, const engine::View& view,
+                 CommonOptions* common)
+      : args_(steps), definition_(definition), view_(view), common_(*common) {}
 
-  Result<Pipeline> Run() {
-    SearchRequest& request = pipeline_.request;
-    request.limits = SearchLimits::For(view_);
-    request.count = request.limits.candidates;
-    common_.query.rule_set = commands::RuleSetOf(view_);
-    while (!args_.empty()) RETURN_IF_ERROR(TakeOption());
-    Result<Query> query = common_.Parse(text_, definition_);
-    if (!query.ok()) return query.status();
-    request.query = std::move(*query);
-    for (const Probe& probe : request.query.probes) {
-      if (!probe.name.empty()) pipeline_.columns.push_back(probe.name);
+  Result<Pipeline> Run(std::string_view own_option, const std::function<Status(Pipeline*)>& begin) {
+    pipeline_.request.limits = SearchLimits::For(view_);
+    pipeline_.request.count = pipeline_.request.limits.candidates;
+    pipeline_.is_exact = is_exact_;
+    while (!args_.empty()) {
+      if (own_option.empty() || !args_.Skip(own_option)) RETURN_IF_ERROR(TakeOption());
     }
-    if (request.needs_scores) pipeline_.columns.emplace_back("__score");
+    RETURN_IF_ERROR(begin(&pipeline_));
+    first_columns_ = pipeline_.columns.size();
     for (const std::function<Status()>& step : steps_) RETURN_IF_ERROR(step());
     return std::move(pipeline_);
   }
@@ -53,7 +50,10 @@ class PipelineParser {
       pipeline_.request.needs_scores = true;
       return Status::Ok();
     }
-    if (args_.SkipAny({"WITHCOUNT", "WITHOUTCOUNT"})) return Status::Ok();
+    if (args_.SkipAny({"WITHCOUNT", "WITHOUTCOUNT"})) {
+      pipeline_.counts_all = is_exact_ && args_.option() == "WITHCOUNT";
+      return Status::Ok();
+    }
     if (args_.Skip("WITHCURSOR")) {
       pipeline_.has_cursor = true;
       for (uint64_t ignored = 0; args_.SkipAny({"COUNT", "MAXIDLE"});) {
@@ -81,14 +81,24 @@ class PipelineParser {
     if (!loads_all) RETURN_IF_ERROR(args_.TakeList(kMaxReturnArguments, &words));
     return Later([this, words, loads_all] {
       if (is_grouped_) return Refusal("ERR LOAD cannot follow GROUPBY");
+      while (!loads_all && pipeline_.default_columns > 0)
+        pipeline_.hidden.insert(--pipeline_.default_columns);
       for (Arguments list(words); !list.empty();) {
         std::string_view identifier;
         RETURN_IF_ERROR(list.Take(&identifier));
         std::string_view name = Bare(identifier);
         if (list.Skip("AS")) RETURN_IF_ERROR(list.Take(&name));
-        if (const auto column = FindOwn(Bare(identifier)); column && name == Bare(identifier))
-          continue;
-        RETURN_IF_ERROR(Load(name, Bare(identifier)).status());
+        const std::optional<size_t> own = FindOwn(Bare(identifier));
+        if (own && name == Bare(identifier)) {
+          pipeline_.hidden.erase(*own);
+        } else if (is_exact_ && own && *own < first_columns_) {
+          RETURN_IF_ERROR(Compute(name, [column = *own](const Row& row, const Pace& pace) {
+            pace(StepsOf(row.cells[column]));
+            return row.cells[column];
+          }));
+        } else {
+          RETURN_IF_ERROR(Load(name, Bare(identifier)).status());
+        }
       }
       has_all_ |= loads_all;
       FlushLoads(loads_all);
@@ -136,7 +146,10 @@ class PipelineParser {
       names.push_back(name.empty() ? Folded(fmt::format("__generated_alias{}{}", word, field))
                                    : std::string(name));
     }
-    Add(MakeGroup(std::move(columns), std::move(reducers)));
+    Add(MakeGroup(std::move(columns), std::move(reducers), is_exact_));
+    pipeline_.counted = pipeline_.stages.back().get();
+    pipeline_.hidden.clear();
+    field_of_.clear();
     pipeline_.columns = std::move(names);
     column_of_.clear();
     named_columns_ = 0;
@@ -163,11 +176,30 @@ class PipelineParser {
         if (!is_key.insert(keys.back().column).second) keys.pop_back();
       }
       const auto limit = std::make_shared<uint64_t>(max > 0 ? max : kDefaultSortedRows);
-      Add(MakeSort(std::move(keys), limit));
+      Add(MakeSort(is_exact_ ? AsInSearch(std::move(keys)) : SortOrder{std::move(keys)}, limit));
+      if (max > 0) pipeline_.page_end = max;
       sorted_rows_ = max > 0 ? nullptr : limit;
       keeps_rows_ = has_sorted_ = true;
       return Status::Ok();
     });
+  }
+
+  // Indexed fields other than numbers are sorted by their terms, in which case is folded. Equal
+  // scores keep the order of the query.
+  SortOrder AsInSearch(std::vector<SortKey> keys) {
+    SortOrder order{.ends_with_key = !is_grouped_ && !has_sorted_ && !keys.empty() &&
+                                     pipeline_.columns[keys.back().column] != "__score"};
+    std::vector<size_t> fields;
+    for (SortKey& key : keys) {
+      const auto field = field_of_.find(key.column);
+      if (field == field_of_.end() || definition_.fields[field->second].type == FieldType::kNumeric)
+        continue;
+      key.column = pipeline_.columns.size() + order.terms++;
+      fields.push_back(field->second);
+    }
+    if (!fields.empty()) Add(MakeSortTerms(view_, definition_, std::move(fields)));
+    order.keys = std::move(keys);
+    return order;
   }
 
   Status TakeExpression() {
@@ -188,12 +220,20 @@ class PipelineParser {
           return found.ok() ? Result<size_t>(column) : found;
         });
     if (!parsed.ok()) return parsed.status();
+    return Compute(name, [expression = std::move(*parsed)](const Row& row, const Pace& pace) {
+      return expression.Evaluate(row.cells, pace);
+    });
+  }
+
+  // Stores the result in the named column. Without a name, it decides whether the row is kept.
+  Status Compute(std::optional<std::string_view> name,
+                 std::function<Result<Cell>(const Row&, const Pace&)> compute) {
     const Result<size_t> target = name ? Claim(*name) : Result<size_t>(SIZE_MAX);
     if (!target.ok()) return target.status();
     const bool kept_rows = keeps_rows_;
-    Add(MakeMap([expression = std::move(*parsed), column = *target](
-                    Row* row, const Pace& pace) -> Result<bool> {
-      Result<Cell> value = expression.Evaluate(row->cells, pace);
+    Add(MakeMap([compute = std::move(compute), column = *target](Row* row,
+                                                                 const Pace& pace) -> Result<bool> {
+      Result<Cell> value = compute(*row, pace);
       if (!value.ok()) return value.status();
       if (column == SIZE_MAX) return IsTrue(*value);
       row->cells.resize(std::max(row->cells.size(), column + 1));
@@ -203,6 +243,7 @@ class PipelineParser {
       return true;
     }));
     keeps_rows_ = kept_rows && name;
+    if (!name) pipeline_.counted = pipeline_.stages.back().get();
     return Status::Ok();
   }
 
@@ -217,6 +258,8 @@ class PipelineParser {
         pipeline_.request.count = std::min(pipeline_.request.count, offset + count);
       if (sorted_rows_ != nullptr) *sorted_rows_ = keeps_rows_ ? offset + count : UINT64_MAX;
       sorted_rows_ = nullptr;
+      pipeline_.page_end = offset + count;
+      pipeline_.counts_all |= is_exact_ && count == 0;
       Add(MakeMap([=, seen = uint64_t{0}](Row*, const Pace&) mutable -> Result<bool> {
         return ++seen > offset && seen - offset <= count;
       }));
@@ -238,7 +281,11 @@ class PipelineParser {
 
   // The column that a step writes.
   Result<size_t> Claim(std::string_view name) {
-    if (const std::optional<size_t> column = FindOwn(name)) return *column;
+    if (const std::optional<size_t> column = FindOwn(name)) {
+      field_of_.erase(*column);
+      pipeline_.hidden.erase(*column);
+      return *column;
+    }
     if (pipeline_.columns.size() >= kMaxColumns) return TooManyColumns();
     MemoryBudget::HoldElement(name.size());
     pipeline_.columns.emplace_back(name);
@@ -251,12 +298,15 @@ class PipelineParser {
     Result<Returned> source = Returned::Of(definition_, name, identifier);
     if (!source.ok()) return source.status();
     if (source->path) MemoryBudget::Hold(source->path->bytes());
-    const std::optional<size_t> field = definition_.FindField(identifier);
+    std::optional<size_t> field = definition_.FindField(identifier);
+    const auto same = std::ranges::find(definition_.fields, identifier, &Field::identifier);
+    if (is_exact_ && !field && same != definition_.fields.end())
+      field = same - definition_.fields.begin();
     Result<size_t> column = Claim(name);
-    if (column.ok()) {
-      loads_.push_back({std::move(*source), *column,
-                        field && definition_.fields[*field].type == FieldType::kNumeric});
-    }
+    if (!column.ok()) return column;
+    loads_.push_back({std::move(*source), *column,
+                      field ? std::optional(definition_.fields[*field].type) : std::nullopt});
+    if (field) field_of_[*column] = *field;
     return column;
   }
 
@@ -274,7 +324,7 @@ class PipelineParser {
   void FlushLoads(bool loads_all = false) {
     if (loads_.empty() && !loads_all) return;
     pipeline_.stages.push_back(
-        MakeLoad(view_, definition_, common_.query.dialect, std::exchange(loads_, {}), loads_all));
+        MakeLoad(view_, definition_, common_.query, std::exchange(loads_, {}), loads_all));
   }
 
   void Add(std::unique_ptr<Stage> stage) {
@@ -283,16 +333,18 @@ class PipelineParser {
     keeps_rows_ = false;
   }
 
-  const std::string_view text_;
   Arguments args_;
   const Definition& definition_;
   const engine::View& view_;
-  CommonOptions common_;
+  CommonOptions& common_;
+  const bool is_exact_ = common_.query.is_exact;
   Pipeline pipeline_;
   std::vector<std::function<Status()>> steps_;
   std::vector<Loaded> loads_;                             // for the stage that is being made
   std::map<std::string, size_t, std::less<>> column_of_;  // of the first `named_columns_`
   size_t named_columns_ = 0;
+  size_t first_columns_ = 0;           // those that come from the query
+  std::map<size_t, size_t> field_of_;  // by column, if it holds an indexed field
   bool has_all_ = false;
   bool is_grouped_ = false;
   bool has_sorted_ = false;
@@ -304,7 +356,24 @@ class PipelineParser {
 
 Result<Pipeline> Pipeline::Parse(commands::Args args, const Definition& definition,
                                  const engine::View& view) {
-  return PipelineParser(args, definition, view).Run();
+  CommonOptions common{QueryOptions::For(view)};
+  return ParseSteps(args.subspan(1), definition, view, &common, "", [&](Pipeline* pipeline) {
+    Result<Query> query = common.Parse(args[0], definition);
+    if (!query.ok()) return query.status();
+    pipeline->request.query = std::move(*query);
+    for (const Probe& probe : pipeline->request.query.probes) {
+      if (!probe.name.empty()) pipeline->columns.push_back(probe.name);
+    }
+    if (pipeline->request.needs_scores) pipeline->columns.emplace_back("__score");
+    return Status::Ok();
+  });
+}
+
+Result<Pipeline> Pipeline::ParseSteps(commands::Args steps, const Definition& definition,
+                                      const engine::View& view, CommonOptions* common,
+                                      std::string_view own_option,
+                                      const std::function<Status(Pipeline*)>& begin) {
+  return PipelineParser(steps, definition, view, common).Run(own_option, begin);
 }
 
 }  // namespace metastore::search

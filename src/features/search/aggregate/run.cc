@@ -24,39 +24,21 @@ class Collector final : public Stage {
   std::vector<Row> rows;
 };
 
-void WriteCell(const Cell& cell, resp::Writer& reply) {
+void WriteCell(const Cell& cell, bool is_exact, resp::Writer& reply) {
   if (const auto* list = std::get_if<std::vector<std::string>>(&cell)) {
     reply.Array(list->size());
     for (const std::string& element : *list) reply.Bulk(element);
   } else {
-    cell == Cell() ? reply.Null() : reply.Bulk(AsText(cell));
+    cell == Cell() ? reply.Null() : reply.Bulk(Shown(cell, is_exact));
   }
 }
 
-void WriteRow(const Pipeline& pipeline, Row& row, resp::Writer& reply) {
-  std::vector<size_t> shown;
-  for (size_t i = 0; i < pipeline.columns.size(); ++i) {
-    if (i < pipeline.group_columns || row.cells[i] != Cell()) shown.push_back(i);
-  }
-  std::erase_if(row.others, [&](const auto& other) {
-    return std::ranges::count(pipeline.columns, other.first) > 0;
-  });
-  reply.Map(shown.size() + row.others.size());
-  for (const size_t i : shown) {
-    reply.Bulk(pipeline.columns[i]);
-    WriteCell(row.cells[i], reply);
-  }
-  for (const auto& [name, value] : row.others) {
-    reply.Bulk(name);
-    reply.Bulk(value);
-  }
-}
-
-void WriteRows(const Pipeline& pipeline, std::vector<Row>& rows, resp::Writer& reply) {
+void WriteRows(const Pipeline& pipeline, uint64_t total, std::vector<Row>& rows,
+               resp::Writer& reply) {
   if (reply.protocol() == 2) {
     reply.Array(1 + rows.size());
-    reply.Integer(static_cast<int64_t>(rows.size()));
-    for (Row& row : rows) WriteRow(pipeline, row, reply);
+    reply.Integer(static_cast<int64_t>(total));
+    for (Row& row : rows) pipeline.WriteRow(row, reply);
     return;
   }
   const auto write_results = [&] {
@@ -64,21 +46,37 @@ void WriteRows(const Pipeline& pipeline, std::vector<Row>& rows, resp::Writer& r
     for (Row& row : rows) {
       reply.Map(2);
       reply.SimpleString("extra_attributes");
-      WriteRow(pipeline, row, reply);
+      pipeline.WriteRow(row, reply);
       reply.SimpleString("values");
       reply.Array(0);
     }
   };
-  WriteResultMap(rows.size(), write_results, reply);
+  WriteResultMap(total, write_results, reply);
 }
 
 }  // namespace
 
-Status Pipeline::Run(const engine::View& view, Matches matches, resp::Writer& reply) {
-  if (matches.total > matches.page.size() && matches.page.size() == request.limits.candidates) {
-    return OverLimit("ERR FT.AGGREGATE is limited to {} matches. Add a more selective condition",
-                     request.limits.candidates);
+void Pipeline::WriteRow(Row& row, resp::Writer& reply) const {
+  std::vector<size_t> shown;
+  for (size_t i = 0; i < columns.size(); ++i) {
+    if (i < group_columns || (row.cells[i] != Cell() && !hidden.contains(i))) shown.push_back(i);
   }
+  std::erase_if(row.others,
+                [&](const auto& other) { return std::ranges::count(columns, other.first) > 0; });
+  reply.Map(shown.size() + row.others.size());
+  for (const size_t i : shown) {
+    reply.Bulk(columns[i]);
+    WriteCell(row.cells[i], is_exact, reply);
+  }
+  for (const auto& [name, value] : row.others) {
+    reply.Bulk(name);
+    reply.Bulk(value);
+  }
+}
+
+Result<std::vector<Row>> Pipeline::Feed(const engine::View& view, size_t count,
+                                        const std::function<Row(size_t)>& next,
+                                        resp::Writer& reply) {
   uint64_t steps = 0, paused_at = 0;
   const Pace pace = [&](uint64_t taken) {
     view.CountSteps(taken);
@@ -90,16 +88,9 @@ Status Pipeline::Run(const engine::View& view, Matches matches, resp::Writer& re
     stages[i]->Connect(i + 1 < stages.size() ? stages[i + 1].get() : &results, &pace);
   }
   try {
-    for (Match& match : matches.page) {
-      Row row{std::move(match.key)};
-      for (size_t i = 0; i < request.query.probes.size(); ++i) {
-        if (request.query.probes[i].name.empty()) continue;
-        std::isnan(match.distances[i]) ? row.cells.emplace_back()
-                                       : row.cells.emplace_back(match.distances[i]);
-      }
-      if (request.needs_scores) row.cells.emplace_back(match.score);
+    for (size_t i = 0; i < count; ++i) {
       Stage& first = stages.empty() ? results : *stages[0];
-      const Status pushed = UnlessMissed([&] { return first.Push(std::move(row)); });
+      const Status pushed = UnlessMissed([&] { return first.Push(next(i)); });
       // A dry run goes on, so that the keys of all rows are read from the disk at once.
       if (!pushed.ok() && !DryRun::active()) return pushed;
     }
@@ -109,9 +100,30 @@ Status Pipeline::Run(const engine::View& view, Matches matches, resp::Writer& re
         "ERR FT.AGGREGATE would take more than {} steps. Add a more selective condition",
         request.limits.steps);
   }
+  return std::move(results.rows);
+}
+
+Status Pipeline::Run(const engine::View& view, Matches matches, resp::Writer& reply) {
+  if (matches.total > matches.page.size() && matches.page.size() == request.limits.candidates) {
+    return OverLimit("ERR FT.AGGREGATE is limited to {} matches. Add a more selective condition",
+                     request.limits.candidates);
+  }
+  const auto row_of = [&](size_t number) {
+    Match& match = matches.page[number];
+    Row row{std::move(match.key)};
+    for (size_t i = 0; i < request.query.probes.size(); ++i) {
+      if (request.query.probes[i].name.empty()) continue;
+      std::isnan(match.distances[i]) ? row.cells.emplace_back()
+                                     : row.cells.emplace_back(match.distances[i]);
+    }
+    if (request.needs_scores) row.cells.emplace_back(match.score);
+    return row;
+  };
+  Result<std::vector<Row>> rows = Feed(view, matches.page.size(), row_of, reply);
+  if (!rows.ok()) return rows.status();
   // The cursor 0 means that no rows are left.
   if (has_cursor) reply.Array(2);
-  WriteRows(*this, results.rows, reply);
+  WriteRows(*this, counts_all ? CountAll(matches.total) : rows->size(), *rows, reply);
   if (has_cursor) reply.Integer(0);
   return Status::Ok();
 }

@@ -12,13 +12,14 @@ namespace {
 
 // Numbers come before strings, and missing values and NaN last.
 struct CellOrder {
-  static size_t Rank(const Cell& cell) {
+  static size_t Rank(const Cell& styled) {
+    const Cell& cell = ValueOf(styled);
     const auto* number = std::get_if<double>(&cell);
     return cell.index() == 0 || (number != nullptr && std::isnan(*number)) ? SIZE_MAX
                                                                            : cell.index();
   }
   bool operator()(const Cell& a, const Cell& b) const {
-    return Rank(a) != Rank(b) ? Rank(a) < Rank(b) : Rank(a) != SIZE_MAX && a < b;
+    return Rank(a) != Rank(b) ? Rank(a) < Rank(b) : Rank(a) != SIZE_MAX && ValueOf(a) < ValueOf(b);
   }
   bool operator()(const std::vector<Cell>& a, const std::vector<Cell>& b) const {
     return std::ranges::lexicographical_compare(a, b, *this);
@@ -41,11 +42,11 @@ class MapStage final : public Stage {
 
 class SortStage final : public Stage {
  public:
-  SortStage(std::vector<SortKey> keys, std::shared_ptr<const uint64_t> limit)
-      : keys_(std::move(keys)), limit_(std::move(limit)) {}
+  SortStage(SortOrder order, std::shared_ptr<const uint64_t> limit)
+      : order_(std::move(order)), limit_(std::move(limit)) {}
 
   Status Push(Row row) override {
-    for (const SortKey& key : keys_) (*pace_)(16 + StepsOf(row.cells[key.column]));
+    for (const SortKey& key : order_.keys) (*pace_)(16 + StepsOf(row.cells[key.column]));
     bytes_ += row.bytes();
     if (bytes_ > held_bytes_) MemoryBudget::Hold(bytes_ - std::exchange(held_bytes_, bytes_));
     rows_.insert(std::move(row));
@@ -54,28 +55,32 @@ class SortStage final : public Stage {
   }
 
   Status Finish() override {
-    while (!rows_.empty()) RETURN_IF_ERROR(Pass(std::move(rows_.extract(rows_.begin()).value())));
+    while (!rows_.empty()) {
+      Row row = std::move(rows_.extract(rows_.begin()).value());
+      row.cells.resize(row.cells.size() - order_.terms);
+      RETURN_IF_ERROR(Pass(std::move(row)));
+    }
     return Status::Ok();
   }
 
  private:
   struct Precedes {
     bool operator()(const Row& first, const Row& second) const {
-      for (const auto& [column, descending] : *keys) {
+      bool flips = false;
+      for (const auto& [column, descending] : order->keys) {
         const Cell &a = first.cells[column], &b = second.cells[column];
-        const bool flips =
-            descending && CellOrder::Rank(a) != SIZE_MAX && CellOrder::Rank(b) != SIZE_MAX;
+        flips = descending && CellOrder::Rank(a) != SIZE_MAX && CellOrder::Rank(b) != SIZE_MAX;
         if (CellOrder()(a, b)) return !flips;
         if (CellOrder()(b, a)) return flips;
       }
-      return false;
+      return order->ends_with_key && (flips ? second.key < first.key : first.key < second.key);
     }
-    const std::vector<SortKey>* keys;
+    const SortOrder* order;
   };
 
-  const std::vector<SortKey> keys_;
+  const SortOrder order_;
   const std::shared_ptr<const uint64_t> limit_;
-  std::multiset<Row, Precedes> rows_{Precedes{&keys_}};
+  std::multiset<Row, Precedes> rows_{Precedes{&order_}};
   uint64_t bytes_ = 0;
   uint64_t held_bytes_ = 0;
 };
@@ -83,7 +88,8 @@ class SortStage final : public Stage {
 struct Tally {
   void Add(Function function, const Cell& cell) {
     if (function == Function::kCountDistinct || function == Function::kToList) {
-      if (cell != Cell() && distinct.insert(cell).second) MemoryBudget::HoldElement(BytesOf(cell));
+      if (!IsMissing(cell) && distinct.insert(GroupOf(cell)).second)
+        MemoryBudget::HoldElement(BytesOf(cell));
     } else if (const std::optional<double> number = AsNumber(cell)) {
       value = count++ == 0                 ? *number
               : function == Function::kMin ? std::min(value, *number)
@@ -92,13 +98,13 @@ struct Tally {
     }
   }
 
-  Cell Total(Function function) const {
+  Cell Total(Function function, bool is_exact) const {
     if (function == Function::kCount) return static_cast<double>(count);
     if (function == Function::kCountDistinct) return static_cast<double>(distinct.size());
     if (function == Function::kSum) return value;
     if (function == Function::kToList) {
       std::vector<std::string> list;
-      std::ranges::transform(distinct, std::back_inserter(list), AsText);
+      for (const Cell& each : distinct) list.push_back(Shown(each, is_exact));
       return list;
     }
     if (count == 0) return {};
@@ -112,8 +118,8 @@ struct Tally {
 
 class GroupStage final : public Stage {
  public:
-  GroupStage(std::vector<size_t> columns, std::vector<Reducer> reducers)
-      : columns_(std::move(columns)), reducers_(std::move(reducers)) {}
+  GroupStage(std::vector<size_t> columns, std::vector<Reducer> reducers, bool is_exact)
+      : columns_(std::move(columns)), reducers_(std::move(reducers)), is_exact_(is_exact) {}
 
   Status Push(Row row) override {
     (*pace_)(16 * (columns_.size() + reducers_.size()));
@@ -122,7 +128,7 @@ class GroupStage final : public Stage {
     for (const size_t column : columns_) {
       (*pace_)(StepsOf(row.cells[column]));
       MemoryBudget::Require(bytes += BytesOf(row.cells[column]));
-      named.cells.push_back(row.cells[column]);
+      named.cells.push_back(GroupOf(row.cells[column]));
     }
     const auto [group, is_new] = groups_.try_emplace(std::move(named.cells), reducers_.size());
     if (is_new) MemoryBudget::Hold(bytes);
@@ -140,7 +146,7 @@ class GroupStage final : public Stage {
       const auto group = groups_.extract(groups_.begin());
       Row row{{}, std::move(group.key())};
       for (size_t i = 0; i < reducers_.size(); ++i) {
-        row.cells.push_back(group.mapped()[i].Total(reducers_[i].function));
+        row.cells.push_back(group.mapped()[i].Total(reducers_[i].function, is_exact_));
       }
       RETURN_IF_ERROR(Pass(std::move(row)));
     }
@@ -150,6 +156,7 @@ class GroupStage final : public Stage {
  private:
   const std::vector<size_t> columns_;
   const std::vector<Reducer> reducers_;
+  const bool is_exact_;
   std::map<std::vector<Cell>, std::vector<Tally>, CellOrder> groups_;
 };
 
@@ -167,12 +174,13 @@ std::unique_ptr<Stage> MakeMap(std::function<Result<bool>(Row* row, const Pace& 
   return std::make_unique<MapStage>(std::move(change));
 }
 
-std::unique_ptr<Stage> MakeSort(std::vector<SortKey> keys, std::shared_ptr<const uint64_t> limit) {
-  return std::make_unique<SortStage>(std::move(keys), std::move(limit));
+std::unique_ptr<Stage> MakeSort(SortOrder order, std::shared_ptr<const uint64_t> limit) {
+  return std::make_unique<SortStage>(std::move(order), std::move(limit));
 }
 
-std::unique_ptr<Stage> MakeGroup(std::vector<size_t> columns, std::vector<Reducer> reducers) {
-  return std::make_unique<GroupStage>(std::move(columns), std::move(reducers));
+std::unique_ptr<Stage> MakeGroup(std::vector<size_t> columns, std::vector<Reducer> reducers,
+                                 bool is_exact) {
+  return std::make_unique<GroupStage>(std::move(columns), std::move(reducers), is_exact);
 }
 
 }  // namespace metastore::search

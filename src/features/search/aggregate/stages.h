@@ -30,18 +30,21 @@ class Stage {
     next_ = next;
     pace_ = pace;
   }
+  uint64_t passed() const { return passed_; }
   virtual Status Push(Row row) = 0;
   // After the last row. Stages are finished from the first to the last.
   virtual Status Finish() { return Status::Ok(); }
 
  protected:
   Status Pass(Row row) {
+    ++passed_;
     (*pace_)(8 + row.cells.size());
     return next_->Push(std::move(row));
   }
 
   Stage* next_ = nullptr;
   const Pace* pace_ = nullptr;
+  uint64_t passed_ = 0;
 };
 
 // Passes on the rows for which `change` returns true.
@@ -51,8 +54,14 @@ struct SortKey {
   size_t column;
   bool descending;
 };
-// Keeps the first `*limit` rows. Missing values come last, and equal rows stay in their order.
-std::unique_ptr<Stage> MakeSort(std::vector<SortKey> keys, std::shared_ptr<const uint64_t> limit);
+struct SortOrder {
+  std::vector<SortKey> keys = {};
+  // Equal rows are ordered by Row::key, as in FT.SEARCH. Otherwise they stay in their order.
+  bool ends_with_key = false;
+  size_t terms = 0;  // so many last cells of a row are only for sorting, and are removed
+};
+// Keeps the first `*limit` rows. Missing values come last.
+std::unique_ptr<Stage> MakeSort(SortOrder order, std::shared_ptr<const uint64_t> limit);
 
 enum class Function : uint8_t { kCount, kCountDistinct, kSum, kMin, kMax, kAverage, kToList };
 inline constexpr std::string_view kFunctionNames[] = {
@@ -62,6 +71,7 @@ struct Reducer {
   size_t column = 0;
 };
 // Its rows have the values of `columns`, and then those of the reducers.
-std::unique_ptr<Stage> MakeGroup(std::vector<size_t> columns, std::vector<Reducer> reducers);
+std::unique_ptr<Stage> MakeGroup(std::vector<size_t> columns, std::vector<Reducer> reducers,
+                                 bool is_exact);
 
 }  // namespace metastore::search

@@ -35,21 +35,21 @@ class Bitmap {
     for (size_t i = 0; i < words_.size(); ++i) words_[i] &= ~other.words_[i];
   }
 
-  // `first` is a multiple of kWordBits, and so is `end` unless it is the size.
   uint64_t Count(size_t first, size_t end) const {
     uint64_t count = 0;
     for (size_t i = first / kWordBits; i * kWordBits < end; ++i) {
-      if (words_[i] != 0) count += ~words_[i] == 0 ? kWordBits : std::popcount(words_[i]);
+      const uint64_t word = WordWithin(i, first, end);
+      if (word != 0) count += ~word == 0 ? kWordBits : std::popcount(word);
     }
     return count;
   }
   uint64_t Count() const { return Count(0, words_.size() * kWordBits); }
 
-  // In ascending order.
+  // In ascending order. `visit` may clear the number that it is given.
   template <class Visit>
-  void ForEach(Visit visit) const {
-    for (size_t i = 0; i < words_.size(); ++i) {
-      for (uint64_t rest = words_[i]; rest != 0; rest &= rest - 1) {
+  void ForEach(Visit visit, size_t first = 0, size_t end = SIZE_MAX) const {
+    for (size_t i = first / kWordBits; i < words_.size() && i * kWordBits < end; ++i) {
+      for (uint64_t rest = WordWithin(i, first, end); rest != 0; rest &= rest - 1) {
         visit(i * kWordBits + std::countr_zero(rest));
       }
     }
@@ -57,6 +57,11 @@ class Bitmap {
 
  private:
   static uint64_t Bit(size_t i) { return uint64_t{1} << (i % kWordBits); }
+  uint64_t WordWithin(size_t i, size_t first, size_t end) const {
+    uint64_t word = words_[i];
+    if (i == first / kWordBits) word &= ~(Bit(first) - 1);
+    return i == end / kWordBits ? word & (Bit(end) - 1) : word;
+  }
 
   std::vector<uint64_t> words_;
 };

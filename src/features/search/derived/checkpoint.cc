@@ -1,5 +1,9 @@
-//   file := format:be64 definition applied:be64 slots count:be64 (size:be64 segment)*
+//   file := format:be64 definition applied:be64 slots unicode_version:sized count:be64 part*
 //           (codes graph)* checksum:be64
+//   part := slots:be64 segment:sized              the segment is empty if the part is unread
+//   sized := size:be64 bytes
+//
+// Format 1, of 0.4.0, has no Unicode version and no count of slots in a part.
 #include "features/search/derived/checkpoint.h"
 
 #include <fcntl.h>
@@ -14,22 +18,45 @@
 
 #include "disk/file.h"
 #include "features/search/derived/growth.h"
+#include "features/search/text/unicode.h"
 
 namespace metastore::search {
 namespace {
 
 // Raise it when the layout of any part changes, or the way in which text is split.
-constexpr uint64_t kCheckpointFormat = 1;
+constexpr uint64_t kCheckpointFormat = 2;
 
-std::string Preamble(const Definition& definition) {
+std::string Preamble(uint64_t format, const Definition& definition) {
   std::string preamble;
-  PutBig64(&preamble, kCheckpointFormat);
+  PutBig64(&preamble, format);
   definition.AppendTo(&preamble);
   return preamble;
 }
 
+// Words that were split by other rules are read again. The vectors are kept.
+void LoadParts(bool is_current, const Definition& definition, std::string_view* in,
+               Snapshot* snapshot) {
+  const bool keeps_words = is_current && LoadBytes(in, LoadNumber(in)) == UnicodeVersion();
+  const Language language(definition);
+  for (uint64_t left = LoadNumber(in); left > 0; --left) {
+    const auto slots = static_cast<uint32_t>(is_current ? LoadNumber(in) : 0);
+    const std::string_view words = LoadBytes(in, LoadNumber(in));
+    if (!keeps_words) continue;
+    snapshot->parts.push_back(
+        {slots, words.empty() ? nullptr : std::make_shared<Segment>(std::string(words), language)});
+  }
+  const auto slots = static_cast<uint32_t>(snapshot->slots.size());
+  if (keeps_words || slots == 0 || definition.FieldsOf(FieldType::kText).none()) return;
+  snapshot->parts = {{slots}};
+  for (size_t i = 0; i < slots; ++i) {
+    const Snapshot::Slot slot = {snapshot->slot(i).sequence, snapshot->slot(i).hash, 0};
+    snapshot->slots.Overwrite(i, &slot);
+  }
+}
+
 std::optional<Snapshot> DecodeCheckpoint(std::string_view in, const Definition& definition) {
-  const std::string preamble = Preamble(definition);
+  const bool is_current = !in.starts_with(Preamble(1, definition));
+  const std::string preamble = Preamble(is_current ? kCheckpointFormat : 1, definition);
   if (in.size() < preamble.size() + sizeof(uint64_t) || !in.starts_with(preamble))
     return std::nullopt;
   in.remove_suffix(sizeof(uint64_t));
@@ -39,15 +66,13 @@ std::optional<Snapshot> DecodeCheckpoint(std::string_view in, const Definition& 
   snapshot.applied = LoadNumber(&in);
   snapshot.slots.Load(&in);
   snapshot.live.bits.Resize(snapshot.slots.size());
-  const Language language(definition);
-  for (uint64_t left = LoadNumber(&in); left > 0; --left) {
-    const uint64_t size = LoadNumber(&in);
-    snapshot.segments.push_back(
-        std::make_shared<Segment>(std::string(LoadBytes(&in, size)), language));
+  for (const KeyDigest none = {}; snapshot.keys.size() < snapshot.slots.size();) {
+    snapshot.keys.Append(&none);
   }
+  LoadParts(is_current, definition, &in, &snapshot);
   for (auto& [field, index] : snapshot.vectors) {
     index.codes.Load(&in);
-    index.graph.Load(index.codes, &in);
+    index.graph.Load(index.codes, /*counts_rows=*/!is_current, &in);
   }
   return snapshot;
 }
@@ -65,13 +90,18 @@ Status SaveCheckpoint(const std::string& path, const Definition& definition,
     XXH3_64bits_update(checksum.get(), bytes.data(), bytes.size());
     file << bytes;
   };
-  out(Preamble(definition));
+  const auto save_sized = [&out](std::string_view bytes) {
+    SaveNumber(bytes.size(), out);
+    out(bytes);
+  };
+  out(Preamble(kCheckpointFormat, definition));
   SaveNumber(snapshot.applied, out);
   snapshot.slots.Save(out);
-  SaveNumber(snapshot.segments.size(), out);
-  for (const auto& segment : snapshot.segments) {
-    SaveNumber(segment->encoded().size(), out);
-    out(segment->encoded());
+  save_sized(UnicodeVersion());
+  SaveNumber(snapshot.parts.size(), out);
+  for (const Snapshot::Part& part : snapshot.parts) {
+    SaveNumber(part.slots, out);
+    save_sized(part.words ? std::string_view(part.words->encoded()) : "");
   }
   for (const auto& [field, index] : snapshot.vectors) {
     index.codes.Save(out);
@@ -109,6 +139,8 @@ bool AdoptCheckpoint(const types::Tree& sequence, Snapshot* snapshot) {
     while (snapshot->slot(next).sequence < row.sequence) ++next;
     const Snapshot::Slot slot = snapshot->slot(next);
     if (slot.sequence != row.sequence || slot.hash != row.hash) return false;
+    const KeyDigest key = KeyDigest::Of(row.key);
+    snapshot->keys.Overwrite(next, &key);
     snapshot->live.bits.Set(next);
     snapshot->live.count += 1;
     snapshot->live.length += slot.length;

@@ -15,6 +15,11 @@ namespace {
 constexpr int64_t kCheckpointWaitMs = 60'000;
 constexpr int64_t kSaveIntervalMs = 600'000;
 constexpr uint64_t kMinUnsaved = 1024;
+// How long a snapshot stays after its successor has appeared, and how long if memory is short.
+constexpr int64_t kKeptMs = 2000;
+constexpr int64_t kBrieflyKeptMs = 200;
+// A merge or removal needs up to this much memory beside the snapshot.
+constexpr uint64_t kMaxCopiedBytes = 16 << 20;
 
 // The snapshots that queries can choose from. A query's View may be a moment older than the newest,
 // so some earlier ones stay for a while.
@@ -42,13 +47,13 @@ class Shelf {
   }
 
   // The older a snapshot, the longer it must have been the newest in order to stay.
-  void Thin(int64_t now_ms) {
+  void Thin(int64_t now_ms, int64_t kept_ms) {
     std::vector<Kept> dropped;  // freed outside the lock
     const MutexLock lock(mutex_);
     for (auto& [id, list] : kept_) {
       for (size_t i = list.size() - 1; i-- > 0;) {
         const int64_t age_ms = now_ms - list[i + 1].since_ms;
-        if (age_ms < kKeptMs && (i == 0 || list[i + 1].since_ms - list[i - 1].since_ms > age_ms))
+        if (age_ms < kept_ms && (i == 0 || list[i + 1].since_ms - list[i - 1].since_ms > age_ms))
           continue;
         dropped.push_back(std::move(list[i]));
         list.erase(list.begin() + static_cast<ptrdiff_t>(i));
@@ -63,7 +68,6 @@ class Shelf {
   }
 
  private:
-  static constexpr int64_t kKeptMs = 2000;
   struct Kept {
     std::shared_ptr<const Snapshot> snapshot;
     int64_t since_ms;
@@ -88,10 +92,25 @@ std::string Follower::PathOf(uint64_t first_id) const {
   return options_.directory + "/" + std::to_string(first_id);
 }
 
-uint64_t Follower::FreeBytes() const {
+uint64_t Follower::UsedBytes() const {
   uint64_t used = 0;
-  for (const auto& [id, followed] : followed_) used += followed.bytes();
-  return options_.max_bytes - std::min(used, options_.max_bytes);
+  for (const auto& [id, followed] : followed_) used += followed.current.bytes();
+  return used;
+}
+
+uint64_t Follower::FreeBytes() const {
+  return options_.max_bytes - std::min(UsedBytes(), options_.max_bytes);
+}
+
+void Follower::SetMaxBytes(uint64_t max_bytes) {
+  if (std::exchange(options_.max_bytes, max_bytes) == max_bytes) return;
+  is_busy_ = true;
+  for (auto each = followed_.rbegin(); each != followed_.rend() && UsedBytes() > max_bytes;
+       ++each) {
+    each->second.current = EmptySnapshot(each->second.index.definition);
+    each->second.reclaimer = {};
+    Shelf::Get().Remove(each->first);
+  }
 }
 
 void Follower::ListIndexes(const engine::View& view, int64_t now_ms) {
@@ -142,75 +161,70 @@ bool Follower::IsReady(const engine::View& view, int64_t now_ms, Followed* follo
   return false;
 }
 
-uint64_t Follower::Grow(const engine::View& view, Followed* followed, Snapshot* snapshot,
-                        bool links, bool* has_worked) {
-  const uint64_t free_bytes = FreeBytes(), slots = snapshot->slots.size(),
-                 live = snapshot->live.count;
-  const uint64_t lag =
-      CatchUp(view, followed->index, followed->extractor, snapshot->bytes() + free_bytes, snapshot);
-  uint64_t work = snapshot->slots.size() - slots;
-  totals_.added += work;
-  // Slots come first, because queries can scan the vectors that are not linked.
-  if (links && lag <= work) {
-    const uint64_t unlinked = snapshot->CountUnlinked();
-    LinkSome(snapshot);
-    work += unlinked - snapshot->CountUnlinked();
-  }
-  followed->unsaved += work;
-  *has_worked |= work > 0 || snapshot->live.count != live;
-  return lag;
+bool Follower::IsWorn(const Snapshot& snapshot) const {
+  const uint64_t live = snapshot.live.count, dead = snapshot.slots.size() - live;
+  // The part of a long text waits for memory even if it is dead.
+  const bool has_dead_text = std::ranges::count_if(snapshot.parts, &Snapshot::Part::is_long) >
+                             static_cast<ptrdiff_t>(snapshot.CountUnread());
+  return dead > (live == 0 || has_dead_text ? 0
+                 : is_short_                ? live / 64
+                                            : options_.min_dead_slots + live / 16);
 }
 
 bool Follower::Step(const engine::View& view, Followed* followed) {
   Snapshot& current = followed->current;
-  bool has_worked = false;
-  followed->lag = Grow(view, followed, &current, /*links=*/!followed->next, &has_worked);
-  const uint64_t dead = current.slots.size() - current.live.count;
-  const bool is_worn = was_full_ ? dead > current.live.count / 8
-                                 : dead > options_.min_dead_slots + current.live.count / 2;
-  if (!followed->next && (is_worn || (dead > 0 && current.live.count == 0))) {
-    followed->next = EmptySnapshot(followed->index.definition);
+  const uint64_t slots = current.slots.size(), live = current.live.count;
+  uint64_t work = CatchUp(view, followed->index, followed->extractor, FreeBytes(), &current);
+  totals_.added += current.slots.size() - slots;
+  followed->lag = followed->lag - current.live.count + current.CountUnread();
+  followed->is_full = followed->lag > 0 && work == 0;
+  const uint64_t max_copied_bytes = std::min(options_.max_bytes / 8, kMaxCopiedBytes);
+  if (work > 0) MergeParts(max_copied_bytes, &current);
+
+  // Documents come first, because queries can scan the vectors that are not linked.
+  Reclaimer& reclaimer = followed->reclaimer;
+  if (reclaimer.allows_links() && (work == 0 || followed->lag <= work)) {
+    const uint64_t unlinked = current.CountUnlinked();
+    LinkSome(&current);
+    work += unlinked - current.CountUnlinked();
   }
-  if (!followed->next) return has_worked;
-  const uint64_t lag = Grow(view, followed, &*followed->next, /*links=*/true, &has_worked);
-  if (followed->next->is_full ||
-      (lag <= followed->lag && followed->next->CountUnlinked() <= current.CountUnlinked())) {
-    current = std::move(*followed->next);
-    followed->next.reset();
-    followed->lag = lag;
-    ++followed->unsaved;
-  }
-  return true;
+  const bool has_changed = current.live.count != live;
+  if (reclaimer.is_idle() && IsWorn(current)) reclaimer.Begin(&current);
+  work += reclaimer.Step(max_copied_bytes, &current) ? 1 : 0;
+  followed->unsaved += work;
+  return work > 0 || has_changed;
 }
 
 bool Follower::Advance(const engine::View& view, int64_t now_ms) {
-  Shelf::Get().Thin(now_ms);
+  Shelf::Get().Thin(now_ms, is_short_ ? kBrieflyKeptMs : kKeptMs);
   const uint64_t applied = AppliedIndex(view);
-  if (applied == listed_at_ && !is_busy_) return false;
+  if (applied == listed_at_ && !is_busy_ && !totals_.waits) return false;
   if (applied != listed_at_) ListIndexes(view, now_ms);
   listed_at_ = applied;
   is_busy_ = false;
-  was_full_ = totals_.is_full;
   totals_ = {.indexes = followed_.size(), .added = totals_.added};
   for (auto& [id, followed] : followed_) {
+    followed.is_full = false;
     if (IsReady(view, now_ms, &followed) && Step(view, &followed)) {
       Shelf::Get().Add(id, followed.current, now_ms);
       is_busy_ = true;
     }
-    totals_.bytes += followed.bytes();
+    totals_.bytes += followed.current.bytes();
     totals_.lag += followed.lag;
-    totals_.is_full |= followed.current.is_full;
+    totals_.is_full |= followed.is_full;
+    totals_.waits |= !followed.reclaimer.is_idle();
   }
+  totals_.is_nearly_full = totals_.bytes > options_.max_bytes / 100 * kNearlyFullPercent;
   // Another round may make room.
-  is_busy_ |= totals_.is_full && !was_full_;
+  const bool was_short = std::exchange(is_short_, totals_.is_full || totals_.is_nearly_full);
+  is_busy_ |= is_short_ && !was_short;
   return is_busy_;
 }
 
 Status Follower::Save(int64_t now_ms, bool all) {
   for (auto& [id, followed] : followed_) {
     const bool is_behind = followed.unsaved > kMinUnsaved + followed.current.slots.size() / 4;
-    const bool is_due =
-        !followed.next && (is_behind || now_ms > followed.saved_ms + kSaveIntervalMs);
+    const bool is_due = is_behind || now_ms > followed.saved_ms + kSaveIntervalMs;
     if (followed.unsaved == 0 || !(all || is_due)) continue;
     followed.unsaved = 0;
     followed.saved_ms = now_ms;

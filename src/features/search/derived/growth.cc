@@ -1,3 +1,5 @@
+// A document first gets its slot and its vectors. Its words follow in a second step, so a text that
+// does not fit leaves only its own part unread.
 #include "features/search/derived/growth.h"
 
 #include <algorithm>
@@ -8,73 +10,165 @@
 namespace metastore::search {
 namespace {
 
+using Part = Snapshot::Part;
+
 constexpr uint64_t kBatchDocuments = 1024;
-constexpr uint64_t kMaxBatchBytes = 4 << 20;
+// Of a batch before it is packed.
+constexpr uint64_t kMaxBatchBytes = 16 << 20;
 constexpr uint64_t kMinBatchBytes = 16 << 10;
-// A longer text is taken only if it is within the size of a batch.
+// A longer text is a batch by itself.
 constexpr uint64_t kShortTextBytes = 128 << 10;
-// A merge needs this much memory beside the snapshot.
-constexpr uint64_t kMaxSegmentBytes = 16 << 20;
 constexpr uint64_t kLinksPerStep = 32;
 
-void MergeSegments(uint64_t max_bytes, std::vector<std::shared_ptr<const Segment>>* segments) {
-  while (segments->size() >= 2) {
-    const Segment &first = *segments->end()[-2], &second = *segments->back();
-    if (first.bytes() > 2 * second.bytes() || first.bytes() + second.bytes() > max_bytes ||
-        second.end_slot() - first.first_slot() > Segment::kMaxSlots) {
-      return;
-    }
-    segments->end()[-2] = std::make_shared<const Segment>(first, second);
-    segments->pop_back();
-  }
-}
+class Growth {
+ public:
+  Growth(const engine::View& view, const Index& index, const Extractor& extractor,
+         uint64_t free_bytes, Snapshot* snapshot)
+      : view_(view),
+        definition_(index.definition),
+        extractor_(extractor),
+        sequence_(IndexTrees(view_, index).sequence()),
+        max_bytes_(snapshot->bytes() + free_bytes),
+        snapshot_(*snapshot) {}
 
-uint64_t TextBytes(const Content& content, const FieldSet& texts) {
-  uint64_t bytes = 0;
-  for (size_t field = 0; field < content.values.size(); ++field) {
-    for (const std::string& value : content.values[field]) bytes += texts[field] ? value.size() : 0;
-  }
-  return bytes;
-}
-
-void AddBatch(const engine::View& view, const Index& index, const Extractor& extractor,
-              uint64_t documents, uint64_t free_bytes, Snapshot* snapshot) {
-  // Until it is packed, a batch takes many times its size.
-  const uint64_t batch_bytes = std::clamp(free_bytes / 16, kMinBatchBytes, kMaxBatchBytes);
-  const Definition& definition = index.definition;
-  const FieldSet texts = definition.FieldsOf(FieldType::kText);
-  const Language language(definition);
-  SegmentBuilder words(language, static_cast<uint32_t>(snapshot->slots.size()));
-  std::map<size_t, std::vector<Codes::Added>> vectors;
-  types::TreeCursor cursor =
-      IndexTrees(view, index).sequence().LowerBound(SequenceKey(snapshot->watermark()));
-  for (uint64_t count = 0, bytes = 0; cursor.Valid() && count < documents && bytes < batch_bytes;
-       cursor.Next(), ++count) {
-    const SequenceRow row = SequenceRow::At(cursor);
-    Content content{texts | definition.FieldsOf(FieldType::kVector)};
-    if (const std::optional<types::Record> record = types::Peek(view, 0, row.key)) {
-      if (!extractor.Extract(view, 0, row.key, record->header(), &content).ok()) content = {};
+  uint64_t Run() {
+    snapshot_.DropMissing(
+        sequence_, [](uint64_t) {}, &snapshot_.live);
+    // More slots would take the memory that the words of the earlier ones wait for.
+    const bool is_stuck = std::ranges::any_of(snapshot_.parts, [this](const Part& part) {
+      return !part.is_long && part.wanted_bytes > free_bytes();
+    });
+    const uint64_t added = is_stuck ? 0 : AddSlots();
+    size_t first = 0;
+    for (size_t i = 0; i < snapshot_.parts.size(); first += snapshot_.parts[i++].slots) {
+      const Part& part = snapshot_.parts[i];
+      if (part.words || part.wanted_bytes > free_bytes()) continue;
+      return std::max(added, ReadWords(i, first));
     }
-    if (TextBytes(content, texts) > std::max(free_bytes / 16, kShortTextBytes)) break;
-    const auto number = static_cast<uint32_t>(snapshot->slots.size());
-    for (size_t field = 0; field < content.values.size(); ++field) {
-      for (const std::string& value : content.values[field]) {
-        bytes += value.size();
-        if (texts[field]) continue;
-        vectors[field].push_back({number, definition.fields[field].vector.Decode(value)});
-        bytes += vectors[field].back().vector.size() * sizeof(double);
+    return added;
+  }
+
+ private:
+  uint64_t free_bytes() const { return max_bytes_ - std::min(max_bytes_, snapshot_.bytes()); }
+  uint64_t batch_bytes() const {
+    return std::clamp(free_bytes() / 2, kMinBatchBytes, kMaxBatchBytes);
+  }
+
+  Content Read(std::string_view key, const FieldSet& fields) const {
+    Content content{fields};
+    const auto record = fields.any() ? types::Peek(view_, 0, key) : std::nullopt;
+    if (record && !extractor_.Extract(view_, 0, key, record->header(), &content).ok()) return {};
+    return content;
+  }
+
+  // Tries ever smaller batches on a copy.
+  uint64_t AddSlots() {
+    const uint64_t slots = snapshot_.slots.size();
+    if (sequence_.size() == snapshot_.live.count || snapshot_.wanted_bytes > free_bytes() ||
+        slots + kBatchDocuments >= INT32_MAX) {
+      return 0;
+    }
+    for (uint64_t documents = kBatchDocuments;; documents /= 2) {
+      Snapshot grown = snapshot_;
+      documents = AddBatch(documents, &grown);
+      if (grown.bytes() <= max_bytes_) {
+        snapshot_ = std::move(grown);
+        snapshot_.wanted_bytes = 0;
+        return documents;
       }
+      snapshot_.wanted_bytes = grown.bytes() - snapshot_.bytes();
+      if (documents == 1) return 0;
     }
-    const Snapshot::Slot slot = {row.sequence, row.hash, words.Add(content)};
-    snapshot->slots.Append(&slot);
-    snapshot->live.bits.Resize(number + 1);
-    snapshot->live.bits.Set(number);
-    snapshot->live.count += 1;
-    snapshot->live.length += slot.length;
   }
-  if (texts.any()) snapshot->segments.push_back(words.Finish());
-  for (auto& [field, added] : vectors) snapshot->vectors.at(field).codes.Add(added);
-}
+
+  uint64_t AddBatch(uint64_t documents, Snapshot* grown) const {
+    const FieldSet fields = definition_.FieldsOf(FieldType::kVector);
+    const uint64_t max_bytes = batch_bytes();
+    std::map<size_t, std::vector<Codes::Added>> vectors;
+    uint32_t count = 0;
+    types::TreeCursor cursor = sequence_.LowerBound(SequenceKey(grown->watermark()));
+    for (uint64_t bytes = 0; cursor.Valid() && count < documents && bytes < max_bytes;
+         cursor.Next(), ++count) {
+      const SequenceRow row = SequenceRow::At(cursor);
+      const auto number = static_cast<uint32_t>(grown->slots.size());
+      const Content content = Read(row.key, fields);
+      for (size_t field = 0; field < content.values.size(); ++field) {
+        for (const std::string& value : content.values[field]) {
+          vectors[field].push_back({number, definition_.fields[field].vector.Decode(value)});
+          bytes += vectors[field].back().vector.size() * sizeof(double);
+        }
+      }
+      const Snapshot::Slot slot = {row.sequence, row.hash, 0};
+      const KeyDigest key = KeyDigest::Of(row.key);
+      grown->slots.Append(&slot);
+      grown->keys.Append(&key);
+      grown->live.bits.Resize(number + 1);
+      grown->live.bits.Set(number);
+      grown->live.count += 1;
+    }
+    for (auto& [field, added] : vectors) grown->vectors.at(field).codes.Add(added);
+    if (texts_.none()) return count;
+    std::vector<Part>& parts = grown->parts;
+    if (parts.empty() || parts.back().words || parts.back().is_long) parts.emplace_back();
+    parts.back().slots += count;
+    return count;
+  }
+
+  // Reads a batch from the start of an unread part, and makes a part of it.
+  uint64_t ReadWords(size_t number, size_t first) {
+    const Language language(definition_);
+    SegmentBuilder builder(language);
+    const uint64_t room = free_bytes(), max_bytes = batch_bytes();
+    const size_t most = std::min<size_t>(snapshot_.parts[number].slots, kBatchDocuments);
+    std::vector<uint64_t> lengths;
+    Part read;
+    types::TreeCursor cursor = sequence_.LowerBound(SequenceKey(snapshot_.slot(first).sequence));
+    while (lengths.size() < most && builder.bytes() < max_bytes && !read.is_long) {
+      Content content;
+      if (snapshot_.live.bits[first + lengths.size()]) {
+        content = Read(SequenceRow::At(cursor).key, texts_);
+        cursor.Next();
+      }
+      uint64_t bytes = 0;
+      for (const std::vector<std::string>& values : content.values) {
+        for (const std::string& value : values) bytes += value.size();
+      }
+      if (bytes > kShortTextBytes && !lengths.empty()) break;
+      read.is_long = bytes > kShortTextBytes;
+      lengths.push_back(builder.Add(content, read.is_long ? room : UINT64_MAX));
+    }
+    read.slots = static_cast<uint32_t>(lengths.size());
+    if (read.is_long && builder.bytes() > room) {
+      read.wanted_bytes = 2 * builder.bytes();
+    } else if (auto words = builder.Finish(); words->bytes() <= room) {
+      read = {read.slots, std::move(words)};
+      NoteLengths(first, lengths);
+    } else if (read.wanted_bytes = words->bytes(); !read.is_long) {
+      snapshot_.parts[number].wanted_bytes = read.wanted_bytes;
+      return 0;
+    }
+    const auto at = snapshot_.parts.begin() + static_cast<ptrdiff_t>(number);
+    *at = {at->slots - read.slots};
+    at->slots == 0 ? void(*at = read) : void(snapshot_.parts.insert(at, read));
+    return read.slots;
+  }
+
+  void NoteLengths(size_t first, const std::vector<uint64_t>& lengths) {
+    for (size_t i = 0; i < lengths.size(); ++i) {
+      Snapshot::Slot slot = snapshot_.slot(first + i);
+      snapshot_.live.length += slot.length = lengths[i];
+      snapshot_.slots.Set(first + i, &slot);
+    }
+  }
+
+  const TimelessView view_;
+  const Definition& definition_;
+  const Extractor& extractor_;
+  const types::Tree sequence_;
+  const FieldSet texts_ = definition_.FieldsOf(FieldType::kText);
+  const uint64_t max_bytes_;
+  Snapshot& snapshot_;
+};
 
 }  // namespace
 
@@ -89,43 +183,33 @@ Snapshot EmptySnapshot(const Definition& definition) {
 }
 
 uint64_t CatchUp(const engine::View& view, const Index& index, const Extractor& extractor,
-                 uint64_t max_bytes, Snapshot* snapshot) {
-  const TimelessView timeless(view);
-  const types::Tree sequence = IndexTrees(timeless, index).sequence();
+                 uint64_t free_bytes, Snapshot* snapshot) {
   snapshot->applied = AppliedIndex(view);
-  snapshot->DropMissing(
-      sequence, [](uint64_t) {}, &snapshot->live);
-  const uint64_t slots = snapshot->slots.size();
-  snapshot->is_full = false;
-  if (sequence.size() == snapshot->live.count) return 0;
-  const uint64_t next = SequenceRow::At(sequence.At(snapshot->live.count)).sequence;
-  const bool may_grow = (next != snapshot->unfit_sequence || max_bytes > snapshot->unfit_bytes) &&
-                        slots + kBatchDocuments < UINT32_MAX;
-  for (uint64_t documents = may_grow ? kBatchDocuments : 0; documents > 0;) {
-    Snapshot grown = *snapshot;
-    AddBatch(timeless, index, extractor, documents, max_bytes - std::min(max_bytes, grown.bytes()),
-             &grown);
-    MergeSegments(std::min(max_bytes / 8, kMaxSegmentBytes), &grown.segments);
-    const uint64_t added = grown.slots.size() - slots;
-    if (added > 0 && grown.bytes() <= max_bytes) {
-      *snapshot = std::move(grown);
-      return sequence.size() - snapshot->live.count;
+  return Growth(view, index, extractor, free_bytes, snapshot).Run();
+}
+
+void MergeParts(uint64_t max_bytes, Snapshot* snapshot) {
+  std::vector<Part>& parts = snapshot->parts;
+  uint64_t copied = 0;
+  for (size_t i = parts.size(); i-- > 1 && copied < max_bytes;) {
+    if (!parts[i - 1].words || !parts[i].words) continue;
+    const Segment &first = *parts[i - 1].words, &second = *parts[i].words;
+    const uint32_t slots = first.slots() + second.slots();
+    if (first.bytes() > 2 * second.bytes() || first.bytes() + second.bytes() > max_bytes ||
+        slots > Segment::kMaxSlots) {
+      continue;
     }
-    documents = added / 2;
+    parts[i - 1] = {slots, std::make_shared<const Segment>(first, second)};
+    parts.erase(parts.begin() + static_cast<ptrdiff_t>(i));
+    copied += parts[i - 1].words->bytes();
   }
-  snapshot->is_full = true;
-  if (may_grow) {
-    snapshot->unfit_sequence = next;
-    snapshot->unfit_bytes = max_bytes;
-  }
-  return sequence.size() - snapshot->live.count;
 }
 
 void LinkSome(Snapshot* snapshot) {
   uint64_t links = 0;
   for (auto& [field, index] : snapshot->vectors) {
     while (index.CountUnlinked() > 0 && links < kLinksPerStep) {
-      const bool is_live = snapshot->live.bits[index.codes.SlotOf(index.graph.linked())];
+      const bool is_live = snapshot->live.bits[index.graph.linked()];
       index.graph.LinkNext(index.codes, is_live);
       links += is_live ? 1 : 0;
     }

@@ -11,10 +11,13 @@ namespace metastore::search {
 
 Snapshot EmptySnapshot(const Definition& definition);
 
-// Notes the deletions that the View shows, and gives slots to some of its new documents as long as
-// the snapshot stays within `max_bytes`. Returns how many have no slot yet.
+// Notes the deletions that the View shows, and adds some documents and words as far as they fit
+// into `free_bytes`. Returns for how many documents it did either.
 uint64_t CatchUp(const engine::View& view, const Index& index, const Extractor& extractor,
-                 uint64_t max_bytes, Snapshot* snapshot);
+                 uint64_t free_bytes, Snapshot* snapshot);
+
+// Merges neighbouring parts of similar size, so that there are few. It copies about `max_bytes`.
+void MergeParts(uint64_t max_bytes, Snapshot* snapshot);
 
 // Adds some vectors to the graphs.
 void LinkSome(Snapshot* snapshot);

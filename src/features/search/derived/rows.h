@@ -1,5 +1,5 @@
 // Rows: an array of fixed-width rows that only grows. A copy is cheap and shares the rows, and
-// other threads may read it while the original is appended to.
+// other threads may read it while the original changes.
 #pragma once
 
 #include <algorithm>
@@ -35,6 +35,13 @@ inline uint64_t LoadNumber(std::string_view* in) {
   return ReadBig64(LoadBytes(in, sizeof(uint64_t)).data());
 }
 
+// If it is not, whatever other threads did with their copies has happened before this call.
+template <class T>
+bool IsShared(const std::shared_ptr<T>& owned) {
+  // Unlike use_count, releasing a copy synchronizes with the earlier releases.
+  return std::shared_ptr<T>(owned).use_count() > 2;
+}
+
 class Rows {
  public:
   explicit Rows(size_t width)
@@ -54,7 +61,18 @@ class Rows {
   }
   void Append(const void* row) {
     if (size_ >> shift_ == chunks_.size()) AddChunks();
-    std::memcpy(Address(size_++), row, width_);
+    Overwrite(size_++, row);
+  }
+  // The copies change too, so none of them may read this row.
+  void Overwrite(size_t i, const void* row) { std::memcpy(Address(i), row, width_); }
+  // The copies keep the old value.
+  void Set(size_t i, const void* row) {
+    if (std::shared_ptr<char[]>& chunk = chunks_[i >> shift_]; IsShared(chunk)) {
+      const auto own = std::make_shared_for_overwrite<char[]>(width_ << shift_);
+      std::memcpy(own.get(), chunk.get(), width_ << shift_);
+      chunk = own;
+    }
+    Overwrite(i, row);
   }
 
   void Save(const Output& out) const {

@@ -60,11 +60,19 @@ std::optional<uint32_t> Snapshot::FindSlot(uint64_t sequence) const {
 }
 
 uint64_t Snapshot::bytes() const {
-  uint64_t sum = slots.bytes() + live.bits.bytes();
-  for (const auto& segment : segments) sum += segment->bytes();
+  uint64_t sum = slots.bytes() + keys.bytes() + live.bits.bytes();
+  for (const Part& part : parts) sum += part.words ? part.words->bytes() : 0;
   for (const auto& [field, index] : vectors)
     sum += index.codes.bytes() + Graph::BytesFor(index.codes);
   return sum;
+}
+
+uint64_t Snapshot::CountUnread() const {
+  uint64_t unread = 0;
+  ForEachPart([&](const Part& part, size_t first) {
+    if (!part.words) unread += live.bits.Count(first, first + part.slots);
+  });
+  return unread;
 }
 
 uint64_t Snapshot::CountUnlinked() const {

@@ -1,9 +1,10 @@
 // Snapshot: what one node has derived from the TEXT and VECTOR values of an index. It is in no
 // backup or digest, and a query that lacks it reads the documents instead.
 //
-// Each version of a document gets the next slot, in the order of the index's sequence tree. Slots
-// are never reused. A snapshot serves any View that is at least as new as its own: the rows below
-// the watermark can only have become fewer, and those above it are left to the query.
+// Each version of a document gets the next slot, in the order of the index's sequence tree. Dead
+// slots are removed from time to time (reclaimer.h). A snapshot serves any View that is at least as
+// new as its own: the rows below the watermark can only have become fewer, and those above it are
+// left to the query.
 //
 // A copy is cheap, and other threads may read it while the original advances.
 #pragma once
@@ -12,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "features/search/index_trees.h"
@@ -37,11 +39,27 @@ struct Snapshot {
     uint64_t length;
   };
 
+  // The text of consecutive slots. Together the parts cover all slots, if the index has text.
+  struct Part {
+    uint32_t slots = 0;
+    std::shared_ptr<const Segment> words = {};  // null while queries must read the documents
+    uint64_t wanted_bytes = 0;                  // if they did not fit, before the next attempt
+    bool is_long = false;                       // it is one document, which holds up no others
+  };
+
   Slot slot(size_t i) const { return slots.As<Slot>(i); }
   // The sequence numbers from here on have no slot.
   uint64_t watermark() const { return slots.size() == 0 ? 0 : slot(slots.size() - 1).sequence + 1; }
   std::optional<uint32_t> FindSlot(uint64_t sequence) const;
   uint64_t bytes() const;
+  // The live slots whose words are not in memory.
+  uint64_t CountUnread() const;
+  // Calls visit(part, first_slot) in order.
+  template <class Visit>
+  void ForEachPart(Visit visit) const {
+    size_t first = 0;
+    for (const Part& part : parts) visit(part, std::exchange(first, first + part.slots));
+  }
   // The vectors that the graphs have yet to get.
   uint64_t CountUnlinked() const;
 
@@ -49,14 +67,14 @@ struct Snapshot {
   void DropMissing(const types::Tree& sequence, const Pace& pace, LiveSlots* of_view) const;
 
   uint64_t applied = 0;
-  bool is_full = false;  // the next document does not fit
-  // The last document that did not fit, and the limit at that time.
-  uint64_t unfit_sequence = 0;
-  uint64_t unfit_bytes = 0;
+  uint64_t wanted_bytes = 0;  // if the next document did not fit, before the next attempt
   Rows slots{sizeof(Slot)};
+  Rows keys{sizeof(KeyDigest)};  // by slot
   LiveSlots live;
-  std::vector<std::shared_ptr<const Segment>> segments;
+  std::vector<Part> parts;
   std::map<size_t, VectorIndex> vectors;  // by field
+  // Shared by all copies that were made between two removals of dead slots.
+  std::shared_ptr<const char> epoch = std::make_shared<const char>();
 };
 
 }  // namespace metastore::search

@@ -48,13 +48,28 @@ Totals CountAll(const engine::View& view) {
   return totals;
 }
 
+std::optional<replica::Alarm> MemoryAlarm(const Follower::Totals& derived) {
+  constexpr std::string_view kRemedy = "Raise it with CONFIG SET on each node";
+  if (derived.is_full) {
+    return replica::Alarm{
+        "search_memory_full",
+        fmt::format("text and vector queries are slow, because {} documents do not "
+                    "fit into search-memory. {}",
+                    derived.lag, kRemedy),
+        false};
+  }
+  if (!derived.is_nearly_full) return std::nullopt;
+  return replica::Alarm{"search_memory_low",
+                        fmt::format("over {} % of search-memory is in use, and text and vector "
+                                    "queries become slow once it is full. {}",
+                                    Follower::kNearlyFullPercent, kRemedy),
+                        false};
+}
+
 class Service final : public server::NodeService {
  public:
   explicit Service(server::Server& server)
-      : server_(server),
-        follower_(
-            {server.config().settings()->data_dir + "/search",
-             static_cast<uint64_t>(server.config().settings()->Of<OptionValues>().memory_bytes)}) {
+      : server_(server), follower_({server.config().settings()->data_dir + "/search"}) {
     server.Provide(this);
   }
 
@@ -88,6 +103,8 @@ class Service final : public server::NodeService {
   }
 
   bool Follow() {
+    follower_.SetMaxBytes(
+        static_cast<uint64_t>(server_.config().settings()->Of<OptionValues>().memory_bytes));
     const bool has_more = follower_.Advance(*server_.replica().NewView(), NowMs());
     const MutexLock lock(mutex_);
     derived_ = follower_.totals();
@@ -99,10 +116,15 @@ class Service final : public server::NodeService {
     Save(/*all=*/false);
     const Totals totals = CountAll(*server_.replica().NewView());
     if (quiet_checks_ > 0 && --quiet_checks_ > 0) return;
-    if (totals.failures > std::exchange(logged_failures_, totals.failures)) {
-      log::warn("{}", totals.warning);
-      quiet_checks_ = kChecksBetweenWarnings;
-    }
+    if (totals.failures > std::exchange(logged_failures_, totals.failures)) Warn(totals.warning);
+    const std::optional<replica::Alarm> alarm = MemoryAlarm(follower_.totals());
+    const std::string name = alarm ? alarm->name : "";
+    if (name != std::exchange(logged_alarm_, name) && alarm) Warn(alarm->message);
+  }
+
+  void Warn(std::string_view text) {
+    log::warn("{}", text);
+    quiet_checks_ = kChecksBetweenWarnings;
   }
 
   void Save(bool all) {
@@ -116,6 +138,7 @@ class Service final : public server::NodeService {
   Follower follower_;
   int64_t next_check_ms_ = 0;
   uint64_t logged_failures_ = 0;
+  std::string logged_alarm_;
   int quiet_checks_ = 0;
   mutable Mutex mutex_;
   Follower::Totals derived_ GUARDED_BY(mutex_);
@@ -145,13 +168,7 @@ void Describe(server::Server& server, server::Report* out) {
           "Documents whose text and vectors each query must read, because they are not in memory.");
   out->Field("search_added", derived.added)
       .Counter("Documents whose text and vectors were put into memory.", "search_added_total");
-  if (!derived.is_full) return;
-  out->alarms.push_back(
-      {"search_memory_full",
-       fmt::format("text and vector queries are slow, because {} documents do not fit into "
-                   "search-memory. Raise it",
-                   derived.lag),
-       false});
+  if (auto alarm = MemoryAlarm(derived)) out->alarms.push_back(std::move(*alarm));
 }
 
 }  // namespace metastore::search

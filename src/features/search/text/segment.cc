@@ -6,8 +6,6 @@
 #include <numeric>
 #include <utility>
 
-#include "features/search/derived/bitmap.h"
-
 namespace metastore::search {
 namespace {
 
@@ -68,8 +66,7 @@ Frequency CountPhrase(std::span<PostingReader> readers, const Pattern& pattern,
 
 Segment::Segment(std::string encoded, const Language& language) : encoded_(std::move(encoded)) {
   std::string_view rest = encoded_;
-  first_slot_ = TakeCount(&rest);
-  end_slot_ = TakeCount(&rest);
+  slots_ = TakeCount(&rest);
   while (!rest.empty()) {
     const auto offset = static_cast<uint32_t>(encoded_.size() - rest.size());
     words_.push_back({offset, StemHash(language.Stem(TakeEntry(&rest).word))});
@@ -78,10 +75,9 @@ Segment::Segment(std::string encoded, const Language& language) : encoded_(std::
 }
 
 Segment::Segment(const Segment& first, const Segment& second)
-    : first_slot_(first.first_slot_), end_slot_(second.end_slot_) {
+    : slots_(first.slots_ + second.slots_) {
   encoded_.reserve(first.encoded_.size() + second.encoded_.size());
-  PutVarint(&encoded_, first_slot_);
-  PutVarint(&encoded_, end_slot_);
+  PutVarint(&encoded_, slots_);
   std::string gap;
   for (std::span<const Word> a = first.words_, b = second.words_; !a.empty() || !b.empty();) {
     const int order = a.empty()   ? 1
@@ -91,13 +87,39 @@ Segment::Segment(const Segment& first, const Segment& second)
     Entry late = order >= 0 ? second.EntryOf(b[0]) : Entry();
     words_.push_back({static_cast<uint32_t>(encoded_.size()), (order <= 0 ? a : b)[0].stem_hash});
     gap.clear();
-    if (order == 0) PutVarint(&gap, TakeCount(&late.postings) - early.last_slot);
+    if (order >= 0) PutVarint(&gap, first.slots_ + TakeCount(&late.postings) - early.last_slot);
     PutBytes(&encoded_, order <= 0 ? early.word : late.word);
-    PutVarint(&encoded_, std::max(early.last_slot, late.last_slot));
+    PutVarint(&encoded_, order >= 0 ? first.slots_ + late.last_slot : early.last_slot);
     PutVarint(&encoded_, early.postings.size() + gap.size() + late.postings.size());
     encoded_.append(early.postings).append(gap).append(late.postings);
     if (order <= 0) a = a.subspan(1);
     if (order >= 0) b = b.subspan(1);
+  }
+  SortStems();
+}
+
+Segment::Segment(const Segment& whole, const Bitmap& removed, size_t first) {
+  std::vector<uint32_t> moved_to(whole.slots_);
+  for (uint32_t slot = 0; slot < whole.slots_; ++slot) {
+    if (!removed[first + slot]) moved_to[slot] = slots_++;
+  }
+  encoded_.reserve(whole.encoded_.size());
+  PutVarint(&encoded_, slots_);
+  std::string postings;
+  for (const Word& word : whole.words_) {
+    const Entry entry = whole.EntryOf(word);
+    uint32_t last_slot = 0;
+    postings.clear();
+    for (PostingReader reader{entry.postings}; reader.Next();) {
+      if (removed[first + reader.slot]) continue;
+      PutVarint(&postings, moved_to[reader.slot] - std::exchange(last_slot, moved_to[reader.slot]));
+      PutBytes(&postings, reader.occurrences);
+    }
+    if (postings.empty()) continue;
+    words_.push_back({static_cast<uint32_t>(encoded_.size()), word.stem_hash});
+    PutBytes(&encoded_, entry.word);
+    PutVarint(&encoded_, last_slot);
+    PutBytes(&encoded_, postings);
   }
   SortStems();
 }
@@ -160,12 +182,12 @@ void Segment::Find(const Pattern& pattern, const Definition& definition, const L
   std::unique_ptr<uint16_t[]> places;
   Expand(pattern, language, pace, [&](std::string_view postings, bool needs_stem) {
     if (places == nullptr) {
-      found.Resize(end_slot_ - first_slot_);
-      places = std::make_unique_for_overwrite<uint16_t[]>(end_slot_ - first_slot_);
+      found.Resize(slots_);
+      places = std::make_unique_for_overwrite<uint16_t[]>(slots_);
     }
     for (PostingReader reader{postings}; reader.Next();) {
       pace(1 + reader.occurrences.size() / 4);
-      const uint32_t offset = reader.slot - first_slot_;
+      const uint32_t offset = reader.slot;
       while (reader.NextOccurrence()) {
         if (needs_stem && definition.fields[reader.field].Has(kNoStem)) continue;
         if (!found.TestAndSet(offset)) {
@@ -208,10 +230,15 @@ void Segment::FindPhrase(const Pattern& pattern, const Definition& definition, c
   }
 }
 
-uint64_t SegmentBuilder::Add(const Content& content) {
+uint64_t SegmentBuilder::Add(const Content& content, uint64_t max_bytes) {
+  // A word has an entry in the hash table. An occurrence is copied three times as it is packed.
+  constexpr uint64_t kWordBytes = 192, kOccurrenceBytes = 8;
   std::vector<List*> used;
   const auto visit = [&](const std::string& word, size_t field, uint32_t position) {
-    List& list = lists_[word];
+    if (bytes_ > max_bytes) return;
+    const auto [entry, is_new] = lists_.try_emplace(word);
+    bytes_ += kOccurrenceBytes + (is_new ? kWordBytes + 2 * word.size() : 0);
+    List& list = entry->second;
     if (list.occurrences.empty()) used.push_back(&list);
     const bool has_field = std::exchange(list.field, field) != field;
     const uint32_t gap = position - std::exchange(list.position, position);
@@ -236,7 +263,6 @@ std::shared_ptr<const Segment> SegmentBuilder::Finish() const {
   for (const auto& [word, list] : lists_) sorted.emplace_back(word, &list);
   std::ranges::sort(sorted);
   std::string encoded;
-  PutVarint(&encoded, first_slot_);
   PutVarint(&encoded, slot_);
   for (const auto& [word, list] : sorted) {
     PutBytes(&encoded, word);

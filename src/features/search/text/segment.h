@@ -1,7 +1,8 @@
 // Segment: the word postings of a run of consecutive slots (derived/snapshot.h). It never changes,
 // so queries read it without a lock. New documents make a new segment, and neighbours are merged.
+// It counts its slots from 0, so that it stays valid when earlier slots are removed.
 //
-//   segment    := first_slot:varint end_slot:varint entry*        in the order of the words
+//   segment    := slots:varint entry*                             in the order of the words
 //   entry      := word:bytes last_slot:varint postings:bytes
 //   posting    := slot_gap:varint occurrences:bytes               the first gap is from slot 0
 //   occurrence := (position_gap * 2 + has_field):varint [field:u8]
@@ -15,6 +16,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "features/search/derived/bitmap.h"
 #include "features/search/text/pattern.h"
 
 namespace metastore::search {
@@ -32,11 +34,12 @@ class Segment {
   Segment(std::string encoded, const Language& language);
   // `second` begins where `first` ends.
   Segment(const Segment& first, const Segment& second);
+  // Without the removed slots. Its first slot has the number `first` among those.
+  Segment(const Segment& whole, const Bitmap& removed, size_t first);
 
   const std::string& encoded() const { return encoded_; }
   size_t bytes() const { return encoded_.capacity() + words_.capacity() * 3 * sizeof(uint32_t); }
-  uint32_t first_slot() const { return first_slot_; }
-  uint32_t end_slot() const { return end_slot_; }
+  uint32_t slots() const { return slots_; }
 
   // Appends the slots that have the pattern in any field, in ascending order.
   void Find(const Pattern& pattern, const Definition& definition, const Language& language,
@@ -65,8 +68,7 @@ class Segment {
                   std::vector<WordHit>* hits) const;
 
   std::string encoded_;
-  uint32_t first_slot_ = 0;
-  uint32_t end_slot_ = 0;
+  uint32_t slots_ = 0;
   std::vector<Word> words_;
   // Positions in words_. Stems are not saved, because they depend on the installed library.
   std::vector<uint32_t> by_stem_;
@@ -75,11 +77,13 @@ class Segment {
 class SegmentBuilder {
  public:
   // The language must outlive it.
-  SegmentBuilder(const Language& language, uint32_t first_slot)
-      : language_(language), first_slot_(first_slot), slot_(first_slot) {}
+  explicit SegmentBuilder(const Language& language) : language_(language) {}
 
-  // Fills the next slot, and returns the document's length.
-  uint64_t Add(const Content& content);
+  // An estimate of the memory that it needs until it is finished.
+  uint64_t bytes() const { return bytes_; }
+  // Fills the next slot, and returns the document's length. It leaves out the words that come after
+  // bytes() has exceeded `max_bytes`.
+  uint64_t Add(const Content& content, uint64_t max_bytes = UINT64_MAX);
   std::shared_ptr<const Segment> Finish() const;
 
  private:
@@ -93,8 +97,8 @@ class SegmentBuilder {
   };
 
   const Language& language_;
-  const uint32_t first_slot_;
-  uint32_t slot_;
+  uint32_t slot_ = 0;
+  uint64_t bytes_ = 0;
   std::unordered_map<std::string, List> lists_;
 };
 

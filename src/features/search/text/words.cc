@@ -6,8 +6,10 @@
 #include <map>
 #include <memory>
 #include <new>
+#include <utility>
 
 #include "features/search/terms.h"
+#include "features/search/text/unicode.h"
 
 namespace metastore::search {
 namespace {
@@ -41,6 +43,16 @@ sb_stemmer* StemmerOf(const std::string& language) {
   return found->second.get();
 }
 
+std::string Unescaped(std::string_view run) {
+  if (run.find('\\') == std::string_view::npos) return std::string(run);
+  std::string word;
+  for (size_t at = 0; at < run.size(); ++at) {
+    if (run[at] == '\\' && at + 1 < run.size()) ++at;
+    word.push_back(run[at]);
+  }
+  return word;
+}
+
 }  // namespace
 
 std::string Folded(std::string_view text) {
@@ -51,25 +63,47 @@ std::string Folded(std::string_view text) {
 
 bool IsLanguage(std::string_view name) { return std::ranges::count(kLanguages, name) > 0; }
 
-void TakeWord(std::string_view* text, std::string* word) {
-  word->clear();
+std::string_view TakeRun(std::string_view* text) {
   size_t at = 0;
-  for (; at < text->size(); word->push_back((*text)[at++])) {
+  for (; at < text->size(); ++at) {
     if ((*text)[at] == '\\' && at + 1 < text->size()) {
       ++at;
     } else if (!IsWordByte((*text)[at])) {
       break;
     }
   }
-  text->remove_prefix(at);
-  FoldCase(word);
+  return std::exchange(*text, text->substr(at)).substr(0, at);
 }
 
-Language::Language(const Definition& definition) : definition_(definition) {
+Language::Language(const Definition& definition, bool uses_unicode)
+    : definition_(definition), uses_unicode_(uses_unicode) {
   if (!definition.has_stop_words) return;
   stop_words_ = definition.StopWords();
-  for (std::string& word : stop_words_) FoldCase(&word);
+  for (std::string& word : stop_words_) Fold(&word);
   std::ranges::sort(stop_words_);
+}
+
+void Language::Fold(std::string* word) const {
+  if (!uses_unicode_ || !FoldWithUnicode(is_turkish_, word)) FoldCase(word);
+}
+
+void Language::SplitRun(std::string_view run, bool has_escapes, const VisitWord& visit) const {
+  std::string word;
+  const auto emit = [&](std::string_view part, bool is_joined) {
+    word = has_escapes ? Unescaped(part) : part;
+    Fold(&word);
+    if (!word.empty()) visit(word, is_joined);
+  };
+  if (!uses_unicode_ || IsAscii(run)) return emit(run, false);
+  if (definition_.has_stop_words) {
+    Fold(&(word = has_escapes ? Unescaped(run) : run));
+    if (IsStopWord(word)) return visit(word, false);
+  }
+  SplitWithUnicode(run, has_escapes, emit);
+}
+
+bool Language::StandsAlone(std::string_view word) const {
+  return uses_unicode_ && BeginsWithLoneCharacter(word);
 }
 
 bool Language::IsStopWord(std::string_view word) const {
@@ -90,16 +124,18 @@ std::string Language::Stem(std::string_view word) const {
 uint64_t Language::Split(const Content& content, const Visit& visit) const {
   uint64_t length = 0;
   uint32_t position = 0;
-  std::string word;
-  for (size_t field = 0; field < content.values.size(); ++field) {
+  size_t field = 0;
+  const VisitWord count = [&](const std::string& word, bool /*is_joined*/) {
+    if (IsStopWord(word)) return;
+    length += CountOf(definition_.fields[field]);
+    visit(word, field, position++);
+  };
+  for (; field < content.values.size(); ++field) {
     if (definition_.fields[field].type != FieldType::kText) continue;
     for (std::string_view rest : content.values[field]) {
       for (++position; !rest.empty();) {
-        TakeWord(&rest, &word);
+        SplitRun(TakeRun(&rest), /*has_escapes=*/true, count);
         if (!rest.empty()) rest.remove_prefix(1);
-        if (word.empty() || IsStopWord(word)) continue;
-        length += CountOf(definition_.fields[field]);
-        visit(word, field, position++);
       }
     }
   }

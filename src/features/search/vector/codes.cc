@@ -45,16 +45,82 @@ void Codes::Add(std::span<Added> vectors) {
     centre_ = std::make_shared<const Vector>(std::move(centre));
   }
   for (Added& added : vectors) {
-    rows_.Append(Encode(std::move(added.vector)).data());
-    slots_.Append(&added.slot);
+    Store(added.slot, CodeOf(std::move(added.vector), /*is_centred=*/true).data());
   }
 }
 
-std::string Codes::Encode(Vector vector) const {
+void Codes::Store(uint32_t slot, const char* code) {
+  while (first_free_ < size() && SlotOf(first_free_) != kFree) ++first_free_;
+  if (first_free_ == size()) {
+    rows_.Append(code);
+    slots_.Append(&slot);
+  } else {
+    rows_.Overwrite(first_free_, code);
+    slots_.Set(first_free_, &slot);
+  }
+  Assign(slot, static_cast<uint32_t>(first_free_++));
+}
+
+void Codes::Assign(uint32_t slot, uint32_t row) {
+  while (end_slot() < slot) rows_by_slot_.Append(&kNoRow);
+  slot == end_slot() ? rows_by_slot_.Append(&row) : rows_by_slot_.Set(slot, &row);
+  largest_square_ = std::max(largest_square_, HeaderOf(rows_[row]).square);
+}
+
+void Codes::Swap(uint32_t a, uint32_t b) {
+  const uint32_t of_a = SlotOf(a), of_b = SlotOf(b);
+  slots_.Set(a, &of_b);
+  slots_.Set(b, &of_a);
+  Assign(of_b, a);
+  Assign(of_a, b);
+}
+
+void Codes::Retire(uint32_t row) {
+  rows_by_slot_.Set(SlotOf(row), &kNoRow);
+  slots_.Set(row, &kRetired);
+}
+
+void Codes::FreeRetired() {
+  first_free_ = 0;
+  for (size_t row = 0; row < size(); ++row) {
+    if (SlotOf(row) == kRetired) slots_.Set(row, &kFree);
+  }
+}
+
+void Codes::RemoveSlots(const Bitmap& removed) {
+  Rows kept(sizeof(uint32_t));
+  for (size_t slot = 0; slot < end_slot(); ++slot) {
+    const uint32_t row = RowOf(slot), moved_to = static_cast<uint32_t>(kept.size());
+    CHECK(row == kNoRow || !removed[slot]);
+    if (!removed[slot]) kept.Append(&row);
+    if (row != kNoRow && moved_to != slot) slots_.Set(row, &moved_to);
+  }
+  rows_by_slot_ = std::move(kept);
+}
+
+Codes Codes::Packed(const Bitmap& slots) const {
+  Codes packed(spec_);
+  slots.ForEach([&](size_t slot) {
+    if (RowOf(slot) != kNoRow) packed.Store(static_cast<uint32_t>(slot), rows_[RowOf(slot)]);
+  });
+  if (packed.size() > 0) packed.centre_ = centre_;
+  return packed;
+}
+
+// An inner product that is derived from a distance has an error in proportion to the square of the
+// longer vector. So unless the lengths are alike, the product is computed directly.
+Codes::Query Codes::Encode(Vector vector) const {
+  const double square = Dot(vector, vector);
+  const bool is_centred = spec_.metric != Metric::kInnerProduct ||
+                          (square <= 2 * largest_square_ && largest_square_ <= 2 * square);
+  return {CodeOf(std::move(vector), is_centred), is_centred};
+}
+
+std::string Codes::CodeOf(Vector vector, bool is_centred) const {
   Normalize(&vector);
-  Header header = {0, 0, 0, Dot(vector, vector)};
+  Header header = {0, 0, 0, Dot(vector, is_centred ? vector : *centre_)};
   for (size_t i = 0; i < vector.size(); ++i) {
-    vector[i] -= (*centre_)[i];
+    if (is_centred) vector[i] -= (*centre_)[i];
     header.scale = std::max(header.scale, std::abs(vector[i]));
   }
   header.scale /= INT8_MAX;
@@ -72,23 +138,51 @@ std::string Codes::Encode(Vector vector) const {
   return code;
 }
 
-Codes::Gap Codes::Between(const char* a, const char* b) const {
-  Header x, y;
-  std::memcpy(&x, a, sizeof(x));
-  std::memcpy(&y, b, sizeof(y));
-  const int32_t dot = kernels_->dot_codes(reinterpret_cast<const int8_t*>(a + sizeof(x)),
-                                          reinterpret_cast<const int8_t*>(b + sizeof(y)),
-                                          rows_.width() - sizeof(Header));
-  const double squares = x.code_square + y.code_square;
-  Gap gap = {squares - 2 * x.scale * y.scale * dot, 0};
-  // By the triangle inequality.
-  const double least =
-      std::sqrt(std::max(gap.estimate - kSumSlack * squares, 0.0)) - x.error - y.error;
-  gap.bound = least > 0 ? least * least : 0;
-  if (spec_.metric != Metric::kL2) {
-    // Twice the product of two vectors is the sum of their squares less their squared distance.
-    const double base = 1 - (x.square + y.square) / 2;
-    gap = {base + gap.estimate / 2, base + gap.bound / 2 - kSumSlack * (1 + x.square + y.square)};
+Codes::Header Codes::HeaderOf(const char* code) {
+  Header header;
+  std::memcpy(&header, code, sizeof(header));
+  return header;
+}
+
+double Codes::Product(const char* a, const char* b) const {
+  return HeaderOf(a).scale * HeaderOf(b).scale *
+         kernels_->dot_codes(reinterpret_cast<const int8_t*>(a + sizeof(Header)),
+                             reinterpret_cast<const int8_t*>(b + sizeof(Header)),
+                             rows_.width() - sizeof(Header));
+}
+
+double Codes::SquaredGap(const char* a, const char* b) const {
+  return HeaderOf(a).code_square + HeaderOf(b).code_square - 2 * Product(a, b);
+}
+
+double Codes::LinkLength(size_t a, size_t b) const {
+  const double square = SquaredGap(rows_[a], rows_[b]);
+  if (spec_.metric != Metric::kInnerProduct) return square;
+  return square - HeaderOf(rows_[a]).square - HeaderOf(rows_[b]).square;
+}
+
+Codes::Gap Codes::Between(const Query& query, size_t row) const {
+  const Header x = HeaderOf(query.code.data()), y = HeaderOf(rows_[row]);
+  const double product = Product(query.code.data(), rows_[row]);
+  Gap gap = {};
+  if (query.is_centred) {
+    const double squares = x.code_square + y.code_square;
+    gap.estimate = squares - 2 * product;
+    // By the triangle inequality.
+    const double least =
+        std::sqrt(std::max(gap.estimate - kSumSlack * squares, 0.0)) - x.error - y.error;
+    gap.bound = least > 0 ? least * least : 0;
+    if (spec_.metric != Metric::kL2) {
+      // Twice the product of two vectors is the sum of their squares less their squared distance.
+      const double base = 1 - (x.square + y.square) / 2;
+      gap = {base + gap.estimate / 2, base + gap.bound / 2 - kSumSlack * (1 + x.square + y.square)};
+    }
+  } else {
+    // By the inequality of Cauchy and Schwarz.
+    const double a = std::sqrt(x.code_square) + x.error, b = std::sqrt(y.code_square);
+    gap.estimate = 1 - x.square - product;
+    gap.bound =
+        gap.estimate - a * y.error - b * x.error - kSumSlack * (1 + a * (b + std::sqrt(y.square)));
   }
   gap.bound -= kFloatSlack * std::abs(gap.bound) + FLT_MIN;
   return gap;
@@ -104,6 +198,10 @@ void Codes::Save(const Output& out) const {
 void Codes::Load(std::string_view* in) {
   rows_.Load(in);
   slots_.Load(in);
+  for (uint32_t row = 0; row < size(); ++row) {
+    if (SlotOf(row) < kRetired) Assign(SlotOf(row), row);
+  }
+  FreeRetired();
   if (size() == 0) return;
   Vector centre(spec_.padded_dimensions());
   const std::string_view bytes = LoadBytes(in, centre.size() * sizeof(double));

@@ -17,25 +17,14 @@ Status TakeWhole(QueryScanner& in, uint64_t* number) {
 }
 
 Status TakeProbe(QueryScanner& in, size_t field, Query* query) {
-  if (in.options().dialect == 1) return in.Error("a vector query needs DIALECT 2");
+  if (in.options().dialect == 1) return in.Error(kNeedsDialect);
   if (query->probes.size() == kMaxProbes) {
     return in.LimitError(fmt::format("a query is limited to {} vectors", kMaxProbes));
   }
   std::string_view value;
   RETURN_IF_ERROR(in.Expect("$"));
   RETURN_IF_ERROR(in.TakeParameter(&value, /*is_vector=*/true));
-  const VectorSpec& spec = in.definition().fields[field].vector;
-  constexpr std::string_view kProblem = "Error parsing vector similarity query";
-  if (value.size() != spec.bytes()) {
-    return Refusal("{}: query vector blob size ({}) does not match index's expected size ({}).",
-                   kProblem, value.size(), spec.bytes());
-  }
-  if (const Status valid = spec.Check(value); !valid.ok()) {
-    return Refusal("{}: {}", kProblem, valid.message());
-  }
-  MemoryBudget::Hold(spec.padded_dimensions() * sizeof(double));
-  query->probes.push_back({field, spec.Decode(value)});
-  return Status::Ok();
+  return AddProbe(in.definition(), field, value, query);
 }
 
 Status NameDistance(const Definition& definition, std::string name, Query* query) {
@@ -48,6 +37,21 @@ Status NameDistance(const Definition& definition, std::string name, Query* query
 }
 
 }  // namespace
+
+Status AddProbe(const Definition& definition, size_t field, std::string_view value, Query* query) {
+  const VectorSpec& spec = definition.fields[field].vector;
+  constexpr std::string_view kProblem = "Error parsing vector similarity query";
+  if (value.size() != spec.bytes()) {
+    return Refusal("{}: query vector blob size ({}) does not match index's expected size ({}).",
+                   kProblem, value.size(), spec.bytes());
+  }
+  if (const Status valid = spec.Check(value); !valid.ok()) {
+    return Refusal("{}: {}", kProblem, valid.message());
+  }
+  MemoryBudget::Hold(spec.padded_dimensions() * sizeof(double));
+  query->probes.push_back({field, spec.Decode(value)});
+  return Status::Ok();
+}
 
 Result<Condition> TakeVectorRange(QueryScanner& in, size_t field, Query* query) {
   const size_t offset = in.offset();

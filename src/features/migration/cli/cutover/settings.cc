@@ -14,7 +14,7 @@ constexpr char kOptions[] =
     "notify-keyspace-events timeout maxclients proto-max-bulk-len client-query-buffer-limit "
     "stream-idmp-duration stream-idmp-maxsize cluster-enabled cluster-strict module-rules "
     "once-retention script-steps script-memory change-stream change-stream-keys "
-    "change-stream-values change-stream-maxlen";
+    "change-stream-values change-stream-maxlen search-default-dialect";
 
 }  // namespace
 

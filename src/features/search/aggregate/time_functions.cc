@@ -1,0 +1,109 @@
+// The functions of expressions that are about dates. All are in UTC.
+#include <chrono>
+#include <cmath>
+#include <ctime>
+
+#include "base/memory_budget.h"
+#include "features/search/aggregate/functions.h"
+#include "features/search/arguments.h"
+
+namespace metastore::search {
+namespace {
+
+namespace chrono = std::chrono;
+
+// These depend on neither the time zone nor the version of the C library. The locale is always C.
+constexpr std::string_view kConversions = "aAbBdDeFHIjmMnpRStTuwyYz%";
+constexpr size_t kMaxConvertedBytes = 10;
+
+chrono::sys_seconds TimeOf(Builtin::Values values) {
+  return chrono::sys_seconds(
+      chrono::seconds(std::llround(std::floor(std::get<double>(values[0])))));
+}
+
+std::tm DateOf(Builtin::Values values) {
+  const auto day = chrono::floor<chrono::days>(TimeOf(values));
+  const chrono::year_month_day date(day);
+  const chrono::hh_mm_ss clock(TimeOf(values) - day);
+  std::tm parts = {};
+  parts.tm_year = static_cast<int>(date.year()) - 1900;
+  parts.tm_mon = static_cast<int>(static_cast<unsigned>(date.month())) - 1;
+  parts.tm_mday = static_cast<int>(static_cast<unsigned>(date.day()));
+  parts.tm_wday = static_cast<int>(chrono::weekday(day).c_encoding());
+  parts.tm_yday = static_cast<int>((day - chrono::sys_days(date.year() / 1 / 1)).count());
+  parts.tm_hour = static_cast<int>(clock.hours().count());
+  parts.tm_min = static_cast<int>(clock.minutes().count());
+  parts.tm_sec = static_cast<int>(clock.seconds().count());
+  return parts;
+}
+
+double SecondsOf(chrono::sys_seconds time) {
+  return static_cast<double>(time.time_since_epoch().count());
+}
+
+template <class Unit>
+double StartOf(Builtin::Values values) {
+  return SecondsOf(chrono::floor<Unit>(TimeOf(values)));
+}
+
+double StartOfMonth(Builtin::Values values) {
+  return SecondsOf(chrono::floor<chrono::days>(TimeOf(values)) -
+                   chrono::days(DateOf(values).tm_mday - 1));
+}
+
+template <int std::tm::*kPart, int kBase = 0>
+double PartOf(Builtin::Values values) {
+  return DateOf(values).*kPart + kBase;
+}
+
+Status CheckConversions(const std::string& format) {
+  for (size_t at = 0; (at = format.find('%', at)) != std::string::npos; at += 2) {
+    if (kConversions.find(format[at + 1]) != std::string_view::npos) continue;
+    return Refusal("ERR the time conversion {} is not supported", Quoted(format.substr(at, 2)));
+  }
+  return Status::Ok();
+}
+
+Result<Cell> FormatTime(Builtin::Values values) {
+  const std::string format = values.size() > 1 ? std::get<std::string>(values[1]) : "%FT%TZ";
+  RETURN_IF_ERROR(CheckConversions(format));
+  const size_t most_bytes = format.size() * kMaxConvertedBytes / 2 + 1;
+  MemoryBudget::Hold(most_bytes);
+  std::string text(most_bytes, '\0');
+  const std::tm parts = DateOf(values);
+  text.resize(std::strftime(text.data(), text.size(), format.c_str(), &parts));
+  return Cell(std::move(text));
+}
+
+// The result is missing if the text does not have the format.
+Result<Cell> ParseTime(Builtin::Values values) {
+  const auto &text = std::get<std::string>(values[0]), &format = std::get<std::string>(values[1]);
+  RETURN_IF_ERROR(CheckConversions(format));
+  std::tm parts = {};
+  parts.tm_year = 70;
+  parts.tm_mday = 1;
+  if (::strptime(text.c_str(), format.c_str(), &parts) == nullptr) return Cell();
+  const auto date = chrono::year(parts.tm_year + 1900) / (parts.tm_mon + 1) / parts.tm_mday;
+  if (!date.ok()) return Cell();
+  return Cell(SecondsOf(chrono::sys_days(date) + chrono::hours(parts.tm_hour) +
+                        chrono::minutes(parts.tm_min) +
+                        chrono::seconds(parts.tm_sec - parts.tm_gmtoff)));
+}
+
+constexpr Builtin kTimeBuiltins[] = {Fixed<StartOf<chrono::minutes>>("minute", "t"),
+                                     Fixed<StartOf<chrono::hours>>("hour", "t"),
+                                     Fixed<StartOf<chrono::days>>("day", "t"),
+                                     Fixed<StartOfMonth>("month", "t"),
+                                     Fixed<PartOf<&std::tm::tm_wday>>("dayofweek", "t"),
+                                     Fixed<PartOf<&std::tm::tm_mday>>("dayofmonth", "t"),
+                                     Fixed<PartOf<&std::tm::tm_yday>>("dayofyear", "t"),
+                                     Fixed<PartOf<&std::tm::tm_mon>>("monthofyear", "t"),
+                                     Fixed<PartOf<&std::tm::tm_year, 1900>>("year", "t"),
+                                     {"timefmt", "ts", 1, 2, FormatTime},
+                                     {"parsetime", "ss", 2, 2, ParseTime}};
+
+}  // namespace
+
+std::span<const Builtin> TimeBuiltins() { return kTimeBuiltins; }
+
+}  // namespace metastore::search
