@@ -249,7 +249,7 @@ Result<Query> CommonOptions::Parse(std::string_view text, const Definition& defi
     parsed = ParseQuery(text, definition, second);
   }
   if (!parsed.ok() || parsed->patterns.empty()) return parsed;
-  if (limits_slop && parsed->patterns.size() > 1) {
+  if (limits_slop && std::ranges::count_if(parsed->patterns, &Pattern::begins_word) > 1) {
     return Refusal("ERR SLOP and INORDER are not supported; use a phrase in double quotes");
   }
   if (language && !EqualsIgnoreCase(*language, definition.language)) {

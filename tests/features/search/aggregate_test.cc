@@ -14,7 +14,7 @@ class AggregateTest : public testing::Test {
     node_.Do("FT.CREATE j ON JSON PREFIX 1 j: SCHEMA $.n AS n NUMERIC $.k AS k TAG");
     node_.Do(R"(JSON.SET j:a $ '{"n":9,"k":"b","x":9}')");
     node_.Do(R"(JSON.SET j:b $ '{"n":[10,1],"k":"C","x":10}')");
-    node_.Do(R"(JSON.SET j:c $ '{"n":200,"k":"b","x":200}')");
+    node_.Do(R"(JSON.SET j:c $ '{"n":200,"k":["b"],"x":200}')");
     node_.Do(R"(JSON.SET j:d $ '{"n":null,"k":"a"}')");
   }
 
@@ -45,7 +45,7 @@ TEST_F(AggregateTest, EveryDialectComputesWithTheFirstValue) {
     EXPECT_EQ(keys("SORTBY 2 @k DESC MAX 2"), "[1 [l [j:b j:c]]]");
     EXPECT_EQ(keys("LOAD 3 $.x AS x SORTBY 2 @x DESC MAX 1"), "[1 [l [j:c]]]");
   }
-  EXPECT_EQ(Rows("LOAD 1 k SORTBY 2 @n DESC MAX 1 DIALECT 3"), R"([1 [k ["b"] n [200]]])");
+  EXPECT_EQ(Rows("LOAD 1 k SORTBY 2 @n DESC MAX 1 DIALECT 3"), R"([1 [k [["b"]] n [200]]])");
   EXPECT_EQ(Rows("GROUPBY 1 @k REDUCE MAX 1 @n AS m FILTER @m>99 DIALECT 3"),
             R"([1 [k ["b"] m 200]])");
 }
@@ -101,6 +101,13 @@ TEST_F(AggregateTest, FunctionsGiveTheirValues) {
   EXPECT_TRUE(Value("year(1709210096000)").starts_with("ERR the function year needs seconds"));
 }
 
+TEST_F(AggregateTest, GroupsAndReducersTakeEachElementOfAList) {
+  const std::string split = "FILTER @n>9 APPLY \"split(format('x,%s', @n))\" AS l ";
+  EXPECT_EQ(Rows(split + "GROUPBY 1 @l REDUCE COUNT 0 AS c"),
+            "[3 [l 10 c 1] [l 200 c 1] [l x c 2]]");
+  EXPECT_EQ(Rows(split + "GROUPBY 0 REDUCE TOLIST 1 @l AS all"), "[1 [all [10 200 x]]]");
+}
+
 TEST_F(AggregateTest, EntriesOfVersion11ComputeWhatTheyDid) {
   node_.version = engine::kFullSearch;
   EXPECT_EQ(Rows("GROUPBY 0 REDUCE SUM 1 @n AS s DIALECT 3"), "[1 [s 0]]");
@@ -141,6 +148,19 @@ TEST_F(HybridTest, ReciprocalRanksAreAdded) {
   node_.protocol = 3;
   EXPECT_EQ(Show(node_.Read(Split("FT.HYBRID i SEARCH none VSIM @v 0 KNN 2 K 1 LOAD 1 @k"))),
             "{total_results 1 results [{k x}] warnings [] execution_time 0}");
+}
+
+TEST_F(HybridTest, PagesAreCutFromOneRanking) {
+  for (int i = 0; i < 30; ++i)
+    node_.Apply({{"HSET", fmt::format("k{}", i), "t", "red", "v", {static_cast<char>(90 - i)}}});
+  std::string pages;
+  for (const int offset : {0, 10, 20}) {
+    const std::string page = Ask(fmt::format("SEARCH red VSIM @v $p LIMIT {} 10", offset));
+    pages +=
+        (pages.empty() ? page.substr(0, page.size() - 1) : " " + page.substr(3, page.size() - 4));
+  }
+  EXPECT_EQ(pages + "]",
+            Ask("SEARCH red VSIM @v $p KNN 2 K 10 COMBINE RRF 2 WINDOW 20 LIMIT 0 30"));
 }
 
 TEST_F(HybridTest, ScoresAreWeighted) {

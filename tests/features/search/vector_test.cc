@@ -224,6 +224,28 @@ TEST_F(EuclideanRecallTest, AVectorIsFoundAfterItsFirstCopyIsRemoved) {
   ExpectRecall("after the texts changed");
 }
 
+TEST_F(EuclideanRecallTest, ACheckpointMayBeSavedWhileRowsAreRemoved) {
+  Write(0, kVectors);
+  const auto apply = [this](int first, int end, std::string_view line) {
+    std::vector<Command> commands;
+    for (int i = first; i < end; ++i) commands.push_back(Split(fmt::format(fmt::runtime(line), i)));
+    node_.Apply(commands);
+  };
+  apply(0, kVectors / 4, "COPY {0} copy{0}");
+  Follow();
+  apply(0, kVectors / 4, "DEL copy{0}");
+  apply(kVectors - 500, kVectors, "DEL {0}");
+  follower_->Advance(*node_.NewView(), now_ms_);
+  ASSERT_GT(snapshot()->slots.size(), size_t{kVectors});
+  ASSERT_TRUE(follower_->Save(0, /*all=*/true).ok());
+  StartFollower();
+  Follow();
+  Write(0, kVectors / 4);
+  Write(kVectors - 500, kVectors);
+  Follow();
+  ExpectRecall("after the restart");
+}
+
 // These search a VectorIndex directly, and make sure that it is the graph that answers.
 class HardRecallTest : public testing::Test {
  protected:

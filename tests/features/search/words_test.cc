@@ -51,6 +51,9 @@ TEST_F(WordsTest, PunctuationAndSymbolsSeparateWords) {
        {"été", "hot", "100", "€", "🎉", "hot，été", "l’été", "\"très hot\""}) {
     EXPECT_TRUE(Finds("«l’été» très\u00a0hot—100€🎉", word)) << word;
   }
+  EXPECT_TRUE(Finds("don’t", "don’t*"));
+  EXPECT_TRUE(Finds("iPhone手机", "*e手机"));
+  EXPECT_EQ(Read("FT.SEARCH i iPhone手机 SLOP 0 NOCONTENT"), "[1 k]");
   EXPECT_FALSE(Finds("a\\—b1", "b1"));
   EXPECT_TRUE(Finds("a\\—b1", "a\\—b1"));
 }

@@ -239,6 +239,34 @@ TEST_F(SearchWorkTest, ATextThatDoesNotFitKeepsNoOtherDocumentOut) {
   }
 }
 
+TEST_F(SearchWorkTest, ATextIsLongIfLittleMemoryIsFree) {
+  StartFollower(200 << 10);
+  node_.Do("FT.CREATE i SCHEMA text TEXT");
+  std::string page;
+  for (int i = 0; i < 15'000; ++i) page += fmt::format(" b{}", i);
+  node_.Apply({{"HSET", "page", "text", page}});
+  ForEach(0, 100, "HSET k{0} text common");
+  Follow();
+  EXPECT_EQ(follower_->totals().lag, 1U);
+}
+
+TEST_F(SearchWorkTest, AnIndexGetsTheMemoryThatAnotherHasFreed) {
+  for (const std::string name : {"i", "j"}) {
+    node_.Do(fmt::format(
+        "FT.CREATE {0} PREFIX 1 {0} SCHEMA v VECTOR FLAT 6 TYPE UINT8 DIM 500 DISTANCE_METRIC L2",
+        name));
+  }
+  ForEach(0, kDocuments, "HSET i{0} v {0:0500}");
+  Follow();
+  follower_->SetMaxBytes(follower_->totals().bytes * 12 / 10);
+  ForEach(0, kDocuments / 2, "DEL i{0}");
+  ForEach(0, kDocuments / 2, "HSET j{0} v {0:0500}");
+  Follow();
+  EXPECT_EQ(follower_->totals().lag, 0U);
+  EXPECT_EQ(Ask(fmt::format("'@v:[VECTOR_RANGE 0 $p]' PARAMS 2 p {:0500}", kDocuments - 1)).total,
+            "1");
+}
+
 TEST_F(SearchWorkTest, TheMemoryLimitCanBeChangedAndWarnsBeforeItIsReached) {
   FillWithText(kDocuments);
   Follow();

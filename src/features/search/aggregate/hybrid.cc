@@ -32,8 +32,9 @@ class Hybrid {
         Pipeline::ParseSteps(args_.rest(), definition_, view_, &common_, "NOSORT",
                              [this](Pipeline* begun) { return NameColumns(begun); });
     if (!pipeline.ok()) return pipeline.status();
-    // Unless they are given, both rankings are long enough to fill the page.
-    const uint64_t page = std::clamp(pipeline->page_end.value_or(0), kDefaultRows, kMaxResults);
+    // Unless they are given, both rankings are long enough to fill one page. They do not
+    // depend on its offset, so that all pages are cut from the same merged ranking.
+    const uint64_t page = std::clamp(pipeline->page_size.value_or(0), kDefaultRows, kMaxResults);
     const uint64_t window = window_.value_or(std::max({kDefaultWindow, page, k_.value_or(0)}));
     std::array<SearchRequest, 2> requests;
     RETURN_IF_ERROR(MakeQueries(radius_ ? window : std::min(window, k_.value_or(page)), requests));
@@ -198,7 +199,7 @@ class Hybrid {
     };
     Result<std::vector<Row>> rows = pipeline.Feed(view_, ranking.size(), row_of, reply);
     if (!rows.ok()) return rows.status();
-    if (!pipeline.page_end && rows->size() > kDefaultRows) rows->resize(kDefaultRows);
+    if (!pipeline.page_size && rows->size() > kDefaultRows) rows->resize(kDefaultRows);
     reply.Map(4);
     reply.SimpleString("total_results");
     reply.Integer(static_cast<int64_t>(pipeline.CountAll(ranking.size())));

@@ -20,7 +20,7 @@ Cell WithText(Cell value, std::string text, std::string group_text = {}) {
       Styled{std::move(value), std::move(text), std::move(group_text)});
 }
 
-// The first match that is not null. In a NUMERIC field, as in its index, it is the first number.
+// The first match that is not null. As in an index, an array stands for its elements.
 Cell FirstValue(const Loaded& loaded, const json::Value& root, std::string* json_text) {
   Cell value;
   const auto take = [&](const json::Value& match) {
@@ -33,7 +33,8 @@ Cell FirstValue(const Loaded& loaded, const json::Value& root, std::string* json
     return false;
   };
   json::ForEachMatch(*loaded.source.path, root, [&](const json::Value& match) {
-    if (loaded.type != FieldType::kNumeric || match.kind() != json::Kind::kArray)
+    if (loaded.type.value_or(FieldType::kVector) == FieldType::kVector ||
+        match.kind() != json::Kind::kArray)
       return take(match);
     for (json::Children element(match); element.Next();) {
       if (!take(element.value())) return false;

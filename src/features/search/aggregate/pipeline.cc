@@ -177,7 +177,7 @@ class PipelineParser {
       }
       const auto limit = std::make_shared<uint64_t>(max > 0 ? max : kDefaultSortedRows);
       Add(MakeSort(is_exact_ ? AsInSearch(std::move(keys)) : SortOrder{std::move(keys)}, limit));
-      if (max > 0) pipeline_.page_end = max;
+      if (max > 0) pipeline_.page_size = max;
       sorted_rows_ = max > 0 ? nullptr : limit;
       keeps_rows_ = has_sorted_ = true;
       return Status::Ok();
@@ -258,7 +258,7 @@ class PipelineParser {
         pipeline_.request.count = std::min(pipeline_.request.count, offset + count);
       if (sorted_rows_ != nullptr) *sorted_rows_ = keeps_rows_ ? offset + count : UINT64_MAX;
       sorted_rows_ = nullptr;
-      pipeline_.page_end = offset + count;
+      pipeline_.page_size = count;
       pipeline_.counts_all |= is_exact_ && count == 0;
       Add(MakeMap([=, seen = uint64_t{0}](Row*, const Pace&) mutable -> Result<bool> {
         return ++seen > offset && seen - offset <= count;

@@ -46,8 +46,8 @@ struct Pipeline {
   size_t group_columns = 0;          // so many of those are shown even if they are missing
   size_t default_columns = 0;        // so many are hidden by a LOAD that does not name them
   std::set<size_t> hidden;
-  std::optional<uint64_t> page_end;  // of the last LIMIT or MAX
-  bool is_exact = true;              // as in QueryOptions
+  std::optional<uint64_t> page_size;  // of the last LIMIT or MAX
+  bool is_exact = true;               // as in QueryOptions
   bool counts_all = false;
   bool has_cursor = false;
 };

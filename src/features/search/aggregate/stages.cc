@@ -121,22 +121,17 @@ class GroupStage final : public Stage {
   GroupStage(std::vector<size_t> columns, std::vector<Reducer> reducers, bool is_exact)
       : columns_(std::move(columns)), reducers_(std::move(reducers)), is_exact_(is_exact) {}
 
+  // A row with lists belongs to one group for each combination of their elements.
   Status Push(Row row) override {
-    (*pace_)(16 * (columns_.size() + reducers_.size()));
-    Row named;
-    size_t bytes = named.bytes() + reducers_.size() * sizeof(Tally);
-    for (const size_t column : columns_) {
-      (*pace_)(StepsOf(row.cells[column]));
-      MemoryBudget::Require(bytes += BytesOf(row.cells[column]));
-      named.cells.push_back(GroupOf(row.cells[column]));
-    }
-    const auto [group, is_new] = groups_.try_emplace(std::move(named.cells), reducers_.size());
-    if (is_new) MemoryBudget::Hold(bytes);
-    for (size_t i = 0; i < reducers_.size(); ++i) {
-      const auto& [function, column] = reducers_[i];
-      if (function != Function::kCount) (*pace_)(StepsOf(row.cells[column]));
-      function == Function::kCount ? group->second[i].Add(function, 0.0)
-                                   : group->second[i].Add(function, row.cells[column]);
+    std::vector<size_t> places(columns_.size());
+    for (bool has_more = true; has_more;) {
+      AddToGroup(row, places);
+      has_more = false;
+      for (size_t i = 0; i < places.size() && !has_more; ++i) {
+        const std::vector<std::string>* const list = ListIn(row.cells[columns_[i]]);
+        has_more = list != nullptr && ++places[i] < list->size();
+        if (!has_more) places[i] = 0;
+      }
     }
     return Status::Ok();
   }
@@ -154,6 +149,38 @@ class GroupStage final : public Stage {
   }
 
  private:
+  const std::vector<std::string>* ListIn(const Cell& cell) const {
+    return is_exact_ ? std::get_if<std::vector<std::string>>(&cell) : nullptr;
+  }
+
+  void AddToGroup(const Row& row, std::span<const size_t> places) {
+    (*pace_)(16 * (columns_.size() + reducers_.size()));
+    Row named;
+    size_t bytes = named.bytes() + reducers_.size() * sizeof(Tally);
+    for (size_t i = 0; i < columns_.size(); ++i) {
+      const std::vector<std::string>* const list = ListIn(row.cells[columns_[i]]);
+      const Cell element = list != nullptr && !list->empty() ? Cell((*list)[places[i]]) : Cell();
+      const Cell& cell = list != nullptr ? element : row.cells[columns_[i]];
+      (*pace_)(StepsOf(cell));
+      MemoryBudget::Require(bytes += BytesOf(cell));
+      named.cells.push_back(GroupOf(cell));
+    }
+    const auto [group, is_new] = groups_.try_emplace(std::move(named.cells), reducers_.size());
+    if (is_new) MemoryBudget::Hold(bytes);
+    for (size_t i = 0; i < reducers_.size(); ++i) {
+      const auto& [function, column] = reducers_[i];
+      Tally& tally = group->second[i];
+      if (function == Function::kCount) {
+        tally.Add(function, 0.0);
+        continue;
+      }
+      (*pace_)(StepsOf(row.cells[column]));
+      const std::vector<std::string>* const list = ListIn(row.cells[column]);
+      if (list == nullptr) tally.Add(function, row.cells[column]);
+      for (size_t n = 0; list != nullptr && n < list->size(); ++n) tally.Add(function, (*list)[n]);
+    }
+  }
+
   const std::vector<size_t> columns_;
   const std::vector<Reducer> reducers_;
   const bool is_exact_;

@@ -163,12 +163,7 @@ bool Follower::IsReady(const engine::View& view, int64_t now_ms, Followed* follo
 
 bool Follower::IsWorn(const Snapshot& snapshot) const {
   const uint64_t live = snapshot.live.count, dead = snapshot.slots.size() - live;
-  // The part of a long text waits for memory even if it is dead.
-  const bool has_dead_text = std::ranges::count_if(snapshot.parts, &Snapshot::Part::is_long) >
-                             static_cast<ptrdiff_t>(snapshot.CountUnread());
-  return dead > (live == 0 || has_dead_text ? 0
-                 : is_short_                ? live / 64
-                                            : options_.min_dead_slots + live / 16);
+  return dead > (live == 0 ? 0 : is_short_ ? live / 64 : options_.min_dead_slots + live / 16);
 }
 
 bool Follower::Step(const engine::View& view, Followed* followed) {
@@ -189,6 +184,7 @@ bool Follower::Step(const engine::View& view, Followed* followed) {
     work += unlinked - current.CountUnlinked();
   }
   const bool has_changed = current.live.count != live;
+  if (reclaimer.is_idle() && reclaimer.Shrink(was_full_ ? 0.25 : 0.75, &current)) ++work;
   if (reclaimer.is_idle() && IsWorn(current)) reclaimer.Begin(&current);
   work += reclaimer.Step(max_copied_bytes, &current) ? 1 : 0;
   followed->unsaved += work;
@@ -217,7 +213,8 @@ bool Follower::Advance(const engine::View& view, int64_t now_ms) {
   totals_.is_nearly_full = totals_.bytes > options_.max_bytes / 100 * kNearlyFullPercent;
   // Another round may make room.
   const bool was_short = std::exchange(is_short_, totals_.is_full || totals_.is_nearly_full);
-  is_busy_ |= is_short_ && !was_short;
+  const bool was_full = std::exchange(was_full_, totals_.is_full);
+  is_busy_ |= (is_short_ && !was_short) || (was_full_ && !was_full);
   return is_busy_;
 }
 

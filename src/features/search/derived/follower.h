@@ -77,7 +77,9 @@ class Follower {
   std::map<uint64_t, Followed> followed_;  // by Index::first_id
   std::optional<uint64_t> listed_at_;
   bool is_busy_ = false;
-  bool is_short_ = false;  // of memory, after the previous round
+  // Of memory, after the previous round.
+  bool is_short_ = false;
+  bool was_full_ = false;
   Totals totals_;
 };
 

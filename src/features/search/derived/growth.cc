@@ -16,8 +16,12 @@ constexpr uint64_t kBatchDocuments = 1024;
 // Of a batch before it is packed.
 constexpr uint64_t kMaxBatchBytes = 16 << 20;
 constexpr uint64_t kMinBatchBytes = 16 << 10;
-// A longer text is a batch by itself.
-constexpr uint64_t kShortTextBytes = 128 << 10;
+// A text is long, and a batch by itself, from a sixteenth of the free memory on, within these
+// bounds.
+constexpr uint64_t kLeastLongBytes = 8 << 10;
+constexpr uint64_t kMostShortBytes = 128 << 10;
+// If so many long texts do not fit, the memory counts as full.
+constexpr ptrdiff_t kMaxLongParts = 64;
 constexpr uint64_t kLinksPerStep = 32;
 
 class Growth {
@@ -32,8 +36,7 @@ class Growth {
         snapshot_(*snapshot) {}
 
   uint64_t Run() {
-    snapshot_.DropMissing(
-        sequence_, [](uint64_t) {}, &snapshot_.live);
+    NoteDeletions();
     // More slots would take the memory that the words of the earlier ones wait for.
     const bool is_stuck = std::ranges::any_of(snapshot_.parts, [this](const Part& part) {
       return !part.is_long && part.wanted_bytes > free_bytes();
@@ -49,6 +52,20 @@ class Growth {
   }
 
  private:
+  // A part is tried again at once if the document that it was stuck at is gone.
+  void NoteDeletions() {
+    std::vector<std::pair<size_t, size_t>> stuck;  // parts and their first slots
+    snapshot_.ForEachPart([&](const Part& part, size_t first) {
+      if (part.wanted_bytes > 0 && snapshot_.live.bits[first])
+        stuck.emplace_back(&part - snapshot_.parts.data(), first);
+    });
+    snapshot_.DropMissing(
+        sequence_, [](uint64_t) {}, &snapshot_.live);
+    for (const auto& [number, first] : stuck) {
+      if (!snapshot_.live.bits[first]) snapshot_.parts[number].wanted_bytes = 0;
+    }
+  }
+
   uint64_t free_bytes() const { return max_bytes_ - std::min(max_bytes_, snapshot_.bytes()); }
   uint64_t batch_bytes() const {
     return std::clamp(free_bytes() / 2, kMinBatchBytes, kMaxBatchBytes);
@@ -133,8 +150,9 @@ class Growth {
       for (const std::vector<std::string>& values : content.values) {
         for (const std::string& value : values) bytes += value.size();
       }
-      if (bytes > kShortTextBytes && !lengths.empty()) break;
-      read.is_long = bytes > kShortTextBytes;
+      const bool is_long = bytes > std::clamp(room / 16, kLeastLongBytes, kMostShortBytes);
+      if (is_long && !lengths.empty()) break;
+      read.is_long = is_long;
       lengths.push_back(builder.Add(content, read.is_long ? room : UINT64_MAX));
     }
     read.slots = static_cast<uint32_t>(lengths.size());
@@ -143,7 +161,11 @@ class Growth {
     } else if (auto words = builder.Finish(); words->bytes() <= room) {
       read = {read.slots, std::move(words)};
       NoteLengths(first, lengths);
-    } else if (read.wanted_bytes = words->bytes(); !read.is_long) {
+    } else {
+      read.wanted_bytes = words->bytes();
+    }
+    if (!read.words && (!read.is_long ||
+                        std::ranges::count_if(snapshot_.parts, &Part::is_long) >= kMaxLongParts)) {
       snapshot_.parts[number].wanted_bytes = read.wanted_bytes;
       return 0;
     }

@@ -65,18 +65,27 @@ void Reclaimer::Begin(Snapshot* snapshot) {
   }
   has_dropped_graph_ = false;
   for (auto& [field, index] : snapshot->vectors) {
-    // After a mass deletion, the rows that stay are copied so that the others' memory is freed, and
-    // a new graph is better than a repaired one.
-    const bool shrinks = 4 * snapshot->live.count < index.codes.size();
-    const size_t linked = index.graph.linked();
-    if (shrinks) index.codes = index.codes.Packed(live);
-    if (shrinks || 2 * live.Count(0, linked) < linked) {
+    // After a mass deletion, a new graph is better than a repaired one.
+    if (const size_t linked = index.graph.linked(); 2 * live.Count(0, linked) < linked) {
       index.graph = {};
       has_dropped_graph_ = true;
     }
     const auto rows = static_cast<uint32_t>(index.graph.linked() > 0 ? index.codes.size() : 0);
     removals_[field] = {index.graph.BeginRemoval(*dead_, &index.codes), 0, rows};
   }
+}
+
+bool Reclaimer::Shrink(double share, Snapshot* snapshot) {
+  has_dropped_graph_ = false;
+  for (auto& [field, index] : snapshot->vectors) {
+    const double most = share * static_cast<double>(index.codes.size());
+    if (static_cast<double>(index.codes.free_rows()) <= most || !index.codes.Shrink()) continue;
+    index.graph = {};
+    has_dropped_graph_ = true;
+  }
+  if (has_dropped_graph_)
+    old_epoch_ = std::exchange(snapshot->epoch, std::make_shared<const char>());
+  return has_dropped_graph_;
 }
 
 bool Reclaimer::Step(uint64_t max_bytes, Snapshot* snapshot) {

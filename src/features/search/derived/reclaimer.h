@@ -20,8 +20,10 @@ class Reclaimer {
   bool is_idle() const { return !dead_ && !old_epoch_; }
   bool allows_links() const { return !dead_ && !(old_epoch_ && has_dropped_graph_); }
 
-  // It must be idle.
+  // For these two it must be idle. The second releases the memory of free rows where they are more
+  // than `share` of all, and returns whether it did. Their graph is then built again.
   void Begin(Snapshot* snapshot);
+  bool Shrink(double share, Snapshot* snapshot);
   // Returns false if it is idle or waits. It copies about `max_bytes` of postings in a round, and
   // leaves the other dead slots to the next.
   bool Step(uint64_t max_bytes, Snapshot* snapshot);

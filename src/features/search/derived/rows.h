@@ -75,6 +75,14 @@ class Rows {
     Overwrite(i, row);
   }
 
+  // The least size from `rows` on that fills its last chunk.
+  size_t WholeChunks(size_t rows) const { return (rows + per_chunk() - 1) >> shift_ << shift_; }
+  // `rows` comes from WholeChunks, so that no later row is appended to a chunk of a copy.
+  void Truncate(size_t rows) {
+    size_ = rows;
+    chunks_.resize(rows >> shift_);
+  }
+
   void Save(const Output& out) const {
     SaveNumber(size_, out);
     for (size_t i = 0; i < size_; i += per_chunk()) {

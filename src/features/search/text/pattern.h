@@ -30,7 +30,8 @@ struct Pattern {
   size_t edits = 0;                      // of kFuzzy
   FieldSet fields = {};
   double weight = 1;
-  bool scores = true;  // false below a negation
+  bool begins_word = true;  // false for the later pieces of what was typed as one word
+  bool scores = true;       // false below a negation
 };
 
 // How often a document has a pattern.

@@ -143,9 +143,11 @@ Result<Condition> TakeText(QueryScanner& in, const Language& language, const Fie
       return in.ErrorAt(offset, "the index has no TEXT field; use @field:{tag} or @field:[a b]");
     }
     const bool is_part = pattern.form >= Form::kPrefix && pattern.form <= Form::kInfix;
-    if (fields.none() || (is_part && !HasTwoLetters(pattern.words[0]))) return Condition::Nothing();
+    if (fields.none() || (is_part && patterns.size() == 1 && !HasTwoLetters(pattern.words[0])))
+      return Condition::Nothing();
     MemoryBudget::Hold(sizeof(Pattern) + pattern.words.size() * MemoryBudget::kElementBytes);
     pattern.fields = fields;
+    pattern.begins_word = all.empty();
     all.push_back({.kind = Condition::Kind::kText, .field = query->patterns.size()});
     query->patterns.push_back(std::move(pattern));
   }

@@ -57,6 +57,7 @@ void Codes::Store(uint32_t slot, const char* code) {
   } else {
     rows_.Overwrite(first_free_, code);
     slots_.Set(first_free_, &slot);
+    --free_rows_;
   }
   Assign(slot, static_cast<uint32_t>(first_free_++));
 }
@@ -81,9 +82,10 @@ void Codes::Retire(uint32_t row) {
 }
 
 void Codes::FreeRetired() {
-  first_free_ = 0;
+  first_free_ = free_rows_ = 0;
   for (size_t row = 0; row < size(); ++row) {
     if (SlotOf(row) == kRetired) slots_.Set(row, &kFree);
+    if (SlotOf(row) == kFree) ++free_rows_;
   }
 }
 
@@ -98,13 +100,21 @@ void Codes::RemoveSlots(const Bitmap& removed) {
   rows_by_slot_ = std::move(kept);
 }
 
-Codes Codes::Packed(const Bitmap& slots) const {
-  Codes packed(spec_);
-  slots.ForEach([&](size_t slot) {
-    if (RowOf(slot) != kNoRow) packed.Store(static_cast<uint32_t>(slot), rows_[RowOf(slot)]);
-  });
-  if (packed.size() > 0) packed.centre_ = centre_;
-  return packed;
+bool Codes::Shrink() {
+  const size_t end = rows_.WholeChunks(size() - free_rows_);
+  if (end >= size()) return false;
+  const size_t left_free = end - (size() - free_rows_);
+  for (size_t row = end; row < size(); ++row) {
+    if (SlotOf(row) != kFree) Store(SlotOf(row), rows_[row]);
+  }
+  Rows slots(slots_.width());
+  for (size_t row = 0; row < end; ++row) slots.Append(slots_[row]);
+  slots_ = std::move(slots);
+  rows_.Truncate(end);
+  free_rows_ = left_free;
+  first_free_ = 0;
+  if (end == 0) centre_.reset();
+  return true;
 }
 
 // An inner product that is derived from a distance has an error in proportion to the square of the

@@ -63,8 +63,10 @@ class Codes {
   void FreeRetired();
   // The later slots move down. The removed ones must have no row.
   void RemoveSlots(const Bitmap& removed);
-  // A copy with only the rows of these slots, which shares no memory.
-  Codes Packed(const Bitmap& slots) const;
+  size_t free_rows() const { return free_rows_; }
+  // Moves the last rows into free ones, and returns whether that has released memory. No row may be
+  // retired.
+  bool Shrink();
 
   // There must be a row.
   Query Encode(Vector vector) const;
@@ -102,6 +104,7 @@ class Codes {
   Rows rows_;
   Rows slots_{sizeof(uint32_t)};
   Rows rows_by_slot_{sizeof(uint32_t)};
+  size_t free_rows_ = 0;
   size_t first_free_ = 0;  // no row before it is free
   double largest_square_ = 0;
 };

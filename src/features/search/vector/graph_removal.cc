@@ -31,7 +31,9 @@ Bitmap Graph::BeginRemoval(const Bitmap& dead_slots, Codes* codes) {
     chain.last = chain.first;
     for (uint32_t row = chain.first; (row = links_->node(row).next_copy) != kNoRow;) {
       if (!is_dead(row) && is_dead(chain.first)) codes->Swap(row, chain.first);
-      if (!is_dead(row)) links_->SetNextCopy(std::exchange(chain.last, row), row);
+      // A checkpoint may be saved before EndRemoval, and must not take the row for a first one.
+      is_dead(row) ? void(links_->node(row).row = kNoRow)
+                   : links_->SetNextCopy(std::exchange(chain.last, row), row);
     }
     links_->SetNextCopy(chain.last, kNoRow);
     if (is_dead(chain.first)) links_->chains.erase(hash);
