@@ -75,6 +75,8 @@ COUNTERS = Fill(["MSET"], lambda n: [key(n), str(n)])
 HASH = Fill(["HSET", "hash"], lambda n: [member(n), VALUE])
 SET = Fill(["SADD", "set"], lambda n: [member(2 * n)])
 SORTED_SET = Fill(["ZADD", "zset"], lambda n: [str(n), member(n)])
+NOW_MS = 1_800_000_000_000
+TIMELINE = Fill(["ZADD", "zset"], lambda n: [str(NOW_MS + n), member(n)])
 LIST = Fill(["RPUSH", "list"], lambda n: [VALUE], count=2 * ELEMENTS)
 
 
@@ -99,6 +101,9 @@ LOADS = {load.name: load for load in (
     Load("SADD", SET, lambda n: ["SADD", "set", f"{member(n % ELEMENTS * 2)}:{n // ELEMENTS}"],
          numbers=ELEMENTS**2),
     Load("ZADD", SORTED_SET, lambda n: ["ZADD", "zset", str(n // ELEMENTS), member(n % ELEMENTS)],
+         numbers=ELEMENTS**2),
+    Load("ZADD-time", TIMELINE,
+         lambda n: ["ZADD", "zset", str(NOW_MS + n // ELEMENTS), member(n % ELEMENTS)],
          numbers=ELEMENTS**2),
     Load("LPUSH", LIST, lambda n: ["LPUSH", "list", VALUE]),
     Load("RPOP", LIST, lambda n: ["RPOP", "list"]),

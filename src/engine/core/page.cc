@@ -31,12 +31,11 @@ void OpenGap(std::vector<T>* items, size_t at, size_t count) {
   items->insert(items->begin() + static_cast<ptrdiff_t>(at), count, T());
 }
 
-uint32_t HeadOf(std::string_view key) {
-  if (key.size() >= sizeof(uint32_t)) return ReadBig32(key.data());
-  uint32_t head = 0;
-  for (size_t i = 0; i < key.size(); ++i)
-    head |= uint32_t{static_cast<uint8_t>(key[i])} << (24 - 8 * i);
-  return head;
+// A shorter prefix would cost a search more than it saves.
+std::string_view Shared(std::string_view a, std::string_view b) {
+  constexpr size_t kMinPrefixBytes = 3;
+  const std::string_view shared(a.begin(), std::ranges::mismatch(a, b).in1);
+  return shared.size() < kMinPrefixBytes ? std::string_view() : shared;
 }
 
 // `heap` holds the page's entries.
@@ -107,6 +106,8 @@ uint64_t Page::Entry::weight() const {
 
 Page::Page(const Page& other)
     : level_(other.level_),
+      prefix_size_(other.prefix_size_),
+      prefix_(other.prefix_),
       bytes_(other.bytes_),
       children_(other.children_),
       rows_(other.rows_),
@@ -184,12 +185,37 @@ bool Page::ApplyAll(std::string_view edits) {
   return true;
 }
 
+uint32_t Page::HeadOf(std::string_view key) const {
+  if (key.size() >= prefix_size_ + sizeof(uint32_t)) return ReadBig32(key.data() + prefix_size_);
+  uint32_t head = 0;
+  for (size_t i = 0; prefix_size_ + i < key.size(); ++i)
+    head |= uint32_t{static_cast<uint8_t>(key[prefix_size_ + i])} << (24 - 8 * i);
+  return head;
+}
+
+void Page::SetPrefix(std::string_view prefix) {
+  prefix_size_ = static_cast<uint8_t>(prefix.copy(prefix_.data(), prefix_.size()));
+}
+
+void Page::RenewHeads(bool always) {
+  if (size() == 0) return;
+  const size_t first = !leaf() && (*this)[0].key.empty() ? 1 : 0;
+  std::string_view common = (*this)[size() - 1].key.substr(0, prefix_.size());
+  for (size_t i = first; i < size() && !common.empty(); ++i)
+    common = Shared(common, (*this)[i].key);
+  if (!always && common == prefix()) return;
+  SetPrefix(common);
+  for (size_t i = 0; i < size(); ++i) slots_[i].head = HeadOf((*this)[i].key);
+}
+
 bool Page::Splice(uint64_t index, uint64_t removed, std::string_view entries) {
   if (index > size() || removed > size() - index) return false;
   size_t added = 0;
+  std::string_view last_key;
   for (std::string_view rest = entries; !rest.empty(); ++added) {
     Entry entry;
     if (!entry.TakeFrom(&rest)) return false;
+    last_key = entry.key;
     if (leaf()) continue;
     const size_t size = entry.value.size();
     if (entry.external || (size != kChildBytes && size != kWeighedChildBytes)) return false;
@@ -205,11 +231,21 @@ bool Page::Splice(uint64_t index, uint64_t removed, std::string_view entries) {
   if (heap_.size() + entries.size() > heap_.capacity() || heap_.size() > bytes_ + 2 * kSpareBytes) {
     CompactHeap(entries.size());
   }
+  // The prefix grows only when several entries leave, as in a split.
+  if (removed > 1 && added == 0) RenewHeads(/*always=*/false);
   if (added == 0) return true;
+  // A leaf is sorted, so what its outer keys share is common to all.
+  const bool is_new_leaf = leaf() && size() == 0;
+  if (is_new_leaf) SetPrefix(Shared(Parse(entries.data()).key, last_key));
+  // In a branch, the prefix may grow with the first keys, and an empty key may move to second
+  // place.
+  bool keeps_prefix = leaf() || (size() > 1 && (index > 0 || removed > 0));
   OpenGap(&slots_, index, added);
   if (!leaf()) OpenGap(&children_, index, added);
   for (size_t i = index, offset = 0; i < index + added; ++i) {
     const Entry entry = Parse(entries.data() + offset);
+    if (!is_new_leaf && prefix_size_ > 0 && (leaf() || i > 0 || !entry.key.empty()))
+      keeps_prefix = keeps_prefix && entry.key.starts_with(prefix());
     slots_[i] = {HeadOf(entry.key), static_cast<uint32_t>(heap_.size() + offset)};
     offset = static_cast<size_t>(entry.value.data() - entries.data()) + entry.value.size();
     if (leaf()) {
@@ -225,6 +261,7 @@ bool Page::Splice(uint64_t index, uint64_t removed, std::string_view entries) {
   }
   heap_.insert(heap_.end(), entries.begin(), entries.end());
   bytes_ += static_cast<uint32_t>(entries.size());
+  if (!keeps_prefix) RenewHeads(/*always=*/true);
   return true;
 }
 
@@ -297,6 +334,8 @@ size_t Page::SearchHeads(uint64_t head, size_t first) const {
 // entries that share the key's head. Only those are read from the heap and compared in full.
 size_t Page::Search(std::string_view key, size_t first, bool skip_equal) const {
   if (first == size()) return first;
+  if (const int order = prefix_size_ == 0 ? 0 : key.substr(0, prefix_size_).compare(prefix()))
+    return order < 0 ? first : size();
   const uint64_t head = HeadOf(key);
   size_t low = SearchHeads(head, first);
   if (low == size() || slots_[low].head != head) return low;

@@ -13,6 +13,7 @@
 // entry lacks it only in data that development builds wrote and commit 1ced316 then upgraded.
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -151,7 +152,7 @@ class Page {
 
  private:
   struct Slot {
-    uint32_t head;  // the key's first bytes, padded with zeros
+    uint32_t head;  // the key's first bytes after the prefix, padded with zeros
     uint32_t offset;
   };
   struct Child {
@@ -180,6 +181,11 @@ class Page {
     return {heap_.data() + slots_[index].offset, value.data() + value.size()};
   }
   void AppendEntries(size_t first, size_t end, std::string* out) const;
+  std::string_view prefix() const { return {prefix_.data(), prefix_size_}; }
+  uint32_t HeadOf(std::string_view key) const;
+  void SetPrefix(std::string_view prefix);
+  // Finds the longest prefix again. Unless `always`, it leaves the heads if that is the same.
+  void RenewHeads(bool always);
   // The first entry from `first` on whose head is not below `head`. `first` is below size().
   size_t SearchHeads(uint64_t head, size_t first) const;
   // The first entry from `first` on that is not below the key, or above it if `skip_equal`.
@@ -195,6 +201,10 @@ class Page {
   void CountWeight(size_t index, int sign);
 
   uint8_t level_ = 0;
+  // All keys begin with it, except an empty first key of a branch. Without it, timestamps and
+  // numbered names would have equal heads.
+  uint8_t prefix_size_ = 0;
+  std::array<char, 26> prefix_ = {};
   uint32_t bytes_ = 0;
   std::vector<Slot> slots_;
   std::vector<char> heap_;
