@@ -11,15 +11,19 @@ $(DEPLOY_TOOLS)/bin/dockerfile-utils:
 	  kubernetes-helm docker-compose
 	npm install --global --prefix $(DEPLOY_TOOLS) dockerfile-utils@0.16.3
 
-# Runs the chart on a real control plane, with a stand-in for the kubelet. It needs root and
-# micromamba. STEPS="upgrade tls" selects steps of tests/deploy/kubernetes_test.py.
+# Runs the chart on a real control plane: all steps with a stand-in for the kubelet, and then three
+# under a real kubelet in a guest. It needs root, micromamba and an idle machine.
+# STEPS="upgrade tls" selects steps of tests/deploy/kubernetes_test.py.
 KUBERNETES_TOOLS ?= $(abspath build/kubernetes-tools)
+KUBERNETES_TEST = PATH="$(KUBERNETES_TOOLS)/bin:$$PATH" \
+  METASTORE_0_4_0="$(abspath $(RELEASE_11332d48))" $(PYTHON_TEST) tests/deploy/kubernetes_test.py
 .PHONY: kubernetes-test
 kubernetes-test: $(BUILD)/metaStore $(KUBERNETES_TOOLS)/bin/kube-apiserver
 	$(call install_packages,python3-redis iproute2 nftables busybox-static procps curl openssl)
+	$(call install_packages,$(GUEST_PACKAGES) mmdebstrap buildah dpkg-dev patchelf)
 	+@$(AGAIN) $(RELEASE_11332d48)
-	PATH="$(KUBERNETES_TOOLS)/bin:$$PATH" METASTORE_0_4_0="$(abspath $(RELEASE_11332d48))" \
-	  $(PYTHON_TEST) tests/deploy/kubernetes_test.py $(STEPS)
+	$(KUBERNETES_TEST) $(STEPS)
+	$(KUBERNETES_TEST) --guest $(STEPS)
 
 $(KUBERNETES_TOOLS)/bin/kube-apiserver:
 	micromamba create -q -y -p $(KUBERNETES_TOOLS) --override-channels -c conda-forge \

@@ -28,6 +28,18 @@ class Store:
         run(*self.buildah, "config", "--env", "PATH=/usr/local/bin:/usr/sbin:/usr/bin", container)
         run(*self.buildah, "commit", "--quiet", "--rm", "--format", "docker", container, BASE)
 
+    def add_pause(self, name):
+        """Makes the image that holds a pod's namespaces."""
+        container = run(*self.buildah, "from", "scratch").strip()
+        run(*self.buildah, "copy", "--quiet", container, guest_files.kernel() / "bin/busybox", "/")
+        run(*self.buildah, "config", "--entrypoint", '["/busybox", "sleep", "inf"]', container)
+        run(*self.buildah, "commit", "--quiet", "--rm", "--format", "docker", container, name)
+
+    def export(self, image, archive):
+        """Writes the file that `docker save` would."""
+        run(*self.buildah, "push", "--quiet", image,
+            f"docker-archive:{archive}:docker.io/library/{image}")
+
     def build(self, arguments, prebuilt=None):
         """Takes the arguments of `docker build`. A `prebuilt` server replaces the first stage."""
         stage = ["--build-context", f"build={self.unpacked_tarball(prebuilt)}"] if prebuilt else []

@@ -1,16 +1,19 @@
-"""Operates the Helm chart on a real control plane with a stand-in for the kubelet (see kube/).
+"""Operates the Helm chart on a real control plane (see kube/).
 
-    kubernetes_test.py [STEP...]
+    kubernetes_test.py [--guest] [STEP...]
 
+A script stands in for the kubelet. With --guest, the steps of GUEST_STEPS run under a real one.
 Each step installs its own release, and ends by checking that no acknowledged write is lost.
 METASTORE_0_4_0 names the binary of 0.4.0. With KEEP=1, the logs of all pods stay on disk.
 """
 
+import concurrent.futures
 import contextlib
 import os
 import pathlib
 import shlex
 import shutil
+import signal
 import ssl
 import subprocess
 import sys
@@ -19,15 +22,19 @@ import unittest
 
 import redis
 
-from containers import enter_private_network, image, run
+from containers import INSIDE, enter_private_network, image, run
+from kube import guest_node
 from kube.control_plane import ADDRESS, ControlPlane
 from kube.kubelet import Kubelet
 from kube.release import Counter, Release
 from kube.sandbox import Image
+from kube.volumes import Provisioner
 from servers import ROOT, metastore_binary
 
 RELEASE_0_4_0 = "11332d48"
 PODS = [f"db-metastore-{ordinal}" for ordinal in range(3)]
+GUEST_STEPS = ["install", "kill", "upgrade"]
+IN_GUEST = "--guest" in sys.argv
 TLS = {"tls": {"enabled": True, "existingSecret": "certificate"}}
 
 
@@ -57,13 +64,15 @@ class Steps(unittest.TestCase):
             cls.addClassCleanup(shutil.rmtree, cls.directory, ignore_errors=True)
         cls.plane = cls.enterClassContext(ControlPlane(cls.directory))
         cls.kubelet = cls.enterClassContext(
-            Kubelet(cls.plane, cls.directory, make_images(cls.directory)))
+            guest_node.GuestNode(cls.plane, cls.directory) if IN_GUEST
+            else Kubelet(cls.plane, cls.directory, make_images(cls.directory)))
+        cls.enterClassContext(Provisioner(cls.plane, cls.kubelet.make_volume))
 
     def setUp(self):
         self.release = self.new_release(self._testMethodName[5:].replace("_", "-"))
 
     def new_release(self, namespace):
-        release = Release(self.plane, namespace)
+        release = Release(self.plane, namespace, guest_node.SLOW_MACHINE if IN_GUEST else {})
         self.addCleanup(self.remove, release)
         return release
 
@@ -151,14 +160,15 @@ class Steps(unittest.TestCase):
     def test_kill(self):
         self.install()
         leader = PODS[self.release.ask(PODS[0], "INFO", "raft")["raft_leader"] - 1]
+        kills = dict.fromkeys(PODS, 0)
         for victims in ([leader], PODS):
             for pod in victims:
                 self.kubelet.kill(self.release.namespace, pod)
+                kills[pod] += 1
+            self.release.until(lambda: self.release.restarts() == kills)
             self.counter.wait_for_writes()
             self.release.until(lambda: all(self.release.ask(pod, "DBSIZE") for pod in PODS))
-        restarts = {name: pod["status"]["containerStatuses"][0]["restartCount"]
-                    for name, pod in self.release.pods().items()}
-        self.assertEqual(restarts, {pod: 1 + (pod == leader) for pod in PODS})
+        self.assertEqual(self.release.restarts(), kills)
         self.assert_nothing_lost()
 
     def test_drain(self):
@@ -212,6 +222,26 @@ class Steps(unittest.TestCase):
                               "rollout": {"waitSeconds": 240}}, "--wait")
         self.assertEqual([line.split(",")[0] for line in self.replacements()],
                          [PODS[0], PODS[2], PODS[1]])
+        self.assert_nothing_lost()
+
+    def test_unready(self):
+        """A pod that runs but fails its probe is not replaced together with a healthy one."""
+        self.install()
+        frozen = self.kubelet.pod(self.release.namespace, PODS[0]).container("metastore").process
+        frozen.signal(signal.SIGSTOP)
+        self.release.until(lambda: PODS[0] not in self.release.ready_pods())
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            upgrade = pool.submit(self.release.upgrade, {"config": {"log-level": "warning"}})
+            self.release.until(lambda: "is not ready" in self.release.kubectl(
+                "logs", "--selector", "job-name=db-metastore-rollout", "--ignore-errors"))
+            frozen.signal(signal.SIGCONT)
+            upgrade.result()
+        self.assert_replaced_one_by_one()
+        frozen = self.kubelet.pod(self.release.namespace, PODS[0]).container("metastore").process
+        frozen.signal(signal.SIGSTOP)
+        self.release.until(lambda: PODS[0] not in self.release.ready_pods())
+        self.release.upgrade({"config": {"log-level": "notice"}, "rollout": {"waitSeconds": 60}})
+        self.assertEqual(self.replacements()[0], f"{PODS[0]}, which is outdated and not ready.")
         self.assert_nothing_lost()
 
     def test_rollback(self):
@@ -350,9 +380,20 @@ class Steps(unittest.TestCase):
                                                            encryptionSecret="encryption"))
 
 
-if __name__ == "__main__":
+def main():
+    steps = [word for word in sys.argv[1:] if word != "--guest"]
+    if IN_GUEST:
+        steps = [step for step in GUEST_STEPS if step in steps or not steps]
+        if not steps:
+            return
+        if INSIDE not in os.environ:
+            guest_node.build_disk(RELEASE_0_4_0)
     enter_private_network()
     for variable in [name for name in os.environ if name.lower().endswith("_proxy")]:
         del os.environ[variable]
-    steps = [f"Steps.test_{step.replace('-', '_')}" for step in sys.argv[1:]]
-    unittest.main(argv=sys.argv[:1] + steps, verbosity=2, warnings="ignore")
+    tests = [f"Steps.test_{step.replace('-', '_')}" for step in steps]
+    unittest.main(argv=sys.argv[:1] + tests, verbosity=2, warnings="ignore")
+
+
+if __name__ == "__main__":
+    main()

@@ -14,6 +14,7 @@ from waiting import until
 
 ADDRESS = f"{SUBNET}.1"
 SERVICE_RANGE = "10.96.0.0/24"
+SERVICE_ADDRESS = "10.96.0.1"
 
 
 class ControlPlane:
@@ -57,7 +58,7 @@ class ControlPlane:
 
     def write_credentials(self):
         run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=api",
-            "-addext", f"subjectAltName=IP:{ADDRESS}", "-keyout", self.key,
+            "-addext", f"subjectAltName=IP:{ADDRESS},IP:{SERVICE_ADDRESS}", "-keyout", self.key,
             "-out", self.certificate, stderr=subprocess.PIPE)
         self.context = ssl.create_default_context(cafile=self.certificate)
         (self.directory / "tokens.csv").write_text(f"{self.token},admin,admin,system:masters\n")

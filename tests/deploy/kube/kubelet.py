@@ -1,4 +1,4 @@
-"""Stands in for the kubelets of several nodes and for a volume provisioner.
+"""Stands in for the kubelets of several nodes.
 
 It pulls no image, creates no cgroup, and runs no liveness probe. A test declares how much memory
 a pod needs, and the pod is killed for as long as its limit is lower.
@@ -36,7 +36,6 @@ class Kubelet:
         self.plane, self.api, self.directory, self.images = plane, plane.api, directory, images
         self.pods = {}
         self.needed_gib = {}
-        self.volumes = set()
         self.stopping = threading.Event()
         self.thread = threading.Thread(target=self.run, daemon=True)
 
@@ -70,8 +69,6 @@ class Kubelet:
 
     def run(self):
         while not self.stopping.wait(0.5):
-            for claim in self.api("GET", "/api/v1/persistentvolumeclaims")["items"]:
-                self.provision(claim)
             listed = {pod["metadata"]["uid"]: pod
                       for pod in self.api("GET", "/api/v1/pods")["items"]
                       if pod["spec"].get("nodeName")}
@@ -84,15 +81,8 @@ class Kubelet:
                 elif "deletionTimestamp" in listed[uid]["metadata"]:
                     pod.delete(listed[uid]["metadata"]["deletionGracePeriodSeconds"])
 
-    def provision(self, claim):
-        reference = {key: claim["metadata"][key] for key in ("name", "namespace", "uid")}
-        name = "volume-" + reference["uid"]
-        if name not in self.volumes:
-            self.volumes.add(name)
-            self.api("POST", "/api/v1/persistentvolumes", {"metadata": {"name": name}, "spec": {
-                "capacity": claim["spec"]["resources"]["requests"], "claimRef": reference,
-                "accessModes": claim["spec"]["accessModes"],
-                "hostPath": {"path": str(self.directory / name)}}})
+    def make_volume(self, name):
+        return {"hostPath": {"path": str(self.directory / name)}}
 
     def exceeds_limit(self, pod, container):
         needed = self.needed_gib.get((pod.namespace, pod.name))

@@ -19,8 +19,8 @@ PATIENCE_S = 300
 
 
 class Release:
-    def __init__(self, plane, namespace):
-        self.api, self.namespace = plane.api, namespace
+    def __init__(self, plane, namespace, base_values=None):
+        self.api, self.namespace, self.base_values = plane.api, namespace, base_values or {}
         self.service = f"db-metastore.{namespace}.svc.cluster.local"
         self.login = {}
         run("kubectl", "create", "namespace", namespace)
@@ -34,14 +34,14 @@ class Release:
     def helm(self, *arguments, values=None, succeeds=True):
         """Returns the output."""
         result = subprocess.run(
-            ["helm", "--namespace", self.namespace, *arguments, "--timeout", "10m",
+            ["helm", "--namespace", self.namespace, *arguments, "--timeout", "20m",
              *(["--values", "-"] if values else [])], input=json.dumps(values), text=True,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
         assert (result.returncode == 0) == succeeds, result.stdout + self.describe()
         return result.stdout
 
     def install(self, values=None, chart=CHART):
-        self.helm("install", "db", chart, values=values)
+        self.helm("install", "db", chart, values={**self.base_values, **(values or {})})
         self.wait_until_ready()
         secret = (values or {}).get("auth", {}).get("existingSecret", "db-metastore")
         self.login["password"] = base64.b64decode(self.get("secret", secret)["data"]["password"])
@@ -61,6 +61,10 @@ class Release:
 
     def uids(self):
         return {name: pod["metadata"]["uid"] for name, pod in self.pods().items()}
+
+    def restarts(self):
+        return {name: pod["status"]["containerStatuses"][0]["restartCount"]
+                for name, pod in self.pods().items()}
 
     def ready_pods(self):
         return [name for name, pod in self.pods().items()

@@ -4,7 +4,8 @@
 # waits for its repair. This script chooses by the pods' state:
 #
 # - If old and new pods could not connect to each other, it deletes all outdated pods at once.
-# - It deletes outdated pods that are not ready, because the change may repair them.
+# - It deletes outdated pods that are not ready, because the change may repair them. If such a pod
+#   runs, it may only be waiting for an election, so it first gets half of WAIT_SECONDS to recover.
 # - It deletes one ready pod of a StatefulSet only when all of that set's pods are ready.
 #
 # It keeps no state, so another run continues where this one has stopped. The image has no JSON
@@ -58,6 +59,10 @@ is_ready() {
   printf '%s\n' "$1" | grep -B 1 '^    type: Ready$' | grep -q 'status: "True"'
 }
 
+is_running() {
+  [ "$(field "$1" '  phase')" = Running ] && ! printf '%s\n' "$1" | grep -q '^      waiting:'
+}
+
 # The reasons in a pod's status, such as Unschedulable, CrashLoopBackOff or OOMKilled.
 reasons() {
   printf '%s\n' "$1" | sed -n '/^status:/,$s/^ *reason: //p' | sort -u | paste -s -d " " - |
@@ -98,6 +103,9 @@ survey_pod() {
     incompatible="$incompatible $1"
   elif is_ready "$pod"; then
     ready="$ready $1"
+  elif is_running "$pod"; then
+    ailing="$ailing $1"
+    case "$overdue " in *" $1 "*) unready="$unready $1" ;; esac
   else
     unready="$unready $1"
   fi
@@ -131,14 +139,20 @@ advance() {
 }
 
 deadline=$(($(date +%s) + wait_seconds))
-logged=
+logged= ailing= overdue=
 while :; do
-  obstacles=
+  obstacles= were_ailing=$ailing ailing=
   for stateful_set in "$@"; do
     advance "$stateful_set"
     [ -z "$obstacle" ] || obstacles="${obstacles:+$obstacles; }$obstacle"
   done
   [ -n "$obstacles" ] || break
+  overdue=
+  if [ "$ailing" != "$were_ailing" ]; then
+    overdue_at=$(($(date +%s) + wait_seconds / 2))
+  elif [ -n "$ailing" ] && [ "$(date +%s)" -ge $overdue_at ]; then
+    overdue=$ailing
+  fi
   if [ "$(date +%s)" -ge $deadline ]; then
     echo "The rollout has stopped after $wait_seconds s without progress: $obstacles." \
       "Fix the cause and upgrade again, or roll back." >&2
