@@ -21,6 +21,7 @@ RECALL = 0.98
 EFS = (25, 50, 75, 100, 128, 160, 200, 250, 320, 400, 500, 640, 800, 1000)
 EXACT_QUERIES = 40
 UNAIDED_QUERIES = 3
+FILTER_ENDS = (500, 200, 50, 25, 10, 1)  # of values from 0 to 999
 # Building the graphs is the longest step of the benchmark. The second is both servers' default.
 CONSTRUCTION_EF, LARGE_CONSTRUCTION_EF = 100, 200
 PEER_WRITERS = 3
@@ -32,29 +33,29 @@ def add_to_peer(peer: Driver, vectors: Vectors, rows: range, *options: object) -
                      *options) for n in rows))
 
 
-def add_to_node(node: Driver, vectors: Vectors, rows: range, sides: Vectors) -> None:
-    pipeline(node, (("HSET", f"v:{n}", "v", vectors[n].tobytes(), "n", n % 1000, "side",
-                     int(sides[n])) for n in rows))
+def add_to_node(node: Driver, vectors: Vectors, rows: range, ranks: Vectors) -> None:
+    pipeline(node, (("HSET", f"v:{n}", "v", vectors[n].tobytes(), "n", n % 1000, "rank",
+                     int(ranks[n])) for n in rows))
     wait_for_index(node, "hnsw")
 
 
-def fill(node: Driver, peer: Driver, vectors: Vectors, sides: Vectors, ef: int) -> list[Figures]:
+def fill(node: Driver, peer: Driver, vectors: Vectors, ranks: Vectors, ef: int) -> list[Figures]:
     """Returns what the last insertions cost each server."""
     field = vector_field("HNSW", DIMENSIONS, "EF_CONSTRUCTION", ef)
-    node.ask(f"FT.CREATE hnsw PREFIX 1 v: SCHEMA {field} n NUMERIC side NUMERIC")
+    node.ask(f"FT.CREATE hnsw PREFIX 1 v: SCHEMA {field} n NUMERIC rank NUMERIC")
     count = max(1, int(MEASURED_SHARE * len(vectors)))
     first, last = range(len(vectors) - count), range(len(vectors) - count, len(vectors))
     with ThreadPoolExecutor(PEER_WRITERS) as pool:
         # CAS lets Redis use every core, but costs it more CPU, so the measured part goes without.
         writers = [pool.submit(add_to_peer, peer, vectors, first[n::PEER_WRITERS], "EF", ef, "CAS")
                    for n in range(PEER_WRITERS)]
-        add_to_node(node, vectors, first, sides)
+        add_to_node(node, vectors, first, ranks)
         node.settle()
         for writer in writers:
             writer.result()
         before, applied_us = [measure.cpu_seconds(one.pids) for one in (node, peer)], apply_us(node)
         writer = pool.submit(add_to_peer, peer, vectors, last, "EF", ef)
-        add_to_node(node, vectors, last, sides)
+        add_to_node(node, vectors, last, ranks)
         writer.result()
     ours, theirs = (1000 * (measure.cpu_seconds(one.pids) - then) / count
                     for one, then in zip((node, peer), before))
@@ -75,15 +76,17 @@ def at_recall(driver: Driver, truth: Truth, commands: Callable[[int], list[Comma
     return {**truth.run(driver, commands(ef)), "ef": ef}
 
 
-def filtered(node: Driver, truth: Truth, queries: Vectors, sides: Vectors,
+def filtered(node: Driver, vectors: Vectors, queries: dict[str, Vectors], ranks: Vectors,
              ef: int) -> list[dict[str, Any]]:
-    numbers = numpy.arange(len(sides)) % 1000
-    filters = [("Unrelated to the vectors", f"@n:[0 ({end}]", numbers < end)
-               for end in (500, 200, 50, 10, 1)]
-    filters.append(("One side of the space", "@side:[1 1]", sides))
-    return [{"filter": name, "share": float(allowed.mean()), **truth.run(
-        node, [knn("hnsw", query, f"({condition})", ef) for query in queries], allowed)}
-        for name, condition, allowed in filters]
+    """The field `n` is unrelated to the vectors, and a low `rank` is far from its queries."""
+    rows = []
+    for field, values in (("n", numpy.arange(len(ranks)) % 1000), ("rank", ranks)):
+        truth = Truth(queries[field] @ vectors.T)
+        for end in FILTER_ENDS:
+            commands = [knn("hnsw", query, f"@{field}:[0 ({end}]", ef) for query in queries[field]]
+            rows.append({"field": field, "share": end / 1000,
+                         **truth.run(node, commands, values < end)})
+    return rows
 
 
 def unaided(lab: Lab, node: Driver, truth: Truth, queries: Vectors) -> Figures | None:
@@ -101,12 +104,13 @@ def run(setup: Setup) -> dict[str, Any]:
     sizes = setup.sized(SIZES)
     embeddings = Embeddings(DIMENSIONS)
     vectors, queries = embeddings.take(sizes["vectors"]), embeddings.take(sizes["queries"])
-    sides = vectors @ embeddings.factors[0] > 0
+    axis = embeddings.factors[0] / numpy.linalg.norm(embeddings.factors[0])
+    ranks = (vectors @ axis).argsort().argsort() * 1000 // len(vectors)
     few = queries[:EXACT_QUERIES]
     construction_ef = LARGE_CONSTRUCTION_EF if setup.large else CONSTRUCTION_EF
     with setup.lab() as lab:
         node, peer = lab.cluster("one", 1, *MEMORY), lab.peer(REDIS, "--appendonly", "no")
-        insertion = fill(node, peer, vectors, sides, construction_ef)
+        insertion = fill(node, peer, vectors, ranks, construction_ef)
         node.ask(f"FT.CREATE flat PREFIX 1 v: SCHEMA {vector_field('FLAT', DIMENSIONS)}")
         wait_for_index(node, "flat")
         truth = Truth(queries @ vectors.T)
@@ -117,7 +121,8 @@ def run(setup: Setup) -> dict[str, Any]:
         figures["approximate"] = [
             at_recall(node, truth, lambda ef: [knn("hnsw", query, ef=ef) for query in queries]),
             at_recall(peer, truth, lambda ef: [vsim(query, "EF", ef) for query in queries])]
-        figures["filters"] = filtered(node, truth, queries, sides, figures["approximate"][0]["ef"])
+        figures["filters"] = filtered(node, vectors, {"n": queries, "rank": queries + 2 * axis},
+                                      ranks, figures["approximate"][0]["ef"])
         return {**figures, "unaided": unaided(lab, node, truth, queries), "sizes": sizes}
 
 
@@ -146,7 +151,9 @@ def render(figures: dict[str, Any], page: Page) -> None:
                [[kind.capitalize(), server, one.get("ef"), f"{one['recall']:.3f}", one["rps"]]
                 for kind in ("exact", "approximate")
                 for server, one in zip(("metaStore", REDIS), figures[kind])])
-    page.text("With a filter, recall is measured against the nearest vectors that pass it.")
-    page.table(["Filter", "Share that passes", "Recall", "CPU, ms"],
-               [[row["filter"], f"{row['share']:.1%}", f"{row['recall']:.3f}", row["cpu_ms"]]
-                for row in figures["filters"]])
+    page.text("""With a filter, recall is measured against the nearest vectors that pass it. The
+        ratio is that to the exact query above, which has no filter.""")
+    names = {"n": "Unrelated to the vectors", "rank": "Farthest from the query"}
+    page.table(["Filter", "Share that passes", "Recall", "CPU, ms", "Ratio"],
+               [[names[row["field"]], f"{row['share']:.1%}", f"{row['recall']:.3f}", row["cpu_ms"],
+                 row["cpu_ms"] / figures["exact"][0]["cpu_ms"]] for row in figures["filters"]])
