@@ -25,9 +25,9 @@ constexpr uint64_t kStepsPerCall = 128;
 // So many documents without a slot are always read for the statistics of scores.
 constexpr uint64_t kFreshForStatistics = 4096;
 // The costs of a candidate's row, of a posting and of a slot in a PostingTable, as in nearest.h.
-constexpr double kCandidateNs = 2000;
-constexpr double kPostingNs = 40;
-constexpr double kSiftNs = 10;
+constexpr double kCandidateNs = 1600;
+constexpr double kPostingNs = 60;
+constexpr double kSiftNs = 22;
 
 // A document under examination. What is costly to know is filled in when it is needed.
 struct Subject {
@@ -270,7 +270,10 @@ class ContentSearcher : public QueryRun {
                               [this] { return FarthestKept(); }};
     if (!is_narrowed_) {
       const double expected_ns = NearestNs(vectors, allowed->Count(), nearest);
-      nearest.budget_ns = NarrowWithin(expected_ns, allowed).value_or(INFINITY);
+      // If most documents pass, the first attempt nearly always succeeds.
+      const double granted_ns = nearest.selectivity > 0.6 ? nearest.selectivity * expected_ns : 0;
+      nearest.budget_ns =
+          2 * granted_ns + NarrowWithin(expected_ns - granted_ns, allowed).value_or(INFINITY);
       nearest.selectivity = Selectivity();
     }
     if (FindNearest(vectors, allowed, nearest, pace_)) return;

@@ -23,18 +23,19 @@ constexpr double kClusterWidth = 0.25;
 template <class Visit>
 void ScanCodes(const Codes& codes, size_t first, const Bitmap& allowed, const Pace& pace,
                Visit visit) {
-  constexpr size_t kRowsAhead = 4;
+  const size_t ahead = std::clamp<size_t>(3072 / codes.width(), 4, 32);
   std::array<std::pair<uint32_t, uint32_t>, 256> batch;
   size_t size = 0;
   const auto flush = [&] {
-    for (size_t i = 0; i < size; ++i) {
-      if (i + kRowsAhead < size) codes.Prefetch(batch[i + kRowsAhead].first);
-      if (batch[i].first != kNoRow) visit(batch[i].first, batch[i].second);
+    for (size_t i = 0; i < size + ahead; ++i) {
+      if (i < size) codes.Prefetch(batch[i].first);
+      if (i >= ahead) visit(batch[i - ahead].first, batch[i - ahead].second);
     }
     pace(1 + std::exchange(size, 0) * StepsPerCode(codes));
   };
   const auto gather = [&](size_t slot) {
-    batch[size++] = {codes.RowOf(slot), static_cast<uint32_t>(slot)};
+    batch[size] = {codes.RowOf(slot), static_cast<uint32_t>(slot)};
+    if (batch[size].first != kNoRow) ++size;
     if (size == batch.size()) flush();
   };
   allowed.ForEach(gather, first, codes.end_slot());
@@ -116,7 +117,7 @@ double ExpectedVisits(const VectorIndex& index, uint64_t slots, size_t count) {
 }  // namespace
 
 double ScanNs(const Codes& codes, uint64_t slots) {
-  return static_cast<double>(slots) * (12 + codes.spec().dimensions / 12.0);
+  return static_cast<double>(slots) * (25 + codes.spec().dimensions / 8.0);
 }
 
 double NearestNs(const VectorIndex& index, uint64_t slots, const NearestRequest& request) {
