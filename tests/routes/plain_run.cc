@@ -155,7 +155,7 @@ void PlainRun::ChangeSetting(Choices& choices) {
       {{"change-stream", ""}},
       {{"change-stream-maxlen", "2"}},
       {{"module-rules", "0.3.0"}},
-      {{"stream-idmp-maxsize", "1"}},
+      {{"search-default-dialect", "3"}, {"stream-idmp-maxsize", "1"}},
       // The rest are limits.
       {{"maxmemory", "300"}, {"maxmemory-policy", "noeviction"}},
       {{"maxmemory", "3000"}, {"maxmemory-policy", "allkeys-lru"}},
