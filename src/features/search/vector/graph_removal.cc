@@ -1,6 +1,6 @@
 // Takes rows out of a Graph, so that other vectors can use them. A row that links to a dead one
-// gets links to that one's neighbours instead, as in FreshDiskANN (Singh et al., 2021). The dead
-// rows keep their own links, because older copies of the graph still search through them.
+// gets links to that one's neighbours instead. The dead rows keep their own links, because older
+// copies of the graph still search through them.
 #include <algorithm>
 #include <unordered_set>
 #include <utility>
