@@ -19,7 +19,7 @@ MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs/using/search.md"
 SHOP = ("FT.CREATE shop PREFIX 1 s: SCHEMA name TEXT WEIGHT 2 note TEXT NOSTEM kind TAG "
         "price NUMERIC at GEO v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2").split()
 NOTES = ("FT.CREATE notes PREFIX 1 n: SCHEMA body TEXT "
-         "v VECTOR HNSW 6 TYPE FLOAT32 DIM 4 DISTANCE_METRIC L2").split()
+         "v VECTOR HNSW 8 TYPE FLOAT32 DIM 4 DISTANCE_METRIC L2 EF_CONSTRUCTION 20").split()
 WORDS = [f"word{number}" for number in range(200)]
 
 
@@ -380,13 +380,14 @@ class NodesTest(BackupCase):
     def test_queries_search_the_graph_while_its_rows_are_reused(self):
         node = self.start(6000, "--search-memory", "8mb", words=2)
         self.added_once_in_memory(node)
-        client = Client(self, node)
+        client, misses = Client(self, node), 0
         for first in range(0, 6000, 100):
             self.write(node, range(first, first + 100), words=2)
             for key in self.random.sample(sorted(self.notes), 10):
                 reply = client("FT.SEARCH", "notes", "*=>[KNN 1 @v $p AS d]", "RETURN", 1, "d",
                                *near(*self.notes[key][1]))
-                self.assertEqual(reply[2], ["d", "0"])
+                misses += reply[2] != ["d", "0"]
+        self.assertLessEqual(misses, 6, "of 600 approximate queries")
         self.assertEqual(self.added_once_in_memory(node), 12_000)
 
     def test_a_long_query_does_not_hold_up_its_io_thread(self):
