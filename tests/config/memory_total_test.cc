@@ -24,9 +24,11 @@ Settings DefaultsWith(uint64_t memory_bytes) {
           static_cast<int64_t>(memory_bytes / 100) * std::stoi(std::string(option.default_value));
     }
     if (option.default_value != "auto" || option.allowed.unit != "bytes") continue;
-    const auto member = std::get<int64_t Settings::*>(option.member);
-    settings.*member = AutoSize(member, memory_bytes).value();
-    EXPECT_GE(settings.*member, option.allowed.min) << option.name;
+    option.In<int64_t>(settings) =
+        option.auto_bytes != nullptr
+            ? static_cast<int64_t>(option.auto_bytes(memory_bytes))
+            : AutoSize(std::get<int64_t Settings::*>(option.member), memory_bytes).value();
+    EXPECT_GE(option.In<int64_t>(settings), option.allowed.min) << option.name;
   }
   return settings;
 }
@@ -53,6 +55,7 @@ TEST(MemoryTotalTest, ALargeMachineGetsTheFullSizes) {
   EXPECT_EQ(settings.record_cache_bytes, 16 * kGb / 100 * 10);
   EXPECT_EQ(settings.command_memory_bytes, 16 * kGb / 100 * 20);
   EXPECT_EQ(settings.client_memory_bytes, kGb);
+  EXPECT_GE(FindOption("search-memory")->In<int64_t>(settings), 4 * kGb);
   EXPECT_EQ(settings.write_buffer_bytes, 64 * kMb);
 }
 
