@@ -257,8 +257,8 @@ class ContentSearcher : public QueryRun {
   }
 
   // A broad filter is tested on the nearest documents only. That can take long if few of those
-  // pass, so it stops once it has cost half as much as applying the filter first, and then does
-  // that.
+  // pass, so it stops once it has cost more than expected and half as much as applying the filter
+  // first, and then does that.
   void ExamineNearest(Bitmap* allowed) {
     if (query_.knn->k == 0) return;
     const Probe& probe = query_.probes.back();
@@ -273,8 +273,8 @@ class ContentSearcher : public QueryRun {
       const double expected_ns = NearestNs(vectors, allowed->Count(), nearest);
       // If most documents pass, the first attempt nearly always succeeds.
       const double granted_ns = nearest.selectivity > 0.6 ? nearest.selectivity * expected_ns : 0;
-      nearest.budget_ns =
-          2 * granted_ns + NarrowWithin(expected_ns - granted_ns, allowed).value_or(INFINITY) / 2;
+      const double filter_ns = NarrowWithin(expected_ns - granted_ns, allowed).value_or(INFINITY);
+      nearest.budget_ns = std::max(2 * granted_ns + filter_ns / 2, 1.5 * expected_ns);
       nearest.selectivity = Selectivity();
     }
     if (FindNearest(vectors, allowed, nearest, pace_)) return;
