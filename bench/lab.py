@@ -1,4 +1,10 @@
-"""What the sections of `make bench` share: their scale, their servers and a plain client."""
+"""What the sections of `make bench` share: their scale, servers and rounds, and a plain client.
+
+A row of a table is measured with `Setup.alternate` and shown with `Page.table`:
+
+    row = setup.alternate(drivers, lambda driver, seconds: driver.run_for(load, seconds))
+    cells = [row[REDIS]["rps"], row[ONE]["rps"], ratios(row[ONE]["rps"], row[REDIS]["rps"])]
+"""
 
 import contextlib
 import socket
@@ -7,7 +13,7 @@ import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Any
+from typing import Any, TypeVar
 
 import measure
 from driver import DURABLE, ROOT, TOOLS, Driver, Figures, servers, waiting
@@ -20,6 +26,12 @@ PEERS = {REDIS: ROOT / "build/peers/redis/bin/redis-server",
          KVROCKS: ROOT / "build/peers/kvrocks/bin/kvrocks"}
 SYNC_1_MS = ("env", f"LD_PRELOAD={TOOLS / 'own_disk.so'}", "OWN_DISK_US=1000")
 QUICK_DIVISOR = 20
+ROUNDS, QUICK_ROUNDS = 3, 2
+ROUND_S = 1.0
+
+Side = TypeVar("Side")  # what a row compares: usually a server, or else a load or a setting
+Rounds = dict[str, list[float]]  # the value of each figure in each round
+Row = dict[str, Rounds]  # by side
 
 
 class Primary(Driver):
@@ -97,6 +109,7 @@ class Setup:
     plain: Path  # the binary of a plain `make`
     large: bool = False  # sizes that take too long for the usual run
     sizes: Mapping[str, int] = field(default_factory=dict)  # from --size
+    labs: list[Lab] = field(default_factory=list)  # those that are open
 
     def sized(self, full: Mapping[str, int]) -> dict[str, int]:
         return {name: self.sizes.get(name, self.count(size)) for name, size in full.items()}
@@ -110,9 +123,26 @@ class Setup:
     def rounds(self, full: int) -> int:
         return max(1, full // 5) if self.quick else full
 
+    def alternate(self, sides: Mapping[str, Side], run: Callable[[Side, float], Figures],
+                  seconds: float = ROUND_S) -> Row:
+        """Calls `run(side, seconds)`, which must measure for that long, for each side and round.
+
+        The sides take turns, so that a change in the machine's speed affects them all. Each starts
+        when all servers have finished their background work.
+        """
+        row: Row = {name: {} for name in sides}
+        for _ in range(QUICK_ROUNDS if self.quick else ROUNDS):
+            for name, side in sides.items():
+                measure.wait_until_idle([server.pid for lab in self.labs for server in lab.all
+                                         if server.process.poll() is None])
+                for figure, value in run(side, seconds / 10 if self.quick else seconds).items():
+                    row[name].setdefault(figure, []).append(value)
+        return row
+
     @contextlib.contextmanager
     def lab(self) -> Iterator[Lab]:
         with Lab("bench-", self.directory) as lab:
+            self.labs.append(lab)
             try:
                 yield lab
             except measure.Failed as error:
@@ -120,6 +150,7 @@ class Setup:
                         if server.process.poll() is not None]
                 raise measure.Failed("\n".join([str(error), *logs])) from error
             finally:
+                self.labs.remove(lab)
                 for server in list(lab.all):
                     lab.kill(server)  # An orderly shutdown would only take time.
 
@@ -141,10 +172,27 @@ def in_turn(drivers: Mapping[str, Driver], rounds: int,
     return {name: mean(each) for name, each in runs.items()}
 
 
+def repeat(seconds: float, step: Callable[[], Figures]) -> Figures:
+    """Fills a round with steps of a fixed size. Each reports the "seconds" that it has measured."""
+    steps = [step()]
+    while sum(figures["seconds"] for figures in steps) < seconds:
+        steps.append(step())
+    return mean(steps)
+
+
+def sample(seconds: float, time_ms: Callable[[], float]) -> Figures:
+    """Fills a round with single requests, and returns the percentiles of their times."""
+    end = time.monotonic() + seconds
+    samples = [time_ms()]
+    while time.monotonic() < end:
+        samples.append(time_ms())
+    return percentiles(samples) | {"max": max(samples)}
+
+
 def mean(runs: Sequence[Figures]) -> Figures:
     """Throughput is that of all runs together, so a stall in one of them counts in full."""
     figures = {key: statistics.fmean(run[key] for run in runs) for key in runs[0]}
-    if "seconds" in figures:
+    if "replies" in figures:
         figures["rps"] = figures["replies"] / figures["seconds"]
     return figures
 

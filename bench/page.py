@@ -1,10 +1,13 @@
 """Collects the Markdown and the plots of the results page."""
 
 import re
+import statistics
 import textwrap
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 WIDTH = 110
+
+Cell = str | float | list[float] | None  # A list has one value for each round.
 
 
 def number(value: float) -> str:
@@ -14,18 +17,44 @@ def number(value: float) -> str:
     return f"{value:.1f}" if value >= 9.995 else f"{value:.2f}"
 
 
+def spread(rounds: Sequence[float]) -> str:
+    """The median and the range, as in "1.20 (0.95–1.31)" or "246k (231–250k)"."""
+    unit, suffix = (1000, "k") if statistics.median(rounds) >= 10_000 else (1, "")
+    median, low, high = (number(value / unit)
+                         for value in (statistics.median(rounds), min(rounds), max(rounds)))
+    return f"{median}{suffix} ({low}–{high}{suffix})"
+
+
+def ratios(ours: Sequence[float], theirs: Sequence[float]) -> list[float]:
+    """One ratio for each round, so that a round in which the machine was slow cancels out."""
+    return [one / other for one, other in zip(ours, theirs, strict=True)]
+
+
+def versus(row: Mapping[str, Mapping[str, list[float]]], theirs: str, ours: str,
+           figure: str = "rps") -> list[list[float]]:
+    """The three cells of a comparison: their figure, ours, and ours divided by theirs."""
+    return [row[theirs][figure], row[ours][figure], ratios(row[ours][figure], row[theirs][figure])]
+
+
+def format_cell(cell: Cell) -> str:
+    if isinstance(cell, list):
+        return spread(cell)
+    if isinstance(cell, int):
+        return f"{cell:,}"
+    return number(cell) if isinstance(cell, float) else cell or ""
+
+
 def wrap(text: str) -> str:
     return textwrap.fill(" ".join(text.split()), WIDTH, break_long_words=False,
                          break_on_hyphens=False)
 
 
-def table(header: Sequence[str], rows: Iterable[Sequence[str | float | None]]) -> str:
+def table(header: Sequence[str], rows: Iterable[Sequence[Cell]]) -> str:
     """Columns that contain numbers are aligned to the right. None is an empty cell."""
     body = list(rows)
-    rule = ["--:" if any(isinstance(row[i], (int, float)) for row in body) else "---"
+    rule = ["--:" if any(isinstance(row[i], (int, float, list)) for row in body) else "---"
             for i in range(len(header))]
-    cells = [[number(cell) if isinstance(cell, float) else
-              f"{cell:,}" if isinstance(cell, int) else cell or "" for cell in row] for row in body]
+    cells = [[format_cell(cell) for cell in row] for row in body]
     return "\n".join(f"| {' | '.join(line)} |" for line in [header, rule, *cells])
 
 
@@ -64,11 +93,10 @@ class Page:
     def code(self, text: str) -> None:
         self.blocks.append(f"```\n{text}\n```")
 
-    def table(self, header: Sequence[str], rows: Iterable[Sequence[str | float | None]]) -> None:
+    def table(self, header: Sequence[str], rows: Iterable[Sequence[Cell]]) -> None:
         self.blocks.append(table(header, rows))
 
-    def shared_table(self, header: Sequence[str],
-                     rows: Iterable[Sequence[str | float | None]]) -> None:
+    def shared_table(self, header: Sequence[str], rows: Iterable[Sequence[Cell]]) -> None:
         self.table(header, rows)
         self.shared_tables.append(self.blocks[-1])
 
@@ -77,6 +105,7 @@ class Page:
         self.blocks.append(f"![{description}]({name}.svg)")
 
     def headline(self, subject: str, result: str) -> None:
+        """Adds a row to the README's table. `result` is a figure or two, not a sentence."""
         self.headlines.append((subject, result))
 
     def into_readme(self, readme: str, conditions: str) -> str:
