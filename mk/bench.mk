@@ -19,9 +19,9 @@ etcd-deps:
 	$(call install_packages,$(ETCD_PACKAGES))
 
 # BullMQ where npm can fetch it.
-build/bullmq/jobs.js: bench/bullmq/jobs.js bench/bullmq/package.json
-	@mkdir -p $(@D) && cp bench/bullmq/package.json $(@D)
-	@(cd $(@D) && npm install --silent) && cp $< $@ || echo "BullMQ is left out: it needs npm"
+build/bullmq/installed: bench/queues/package.json
+	@mkdir -p $(@D) && cp $< $(@D)
+	@(cd $(@D) && npm install --silent) && touch $@ || echo "BullMQ is left out: it needs npm"
 
 .PHONY: bench-tools bench-scale soak
 bench-tools: test-deps
@@ -33,7 +33,7 @@ bench: bench-tools
 	+@$(AGAIN) sick-members-deps
 	+@$(AGAIN) pgo
 	+@$(AGAIN) $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so $(BUILD)/tests/slow_reads.so
-	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey build/peers/kvrocks build/bullmq/jobs.js
+	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey build/peers/kvrocks build/bullmq/installed
 	METASTORE=build/pgo/metaStore METASTORE_PLAIN=$(or $(PREBUILT),$(BUILD)/metaStore) \
 	  /usr/bin/python3 bench/run.py $(ARGS)
 

@@ -1,0 +1,1 @@
+"""Real job queues as loads. drive.py runs them."""
