@@ -6,6 +6,7 @@
 // commands, separated by a lone comma, follow each other over all clients together, so that a mix
 // keeps its shares however fast each is. {key} becomes a random number below `keys`, {group} one
 // below a thousandth of that (collections of about 1000 members), {value} `size` random letters.
+// {random} becomes `size` random bytes that differ in every request, so they do not compress.
 // {next} counts up from `start`, {last} repeats its latest value, and {past} is `keys` less.
 // {tag} becomes one of `tags` hash tags, the same throughout a client's `depth` requests. Such
 // requests follow MOVED to other ports of this machine, and their latency includes the redirect.
@@ -18,6 +19,7 @@
 // program cheaper than the servers it loads, with which it may have to share the processor.
 //
 // Prints one line of JSON. A reply that is an error ends the program with exit code 1.
+// With `interval`, a line for each complete interval of so many seconds precedes it.
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -46,7 +48,6 @@
 
 namespace {
 
-constexpr int kSilenceMs = 20'000;  // without any reply for so long the server counts as hung
 constexpr size_t kReadBytes = 1 << 18;
 constexpr int kDigits = 12;
 constexpr uint64_t kGroupMembers = 1000;
@@ -70,6 +71,8 @@ std::map<std::string, double, std::less<>> options = {
     {"in-order", 0},  // 1: every key once, from the first to the last, instead of `seconds`
     {"requests", 0},  // if not 0: about so many requests, instead of `seconds`
     {"rate", 0},      // if not 0: requests per second, whether or not the server keeps up
+    {"interval", 0},  // if not 0: seconds between lines of progress
+    {"silence", 20},  // seconds without any reply after which the server counts as hung
     {"start", 0},    {"seed", 1}, {"tags", 1024},
 };
 
@@ -139,6 +142,15 @@ class Keys {
     return x ^ (x >> 31);
   }
 
+  void FillRandom(char* out, size_t size) {
+    for (; size >= sizeof(uint64_t); size -= sizeof(uint64_t), out += sizeof(uint64_t)) {
+      const uint64_t word = Random();
+      std::memcpy(out, &word, sizeof(word));
+    }
+    const uint64_t rest = Random();
+    std::memcpy(out, &rest, size);
+  }
+
  private:
   uint64_t count_;
   bool in_order_;
@@ -158,6 +170,7 @@ struct Batch {
   std::string bytes;
   std::vector<Number> numbers;
   bool has_tag = false;
+  size_t value_bytes = static_cast<size_t>(options["size"]);
 
   void Append(const std::vector<std::string_view>& command, Keys& keys) {
     bytes += "*" + std::to_string(command.size()) + "\r\n";
@@ -174,6 +187,9 @@ struct Batch {
           found.push_back({text.size() + 1, 't'});
           text += '{' + std::string(kDigits, '0') + '}';
           has_tag = true;
+        } else if (argument.starts_with("{random}")) {
+          found.push_back({text.size(), 'r'});
+          text.append(value_bytes, '0');
         } else if (argument.starts_with("{value}")) {
           for (int i = 0; i < options["size"]; ++i)
             text += static_cast<char>('a' + keys.Random() % 26);
@@ -192,6 +208,10 @@ struct Batch {
 
   void DrawNumbers(Keys& keys, size_t tag) {
     for (Number number : numbers) {
+      if (number.kind == 'r') {
+        keys.FillRandom(&bytes[number.offset], value_bytes);
+        continue;
+      }
       uint64_t key = number.kind == 't' ? tag : keys.Number(number.kind);
       for (int i = kDigits - 1; i >= 0; --i, key /= 10)
         bytes[number.offset + i] = static_cast<char>('0' + key % 10);
@@ -250,12 +270,13 @@ class Load {
     int64_t end_ns = options["in-order"] != 0 || requests_ != 0
                          ? INT64_MAX
                          : start_ns + static_cast<int64_t>(options["seconds"] * 1e9);
+    if (interval_ns_ > 0) interval_end_ns_ = start_ns + interval_ns_;
     for (Client& client : clients_) OnFree(client);
     if (rate_ != 0) SendDue(start_ns);
     std::array<epoll_event, 256> events;
     int64_t now_ns = start_ns;
     while ((busy_ > 0 || HasMore()) && now_ns < end_ns) {
-      int count = epoll_wait(epoll_, events.data(), events.size(), kSilenceMs);
+      int count = epoll_wait(epoll_, events.data(), events.size(), silence_ms_);
       if (count <= 0) Fail("the server does not answer");
       for (int i = 0; i < count; ++i) {
         if (events[i].data.ptr == nullptr) continue;  // the timer
@@ -275,6 +296,17 @@ class Load {
   }
 
  private:
+  // An interval that falls within a stall gets its line too, with no replies.
+  void PrintIntervals(int64_t now_ns) {
+    for (; interval_end_ns_ <= now_ns; interval_end_ns_ += interval_ns_) {
+      std::printf("{\"interval_replies\": %llu, \"p999_ms\": %.4f}\n",
+                  static_cast<unsigned long long>(interval_latencies_.total()),
+                  interval_latencies_.PercentileMs(99.9));
+      std::fflush(stdout);
+      interval_latencies_ = {};
+    }
+  }
+
   void Connect(Client& client, int port) {
     if (const auto open = client.connections.find(port); open != client.connections.end()) {
       client.fd = open->second;
@@ -364,8 +396,11 @@ class Load {
     int64_t now_ns = NowNs();
     int replies = CountReplies(client, {read_.data(), static_cast<size_t>(got)});
     if (replies > client.waiting) Fail("there are more replies than requests");
+    PrintIntervals(now_ns);
     if (!client.moved) {
-      latencies_.Add(static_cast<uint64_t>(now_ns - client.due_ns), static_cast<uint64_t>(replies));
+      const auto latency_ns = static_cast<uint64_t>(now_ns - client.due_ns);
+      latencies_.Add(latency_ns, static_cast<uint64_t>(replies));
+      if (interval_ns_ > 0) interval_latencies_.Add(latency_ns, static_cast<uint64_t>(replies));
     }
     client.waiting -= replies;
     if (client.waiting > 0 || replies == 0) return now_ns;
@@ -438,6 +473,10 @@ class Load {
   std::deque<Client*> free_;  // only with a rate
   int busy_ = 0;              // clients that wait for replies
   std::vector<char> read_ = std::vector<char>(kReadBytes);
+  int silence_ms_ = static_cast<int>(options["silence"] * 1000);
+  int64_t interval_ns_ = static_cast<int64_t>(options["interval"] * 1e9);
+  int64_t interval_end_ns_ = INT64_MAX;
+  Histogram interval_latencies_;
   Histogram latencies_;
   uint64_t nulls_ = 0;
 };

@@ -32,10 +32,16 @@ bench-tools: test-deps
 bench: bench-tools
 	+@$(AGAIN) sick-members-deps
 	+@$(AGAIN) pgo
-	+@$(AGAIN) $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so $(BUILD)/tests/slow_reads.so
+	+@$(AGAIN) $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so $(BUILD)/tests/slow_reads.so \
+	  $(BUILD)/tests/small_machine.so
 	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey build/peers/kvrocks build/bullmq/installed
 	METASTORE=build/pgo/metaStore METASTORE_PLAIN=$(or $(PREBUILT),$(BUILD)/metaStore) \
 	  /usr/bin/python3 bench/run.py $(ARGS)
+
+# The section that takes too long for every run.
+.PHONY: bench-size
+bench-size:
+	+@$(AGAIN) bench ARGS="size $(ARGS)"
 
 # The other targets print their figures or write them to build/, and publish nothing.
 bench-scale: bench-tools

@@ -58,6 +58,7 @@ help-all: help
 	@echo "make ageing-test   step counts after a million operations on 10 million elements"
 	@echo "make fuzz          every fuzzer for FUZZ_SECONDS (60)"
 	@echo "make fuzz-routes   the fuzzer that compares all ways of running a command, for FUZZ_SECONDS"
+	@echo "make bench-size    20 GB on a node sized for 2 GB, next to Kvrocks; takes about 90 minutes"
 	@echo "make bench-scale   collections beyond the caches, long trims, ageing at 10 million elements"
 	@echo "make bench-etcd    SET, GET, lock cycles and watch latency next to etcd"
 	@echo "make soak          20 minutes of churn, with plots of throughput, p99, memory and disk"
