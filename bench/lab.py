@@ -3,7 +3,7 @@
 A row of a table is measured with `Setup.alternate` and shown with `Page.table`:
 
     row = setup.alternate(drivers, lambda driver, seconds: driver.run_for(load, seconds))
-    cells = [row[REDIS]["rps"], row[ONE]["rps"], ratios(row[ONE]["rps"], row[REDIS]["rps"])]
+    page.table([REDIS, ONE, "Ratio"], [versus(row, REDIS, ONE)])
 """
 
 import contextlib
@@ -12,11 +12,13 @@ import statistics
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Any, TypeVar
 
 import measure
 from driver import DURABLE, ROOT, TOOLS, Driver, Figures, servers, waiting
+from type_loads import Load
 
 REDIS, VALKEY, KVROCKS = "Redis", "Valkey", "Kvrocks"
 REPLICATED = "Redis with two replicas"
@@ -32,6 +34,7 @@ ROUND_S = 1.0
 Side = TypeVar("Side")  # what a row compares: usually a server, or else a load or a setting
 Rounds = dict[str, list[float]]  # the value of each figure in each round
 Row = dict[str, Rounds]  # by side
+Step = Callable[[], Figures]
 
 
 class Primary(Driver):
@@ -123,6 +126,10 @@ class Setup:
     def rounds(self, full: int) -> int:
         return max(1, full // 5) if self.quick else full
 
+    @property
+    def round_count(self) -> int:
+        return QUICK_ROUNDS if self.quick else ROUNDS
+
     def alternate(self, sides: Mapping[str, Side], run: Callable[[Side, float], Figures],
                   seconds: float = ROUND_S) -> Row:
         """Calls `run(side, seconds)`, which must measure for that long, for each side and round.
@@ -131,7 +138,7 @@ class Setup:
         when all servers have finished their background work.
         """
         row: Row = {name: {} for name in sides}
-        for _ in range(QUICK_ROUNDS if self.quick else ROUNDS):
+        for _ in range(self.round_count):
             for name, side in sides.items():
                 measure.wait_until_idle([server.pid for lab in self.labs for server in lab.all
                                          if server.process.poll() is None])
@@ -161,18 +168,49 @@ class Setup:
         return drivers
 
 
-def in_turn(drivers: Mapping[str, Driver], rounds: int,
-            run: Callable[[Driver], Figures]) -> dict[str, Figures]:
-    """Alternates between the servers, so that a change in the machine's speed affects them all."""
-    runs: dict[str, list[Figures]] = {name: [] for name in drivers}
-    for _ in range(rounds):
-        for name, driver in drivers.items():
-            runs[name].append(run(driver))
-            measure.wait_until_idle(driver.pids)
-    return {name: mean(each) for name, each in runs.items()}
+def run_loads(setup: Setup, drivers: Mapping[str, Driver], loads: Sequence[Load],
+              meter: Callable[[Driver, Step], Figures] = lambda _, step: step()) -> dict[str, Row]:
+    """Measures one load, or one that adds elements and one that removes as many.
+
+    Such a pair repeats with its request counts until each load has run for the time of a round. The
+    collection thus never runs empty, and has the same size on a fast server as on a slow one.
+    `meter` runs a step and can add figures to it.
+    """
+    def one_round(driver: Driver, seconds: float) -> Figures:
+        runs: dict[str, list[Figures]] = {load.name: [] for load in loads}
+        while any(sum(run["seconds"] for run in each) < seconds for each in runs.values()):
+            for load in loads:
+                step = (partial(driver.run, load) if len(loads) > 1 else
+                        partial(driver.run_for, load, seconds))
+                figures = meter(driver, step)
+                runs[load.name].append(all_found(load, figures) if load.consumes else figures)
+        return join({name: mean(each) for name, each in runs.items()})
+
+    return split(setup.alternate(drivers, one_round))
 
 
-def repeat(seconds: float, step: Callable[[], Figures]) -> Figures:
+def all_found(load: Load, figures: Figures) -> Figures:
+    if figures["nulls"]:
+        raise measure.Failed(f"{load.command[:60]} found no value {figures['nulls']} times")
+    return figures
+
+
+def join(parts: Mapping[str, Figures]) -> Figures:
+    """Combines the figures of loads that share a round. `split` makes a row of each."""
+    return {f"{part}/{figure}": value for part, figures in parts.items()
+            for figure, value in figures.items()}
+
+
+def split(row: Row) -> dict[str, Row]:
+    rows: dict[str, Row] = {}
+    for side, rounds in row.items():
+        for key, values in rounds.items():
+            part, _, figure = key.partition("/")
+            rows.setdefault(part, {}).setdefault(side, {})[figure] = values
+    return rows
+
+
+def repeat(seconds: float, step: Step) -> Figures:
     """Fills a round with steps of a fixed size. Each reports the "seconds" that it has measured."""
     steps = [step()]
     while sum(figures["seconds"] for figures in steps) < seconds:

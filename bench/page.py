@@ -90,9 +90,6 @@ class Page:
     def text(self, text: str) -> None:
         self.blocks.append(wrap(text))
 
-    def code(self, text: str) -> None:
-        self.blocks.append(f"```\n{text}\n```")
-
     def table(self, header: Sequence[str], rows: Iterable[Sequence[Cell]]) -> None:
         self.blocks.append(table(header, rows))
 
@@ -107,9 +104,3 @@ class Page:
     def headline(self, subject: str, result: str) -> None:
         """Adds a row to the README's table. `result` is a figure or two, not a sentence."""
         self.headlines.append((subject, result))
-
-    def into_readme(self, readme: str, conditions: str) -> str:
-        for shared in self.shared_tables:
-            readme = with_table(readme, shared)
-        summary = table(["Measure", "Result"], self.headlines)
-        return between_markers(readme, f"{summary}\n\n{wrap(conditions)}")

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Measures every published figure, and writes docs/bench/results.md and the README's tables.
 
-The raw figures are kept in results.json, so sections can be run again singly. Until every section
-has been measured, and with --quick, the page is written next to that file instead of into docs/.
+Each section is published when it finishes, and the page keeps the other sections. With --quick,
+the page is written to build/bench/quick instead. The raw figures go to build/bench/results.json.
 METASTORE names the binary that is measured (build/pgo/metaStore), and METASTORE_PLAIN the one that
 the section `types` compares it with (build/release/metaStore).
 """
@@ -25,6 +25,7 @@ import measure
 from driver import ROOT, servers
 from lab import PEERS, Setup
 from page import Page
+from publish import ResultsPage
 from sections import SECTIONS
 
 IDLE_CORES = 0.1  # the most that an idle machine uses before a section
@@ -33,6 +34,9 @@ IDLE_PATIENCE_S = 15
 PGO_BUILD, PLAIN_BUILD = ROOT / "build/pgo/metaStore", ROOT / "build/release/metaStore"
 
 Results = dict[str, dict[str, Any]]  # by section
+TITLES = {name: section.TITLE for name, section in SECTIONS.items()}
+LONG = [name for name, section in SECTIONS.items() if getattr(section, "LONG", False)]
+USUAL = [name for name in SECTIONS if name not in LONG]
 SIZES = {name: size for section in SECTIONS.values()
          for name, size in getattr(section, "SIZES", {}).items()}
 
@@ -41,11 +45,15 @@ def output(*command: object) -> str:
     return subprocess.run(list(map(str, command)), capture_output=True, text=True).stdout.strip()
 
 
+def describe_cores() -> str:
+    return f"{len(os.sched_getaffinity(0))} cores of {measure.cpu_model()}"
+
+
 def describe_machine(directory: Path) -> str:
     memory = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE") / 2**30
     file_system = output("df", "--output=fstype", directory).split()[-1]
-    return (f"{len(os.sched_getaffinity(0))} cores of {measure.cpu_model()}, {memory:.0f} GB of "
-            f"memory, Linux {platform.release().split('-')[0]} and {file_system}")
+    return (f"{describe_cores()}, {memory:.0f} GB of memory, "
+            f"Linux {platform.release().split('-')[0]} and {file_system}")
 
 
 def describe_peers() -> str:
@@ -61,11 +69,9 @@ def describe_source() -> str:
 
 def describe_build(plain: Path) -> str:
     measured = Path(servers.metastore_binary())
-    if filecmp.cmp(measured, plain, shallow=False):
-        return "the same binary as the plain build"
     if measured.resolve() == PGO_BUILD.resolve():
-        return "the profile-guided build of `make pgo`"
-    return "the binary that METASTORE names"
+        return "profile-guided"
+    return "plain" if filecmp.cmp(measured, plain, shallow=False) else "custom"
 
 
 def wait_for_idle_machine(patience_s: float) -> float:
@@ -95,7 +101,7 @@ def run_section(name: str, setup: Setup, insist_on_idle: bool) -> dict[str, Any]
     return {"figures": figures, "seconds": seconds, "busy_before": busy,
             "busy_during": max(0.0, foreign_seconds() - foreign) / seconds, "quick": setup.quick,
             "date": time.strftime("%Y-%m-%d"), "source": describe_source(),
-            "build": describe_build(setup.plain),
+            "build": describe_build(setup.plain), "cores": describe_cores(),
             "machine": describe_machine(setup.directory), "peers": describe_peers()}
 
 
@@ -103,59 +109,18 @@ def was_idle(result: dict[str, Any]) -> bool:
     return bool(result["busy_before"] <= IDLE_CORES and result["busy_during"] <= FOREIGN_CORES)
 
 
-def conditions(results: Results) -> str:
-    def all_of(key: str) -> str:
-        return "; ".join(dict.fromkeys(result[key] for result in results.values()))
-
-    text = (f"The servers and the load generator shared one machine with {all_of('machine')}. "
-            f"metaStore is {all_of('build')}. The other servers are {all_of('peers')}.")
-    if any(result["quick"] for result in results.values()):
-        text += (" **These figures are from a quick run, with little data and short loads. They "
-                 "show that the benchmark works, not how fast metaStore is.**")
-    if busy := sum(not was_idle(result) for result in results.values()):
-        text += f" **The machine was not idle during {busy} of {len(results)} sections.**"
-    return text
-
-
-def render(results: Results) -> Page:
-    names = [name for name in SECTIONS if name in results]
-    body = Page()
-    for name in names:
-        body.heading(SECTIONS[name].TITLE, 2)
-        SECTIONS[name].render(results[name]["figures"], body)
-    body.heading("This run", 2)
-    body.text(f"""The machine counts as idle if other work used at most {IDLE_CORES} cores before a
-        section and {FOREIGN_CORES} cores during it. The second figure includes the kernel's own
-        threads.""")
-    body.table(["Section", "Date", "Commit", "Scale", "Seconds", "Other work before, cores",
-                "During", "Idle"],
-               [[f"`{name}`", one["date"], one["source"], "quick" if one["quick"] else "full",
-                 round(one["seconds"]), one["busy_before"], one["busy_during"],
-                 "yes" if was_idle(one) else "no"] for name in names for one in [results[name]]])
-    head = Page()
-    head.heading("Benchmark results", 1)
-    head.text("`make bench` generates this page; do not edit it. "
-              "[Performance](../operating/performance.md) explains the method and its limits.")
-    head.text(conditions(results))
-    if body.headlines:
-        head.table(["Measure", "Result"], body.headlines)
-    body.blocks[:0] = head.blocks
-    return body
-
-
-def write(results: Results, directory: Path, publish: bool) -> None:
-    page = render(results)
-    if publish:
-        directory = ROOT / "docs/bench"
-        readme = ROOT / "README.md"
-        readme.write_text(page.into_readme(readme.read_text(), conditions(results)))
-    directory.mkdir(exist_ok=True)
-    for old in directory.glob("*.svg"):
-        old.unlink()
-    for name, svg in page.plots.items():
-        (directory / name).write_text(svg)
-    (directory / "results.md").write_text("\n\n".join(page.blocks) + "\n")
-    print(f"wrote {directory / 'results.md'}")
+def write(name: str, result: dict[str, Any], directory: Path, readme: Path | None) -> None:
+    section = Page()
+    SECTIONS[name].render(result["figures"], section)
+    warning = "quick run" if result["quick"] else "" if was_idle(result) else "not idle"
+    page = ResultsPage(directory, TITLES)
+    page.replace(name, section, [
+        result["date"], result["source"], result["build"], result["cores"],
+        f"{result['seconds']:.0f}", f"{result['busy_before']:.2f}, {result['busy_during']:.2f}",
+        warning])
+    page.write(f"""The latest run measured a {result['build']} build next to {result['peers']}. The
+        servers and the load generator shared {result['machine']}.""", readme)
+    print(f"{name}: {result['seconds']:.0f} s, {warning or 'idle'}, in {page.path}", flush=True)
 
 
 def parse_size(text: str) -> tuple[str, int]:
@@ -169,13 +134,14 @@ def parse_size(text: str) -> tuple[str, int]:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("sections", nargs="*", metavar="SECTION",
-                        help=f"of {', '.join(SECTIONS)}; the default is all")
+                        help=f"the default is {', '.join(USUAL)}; these take long and run only "
+                             f"when named: {', '.join(LONG)}")
     parser.add_argument("--quick", action="store_true", help="little data and short loads")
     parser.add_argument("--large", action="store_true", help="for modules, shards and vectors")
     parser.add_argument("--size", type=parse_size, action="append", default=[], metavar="NAME=N",
                         help=f"instead of {', '.join(f'{n}={size}' for n, size in SIZES.items())}")
     parser.add_argument("--publish", action="store_true", help="write even a quick run to docs/")
-    parser.add_argument("--render", action="store_true", help="only write the page again")
+    parser.add_argument("--render", action="store_true", help="publish the stored figures again")
     parser.add_argument("--busy", action="store_true", help="start even if the machine is busy")
     parser.add_argument("--dir", type=Path, default=ROOT / "build", help="where data is stored")
     options = parser.parse_args()
@@ -200,28 +166,28 @@ def main() -> int:
     store = ROOT / ("build/bench/quick" if options.quick else "build/bench") / "results.json"
     store.parent.mkdir(parents=True, exist_ok=True)
     results: Results = json.loads(store.read_text()) if store.exists() else {}
-    # Figures that do not name their build are from an older benchmark, in another format.
-    results = {name: result for name, result in results.items() if "build" in result}
+    # Figures without "cores" are from an older benchmark, in another format.
+    results = {name: result for name, result in results.items() if "cores" in result}
+    if options.render and (missing := set(options.sections) - set(results)):
+        raise SystemExit(f"{store} has no figures for {', '.join(sorted(missing))}. Run without "
+                         "--render to measure them.")
+    publish = options.publish or not options.quick
+    directory = ROOT / "docs/bench" if publish else store.parent
+    readme = ROOT / "README.md" if publish else None
     failed = []
-    for index, name in enumerate([] if options.render else options.sections or SECTIONS):
+    for index, name in enumerate(options.sections or (list(results) if options.render else USUAL)):
         try:
-            # Later sections only record other work, so that a long run is not given up.
-            results[name] = run_section(name, setup, not (index or options.busy or options.quick))
+            if not options.render:
+                # Later sections only record other work, so that a long run is not given up.
+                insist_on_idle = not (index or options.busy or options.quick)
+                results[name] = run_section(name, setup, insist_on_idle)
+                store.write_text(json.dumps(results, indent=1))
+            write(name, results[name], directory, readme)
         except Exception:
             traceback.print_exc()
             failed.append(name)
-            results.pop(name, None)
-        else:
-            print(f"{name}: {results[name]['seconds']:.0f} s"
-                  f"{'' if was_idle(results[name]) else ', NOT IDLE'}", flush=True)
-        store.write_text(json.dumps(results, indent=1))
-    missing = [name for name in SECTIONS if name not in results]
-    if results:
-        write(results, store.parent, not missing and (options.publish or not options.quick))
-    if missing:
-        print(f"not published, because these sections have no figures: {' '.join(missing)}")
     if failed:
-        print(f"failed: {' '.join(failed)}", file=sys.stderr)
+        print(f"failed, and left as they were on the page: {' '.join(failed)}", file=sys.stderr)
     return 1 if failed else 0
 
 

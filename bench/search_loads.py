@@ -18,7 +18,6 @@ NEAREST = 10
 MEMORY = ("--search-memory", "2gb")
 BATCH = 200  # commands in a pipeline
 STALL_S = 120
-WARM_UP_QUERIES = 10
 
 Command = Sequence[Any]
 Vectors = Any  # a matrix with one vector in each row
@@ -105,13 +104,3 @@ class Truth:
             found += len({b"v:%d" % n for n in best} & set(reply))
             wanted += len(best)
         return found / wanted if wanted else 1.0
-
-    def run(self, driver: Driver, commands: Sequence[Command],
-            allowed: Any = True) -> dict[str, float]:
-        """Warms the server up with the first few queries, and then measures all."""
-        pipeline(driver, commands[:WARM_UP_QUERIES])
-        cpu, began = measure.cpu_seconds(driver.pids), time.monotonic()
-        replies = pipeline(driver, commands)
-        return {"rps": len(commands) / (time.monotonic() - began),
-                "cpu_ms": 1000 * (measure.cpu_seconds(driver.pids) - cpu) / len(commands),
-                "recall": self.recall(replies, allowed)}

@@ -72,6 +72,7 @@ project-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/project/requests_test.py -v
 	$(PYTHON_TEST) tests/project/limits_test.py -v
 	$(PYTHON_TEST) tests/project/tools_test.py -v
+	$(PYTHON_TEST) tests/project/bench_test.py -v
 	$(PYTHON_TEST) tests/project/command_line_test.py -v
 	$(PYTHON_TEST) tests/project/monitoring_test.py -v
 	$(PYTHON_TEST) tests/project/install_test.py -v

@@ -2,17 +2,18 @@
 
 Each module has a TITLE, `run(setup)`, which returns figures that JSON can store, and
 `render(figures, page)`, which must take every measured number from those figures. It may have
-SIZES, which `--size` overrides.
+SIZES, which `--size` overrides. With `LONG = True`, it runs only when it is named.
 """
 
 from typing import Any
 
 from sections import (broad_queries, cpu, data_types, failover, features, fixed_rate, idle_workers,
-                      latency, modules, outliers, partition, restart, shards, sick_members,
-                      slow_disk, slow_sync, standby, text, vector_churn, vectors)
+                      large_data, latency, modules, outliers, partition, queues, restart, shards,
+                      sick_members, slow_disk, slow_sync, standby, text, vector_churn, vectors)
 
 SECTIONS: dict[str, Any] = {
-    "types": data_types, "slow-reads": slow_disk, "slow-sync": slow_sync, "cpu": cpu,
+    "types": data_types, "queues": queues, "slow-reads": slow_disk, "size": large_data,
+    "slow-sync": slow_sync, "cpu": cpu,
     "outliers": outliers, "latency": latency, "fixed-rate": fixed_rate, "idle": idle_workers,
     "failover": failover, "partition": partition, "sick": sick_members, "restart": restart,
     "features": features, "standby": standby, "shards": shards, "modules": modules,

@@ -1,22 +1,20 @@
 """A page of results under conditions that most documents meet, and what an index costs a write."""
 
-import statistics
 import time
+from functools import partial
 from typing import Any
 
 import redis
 
 import measure
-from driver import Driver, servers
-from lab import Setup
+from driver import Driver, Figures, servers
+from lab import Setup, sample
 from page import Page
 from sections.modules import RESULTS, SCHEMA, Row, compare, fill_hashes, load, send, show
 
 TITLE = "Broad queries and indexed writes"
 SIZES = {"documents": 1_000_000, "hashes": 100_000}
-REPEATS = 21
-QUERIES = ("@kind:{electric} @deleted:[0 0]", "@kind:{electric} -@deleted:[1 1]",
-           "@kind:{electric|gas}")
+QUERIES = ("@kind:{electric} -@deleted:[1 1]", "@kind:{electric|gas}")
 COUNTINGS = ("WITHCOUNT", "WITHOUTCOUNT")
 
 
@@ -30,17 +28,17 @@ def fill_cars(node: Driver, count: int) -> None:
     node.settle()
 
 
-def page_ms(node: Driver, query: str, counting: str) -> float:
+def first_page(node: Driver, query: str, counting: str, seconds: float) -> Figures:
+    def page_ms() -> float:
+        began = time.monotonic()
+        reply = client.execute_command(*words)
+        if len(reply) != 1 + 2 * RESULTS:
+            raise measure.Failed(f"{query} has not {RESULTS} results: {reply}")
+        return 1000 * (time.monotonic() - began)
+
     words = ("FT.SEARCH", "cars", query, "SORTBY", "made", "DESC", counting, "DIALECT", "2")
-    samples = []
     with redis.Redis(servers.HOST, node.port, socket_timeout=measure.LOAD_TIMEOUT_S) as client:
-        for _ in range(REPEATS):
-            began = time.monotonic()
-            reply = client.execute_command(*words)
-            samples.append(1000 * (time.monotonic() - began))
-            if len(reply) != 1 + 2 * RESULTS:
-                raise measure.Failed(f"{query} has not {RESULTS} results: {reply}")
-    return statistics.median(samples)
+        return sample(seconds, page_ms)
 
 
 def writes(setup: Setup, count: int) -> list[Row]:
@@ -51,7 +49,7 @@ def writes(setup: Setup, count: int) -> list[Row]:
             fill_hashes(node, "h", count)
             node.settle()
         write = load("HSET h:1:{key} owner {key} kind k{key} price {key}", count // RESULTS)
-        return compare(setup, "fresh", "HSET of three indexed fields", (indexed, write),
+        return compare(setup, "HSET of three indexed fields", (indexed, write),
                        {"No index": (plain, write)})
 
 
@@ -60,8 +58,8 @@ def run(setup: Setup) -> dict[str, Any]:
     with setup.lab() as lab:
         node = lab.cluster("one", 1)
         fill_cars(node, sizes["documents"])
-        pages = [[query, counting, page_ms(node, query, counting)]
-                 for query in QUERIES for counting in COUNTINGS]
+        pages = {query: setup.alternate({counting: counting for counting in COUNTINGS},
+                                        partial(first_page, node, query)) for query in QUERIES}
     return {"pages": pages, "writes": writes(setup, sizes["hashes"]), "sizes": sizes}
 
 
@@ -69,9 +67,9 @@ def render(figures: dict[str, Any], page: Page) -> None:
     sizes = figures["sizes"]
     page.text(f"""One client asks for the newest {RESULTS} of {sizes['documents']:,} hashes, with
         their contents. At least 95% of them meet each condition, and one has two tags.""")
-    page.table(["Query", "Total", "Median, ms"],
-               [["`" + query.replace("|", "\\|") + "`", counting, ms]
-                for query, counting, ms in figures["pages"]])
+    page.table(["Query", *(f"{counting}, p50 in ms" for counting in COUNTINGS)],
+               [["`" + query.replace("|", "\\|") + "`", *(one["p50"] for one in row.values())]
+                for query, row in figures["pages"].items()])
     page.text(f"""Fifty pipelining clients change two TAG fields and one NUMERIC field in an index
         of {sizes['hashes']:,} hashes.""")
     show(figures["writes"], page)

@@ -1,19 +1,20 @@
-"""CPU per command, in total and by thread role, and the throughput that it would allow."""
+"""CPU per command, in total and by thread role."""
 
 import contextlib
 from pathlib import Path
+from statistics import median
 from typing import Any
 
 import measure
 from driver import Driver, Figures
-from lab import ONE, REDIS, SYNC_1_MS, Setup, in_turn
-from page import Page
+from lab import ONE, REDIS, SYNC_1_MS, THREE, Row, Setup, Step, run_loads
+from page import Page, ratios, versus
 from plot import Panel, bars
-from type_loads import Load, bulk_fill
+from type_loads import Load, bulk_fill, paired
 
 TITLE = "CPU per command"
 MEMBERS = 200_000
-REQUESTS = 160_000
+REQUESTS = 160_000  # in each step of ZADD and ZPOPMIN
 # Each group has new servers, so that it does not pay for compacting the data of another.
 GROUPS = {
     ("MSET", "k:{next} {value}"): ("SET k:{key} {value}", "GET k:{key}"),
@@ -21,12 +22,9 @@ GROUPS = {
     ("ZADD jobs", "{key} m:{next}"): ("ZADD jobs {key} m:{next}", "ZPOPMIN jobs"),
     None: ("PFADD visitors {key}", "EVAL return(redis.call('incr',KEYS[1])) 1 n:{group}")}
 UNPIPELINED = ("SET k:{key} {value}", "GET k:{key}", "PUBLISH channel {value}")
-UNPIPELINED_S = 0.7
-UNPIPELINED_ROUNDS = 3
 ROLES = {"io": "I/O", "raft": "Raft", "log": "Log", "apply": "Apply"}  # by thread name
 OTHER = "Other"
-SERIAL = ("Raft", "Log", "Apply")
-CORES = (8, 32)
+NODES = ("leader", "follower")
 
 
 def seconds_by_role(pid: int) -> Figures:
@@ -38,105 +36,81 @@ def seconds_by_role(pid: int) -> Figures:
     return seconds | {OTHER: measure.cpu_seconds([pid]) - sum(seconds.values())}
 
 
-def settled_cost(driver: Driver, load: Load) -> Figures:
-    """Includes the flush of what the load has written."""
+def settled_cost(driver: Driver, step: Step) -> Figures:
+    """Includes the flush of what the step has written."""
     before = measure.cpu_seconds(driver.pids)
-    figures = driver.run(load)
+    figures = step()
     driver.settle()
     seconds = measure.cpu_seconds(driver.pids) - before
     return figures | {"cpu_us": 1e6 * seconds / figures["replies"]}
 
 
-def cost_by_role(cluster: Driver, load: Load) -> dict[str, Figures]:
-    pids = {"leader": cluster.leader.pid, "follower": cluster.follower.pid}
+def cost_by_role(driver: Driver, step: Step) -> Figures:
+    """For a cluster, adds figures such as "leader Apply" to those of `settled_cost`."""
+    if len(driver.nodes) == 1:
+        return settled_cost(driver, step)
+    pids = dict(zip(NODES, (driver.leader.pid, driver.follower.pid)))
     before = {node: seconds_by_role(pid) for node, pid in pids.items()}
-    replies = settled_cost(cluster, load)["replies"]
-    if cluster.leader.pid != pids["leader"]:
-        raise measure.Failed(f"the leader changed during {load.name}")
-    return {node: {role: max(0.0, 1e6 * (seconds - before[node][role]) / replies)
-                   for role, seconds in seconds_by_role(pid).items()} for node, pid in pids.items()}
+    figures = settled_cost(driver, step)
+    if driver.leader.pid != pids["leader"]:
+        raise measure.Failed("the leader changed during a load")
+    return figures | {
+        f"{node} {role}": max(0.0, 1e6 * (seconds - before[node][role]) / figures["replies"])
+        for node, pid in pids.items() for role, seconds in seconds_by_role(pid).items()}
 
 
-def unpipelined(setup: Setup, members: int) -> dict[str, dict[str, Figures]]:
-    loads = [Load(command.split()[0], command, depth=1, keys=members) for command in UNPIPELINED]
+def unpipelined(setup: Setup, members: int) -> dict[str, Row]:
+    rows: dict[str, Row] = {}
     with setup.lab() as lab:
         drivers = setup.contenders(lab, three_nodes=False)
-        in_turn(drivers, 1, lambda one: one.run(bulk_fill("MSET", "k:{next} {value}", members)))
-        return {load.name: in_turn(drivers, setup.rounds(UNPIPELINED_ROUNDS),
-                                   lambda one: one.run_for(load, setup.seconds(UNPIPELINED_S)))
-                for load in loads}
+        for driver in drivers.values():
+            driver.run(bulk_fill("MSET", "k:{next} {value}", members))
+        for command in UNPIPELINED:
+            load = Load(f"unpipelined {command.split()[0]}", command, depth=1, keys=members)
+            rows |= run_loads(setup, drivers, [load])
+    return rows
 
 
 def run(setup: Setup) -> dict[str, Any]:
     members = setup.count(MEMBERS)
-    rows = {}
+    rows: dict[str, Row] = {}
     for fill, commands in GROUPS.items():
         with setup.lab() as lab:
-            singles = {REDIS: lab.peer(REDIS), ONE: lab.cluster("one", 1)}
-            cluster = lab.cluster("three", 3, wrapper=SYNC_1_MS)
-            for driver in (*singles.values(), cluster):
+            singles = setup.contenders(lab, three_nodes=False)
+            drivers = singles | {THREE: lab.cluster("three", 3, wrapper=SYNC_1_MS)}
+            for driver in drivers.values():
                 if fill:
                     driver.run(bulk_fill(*fill, members))
                 driver.settle()
-            for command in commands:
-                load = Load(command.split()[0], command, setup.count(REQUESTS), keys=members)
-                totals = in_turn(singles, 1, lambda driver: settled_cost(driver, load))
-                rows[load.name] = {"total": {name: one["cpu_us"] for name, one in totals.items()},
-                                   "roles": cost_by_role(cluster, load)}
-    return {"rows": rows, "unpipelined": unpipelined(setup, members), "members": members}
-
-
-def ceiling(nodes: dict[str, Figures], cores: int) -> tuple[float, str]:
-    """Commands per second with `cores` on each node, and what limits them."""
-    limits_us = {}
-    for node, roles in nodes.items():
-        limits_us[f"{node}, all cores"] = sum(roles.values()) / cores
-        limits_us[f"{node}, I/O"] = roles["I/O"] / (cores // 2)
-        limits_us |= {f"{node}, {role.lower()}": roles[role] for role in SERIAL}
-    limit = max(limits_us, key=limits_us.__getitem__)
-    return 1e6 / limits_us[limit], limit
+            for loads in paired(Load(name, command, setup.count(REQUESTS), keys=members,
+                                     writes=name != "GET", consumes=name == "ZPOPMIN")
+                                for command in commands for name in command.split()[:1]):
+                sides = drivers if loads[0].writes else singles
+                rows |= run_loads(setup, sides, loads, cost_by_role)
+    return {"rows": rows | unpipelined(setup, members), "members": members}
 
 
 def render(figures: dict[str, Any], page: Page) -> None:
     rows = figures["rows"]
+    writes = {name: row for name, row in rows.items() if THREE in row}
+    roles = (*ROLES.values(), OTHER)
     page.text(f"""The figures are microseconds of user and system time per command, for 50 clients
-        with pipelines of 16 and {figures['members']:,} keys or elements. They include a flush after
-        the load, but not the compactions that would follow in a longer run. Redis has
-        `appendfsync always`.""")
+        and {figures['members']:,} keys or elements. Loads with pipelines, of 16 commands, include a
+        flush after each round. Redis has `appendfsync always`, and PUBLISH has no subscribers.""")
     page.table(["Command", REDIS, ONE, "Ratio"],
-               [[name, *row["total"].values(), row["total"][ONE] / row["total"][REDIS]]
-                for name, row in rows.items()])
-    page.heading("Without a pipeline")
-    page.text("""Each of 50 clients sends one command at a time. The CPU time is that during the
-        load, without a final flush. The channel has no subscribers.""")
-    page.table(["Command", f"{REDIS}, requests/s", ONE, "Ratio", f"{REDIS}, CPU in µs", ONE,
-                "Ratio"],
-               [[name, *(cell for key in ("rps", "cpu_us") for cell in
-                         (row[REDIS][key], row[ONE][key], row[ONE][key] / row[REDIS][key]))]
-                for name, row in figures["unpipelined"].items()])
+               [[name, *versus(row, REDIS, ONE, "cpu_us")] for name, row in rows.items()])
     page.heading("By thread role")
-    page.text("""The pipelined loads go to the leader of three nodes, and the time of each
-        [thread](../internals/architecture.md#threads) is read from `/proc/PID/task`. "Other" is
-        mostly flushes. Short raft, log and apply tasks can run on an I/O thread,
-        and then count as I/O. To keep that share small, these nodes have a simulated sync of 1 ms,
-        at which an I/O thread no longer syncs and applies its own batches. The CPU time of a real
-        sync is therefore missing.""")
+    page.text("""The table gives the time of each [thread](../internals/architecture.md#threads) on
+        the leader of three nodes. "Other" is mostly flushes. One thread applies all writes, so it
+        limits a machine with many cores. The last column divides its time by the whole CPU time of
+        Redis above. These nodes have a simulated sync of 1 ms, at which an I/O thread no longer
+        syncs and applies its own batches. The CPU time of a real sync is therefore missing, and
+        short tasks that still run on an I/O thread count as I/O.""")
+    page.table(["Command", *roles, "Apply / Redis"],
+               [[name, *(row[THREE][f"leader {role}"] for role in roles),
+                 ratios(row[THREE]["leader Apply"], row[REDIS]["cpu_us"])]
+                for name, row in writes.items()])
     page.plot("cpu", "CPU per command by thread role", bars(*(
         Panel(f"{node.title()}: µs per command",
-              {name: row["roles"][node] for name, row in rows.items()}, stacked=True)
-        for node in ("leader", "follower"))))
-    page.table(["Command", "Node", *ROLES.values(), OTHER, "Total"],
-               [[name, node, *roles.values(), sum(roles.values())]
-                for name, row in rows.items() for node, roles in row["roles"].items()])
-    page.heading("Projection to more cores")
-    page.text("""**This table is a projection, not a measurement.** It assumes that each node has N
-        cores of its own and `io-threads` N/2; the default stops at 8. The raft, log and apply roles
-        each use at most one core. With the times above, the slower of leader and follower gives:
-        """)
-    page.code("commands per second = 1,000,000 / max(raft, log, apply, io / (N/2), total / N)")
-    page.text("""This is an upper bound. It ignores lock contention, memory bandwidth, the network,
-        the disk and the serial work that ran on I/O threads, and it assumes that batches stay as
-        large. Reads are counted on the leader only, although followers can serve them too.""")
-    page.table(["Command", "Cores", "Projected commands per second", "Limited by"],
-               [[name, cores, *ceiling(row["roles"], cores)]
-                for name, row in rows.items() for cores in CORES])
+              {name: {role: median(row[THREE][f"{node} {role}"]) for role in roles}
+               for name, row in writes.items()}, stacked=True) for node in NODES)))

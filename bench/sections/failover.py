@@ -73,9 +73,7 @@ def render(figures: dict[str, list[float]], page: Page) -> None:
         leader of three nodes with default options receives a signal. The pause is the longest time
         between two acknowledged writes. A killed process closes its connections. SIGSTOP does not,
         and stands for a machine that loses power or its network.""")
-    page.table(["Event", "Rounds", "Median pause, ms", "Shortest", "Longest"],
-               [[event, len(pauses), statistics.median(pauses), min(pauses), max(pauses)]
-                for event, pauses in figures.items()])
+    page.table(["Event", "Rounds", "Pause, ms"],
+               [[event, len(pauses), pauses] for event, pauses in figures.items()])
     killed, frozen = (number(statistics.median(figures[event])) for event in list(EVENTS)[:2])
-    page.headline("Median pause when the leader fails",
-                  f"{killed} ms after `kill -9`, and {frozen} ms if it stops responding.")
+    page.headline("Pause when the leader is killed; when it hangs", f"{killed} ms; {frozen} ms")

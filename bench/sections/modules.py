@@ -4,19 +4,19 @@ import json
 import random
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from functools import partial
 from typing import Any
 
 import redis
 
 import measure
 from driver import Driver, Figures, servers
-from lab import Setup, mean
-from page import Page
+from lab import Setup, all_found, repeat
+from page import Page, ratios
+from sections.cpu import settled_cost
 from type_loads import Load, bulk_fill
 
 TITLE = "JSON, Bloom filters and indexes"
-RUN_S = 0.4
-ROUNDS = 2
 DEPTH = 16
 FILL_STEP = 200_000  # keys or members, few enough for the time limit of one load
 
@@ -29,7 +29,7 @@ MEMBER_BYTES = 100
 LARGE_DOCUMENT_BYTES = 10_000_000
 FILTER_ITEMS = 100_000_000
 KNOWN_ITEMS = 20_000
-CAPACITIES = (100_000, 10_000_000, 1_000_000_000)
+CAPACITIES = (100_000, 10_000_000)
 ADDED_ITEMS = 24_000
 FEW_DOCUMENTS = 100_000
 RESULTS = 10
@@ -62,20 +62,15 @@ def send(driver: Driver, what: Load, requests: int, numbers_per_request: int = 1
     measure.wait_until_idle(driver.pids)
 
 
-def compare(setup: Setup, age: str, name: str, subject: Side,
-            baselines: Mapping[str, Side]) -> list[Row]:
+def compare(setup: Setup, name: str, subject: Side, baselines: Mapping[str, Side]) -> list[Row]:
     """Runs the loads in turn, and returns a row for each baseline."""
-    sides = [subject, *baselines.values()]
-    runs: list[list[Figures]] = [[] for _ in sides]
-    for _ in range(setup.rounds(ROUNDS)):
-        for (driver, what), figures in zip(sides, runs):
-            figures.append(driver.run_for(what, setup.seconds(RUN_S)))
-            if figures[-1]["nulls"]:
-                raise measure.Failed(f"{what.command[:60]} found no value")
-            measure.wait_until_idle(driver.pids)
-    return [{"load": name, "age": age, "rps": mean(runs[0])["rps"], "baseline": baseline,
-             "baseline_rps": mean(figures)["rps"]}
-            for baseline, figures in zip(baselines, runs[1:])]
+    def one_round(side: Side, seconds: float) -> Figures:
+        driver, what = side
+        return all_found(what, driver.run_for(what, seconds))
+
+    row = setup.alternate({name: subject, **baselines}, one_round)
+    return [{"load": name, "rps": row[name]["rps"], "baseline": baseline,
+             "baseline_rps": row[baseline]["rps"]} for baseline in baselines]
 
 
 def whole_documents(setup: Setup) -> list[Row]:
@@ -85,22 +80,18 @@ def whole_documents(setup: Setup) -> list[Row]:
     rows = []
     with setup.lab() as lab:
         node, kvrocks = lab.cluster("one", 1), lab.kvrocks("--rocksdb.write_options.sync", "yes")
-        for age in ("fresh", "aged"):
-            for driver, what in ((node, put), (node, plain_put), (kvrocks, put)):
-                every_key = what.command.replace("{key}", "{next}", 1)
-                send(driver, replace(what, command=every_key), keys)
-                if age == "aged":
-                    driver.settle()
-            for name, what, plain in (("GET", get, plain_get), ("SET", put, plain_put)):
-                rows += compare(setup, age, f"JSON.{name}", (node, what),
-                                {name: (node, plain), "Kvrocks": (kvrocks, what)})
+        for driver, what in 2 * ((node, put), (node, plain_put), (kvrocks, put)):
+            send(driver, replace(what, command=what.command.replace("{key}", "{next}", 1)), keys)
+            driver.settle()
+        for name, what, plain in (("GET", get, plain_get), ("SET", put, plain_put)):
+            rows += compare(setup, f"JSON.{name}", (node, what),
+                            {name: (node, plain), "Kvrocks": (kvrocks, what)})
     return rows
 
 
 def one_field(setup: Setup) -> list[Row]:
     members = {"small": 1000 // MEMBER_BYTES,
                "large": setup.count(LARGE_DOCUMENT_BYTES) // MEMBER_BYTES}
-    rows = []
     with setup.lab() as lab:
         node = lab.cluster("one", 1)
         client = redis.Redis(servers.HOST, node.port)
@@ -109,14 +100,12 @@ def one_field(setup: Setup) -> list[Row]:
             client.execute_command("JSON.SET", key, "$", json.dumps(document))
         small, large = (load(f"JSON.SET {key} $.m{{key}}.count 1{{key}}", count)
                         for key, count in members.items())
-        for age in ("fresh", "aged"):
-            for key, count in members.items() if age == "aged" else ():
-                resize = f'JSON.SET {key} $.m{{key}}.text "{{value}}'
-                send(node, load(f'{resize}" , {resize}{{value}}{{value}}"', count, 25),
-                     setup.count(AGEING_REQUESTS) // 2)
-            rows += compare(setup, age, "One field of the large document", (node, large),
-                            {"Of a 1 KB document": (node, small)})
-    return rows
+        for key, count in members.items():
+            resize = f'JSON.SET {key} $.m{{key}}.text "{{value}}'
+            send(node, load(f'{resize}" , {resize}{{value}}{{value}}"', count, 25),
+                 setup.count(AGEING_REQUESTS) // 2)
+        return compare(setup, "One field of the large document", (node, large),
+                       {"Of a 1 KB document": (node, small)})
 
 
 def load_full_filter(node: Driver, items: int) -> None:
@@ -148,21 +137,21 @@ def filters(setup: Setup, sizes: Sizes) -> list[Row]:
                  "BF.ADD": (load("BF.ADD filter m:{key}:{next}", members),
                             load("SADD set m:{key}:{next}", members))}
         return [row for name, (ours, plain) in pairs.items()
-                for row in compare(setup, "full", name, (node, ours),
+                for row in compare(setup, name, (node, ours),
                                    {plain.command.split()[0]: (node, plain)})]
 
 
-def add_to_new_filter(setup: Setup, capacity: int) -> list[float]:
-    """Returns the capacity, the throughput, and the CPU per item without and with a flush."""
+def add_to_new_filters(setup: Setup, capacity: int, seconds: float) -> Figures:
+    """Each step has a new filter, because a small one would fill up and grow."""
+    def step() -> Figures:
+        node.ask("DEL filter")
+        node.ask(f"BF.RESERVE filter 0.001 {capacity}")
+        return settled_cost(node, lambda: node.run(add))
+
+    add = Load("BF.ADD", "BF.ADD filter https://example.com/{next}", setup.count(ADDED_ITEMS))
     with setup.lab() as lab:
         node = lab.cluster("one", 1)
-        node.ask(f"BF.RESERVE filter 0.001 {capacity}")
-        before = measure.cpu_seconds(node.pids)
-        figures = node.run(Load("BF.ADD", "BF.ADD filter https://example.com/{next}",
-                                setup.count(ADDED_ITEMS), DEPTH))
-        node.settle()
-        flushed_us = 1e6 * (measure.cpu_seconds(node.pids) - before) / figures["replies"]
-        return [capacity, figures["rps"], figures["cpu_us"], flushed_us]
+        return repeat(seconds, step)
 
 
 def fill_hashes(node: Driver, prefix: str, count: int) -> None:
@@ -186,20 +175,18 @@ def indexes(setup: Setup, sizes: Sizes) -> list[Row]:
             nodes[name].ask(f"FT.CREATE index PREFIX 1 h: {SCHEMA}")
             fill_hashes(nodes[name], "h", count)
         owners = {name: count // RESULTS for name, count in counts.items()}
-        for age in ("fresh", "aged"):
-            for name in nodes:
-                if age == "aged":
-                    send(nodes[name], load("HSET h:0:{key} price {key}", owners[name]),
-                         setup.count(AGEING_REQUESTS))
-                nodes[name].settle()
-            for title, query in queries.items():
-                few, many = ((nodes[name], load(f"FT.SEARCH index {query}", owners[name]))
-                             for name in counts)
-                for node, _ in (few, many):
-                    reply = node.ask(f"FT.SEARCH index {query.replace('{key}', '0' * 12)}")
-                    if not reply.startswith(f"*{1 + 2 * RESULTS}\r"):
-                        raise measure.Failed(f"{query} has not {RESULTS} results: {reply[:80]}")
-                rows += compare(setup, age, f"{title}, large index", many, {"Small index": few})
+        for name, node in nodes.items():
+            send(node, load("HSET h:0:{key} price {key}", owners[name]),
+                 setup.count(AGEING_REQUESTS))
+            node.settle()
+        for title, query in queries.items():
+            few, many = ((nodes[name], load(f"FT.SEARCH index {query}", owners[name]))
+                         for name in counts)
+            for node in nodes.values():
+                reply = node.ask(f"FT.SEARCH index {query.replace('{key}', '0' * 12)}")
+                if not reply.startswith(f"*{1 + 2 * RESULTS}\r"):
+                    raise measure.Failed(f"{query} has not {RESULTS} results: {reply[:80]}")
+            rows += compare(setup, f"{title}, large index", many, {"Small index": few})
     return rows
 
 
@@ -207,7 +194,8 @@ def run(setup: Setup) -> dict[str, Any]:
     sizes = LARGE if setup.large else USUAL
     return {"documents": whole_documents(setup) + one_field(setup),
             "filters": filters(setup, sizes), "indexes": indexes(setup, sizes),
-            "capacities": [add_to_new_filter(setup, capacity) for capacity in CAPACITIES],
+            "capacities": setup.alternate({f"{items:,}": items for items in CAPACITIES},
+                                          partial(add_to_new_filters, setup)),
             "sizes": {name: setup.count(size) for name, size in {
                 "keys": SMALL_DOCUMENTS, "large_bytes": LARGE_DOCUMENT_BYTES,
                 "items": FILTER_ITEMS, "known": KNOWN_ITEMS, "members": sizes.set_members,
@@ -216,9 +204,9 @@ def run(setup: Setup) -> dict[str, Any]:
 
 
 def show(rows: list[Row], page: Page) -> None:
-    page.table(["Load", "Data", "Requests/s", "Baseline", "Its requests/s", "Ratio"],
-               [[row["load"], row["age"], row["rps"], row["baseline"], row["baseline_rps"],
-                 row["rps"] / row["baseline_rps"]] for row in rows])
+    page.table(["Load", "Requests/s", "Baseline", "Its requests/s", "Ratio"],
+               [[row["load"], row["rps"], row["baseline"], row["baseline_rps"],
+                 ratios(row["rps"], row["baseline_rps"])] for row in rows])
 
 
 def render(figures: dict[str, Any], page: Page) -> None:
@@ -230,7 +218,7 @@ def render(figures: dict[str, Any], page: Page) -> None:
     page.heading("JSON")
     page.text(f"""JSON.SET and JSON.GET write and read {sizes['keys']:,} whole
         [documents](../using/json.md) of {DOCUMENT_BYTES:,} bytes, and SET and GET the same text.
-        Kvrocks syncs every write as we do. Aged documents have been overwritten and flushed to
+        Kvrocks syncs every write as we do. The documents have been overwritten and flushed to
         files. The large document is an object of {sizes['large_bytes'] / 1e6:g} MB, in which
         JSON.SET changes a number in a random member. It is aged by {sizes['ageing'] // 2:,} writes
         that change the size of a member.""")
@@ -243,8 +231,8 @@ def render(figures: dict[str, Any], page: Page) -> None:
     show(figures["filters"], page)
     page.text(f"""In the next table, BF.ADD adds {sizes['added']:,} items to an empty filter with an
         error rate of 0.1%. RedisBloom is not part of the Redis package that is measured.""")
-    page.table(["Capacity", "Requests/s", "CPU per item, µs", "With a final flush"],
-               figures["capacities"])
+    page.table(["Capacity", "Requests/s", "CPU per item with a final flush, µs"],
+               [[items, one["rps"], one["cpu_us"]] for items, one in figures["capacities"].items()])
     page.heading("Indexes")
     page.text(f"""The large [index](../using/search.md) covers {sizes['many']:,} hashes and the
         small one {sizes['few']:,}, each with two TAG fields and one NUMERIC field. Every query

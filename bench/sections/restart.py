@@ -1,17 +1,15 @@
 """Resident memory under a load of writes, and the replay of the log after kill -9."""
 
-import statistics
 import time
 from typing import Any
 
 import measure
 from driver import servers, waiting
-from lab import ONE, Setup
+from lab import ONE, ROUNDS, Setup
 from page import Page
 from type_loads import Load
 
 TITLE = "Restart and memory"
-ROUNDS = 3
 REQUESTS = 300_000
 VALUE_BYTES = 100
 WRITES = "SET k:{next} {value} , HSET hash f:{key} {value} , ZADD zset {key} m:{key}"
@@ -48,8 +46,7 @@ def render(figures: dict[str, Any], page: Page) -> None:
         with {VALUE_BYTES}-byte values, and the data of all rounds accumulates. A restart is timed
         until the first write is acknowledged, so it includes the replay of the log. Memory is the
         peak resident size.""")
-    page.table(["Server", "Rounds", "Median restart, s", "Longest", "Memory when empty, MiB",
-                "Under load", "In the last replay"],
-               [[name, len(one["replays"]), statistics.median(one["replays"]), max(one["replays"]),
-                 one["empty"], one["loaded"], one["restarted"]]
+    page.table(["Server", "Restart, s", "Memory when empty, MiB", "Under load",
+                "In the last replay"],
+               [[name, one["replays"], one["empty"], one["loaded"], one["restarted"]]
                 for name, one in figures["rows"].items()])

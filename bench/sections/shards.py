@@ -14,8 +14,8 @@ import redis
 
 import measure
 from driver import Driver, Figures, servers  # first: it puts tests/features on the path
-from lab import SYNC_1_MS, Lab, Setup, in_turn, mean
-from page import Page
+from lab import ROUND_S, ROUNDS, SYNC_1_MS, Lab, Row, Setup
+from page import Page, ratios, versus
 from shard_support import SLOTS, Sharded, plain, slot_of
 from type_loads import Load
 
@@ -27,11 +27,12 @@ GET = replace(SET, name="GET", command="GET {tag}{key}")
 MIX = replace(SET, command=f"{SET.command} , {GET.command}")
 VALUE_BYTES = 1000
 FILL_STEP_MB = 500  # little enough for the time limit of one load
-PAUSE_MB, PAUSE_S = 50, 20.0
-REBALANCE_MB, REBALANCE_STEP_S = 50, 2.0
+PAUSE_MB, PAUSE_S = 50, 10.0
+REBALANCE_MB = 50
 MOVED_MB, LARGE_MOVED_MB = (300,), (1000, 10_000)
-CPU_SHARDS, CPU_S, CPU_ROUNDS = 8, 0.7, 2
-SCALING_SHARDS, SCALING_S = 4, 4.0
+CPU_SHARDS = 8
+SCALING_SHARDS = 4
+SCALING_S = 3.0  # Each round starts with a redirect for most tags, which a short one would show.
 DISK_MB_PER_S = 10
 PATIENCE_S = 120
 SLOWEST_MOVE_MB_PER_S = 5
@@ -74,7 +75,7 @@ def write_until(done: threading.Event, cluster: Sharded, worst_ms: list[float]) 
         began = time.monotonic()
 
 
-def pause(setup: Setup, lab: Lab) -> Figures:
+def pause(setup: Setup, lab: Lab) -> list[float]:
     cluster = Sharded(lab, shards=2, nodes=3)
     spread_evenly(cluster)
     fill(cluster, setup.count(PAUSE_MB))
@@ -94,20 +95,19 @@ def pause(setup: Setup, lab: Lab) -> Figures:
         finally:
             done.set()
         writer.result()
-    moves = worst_ms[2:]  # The first move includes the start of the clients.
-    return {"moves": len(moves), "median_ms": statistics.median(moves), "max_ms": max(moves)}
+    return worst_ms[2:]  # The first move includes the start of the clients.
 
 
-def rebalance(setup: Setup, lab: Lab) -> Figures:
+def rebalance(setup: Setup, lab: Lab) -> dict[str, Any]:
     cluster = Sharded(lab, shards=2, nodes=3)
     driver, megabytes = Driver([cluster.live()]), setup.count(REBALANCE_MB)
 
-    def step() -> Figures:
-        return driver.run_for(MIX, setup.seconds(REBALANCE_STEP_S))
+    def step() -> float:
+        return driver.run_for(MIX, setup.seconds(ROUND_S))["rps"]
 
     fill(cluster, megabytes)
     step()  # warms up
-    before = step()
+    before = [step() for _ in range(setup.rounds(ROUNDS))]
     cluster.order(SLOTS // 2, SLOTS - 1, 1)
     began, during = time.monotonic(), [step()]
     while not cluster.is_settled() or plain(cluster.live()).info()["backlog_slot_drop"]:
@@ -115,8 +115,8 @@ def rebalance(setup: Setup, lab: Lab) -> Figures:
             raise measure.Failed(f"the rebalance did not finish within {PATIENCE_S} s")
         during.append(step())
     seconds = time.monotonic() - began
-    return {"megabytes": megabytes, "seconds": seconds, "before": before["rps"],
-            "during": mean(during)["rps"], "after": step()["rps"]}
+    return {"megabytes": megabytes, "seconds": seconds, "before": before, "during": during,
+            "after": [step() for _ in before]}
 
 
 def timed(work: Callable[[], object]) -> float:
@@ -137,8 +137,8 @@ def import_seconds(lab: Lab, cluster: Sharded) -> float:
     return seconds
 
 
-def speed(setup: Setup, megabytes: int) -> list[float]:
-    """Returns the size, and the MB/s of a move and of an import."""
+def move_and_import(setup: Setup, megabytes: int) -> list[float]:
+    """Returns the MB/s of a move and of an import."""
     with setup.lab() as lab:
         cluster = Sharded(lab, shards=1)
         fill(cluster, megabytes)
@@ -149,7 +149,12 @@ def speed(setup: Setup, megabytes: int) -> list[float]:
         moving = timed(lambda: settle(cluster, PATIENCE_S + megabytes / SLOWEST_MOVE_MB_PER_S))
         if plain(cluster.live(1)).dbsize() != keys:
             raise measure.Failed("the number of keys has changed in a move")
-        return [megabytes, megabytes / moving, megabytes / importing]
+        return [megabytes / moving, megabytes / importing]
+
+
+def speed(setup: Setup, megabytes: int) -> list[Any]:
+    rounds = [move_and_import(setup, megabytes) for _ in range(setup.rounds(ROUNDS))]
+    return [megabytes, *map(list, zip(*rounds))]
 
 
 def cpu_per_command(driver: Driver, load: Load, seconds: float, tags: int) -> Figures:
@@ -167,22 +172,25 @@ def cpu(setup: Setup, lab: Lab) -> list[list[Any]]:
     keys, rows = setup.count(TAGS * KEYS_PER_TAG), []
     for tags in (1, TAGS):
         put, get = (replace(load, keys=keys // tags, requests=4 * keys) for load in (SET, GET))
-        in_turn(drivers, 1, lambda driver: Driver(driver.nodes[:1]).run(put, "--tags", tags))
-        for load in (put, get):
-            costs = in_turn(drivers, setup.rounds(CPU_ROUNDS),
-                            lambda one: cpu_per_command(one, load, setup.seconds(CPU_S), tags))
-            rows.append([load.name, 1 if tags == 1 else CPU_SHARDS,
-                         *(cost["cpu_us"] for cost in costs.values())])
+        for driver in drivers.values():
+            Driver(driver.nodes[:1]).run(put, "--tags", tags)
+        for load in (put,) if tags == 1 else (put, get):
+            row = setup.alternate(
+                drivers, lambda driver, seconds: cpu_per_command(driver, load, seconds, tags))
+            rows.append([load.name, 1 if tags == 1 else CPU_SHARDS, row])
     return rows
 
 
-def on_slow_disks(setup: Setup, shards: int) -> float:
-    with setup.lab() as lab:
-        with lab.launching((*SYNC_1_MS, f"OWN_DISK_BYTES_PER_S={DISK_MB_PER_S}e6")):
-            cluster = Sharded(lab, shards=shards)
-        spread_evenly(cluster)
-        load = replace(SET, size=VALUE_BYTES, clients=50 * shards, depth=4)
-        return Driver([cluster.live()]).run_for(load, setup.seconds(SCALING_S))["rps"]
+def on_slow_disks(setup: Setup) -> Row:
+    def one_round(shards: int, seconds: float) -> Figures:
+        with setup.lab() as lab:
+            with lab.launching((*SYNC_1_MS, f"OWN_DISK_BYTES_PER_S={DISK_MB_PER_S}e6")):
+                cluster = Sharded(lab, shards=shards)
+            spread_evenly(cluster)
+            load = replace(SET, size=VALUE_BYTES, clients=50 * shards, depth=4)
+            return Driver([cluster.live()]).run_for(load, seconds)
+
+    return setup.alternate({"one": 1, "many": SCALING_SHARDS}, one_round, SCALING_S)
 
 
 def run(setup: Setup) -> dict[str, Any]:
@@ -192,36 +200,38 @@ def run(setup: Setup) -> dict[str, Any]:
             figures[part.__name__] = part(setup, lab)
     sizes = LARGE_MOVED_MB if setup.large else MOVED_MB
     return figures | {"speed": [speed(setup, setup.count(megabytes)) for megabytes in sizes],
-                      "scaling": [on_slow_disks(setup, count) for count in (1, SCALING_SHARDS)]}
+                      "scaling": on_slow_disks(setup)}
 
 
 def render(figures: dict[str, Any], page: Page) -> None:
-    paused, moved, (one, many) = figures["pause"], figures["rebalance"], figures["scaling"]
+    pauses, moved = figures["pause"], figures["rebalance"]
+    usual = statistics.median(moved["before"] + moved["after"])
     page.heading("Slot moves")
     page.text("""One client writes to a slot that [moves](../operating/sharding.md) back and forth
         between two shards of three nodes, while 50 others send SET as fast as they can. The pause
         of a move is the time of that client's slowest write.""")
-    page.table(["Moves", "Median pause, ms", "Longest"],
-               [[paused["moves"], paused["median_ms"], paused["max_ms"]]])
+    page.table(["Moves", "Pause, ms"], [[len(pauses), pauses]])
     page.text(f"""Fifty clients pipeline SET and GET while half of {moved['megabytes']} MB moves
         between two such shards and is deleted at its source. The move yields to the clients. The
-        ratio is relative to the mean of before and after.""")
+        rounds are the seconds of one move, and the ratio is relative to the median of
+        before and after.""")
     page.table(["Requests/s before", "During", "After", "Ratio", "Duration, s"],
                [[moved["before"], moved["during"], moved["after"],
-                 2 * moved["during"] / (moved["before"] + moved["after"]), moved["seconds"]]])
+                 [rps / usual for rps in moved["during"]], moved["seconds"]]])
     page.text(f"""All data, in values of {VALUE_BYTES:,} bytes, moves between two idle shards of one
         node. `metaStore import` loads the same data into an unsharded node. Larger moves are
         slower, and `make bench ARGS="shards --large"` measures up to
         {LARGE_MOVED_MB[-1]:,} MB.""")
     page.table(["Data, MB", "Move, MB/s", "Import, MB/s", "Ratio"],
-               [[*row, row[1] / row[2]] for row in figures["speed"]])
+               [[*row, ratios(row[1], row[2])] for row in figures["speed"]])
     page.heading("Scaling with shards")
     page.text(f"""Fifty clients with pipelines of {SET.depth} send the same load to an unsharded
         node and to {CPU_SHARDS} shards of one node. The figures are microseconds of CPU per
         command, on the shards that hold the keys.""")
     page.table(["Command", "Shards with keys", "Unsharded", "Sharded", "Ratio"],
-               [[*row, row[3] / row[2]] for row in figures["cpu"]])
+               [[name, shards, *versus(row, "one", "all", "cpu_us")]
+                for name, shards, row in figures["cpu"]])
     page.text(f"""Each shard of one node has a simulated disk of {DISK_MB_PER_S} MB/s with syncs of
         1 ms, and 50 clients that write values of {VALUE_BYTES:,} bytes.""")
     page.table(["Requests/s, one shard", f"{SCALING_SHARDS} shards", "Ratio"],
-               [[one, many, many / one]])
+               [versus(figures["scaling"], "one", "many")])

@@ -2,165 +2,173 @@
 
 import contextlib
 import itertools
+import os
+import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from statistics import median
 from typing import Any
 
-import measure
 from driver import Driver, Figures  # first: it puts tests/compat on the path
-from lab import KVROCKS, ONE, Client, Setup, in_turn, percentiles
-from page import Page, number
+from lab import KVROCKS, ONE, Client, Lab, Row, Setup, all_found, sample
+from page import Page, ratios, spread, versus
 from plot import Panel, bars
 from slow_reads import SlowDisk
 from type_loads import Load, bulk_fill
 
 TITLE = "Slow reads"
-KEYS = 2_000_000
-VALUE_BYTES = 100
+SYNCING = "Kvrocks with sync"
+KEYS = 1_000_000
+VALUE_BYTES = 200
 CACHE_MB = 48
 DELAY_US = 500
-RUN_S = 0.75
-ROUNDS = 2
-PIPELINED = ("GET", "HGET", "ZSCORE")
-DEPTH = 8
+WARM_UP_S = 0.5
+DEPTH = 16
 # Kvrocks binds a connection to one worker, so a single probe would measure only that worker.
 PROBES = 8
 PROBE_INTERVAL_S = 0.004
-PADDING = "x" * (VALUE_BYTES - 12)
-# The data is written with large caches and buffers, which is several times faster.
-FILL_OPTIONS = {KVROCKS: ["--rocksdb.write_options.disable_wal", "yes"],
-                ONE: ["--write-buffer", "256mb", "--log-flush", "1gb"]}
-FILLS = {"MSET": "k:{next} {value}", "HSET hash": "f:{next} {value}",
-         "ZADD zset": "{next} {last}" + PADDING}
-FIELDS = [f"f:{number}" for number in range(100)]  # of each of the many hashes
-# The command, and the number of elements that share a value of {key}. Reads come first, so that
-# they find the data as it was flushed.
-LOADS = {"GET": ("GET k:{key}", 1), "HGET": ("HGET hash f:{key}", 1),
-         "ZSCORE": ("ZSCORE zset {key}" + PADDING, 1), "APPEND": ("APPEND k:{key} x", 1),
-         "HSET, one hash": ("HSET hash f:{key} {value}", 1),
-         "HSET, many hashes": (" , ".join(f"HSET h:{{key}} {field} {{value}}" for field in FIELDS),
-                               len(FIELDS))}
+# Keys written in order would give files that do not overlap and pages that have never split. Each
+# pass of the fill therefore covers the whole range, with its own number in place of the #.
+PASSES = 4
+MEMBER_BYTES = 100
+PADDING = "x" * (MEMBER_BYTES - 13)
+FIELDS = 100  # of each of the many hashes
+FILLS = {"MSET": "k:{next}# {value}", "HSET hash": "f:{next}# {value}",
+         "ZADD zset": "#{next} {last}#" + PADDING}
+# Each command, and how many numbers its # stands for.
+READS = {"GET": ("GET k:{key}#", PASSES), "HGET, one hash": ("HGET hash f:{key}#", PASSES),
+         "HGET, many hashes": ("HGET h:{key} f:#", FIELDS),
+         "ZSCORE": ("ZSCORE zset {key}#" + PADDING, PASSES)}
+WRITES = {"APPEND": ("APPEND k:{key}# x", PASSES),
+          "HSET, one hash": ("HSET hash f:{key}# {value}", PASSES),
+          "HSET, many hashes": ("HSET h:{key} f:# {value}", FIELDS)}
+CACHED = ("GET", "HGET, one hash", "ZSCORE", "APPEND")  # These also run without the delay.
 
 
 def fill(driver: Driver, keys: int) -> None:
     for command, element in FILLS.items():
-        driver.run(bulk_fill(command, element, keys, VALUE_BYTES))
-    pairs = " ".join(f"{field} {{value}}" for field in FIELDS)
-    driver.run(Load("fill", "HSET h:{next} " + pairs, keys // len(FIELDS), 4, keys, VALUE_BYTES, 4))
+        for number in range(PASSES):
+            driver.run(bulk_fill(command, element.replace("#", str(number)), keys // PASSES,
+                                 VALUE_BYTES))
+    pairs = " ".join(f"f:{number} {{value}}" for number in range(FIELDS))
+    driver.run(Load("fill", "HSET h:{next} " + pairs, keys // FIELDS, 4, keys, VALUE_BYTES, 4))
     driver.ask("SET hot 1")
     driver.settle()
 
 
-def beside_hot_key(driver: Driver, disk: Any, load: Load, seconds: float) -> Figures:
+def start(lab: Lab, disk: Any, keys: int, cache_mb: int) -> dict[str, Driver]:
+    """Fills the servers with their default caches, which is faster, and restarts them."""
+    no_log = ["--rocksdb.write_options.disable_wal", "yes"]
+    kvrocks, node = lab.kvrocks(*no_log), lab.cluster("one", 1)
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(lambda driver: fill(driver, keys), (kvrocks, node)))
+    cache = ["--rocksdb.block_cache_size", str(cache_mb)]
+    caches = [word for name in ("record", "page", "block")
+              for word in (f"--{name}-cache", f"{cache_mb // 3}mb")]
+    lab.reconfigure(node, (), caches, disk.prefix)
+    lab.stop(kvrocks.nodes)
+    copy = shutil.copytree(lab.directory / "kvrocks", lab.directory / "syncing")
+    os.sync()  # Writing the copy back later would slow down a round.
+    syncing = ["--dir", str(copy), "--rocksdb.write_options.sync", "yes"]
+    with lab.launching(disk.prefix):
+        drivers = {KVROCKS: lab.kvrocks(*cache), ONE: node, SYNCING: lab.kvrocks(*cache, *syncing)}
+    for driver in drivers.values():
+        driver.settle()
+    return drivers
+
+
+def random_load(name: str, keys: int) -> Load:
+    command, numbers = (READS | WRITES)[name]
+    mix = " , ".join(command.replace("#", str(number)) for number in range(numbers))
+    return Load(name, mix, depth=1, keys=keys // numbers, size=VALUE_BYTES, writes=name in WRITES)
+
+
+def compare(setup: Setup, drivers: dict[str, Driver], disk: Any, load: Load, delay_us: int) -> Row:
+    def one_round(driver: Driver, seconds: float) -> Figures:
+        disk.reset_counters()
+        figures = all_found(load, driver.run_for(load, seconds))
+        return figures | {"file_reads": disk.reads / figures["replies"]}
+
+    # Writes without the delay would move much of the data into the memtables.
+    disk.delay_us = delay_us if load.writes else 0
+    for driver in drivers.values():
+        driver.run_for(load, setup.seconds(WARM_UP_S))
+    disk.delay_us = delay_us
+    return setup.alternate(drivers, one_round)
+
+
+def hot_key(driver: Driver, load: Load, seconds: float) -> Figures:
+    def probe_ms() -> float:
+        time.sleep(PROBE_INTERVAL_S)
+        return next(probes).time_ms("GET", "hot")
+
     with contextlib.ExitStack() as stack:
         probes = itertools.cycle([stack.enter_context(Client(driver.port)) for _ in range(PROBES)])
-        next(probes).time_ms("GET", "hot")
-        disk.reset_counters()
+        probe_ms()
         finish = stack.enter_context(driver.meanwhile(load, seconds))
-        end = time.monotonic() + seconds
-        samples = []
-        while time.monotonic() < end:
-            time.sleep(PROBE_INTERVAL_S)
-            samples.append(next(probes).time_ms("GET", "hot"))
-        figures = finish()
-    if figures["nulls"]:
-        raise measure.Failed(f"{load.name} did not find {figures['nulls']} elements")
-    hot = percentiles(samples)
-    return figures | {"hot_p50": hot["p50"], "hot_p99": hot["p99"],
-                      "file_reads": disk.reads / figures["replies"]}
-
-
-def pipelined(driver: Driver, load: Load, seconds: float) -> Figures:
-    figures = driver.run_for(replace(load, depth=DEPTH), seconds)
-    if figures["nulls"]:
-        raise measure.Failed(f"{load.name} did not find {figures['nulls']} elements")
+        figures = sample(seconds, probe_ms)
+        finish()
     return figures
 
 
 def run(setup: Setup) -> dict[str, Any]:
     keys, cache_mb = setup.count(KEYS), max(3, setup.count(CACHE_MB))
-    rows: dict[str, dict[str, Any]] = {"slow": {}, "cached": {}}
-    pipelines: dict[str, dict[str, Any]] = {kind: {} for kind in rows}
+    slow, cached = {}, {}
     with setup.lab() as lab:
         disk = SlowDisk.create(lab.directory / "disk")
-        drivers = {KVROCKS: lab.kvrocks(*FILL_OPTIONS[KVROCKS]),
-                   ONE: lab.cluster("one", 1, *FILL_OPTIONS[ONE])}
-        with ThreadPoolExecutor(len(drivers)) as pool:
-            list(pool.map(lambda driver: fill(driver, keys), drivers.values()))
-        options = {KVROCKS: ["--rocksdb.block_cache_size", str(cache_mb),
-                             "--rocksdb.write_options.sync", "yes"],
-                   ONE: [word for name in ("record", "page", "block")
-                         for word in (f"--{name}-cache", f"{cache_mb // 3}mb")]}
-        for name, driver in drivers.items():
-            lab.reconfigure(driver, FILL_OPTIONS[name], options[name], disk.prefix)
-            driver.settle()
-        for name, (command, sharing) in LOADS.items():
-            load = Load(name, command, depth=1, keys=keys // sharing, size=VALUE_BYTES)
-            in_turn(drivers, 1, lambda driver: driver.run_for(load, setup.seconds(0.4)))
-            for kind, delay_us in (("slow", DELAY_US), ("cached", 0)):
-                disk.delay_us = delay_us
-                rows[kind][name] = in_turn(
-                    drivers, setup.rounds(ROUNDS),
-                    lambda driver: beside_hot_key(driver, disk, load, setup.seconds(RUN_S)))
-                if name in PIPELINED:
-                    pipelines[kind][name] = in_turn(
-                        drivers, setup.rounds(ROUNDS),
-                        lambda driver: pipelined(driver, load, setup.seconds(RUN_S)))
+        drivers = start(lab, disk, keys, cache_mb)
+        readers = {name: drivers[name] for name in (KVROCKS, ONE)}
+        # Reads come first, so that they find the data as it was flushed.
+        for name in READS:
+            load = random_load(name, keys)
+            if name in CACHED:
+                cached[f"pipelined {name}"] = compare(setup, readers, disk,
+                                                      replace(load, depth=DEPTH), 0)
+            slow[name] = compare(setup, readers, disk, load, DELAY_US)
+        hot = setup.alternate(
+            readers, lambda driver, seconds: hot_key(driver, random_load("GET", keys), seconds))
+        for name in WRITES:
+            slow[name] = compare(setup, drivers, disk, random_load(name, keys), DELAY_US)
+            if name in CACHED:
+                cached[name] = compare(setup, drivers, disk, random_load(name, keys), 0)
         workers = int(drivers[KVROCKS].ask("CONFIG GET workers").split()[-1])
-    return rows | {"pipelines": pipelines, "keys": keys, "cache_mb": cache_mb, "workers": workers}
+    return {"slow": slow, "cached": cached, "hot": hot, "keys": keys, "cache_mb": cache_mb,
+            "workers": workers}
 
 
-def ratio(row: dict[str, Figures]) -> float:
-    return row[ONE]["rps"] / row[KVROCKS]["rps"]
+def worst(rows: dict[str, Row]) -> str:
+    return f"{min(median(versus(row, KVROCKS, ONE)[-1]) for row in rows.values()):.2f}"
 
 
-def span(rows: dict[str, Any]) -> str:
-    ranked = sorted(rows, key=lambda name: ratio(rows[name]))
-    return " to ".join(f"{ratio(rows[name]):.2f} ({name})" for name in (ranked[0], ranked[-1]))
+def cells(name: str, row: Row) -> list[Any]:
+    syncing = row.get(SYNCING, {}).get("rps")
+    return [name, *versus(row, KVROCKS, ONE), syncing, syncing and ratios(row[ONE]["rps"], syncing)]
 
 
 def render(figures: dict[str, Any], page: Page) -> None:
-    slow, cached = figures["slow"], figures["cached"]
+    slow, cached, hot = figures["slow"], figures["cached"], figures["hot"]
     page.text(f"""One node and Kvrocks each hold {figures['keys']:,} strings, and as many elements
-        in one hash, in one sorted set, and in hashes of {len(FIELDS)} fields. All have
-        {VALUE_BYTES} bytes. Each server has {figures['cache_mb']} MB of caches; ours are divided
-        equally among records, pages and blocks. Kvrocks has its default of {figures['workers']}
-        workers, which limits the reads that it has in flight. It syncs every write as we do, and
-        runs the writes to one key one at a time. Fifty clients without a pipeline choose elements
-        at random, while another client reads one hot key every few milliseconds.""")
-    page.plot("slow-reads", "Throughput beyond the caches, next to Kvrocks", bars(*(
-        Panel(f"{title}: thousand requests/s",
-              {name: {server: one["rps"] / 1000 for server, one in row.items()}
-               for name, row in rows.items()})
-        for title, rows in ((f"{DELAY_US / 1000} ms per read", slow), ("No delay", cached))),
-        same_scale=False))
-    header = ["Load", "Kvrocks, requests/s", "One node", "Ratio",
-              "Hot GET on Kvrocks, p50 / p99 in ms", "On one node"]
-
-    def cells(name: str, row: dict[str, Figures]) -> list[Any]:
-        return [name, row[KVROCKS]["rps"], row[ONE]["rps"], ratio(row),
-                *(f"{number(one['hot_p50'])} / {number(one['hot_p99'])}" for one in row.values())]
-
+        in one hash, in hashes of {FIELDS} fields, and in one sorted set. Values have {VALUE_BYTES}
+        bytes and members {MEMBER_BYTES}. Each server has {figures['cache_mb']} MB of caches; ours
+        are divided equally among records, pages and blocks. Otherwise Kvrocks has its defaults. Its
+        {figures['workers']} workers limit the reads that it has in flight, and it does not sync, so
+        writes also go to a second Kvrocks that syncs each one as we do. Fifty clients choose
+        elements at random.""")
     page.text(f"""In the first table, every read of a data file takes {DELAY_US / 1000} ms, as on a
-        cloud volume, and the kernel caches nothing. The ratios range from {span(slow)}.""")
-    page.table([*header, "File reads per request, Kvrocks", "One node"],
-               [[*cells(name, row), *(one["file_reads"] for one in row.values())]
+        cloud volume, and the kernel caches nothing. The clients have no pipeline.""")
+    header = ["Requests per second", KVROCKS, ONE, "Ratio", SYNCING, "Ratio"]
+    page.table([*header, "File reads per request, Kvrocks", ONE],
+               [[*cells(name, row), *(median(row[side]["file_reads"]) for side in (KVROCKS, ONE))]
                 for name, row in slow.items()])
-    page.text(f"""In the second, there is no delay and the kernel caches the files. The ratios range
-        from {span(cached)}.""")
+    page.plot("slow-reads", "Throughput beyond the caches, next to Kvrocks", bars(
+        Panel(f"{DELAY_US / 1000} ms per read: thousand requests/s",
+              {name: {side: median(row[side]["rps"]) / 1000 for side in (KVROCKS, ONE)}
+               for name, row in slow.items()})))
+    page.text(f"""During the GET load, a client that reads one cached key has a p99 of
+        {spread(hot[ONE]['p99'])} ms on one node and {spread(hot[KVROCKS]['p99'])} ms on Kvrocks.
+        In the second table, there is no delay and the kernel caches the files. Pipelines have
+        {DEPTH} commands.""")
     page.table(header, [cells(name, row) for name, row in cached.items()])
-    pipelines = figures["pipelines"]
-    page.heading("Pipelined reads")
-    page.text(f"""The same 50 clients send pipelines of {DEPTH}, and no client reads the hot key.
-        The ratios range from {span(pipelines['slow'])} with the delay, and from
-        {span(pipelines['cached'])} without it.""")
-    page.table(["Load", "Delay per file read, ms", "Kvrocks, requests/s", ONE, "Ratio"],
-               [[name, delay_us / 1000, row[KVROCKS]["rps"], row[ONE]["rps"], ratio(row)]
-                for kind, delay_us in (("slow", DELAY_US), ("cached", 0))
-                for name, row in pipelines[kind].items()])
-    slow, cached = (figures[kind] | {f"pipelined {name}": row for name, row in rows.items()}
-                    for kind, rows in pipelines.items())
-    page.headline("Data beyond the caches, against Kvrocks",
-                  f"{span(slow)} times its throughput at {DELAY_US / 1000} ms per file read, and "
-                  f"{span(cached)} with the files in the kernel's cache.")
+    page.headline("Beyond the caches, one node / Kvrocks without sync; worst load",
+                  f"{worst(slow)} at {DELAY_US / 1000} ms per read; {worst(cached)} without delay")

@@ -1,23 +1,24 @@
 """What text costs in apply and in a query, each relative to a tag."""
 
+import itertools
+import time
 from collections.abc import Iterator
 from typing import Any
 
 import numpy
 
 import measure
-from driver import Driver
-from lab import Setup
-from page import Page
+from driver import Driver, Figures
+from lab import Rounds, Setup, repeat
+from page import Page, versus
 from search_loads import MEMORY, Embeddings, apply_us, pipeline, vector_field, wait_for_index
 from sections.modules import RESULTS, Row, compare, load, show
 
 TITLE = "Text search"
-SIZES = {"texts": 100_000, "writes": 10_000}
+SIZES = {"texts": 100_000, "writes": 1000}
 VOCABULARY = 50_000
 WORDS = 128  # of 8 bytes each, with the space
 DIMENSIONS = 768
-ROUNDS = 10
 
 
 def texts(count: int) -> Iterator[bytes]:
@@ -29,21 +30,22 @@ def texts(count: int) -> Iterator[bytes]:
         yield words[(VOCABULARY ** random.random(WORDS)).astype(int) - 1].tobytes()
 
 
-def apply_times(node: Driver, writes: int) -> dict[str, float]:
+def apply_times(setup: Setup, node: Driver, writes: int) -> dict[str, Rounds]:
     """Microseconds for the same new hash under two schemas."""
     schemas = {"content": f"body TEXT {vector_field('FLAT', DIMENSIONS)}", "tag": "owner TAG"}
     for name, schema in schemas.items():
         node.ask(f"FT.CREATE {name} PREFIX 1 {name}: SCHEMA {schema}")
-    hashes = list(enumerate(zip(texts(writes), Embeddings(DIMENSIONS).take(writes))))
-    spent = dict.fromkeys(schemas, 0.0)
-    for part in range(ROUNDS):
-        for name in schemas:
-            before = apply_us(node)
-            pipeline(node, (("HSET", f"{name}:{n}", "owner", n, "body", text, "v", vector.tobytes())
-                            for n, (text, vector) in hashes[part::ROUNDS]))
-            spent[name] += (apply_us(node) - before) / writes
-            measure.wait_until_idle(node.pids)
-    return spent
+    hashes = list(zip(texts(writes), Embeddings(DIMENSIONS).take(writes)))
+    numbers = itertools.count()
+
+    def step(name: str) -> Figures:
+        before, began = apply_us(node), time.monotonic()
+        pipeline(node, (("HSET", f"{name}:{n}", "owner", n, "body", text, "v", vector.tobytes())
+                        for (text, vector), n in zip(hashes, numbers)))
+        return {"seconds": time.monotonic() - began, "apply_us": (apply_us(node) - before) / writes}
+
+    return setup.alternate({name: name for name in schemas},
+                           lambda name, seconds: repeat(seconds, lambda: step(name)))
 
 
 def rare_word(setup: Setup, node: Driver, count: int) -> list[Row]:
@@ -60,25 +62,24 @@ def rare_word(setup: Setup, node: Driver, count: int) -> list[Row]:
         reply = node.ask(what.command.replace("{key}", "0" * 12))
         if not reply.startswith(f"*{1 + RESULTS}\r"):
             raise measure.Failed(f"{what.command} has not {RESULTS} results: {reply[:80]}")
-    return compare(setup, "fresh", "A rare word", (node, word), {"A rare tag": (node, tag)})
+    return compare(setup, "A rare word", (node, word), {"A rare tag": (node, tag)})
 
 
 def run(setup: Setup) -> dict[str, Any]:
     sizes = setup.sized(SIZES)
     with setup.lab() as lab:
-        return {"apply": apply_times(lab.cluster("writes", 1, *MEMORY), sizes["writes"]),
+        return {"apply": apply_times(setup, lab.cluster("writes", 1, *MEMORY), sizes["writes"]),
                 "queries": rare_word(setup, lab.cluster("queries", 1, *MEMORY), sizes["texts"]),
                 "sizes": sizes}
 
 
 def render(figures: dict[str, Any], page: Page) -> None:
     sizes, spent = figures["sizes"], figures["apply"]
-    ratio = spent["content"] / spent["tag"]
-    page.text(f"""HSET creates {sizes['writes']:,} hashes with a tag, 1 KB of text and a vector of
+    page.text(f"""HSET creates hashes with a tag, 1 KB of text and a vector of
         {DIMENSIONS} dimensions. One index covers the text and the vector, and the other the tag.
         The times are those of apply, from `INFO commandstats`.""")
-    page.table(["Text and vector, µs", "One tag, µs", "Ratio"],
-               [[spent["content"], spent["tag"], ratio]])
+    page.table(["One tag, µs", "Text and vector, µs", "Ratio"],
+               [versus(spent, "tag", "content", "apply_us")])
     page.text(f"""Among {sizes['texts']:,} texts of 1 KB, a word and a tag each select the same
         {RESULTS} keys.""")
     show(figures["queries"], page)

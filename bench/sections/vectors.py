@@ -1,5 +1,6 @@
 """Vector search next to the vector sets of Redis, and its recall under filters."""
 
+import time
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
@@ -9,23 +10,26 @@ import redis
 
 import measure
 from driver import Driver, Figures
-from lab import REDIS, Lab, Setup
-from page import Page
+from lab import ONE, REDIS, ROUNDS, Lab, Rounds, Row, Setup, repeat
+from page import Page, ratios, spread, versus
 from search_loads import (FACTORS, MEMORY, NEAREST, NOISE, Command, Embeddings, Truth, Vectors,
                           apply_us, knn, pipeline, vector_field, wait_for_index)
 
 TITLE = "Vector search"
+LONG = True
 SIZES = {"vectors": 100_000, "queries": 200}
 DIMENSIONS = 768
 RECALL = 0.98
 EFS = (25, 50, 75, 100, 128, 160, 200, 250, 320, 400, 500, 640, 800, 1000)
 EXACT_QUERIES = 40
 UNAIDED_QUERIES = 3
-FILTER_ENDS = (500, 200, 50, 25, 10, 1)  # of values from 0 to 999
+FILTER_ENDS = (500, 50, 25, 1)  # of values from 0 to 999
 # Building the graphs is the longest step of the benchmark. The second is both servers' default.
 CONSTRUCTION_EF, LARGE_CONSTRUCTION_EF = 100, 200
 PEER_WRITERS = 3
-MEASURED_SHARE = 0.02  # of the vectors, which are inserted last
+MEASURED_SHARE = 0.05  # of the vectors, which are inserted last; over a second for each round
+
+Queries = tuple[Driver, list[Command]]
 
 
 def add_to_peer(peer: Driver, vectors: Vectors, rows: range, *options: object) -> None:
@@ -39,11 +43,12 @@ def add_to_node(node: Driver, vectors: Vectors, rows: range, ranks: Vectors) -> 
     wait_for_index(node, "hnsw")
 
 
-def fill(node: Driver, peer: Driver, vectors: Vectors, ranks: Vectors, ef: int) -> list[Figures]:
+def fill(setup: Setup, node: Driver, peer: Driver, vectors: Vectors, ranks: Vectors,
+         ef: int) -> Row:
     """Returns what the last insertions cost each server."""
     field = vector_field("HNSW", DIMENSIONS, "EF_CONSTRUCTION", ef)
     node.ask(f"FT.CREATE hnsw PREFIX 1 v: SCHEMA {field} n NUMERIC rank NUMERIC")
-    count = max(1, int(MEASURED_SHARE * len(vectors)))
+    count = max(ROUNDS, int(MEASURED_SHARE * len(vectors)))
     first, last = range(len(vectors) - count), range(len(vectors) - count, len(vectors))
     with ThreadPoolExecutor(PEER_WRITERS) as pool:
         # CAS lets Redis use every core, but costs it more CPU, so the measured part goes without.
@@ -53,47 +58,69 @@ def fill(node: Driver, peer: Driver, vectors: Vectors, ranks: Vectors, ef: int) 
         node.settle()
         for writer in writers:
             writer.result()
-        before, applied_us = [measure.cpu_seconds(one.pids) for one in (node, peer)], apply_us(node)
-        writer = pool.submit(add_to_peer, peer, vectors, last, "EF", ef)
-        add_to_node(node, vectors, last, ranks)
-        writer.result()
-    ours, theirs = (1000 * (measure.cpu_seconds(one.pids) - then) / count
-                    for one, then in zip((node, peer), before))
-    return [{"cpu_ms": ours, "apply_ms": (apply_us(node) - applied_us) / 1000 / count,
-             "memory_bytes": float(node.info("search_memory_bytes")), "count": count},
-            {"cpu_ms": theirs}]
+    parts = {driver: [last[n::setup.round_count] for n in range(setup.round_count)]
+             for driver in (node, peer)}
+
+    def insert(driver: Driver, _: float) -> Figures:
+        rows = parts[driver].pop()
+        before, applied_us = measure.cpu_seconds(driver.pids), apply_us(node)
+        if driver is node:
+            add_to_node(node, vectors, rows, ranks)
+        else:
+            add_to_peer(peer, vectors, rows, "EF", ef)
+        return {"cpu_ms": 1000 * (measure.cpu_seconds(driver.pids) - before) / len(rows),
+                "apply_us": (apply_us(node) - applied_us) / len(rows)}
+
+    return setup.alternate({ONE: node, REDIS: peer}, insert)
+
+
+def query_cost(queries: Queries, seconds: float) -> Figures:
+    driver, commands = queries
+
+    def step() -> Figures:
+        before, began = measure.cpu_seconds(driver.pids), time.monotonic()
+        pipeline(driver, commands)
+        return {"seconds": time.monotonic() - began,
+                "cpu_ms": 1000 * (measure.cpu_seconds(driver.pids) - before) / len(commands)}
+
+    return repeat(seconds, step)
 
 
 def vsim(query: Vectors, *options: object) -> Command:
     return ("VSIM", "set", "FP32", query.tobytes(), "COUNT", NEAREST, "NOTHREAD", *options)
 
 
-def at_recall(driver: Driver, truth: Truth, commands: Callable[[int], list[Command]]) -> Figures:
-    """The figures at the lowest EF that reaches RECALL, or else at the highest."""
+def at_recall(driver: Driver, truth: Truth,
+              commands: Callable[[int], list[Command]]) -> dict[str, Any]:
+    """The lowest EF that reaches RECALL, or else the highest, and its recall."""
     for ef in EFS:
-        if truth.recall(pipeline(driver, commands(ef))) >= RECALL:
+        if (recall := truth.recall(pipeline(driver, commands(ef)))) >= RECALL:
             break
-    return {**truth.run(driver, commands(ef)), "ef": ef}
+    return {"ef": ef, "recall": recall}
 
 
-def filtered(node: Driver, vectors: Vectors, queries: dict[str, Vectors], ranks: Vectors,
-             ef: int) -> list[dict[str, Any]]:
+def filtered(setup: Setup, node: Driver, vectors: Vectors, queries: dict[str, Vectors],
+             ranks: Vectors, ef: int) -> list[dict[str, Any]]:
     """The field `n` is unrelated to the vectors, and a low `rank` is far from its queries."""
-    rows = []
+    rows, sides = [], {}
     for field, values in (("n", numpy.arange(len(ranks)) % 1000), ("rank", ranks)):
         truth = Truth(queries[field] @ vectors.T)
         for end in FILTER_ENDS:
-            commands = [knn("hnsw", query, f"@{field}:[0 ({end}]", ef) for query in queries[field]]
+            condition = f"@{field}:[0 ({end}]"
+            commands = [knn("hnsw", query, condition, ef) for query in queries[field]]
+            sides[condition] = node, commands
             rows.append({"field": field, "share": end / 1000,
-                         **truth.run(node, commands, values < end)})
-    return rows
+                         "recall": truth.recall(pipeline(node, commands), values < end)})
+    return [{**row, **cost} for row, cost in zip(rows, setup.alternate(sides, query_cost).values())]
 
 
-def unaided(lab: Lab, node: Driver, truth: Truth, queries: Vectors) -> Figures | None:
+def unaided(setup: Setup, lab: Lab, node: Driver, queries: Vectors) -> Rounds | None:
     """None: the query is over its work limit."""
     lab.reconfigure(node, MEMORY, (MEMORY[0], "0"), ())
+    commands = [knn("flat", query) for query in queries[:UNAIDED_QUERIES]]
     try:
-        return truth.run(node, [knn("flat", query) for query in queries[:UNAIDED_QUERIES]])
+        pipeline(node, commands)  # warms up
+        return setup.alternate({ONE: (node, commands)}, query_cost)[ONE]
     except redis.ResponseError as error:
         if "the query would" not in str(error):
             raise
@@ -110,25 +137,29 @@ def run(setup: Setup) -> dict[str, Any]:
     construction_ef = LARGE_CONSTRUCTION_EF if setup.large else CONSTRUCTION_EF
     with setup.lab() as lab:
         node, peer = lab.cluster("one", 1, *MEMORY), lab.peer(REDIS, "--appendonly", "no")
-        insertion = fill(node, peer, vectors, ranks, construction_ef)
+        insertion = fill(setup, node, peer, vectors, ranks, construction_ef)
+        memory_bytes = int(node.info("search_memory_bytes"))
         node.ask(f"FT.CREATE flat PREFIX 1 v: SCHEMA {vector_field('FLAT', DIMENSIONS)}")
         wait_for_index(node, "flat")
         truth = Truth(queries @ vectors.T)
         node.settle()
-        figures: dict[str, Any] = {"insertion": insertion, "construction_ef": construction_ef}
-        figures["exact"] = [truth.run(node, [knn("flat", query) for query in few]),
-                            truth.run(peer, [vsim(query, "TRUTH") for query in few])]
-        figures["approximate"] = [
-            at_recall(node, truth, lambda ef: [knn("hnsw", query, ef=ef) for query in queries]),
-            at_recall(peer, truth, lambda ef: [vsim(query, "EF", ef) for query in queries])]
-        figures["filters"] = filtered(node, vectors, {"n": queries, "rank": queries + 2 * axis},
-                                      ranks, figures["approximate"][0]["ef"])
-        return {**figures, "unaided": unaided(lab, node, truth, queries), "sizes": sizes}
+        ours = at_recall(node, truth, lambda ef: [knn("hnsw", query, ef=ef) for query in queries])
+        theirs = at_recall(peer, truth, lambda ef: [vsim(query, "EF", ef) for query in queries])
+        exact = {ONE: (node, [knn("flat", query) for query in few]),
+                 REDIS: (peer, [vsim(query, "TRUTH") for query in few])}
+        approximate = {ONE: (node, [knn("hnsw", query, ef=ours["ef"]) for query in queries]),
+                       REDIS: (peer, [vsim(query, "EF", theirs["ef"]) for query in queries])}
+        return {"rows": {"Exact": setup.alternate(exact, query_cost),
+                         "Approximate": setup.alternate(approximate, query_cost),
+                         "Insertion": insertion},
+                "filters": filtered(setup, node, vectors,
+                                    {"n": queries, "rank": queries + 2 * axis}, ranks, ours["ef"]),
+                "unaided": unaided(setup, lab, node, queries), "recalls": [ours, theirs],
+                "construction_ef": construction_ef, "memory_bytes": memory_bytes, "sizes": sizes}
 
 
 def render(figures: dict[str, Any], page: Page) -> None:
-    sizes, (ours, theirs) = figures["sizes"], figures["approximate"]
-    insertion = figures["insertion"][0]
+    sizes, rows, (ours, theirs) = figures["sizes"], figures["rows"], figures["recalls"]
     page.text(f"""One node and a vector set of {REDIS} (`NOQUANT`, no persistence) hold
         {sizes['vectors']:,} vectors of {DIMENSIONS} dimensions, made of {FACTORS} Gaussian factors
         and {NOISE:.0%} noise. Both graphs have M 16 and a construction EF of
@@ -136,24 +167,19 @@ def render(figures: dict[str, Any], page: Page) -> None:
         connection pipelines the queries. Times are the CPU time of the whole server, and the ratio
         is that of {REDIS} divided by ours. Recall is the share of the true {NEAREST} nearest that
         are returned.""")
-    rows = [("Exact", *figures["exact"]),
-            ("Exact, with `search-memory 0`", figures["unaided"], figures["exact"][1]),
-            (f"Approximate, at recall {RECALL}", ours, theirs),
-            ("Insertion", *figures["insertion"])]
     page.table(["Operation", "metaStore, ms", f"{REDIS}, ms", "Ratio"],
-               [[name, one["cpu_ms"], peer["cpu_ms"], peer["cpu_ms"] / one["cpu_ms"]] if one else
-                [name, "refused", peer["cpu_ms"], None] for name, one, peer in rows])
-    page.text(f"""Insertion is measured on the last {insertion['count']:,} vectors, which the two
-        servers insert at the same time. Ours includes the durable write but no final flush, and
-        apply takes {insertion['apply_ms']:.3f} ms of it. The index uses
-        {insertion['memory_bytes'] / 1e6:.0f} MB of `search-memory`.""")
-    page.table(["Query", "Server", "EF", "Recall", "Queries/s"],
-               [[kind.capitalize(), server, one.get("ef"), f"{one['recall']:.3f}", one["rps"]]
-                for kind in ("exact", "approximate")
-                for server, one in zip(("metaStore", REDIS), figures[kind])])
+               [[name, *versus(row, ONE, REDIS, "cpu_ms")] for name, row in rows.items()])
+    slow = figures["unaided"]
+    page.text(f"""Approximate queries have a recall of {ours['recall']:.3f} at EF {ours['ef']}, and
+        {theirs['recall']:.3f} at EF {theirs['ef']} in {REDIS}. Insertion is measured on the last
+        {MEASURED_SHARE:.0%} of the vectors. Ours includes the durable write but no final flush, and
+        apply takes {spread(rows['Insertion'][ONE]['apply_us'])} µs of it. The index uses
+        {figures['memory_bytes'] / 1e6:.0f} MB of `search-memory`. With `search-memory 0`, an exact
+        query {f"takes {spread(slow['cpu_ms'])} ms" if slow else "is refused"}.""")
     page.text("""With a filter, recall is measured against the nearest vectors that pass it. The
         ratio is that to the exact query above, which has no filter.""")
     names = {"n": "Unrelated to the vectors", "rank": "Farthest from the query"}
     page.table(["Filter", "Share that passes", "Recall", "CPU, ms", "Ratio"],
                [[names[row["field"]], f"{row['share']:.1%}", f"{row['recall']:.3f}", row["cpu_ms"],
-                 row["cpu_ms"] / figures["exact"][0]["cpu_ms"]] for row in figures["filters"]])
+                 ratios(row["cpu_ms"], rows["Exact"][ONE]["cpu_ms"])]
+                for row in figures["filters"]])

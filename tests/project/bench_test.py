@@ -1,0 +1,102 @@
+"""The rounds of the benchmark, and publishing some of its sections. No server is started."""
+
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench"))
+import measure  # noqa: E402
+from lab import Setup, run_loads  # noqa: E402
+from page import Page, spread, versus  # noqa: E402
+from publish import ResultsPage  # noqa: E402
+from type_loads import Load  # noqa: E402
+
+SETUP = Setup(quick=False, directory=Path(), plain=Path())
+PUSH, POP = Load("push", "LPUSH l x", 100), Load("pop", "RPOP l", 100, consumes=True)
+
+
+class Queue:
+    """A server that pops twice as fast as it pushes."""
+
+    def __init__(self):
+        self.length = 0
+        self.seconds = {"push": 0, "pop": 0}
+
+    def run(self, load):
+        seconds = 0.125 if load.consumes else 0.25
+        self.seconds[load.name] += seconds
+        self.length += -load.requests if load.consumes else load.requests
+        return {"seconds": seconds, "replies": load.requests, "nulls": max(0, -self.length)}
+
+
+class RoundsTest(unittest.TestCase):
+    def test_sides_alternate_in_three_rounds_of_a_second(self):
+        calls = []
+
+        def run(side, seconds):
+            calls.append((side, seconds))
+            return {"rps": len(calls)}
+
+        row = SETUP.alternate({"a": "A", "b": "B"}, run)
+        self.assertEqual(calls, [("A", 1), ("B", 1)] * 3)
+        self.assertEqual(row, {"a": {"rps": [1, 3, 5]}, "b": {"rps": [2, 4, 6]}})
+
+    def test_both_loads_of_a_pair_run_for_three_seconds_and_keep_the_size(self):
+        queue = Queue()
+        rows = run_loads(SETUP, {"a": queue}, [PUSH, POP])
+        self.assertEqual((queue.seconds, queue.length), ({"push": 6, "pop": 3}, 0))
+        self.assertEqual(rows["pop"]["a"]["rps"], [800] * 3)
+
+    def test_a_load_that_runs_dry_fails(self):
+        with self.assertRaises(measure.Failed):
+            run_loads(SETUP, {"a": Queue()}, [POP, PUSH])
+
+    def test_a_cell_has_the_median_and_the_range(self):
+        self.assertEqual(spread([250_000, 9000, 246_400]), "246k (9.00–250k)")
+
+    def test_ratios_are_taken_within_each_round(self):
+        row = {"theirs": {"rps": [1, 2, 4]}, "ours": {"rps": [2, 1, 8]}}
+        self.assertEqual(spread(versus(row, "theirs", "ours")[-1]), "2.00 (0.50–2.00)")
+
+
+class PublishTest(unittest.TestCase):
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.readme, self.page = self.directory / "README.md", self.directory / "results.md"
+        self.readme.write_text("<!-- Written by make bench. -->\n<!-- End of make bench. -->\n")
+
+    def publish(self, name, mark, warning=""):
+        section = Page()
+        section.heading(mark)
+        section.plot(mark, "A plot", "<svg/>")
+        section.headline("Speed", mark)
+        page = ResultsPage(self.directory, {"a": "First", "b": "Second"})
+        page.replace(name, section, [mark] * 6 + [warning])
+        page.write("Conditions.", self.readme)
+
+    def test_a_section_replaces_only_its_own_text_rows_and_plots(self):
+        self.publish("a", "stale")
+        self.publish("b", "kept")
+        before = {path: path.read_text() for path in (self.page, self.readme)}
+        self.publish("a", "recent")
+        for path, text in before.items():
+            self.assertIn("| `a` | Speed | stale |\n| `b` | Speed | kept |", text)
+            self.assertEqual(path.read_text(), text.replace("stale", "recent"))
+        self.assertEqual({path.stem for path in self.directory.glob("*.svg")}, {"kept", "recent"})
+
+    def test_a_new_section_takes_its_place_in_the_order(self):
+        self.publish("b", "x")
+        self.publish("a", "y")
+        self.assertRegex(self.page.read_text(), "(?s)## First.*## Second.*## This run")
+
+    def test_a_warning_stays_until_its_section_is_measured_again(self):
+        self.publish("a", "x", "not idle")
+        self.publish("b", "y")
+        self.assertIn("busy machine: a.", self.readme.read_text())
+        self.publish("a", "x")
+        self.assertNotIn("busy", self.readme.read_text())
+
+
+if __name__ == "__main__":
+    unittest.main()
