@@ -1,4 +1,4 @@
-"""Counts instructions, allocations and cache misses per command of the server in METASTORE."""
+"""Counts instructions, allocations, wake-ups and system calls of the server in METASTORE."""
 
 import argparse
 import dataclasses
@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from pathlib import Path
 
 from . import budgets, report
+from .budgets import Figures
 from .client import Failed
 from .count import count
 from .loads import LOADS
@@ -27,8 +28,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--redis", type=Path, metavar="PATH", help="also count this redis-server")
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--record", action="store_true", help="store the counts as the budgets")
-    mode.add_argument("--check", action="store_true",
-                      help=f"fail if a count is over {budgets.TOLERANCE_PERCENT} %% above budget")
+    mode.add_argument("--check", action="store_true", help="fail if a count exceeds its budget")
     arguments = parser.parse_args()
     if unknown := [name for name in arguments.loads if name not in LOADS]:
         parser.error(f"unknown load {unknown[0]}; the loads are {', '.join(LOADS)}")
@@ -52,39 +52,40 @@ def find_server(simulates_caches: bool) -> Program:
                    simulates_caches=simulates_caches)
 
 
-def count_and_print(server: Program, arguments: argparse.Namespace) -> dict[str, int]:
+def count_and_print(server: Program, arguments: argparse.Namespace) -> dict[str, Figures]:
     redis = None
     if arguments.redis:
         redis = dataclasses.replace(server, binary=existing(arguments.redis, "run make references"),
                                     is_redis=True, simulates_caches=False)
     print(report.heading(server.simulates_caches, redis is not None), flush=True)
-    instructions = {}
+    figures: dict[str, Figures] = {}
     for name in arguments.loads:
         ours = count(server, LOADS[name])
-        theirs = count(redis, LOADS[name]) if redis else None
+        theirs = count(redis, LOADS[name]) if redis and LOADS[name].node is None else None
         print(report.row(name, ours, server.simulates_caches, theirs), flush=True)
         if arguments.profile > 0:
             print(report.profile(ours, arguments.profile), flush=True)
-        instructions[name] = ours.instructions
-    return instructions
+        figures[name] = ours.figures
+    return figures
 
 
-def check(server: Program, instructions: Mapping[str, int], allowed: Mapping[str, int]) -> None:
+def check(server: Program, figures: Mapping[str, Figures], allowed: Mapping[str, Figures]) -> None:
     """The order in which threads run can change a count, so a load fails only if two are over."""
     failures = []
-    for name, first in instructions.items():
-        if not budgets.is_over(first, allowed[name]):
+    for name, first in figures.items():
+        if not (units := budgets.exceeded(first, allowed[name])):
             continue
-        second = count(server, LOADS[name]).instructions
-        result = (f"{name} takes {first:,} instructions per command, and {second:,} in a second "
-                  f"count; its budget is {allowed[name]:,}")
-        if budgets.is_over(second, allowed[name]):
-            failures.append(result)
-        else:
-            print(result)
+        second = count(server, LOADS[name]).figures
+        for unit in units:
+            result = (f"{name} takes {first[unit]:,} {unit} per command, and {second[unit]:,} in a "
+                      f"second count; its budget is {allowed[name].get(unit, 0):,}")
+            if unit in budgets.exceeded(second, allowed[name]):
+                failures.append(result)
+            else:
+                print(result)
     if failures:
         raise Failed("\n".join([
-            f"over budget by more than {budgets.TOLERANCE_PERCENT} %:", *failures,
+            "over budget:", *failures,
             f"Find the cause with --profile. If the rise is intended, run {budgets.RECORD}."]))
     print("All counts are within their budgets.")
 
@@ -99,11 +100,11 @@ def main() -> None:
             print(f"skip  instruction budgets: {reason}")
             return
     allowed = budgets.read(arguments.loads) if arguments.check else {}
-    instructions = count_and_print(server, arguments)
+    figures = count_and_print(server, arguments)
     if arguments.record:
-        budgets.record(instructions)
+        budgets.record(figures)
     if arguments.check:
-        check(server, instructions, allowed)
+        check(server, figures, allowed)
 
 
 if __name__ == "__main__":

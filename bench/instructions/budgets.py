@@ -1,4 +1,4 @@
-"""The recorded instructions per command, and the builds to which they apply."""
+"""The recorded costs per command, and the builds to which they apply."""
 
 import json
 import platform
@@ -9,11 +9,15 @@ from pathlib import Path
 from .client import Failed
 
 PATH = Path(__file__).with_name("budgets.json")
-TOLERANCE_PERCENT = 2
+TOLERANCE_PERCENT = 2  # of instructions
+# Of the other figures: halfway between the budget and one more per log entry.
+TOLERANCE_PER_ENTRY = 0.5
 RECORD = "make instructions ARGS='--no-caches --record'"
 # g++ writes its version into the .comment section of a binary, and so does clang.
 COMPILER = re.compile(rb"GCC: \([^\0]*|clang version \d")
 DEBIAN_12_COMPILER = b"GCC: (Debian 12.2.0-14"
+
+Figures = Mapping[str, float]  # by unit
 
 
 def why_not_applicable(binary: Path) -> str | None:
@@ -26,21 +30,28 @@ def why_not_applicable(binary: Path) -> str | None:
     return None
 
 
-def read(names: Iterable[str]) -> dict[str, int]:
+def read(names: Iterable[str]) -> dict[str, Figures]:
     budgets = recorded()
     if missing := [name for name in names if name not in budgets]:
         raise Failed(f"{PATH} has no budget for {', '.join(missing)}; run {RECORD}")
     return budgets
 
 
-def recorded() -> dict[str, int]:
+def recorded() -> dict[str, Figures]:
     return dict(json.loads(PATH.read_text())) if PATH.exists() else {}
 
 
-def record(instructions: Mapping[str, int]) -> None:
+def record(figures: Mapping[str, Figures]) -> None:
     """Loads that were not counted keep their budgets."""
-    PATH.write_text(json.dumps({**recorded(), **instructions}, indent=2) + "\n")
+    PATH.write_text(json.dumps({**recorded(), **figures}, indent=2) + "\n")
 
 
-def is_over(instructions: int, budget: int) -> bool:
-    return 100 * instructions > (100 + TOLERANCE_PERCENT) * budget
+def exceeded(figures: Figures, budget: Figures) -> list[str]:
+    """The units in which a load is over budget. A figure without a budget has one of zero."""
+    return [unit for unit, figure in figures.items() if figure > limit(unit, budget.get(unit, 0))]
+
+
+def limit(unit: str, budget: float) -> float:
+    if unit == "instructions":
+        return budget * (100 + TOLERANCE_PERCENT) / 100
+    return budget + TOLERANCE_PER_ENTRY

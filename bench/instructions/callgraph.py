@@ -13,9 +13,15 @@ RECURSION = re.compile(r"'\d+$")
 class CallGraph:
     totals: Counter[str] = field(default_factory=Counter)  # by event, such as Ir or D1mr
     exclusive: Counter[str] = field(default_factory=Counter)  # instructions by function
+    system_calls: Counter[str] = field(default_factory=Counter)  # by function
     # By callee, then by caller: the number of calls, and the instructions within them.
     calls: dict[str, Counter[str]] = field(default_factory=lambda: defaultdict(Counter))
     inclusive: dict[str, Counter[str]] = field(default_factory=lambda: defaultdict(Counter))
+
+    def calls_into(self, group: re.Pattern[str]) -> int:
+        """Calls from one function of the group to another do not count."""
+        return sum(calls for callee, callers in self.calls.items() if group.match(callee)
+                   for caller, calls in callers.items() if not group.match(caller))
 
     def top(self, count: int) -> list[tuple[str, int]]:
         merged: Counter[str] = Counter()
@@ -24,12 +30,13 @@ class CallGraph:
         return merged.most_common(count)
 
 
-def read(dump: Path) -> CallGraph:
+def read(*dumps: Path) -> CallGraph:
+    """Returns the sum of the dumps."""
     graph = CallGraph()
     events: list[str] = []
     function = callee = ""
     follows_call = False
-    for line in dump.read_text(errors="replace").splitlines():
+    for line in "".join(dump.read_text(errors="replace") for dump in dumps).splitlines():
         if line.startswith("events:"):
             events = line.split()[1:]
         elif line.startswith("fn="):
@@ -46,6 +53,7 @@ def read(dump: Path) -> CallGraph:
                 graph.inclusive[callee][function] += costs.get("Ir", 0)
             else:
                 graph.exclusive[function] += costs.get("Ir", 0)
+                graph.system_calls[function] += costs.get("sysCount", 0)
                 graph.totals.update(costs)
             follows_call = False
     return graph

@@ -29,7 +29,17 @@ class Client:
 
     def run(self, batch: Sequence[Command]) -> None:
         """Fails on an error or a null, because a load must not count those paths by accident."""
+        self.send(batch)
+        self.skip_replies(batch)
+
+    def is_on_leader(self) -> bool:
+        self.send([["INFO", "replication"]])
+        return b"role:master" in self.replies.read(int(self.replies.readline()[1:]) + 2)
+
+    def send(self, batch: Sequence[Command]) -> None:
         self.socket.sendall("".join(map(encode, batch)).encode())
+
+    def skip_replies(self, batch: Sequence[Command]) -> None:
         for command in batch:
             self.skip_reply(command[0])
 

@@ -7,19 +7,26 @@ from dataclasses import dataclass
 
 from . import callgraph
 from .client import Client, Failed
+from .cluster import LEADER, Cluster
 from .loads import CHANNEL, Batch, Load
 from .server import Program, running
 
 ALLOCATOR = re.compile(r"operator new|(malloc|calloc|realloc|mallocx|rallocx|aligned_alloc"
                        r"|posix_memalign)$")
+# Each call ends in a wake-up. Waits for a mutex or the disk depend on the host and are left out.
+WAIT = re.compile(r"(AwaitEvents|pthread_cond_(timed|clock)?wait|sem_(timed|clock)?wait|p?poll"
+                  r"|(clock_)?nanosleep)\b|std::__atomic_futex_unsigned_base::_M_futex_wait")
 # A change to a user flushes the memtables. DEBUG RELOAD would also empty the caches.
 FLUSH = ["ACL", "SETUSER", "flush"]
+# A follower learns from the next entry that an entry is committed.
+NEXT_ENTRY = ["SET", "next", "entry"]
 
 
 @dataclass(frozen=True)
 class Count:
     graph: callgraph.CallGraph
     commands: int
+    before_flush: callgraph.CallGraph | None = None  # only of lone writes
 
     def per_command(self, *events: str) -> float:
         return sum(self.graph.totals[event] for event in events) / self.commands
@@ -30,39 +37,71 @@ class Count:
 
     @property
     def allocations(self) -> float:
-        return sum(calls for callee, callers in self.graph.calls.items() if ALLOCATOR.match(callee)
-                   for caller, calls in callers.items()
-                   if not ALLOCATOR.match(caller)) / self.commands
+        return self.graph.calls_into(ALLOCATOR) / self.commands
+
+    @property
+    def entry_costs(self) -> dict[str, float]:
+        """What the log entry of a lone write costs. Empty for other loads."""
+        if not self.before_flush:
+            return {}
+        totals = {"allocations": self.before_flush.calls_into(ALLOCATOR),
+                  "wake-ups": self.before_flush.calls_into(WAIT),
+                  "system calls": self.before_flush.totals["sysCount"]}
+        return {unit: round(total / self.commands, 2) for unit, total in totals.items()}
+
+    @property
+    def figures(self) -> dict[str, float]:
+        """All that has a budget, by unit."""
+        return {"instructions": self.instructions, **self.entry_costs}
 
 
 def count(program: Program, load: Load) -> Count:
     flush = [[FLUSH]] if load.writes and not program.is_redis else []
-    with running(program) as server, contextlib.ExitStack() as stack:
-        client = stack.enter_context(contextlib.closing(Client(server.port)))
-        subscriber = None
+    with contextlib.ExitStack() as stack:
+        if load.node is None:
+            server = leader = stack.enter_context(running(program))
+            await_idle = server.await_idle
+        else:
+            cluster = Cluster(stack, program, load.node)
+            cluster.elect()
+            server, leader = cluster.nodes[load.node], cluster.nodes[LEADER]
+            await_idle = cluster.await_idle
+            flush.append([NEXT_ENTRY])
+        client = stack.enter_context(contextlib.closing(Client(leader.port)))
+        if load.has_subscriber or load.blocked:
+            receiver = stack.enter_context(contextlib.closing(Client(leader.port)))
         if load.has_subscriber:
-            subscriber = stack.enter_context(contextlib.closing(Client(server.port)))
-            subscriber.run([["SUBSCRIBE", CHANNEL]])
+            receiver.run([["SUBSCRIBE", CHANNEL]])
 
-        def send(batches: Iterable[Batch]) -> None:
+        def send(batches: Iterable[Batch], blocked: Batch = ()) -> None:
             for batch in batches:
-                client.run(batch)
-                if subscriber and batch[0][0] == "PUBLISH":
-                    subscriber.skip_reply("PUBLISH")
-                server.await_idle()
+                if blocked:
+                    receiver.send(blocked)
+                    await_idle()
+                client.send(batch)
+                if load.node is not None:
+                    cluster.await_reply(client)
+                client.skip_replies(batch)
+                if blocked:
+                    receiver.skip_replies(blocked)
+                if load.has_subscriber and batch[0][0] == "PUBLISH":
+                    receiver.skip_reply("PUBLISH")
+                await_idle()
 
-        server.await_idle()
+        await_idle()
         send(load.fill.batches() if load.fill else [])
-        send(load.warm_up())
+        send(load.warm_up(), load.blocked)
         send(flush)
         # This is slow on a busy host, and a pipeline shares the cost of an extra wake-up.
         if load.pipeline == 1:
             server.serialize_threads()
         server.dump()
-        send(load.counted())
+        send(load.counted(), load.blocked)
+        dumps = [server.dump()] if load.is_lone_write else []
         send(flush)
-        graph = callgraph.read(server.dump())
+        graph = callgraph.read(*dumps, server.dump())
+        before_flush = callgraph.read(*dumps) if dumps else None
     if flush and not any("rocksdb::FlushJob::" in function for function in graph.exclusive):
         raise Failed(f"{' '.join(FLUSH)} did not flush the memtables after {load.name}; "
                      "choose another FLUSH in bench/instructions/count.py")
-    return Count(graph, load.command_count)
+    return Count(graph, load.command_count, before_flush)

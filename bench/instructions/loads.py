@@ -8,12 +8,14 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from .client import Command
+from .cluster import FOLLOWER, LEADER
 
 # Collections of this size are trees in metaStore, and hash tables or skip lists in Redis.
 ELEMENTS = 5000
 PIPELINE = 64
 FILL_BATCH = 100
 VALUE = "v" * 32
+JOB = "j" * 160  # about the size of a Sidekiq job without arguments
 CHANNEL = "channel"
 SCRIPT = "redis.call('SET', KEYS[1], ARGV[1]) return redis.call('GET', KEYS[1])"
 
@@ -52,6 +54,15 @@ class Load:
     batch_count: int = 64
     writes: bool = True  # so the count includes a flush of the memtables
     has_subscriber: bool = False
+    # The cost of these three is part of the cost of `command`.
+    blocked: Batch = ()  # sent first by a second client, which `command` wakes
+    before: Batch = ()
+    after: Batch = ()
+    node: int | None = None  # the one of three nodes that is counted; None runs a single node
+
+    @property
+    def is_lone_write(self) -> bool:
+        return self.writes and self.pipeline == 1
 
     @property
     def command_count(self) -> int:
@@ -67,7 +78,8 @@ class Load:
         # Only random() promises the same sequence in every version of Python.
         sample = random.Random(seed).random
         for _ in range(count):
-            yield [self.command(int(sample() * self.numbers)) for _ in range(self.pipeline)]
+            commands = [self.command(int(sample() * self.numbers)) for _ in range(self.pipeline)]
+            yield [*self.before, *commands, *self.after]
 
 
 STRINGS = Fill(["MSET"], lambda n: [key(n), VALUE])
@@ -77,6 +89,7 @@ SET = Fill(["SADD", "set"], lambda n: [member(2 * n)])
 SORTED_SET = Fill(["ZADD", "zset"], lambda n: [str(n), member(n)])
 NOW_MS = 1_800_000_000_000
 TIMELINE = Fill(["ZADD", "zset"], lambda n: [str(NOW_MS + n), member(n)])
+SHUFFLED = Fill(["ZADD", "zset"], lambda n: [str(n * 7919 % 10007), member(n)], count=2 * ELEMENTS)
 LIST = Fill(["RPUSH", "list"], lambda n: [VALUE], count=2 * ELEMENTS)
 
 
@@ -105,6 +118,7 @@ LOADS = {load.name: load for load in (
     Load("ZADD-time", TIMELINE,
          lambda n: ["ZADD", "zset", str(NOW_MS + n // ELEMENTS), member(n % ELEMENTS)],
          numbers=ELEMENTS**2),
+    Load("ZPOPMIN", SHUFFLED, lambda n: ["ZPOPMIN", "zset"]),
     Load("LPUSH", LIST, lambda n: ["LPUSH", "list", VALUE]),
     Load("RPOP", LIST, lambda n: ["RPOP", "list"]),
     Load("XADD", None, lambda n: ["XADD", "stream", "*", "field", VALUE]),
@@ -115,4 +129,10 @@ LOADS = {load.name: load for load in (
     Load("SET-single", STRINGS, set_, pipeline=1, batch_count=1000),
     Load("PUBLISH-single", None, lambda n: ["PUBLISH", CHANNEL, VALUE], pipeline=1,
          batch_count=1000, has_subscriber=True),
+    Load("BLPOP-single", None, lambda n: ["RPUSH", "queue", VALUE], pipeline=1, batch_count=200,
+         blocked=[["BLPOP", "queue", "0"]]),
+    Load("MULTI-single", None, lambda n: ["LPUSH", "queue:default", JOB], pipeline=1,
+         batch_count=200, before=[["MULTI"], ["SADD", "queues", "default"]], after=[["EXEC"]]),
+    Load("SET-leader", STRINGS, set_, pipeline=1, batch_count=200, node=LEADER),
+    Load("SET-follower", STRINGS, set_, pipeline=1, batch_count=200, node=FOLLOWER),
 )}

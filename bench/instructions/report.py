@@ -6,6 +6,7 @@ from .count import Count
 FIRST_LEVEL_MISSES = ("I1mr", "D1mr", "D1mw")
 LAST_LEVEL_MISSES = ("ILmr", "DLmr", "DLmw")
 MAX_FUNCTION_WIDTH = 150
+MIN_SYSTEM_CALLS = 0.02
 
 
 def line(name: str, cells: list[str]) -> str:
@@ -13,15 +14,17 @@ def line(name: str, cells: list[str]) -> str:
 
 
 def heading(with_caches: bool, with_redis: bool) -> str:
-    return line("load", ["total", *roles.ENTRIES, "allocs",
+    return line("load", ["total", *roles.ENTRIES, "allocs", "wake-ups", "syscalls",
                          *(["L1 miss", "LL miss"] if with_caches else []),
                          *(["Redis", "ratio"] if with_redis else [])])
 
 
 def row(name: str, count: Count, with_caches: bool, redis: Count | None) -> str:
+    costs = {"allocations": count.allocations, **count.entry_costs}
     cells = [f"{count.instructions:,}",
              *(f"{part / count.commands:,.0f}" for part in roles.by_role(count.graph).values()),
-             f"{count.allocations:.2f}"]
+             *(f"{costs[unit]:.2f}" if unit in costs else "-"
+               for unit in ("allocations", "wake-ups", "system calls"))]
     if with_caches:
         cells += [f"{count.per_command(*misses):.1f}"
                   for misses in (FIRST_LEVEL_MISSES, LAST_LEVEL_MISSES)]
@@ -37,6 +40,10 @@ def profile(count: Count, functions: int) -> str:
         calls = sum(count.graph.calls[function].values()) / count.commands
         lines.append(f"{instructions / count.commands:12.1f} {calls:7.2f} calls  "
                      + shorten(function))
+    if count.before_flush:
+        for function, total in count.before_flush.system_calls.most_common():
+            if (calls := total / count.commands) >= MIN_SYSTEM_CALLS:
+                lines.append(f"{calls:20.2f} system calls in {shorten(function)}")
     return "\n".join(lines) + "\n"
 
 

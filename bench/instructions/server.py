@@ -8,7 +8,7 @@ import socket
 import subprocess
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -41,17 +41,20 @@ class Program:
     fixed_clock: Path
     simulates_caches: bool
 
-    def command(self, directory: Path, ports: list[int]) -> list[str]:
+    def command(self, directory: Path, ports: list[int], extra: Mapping[str, str]) -> list[str]:
         if self.is_redis:
             options = {**REDIS_OPTIONS, "port": str(ports[0]), "dir": str(directory)}
         else:
             options = {**METASTORE_OPTIONS, "redis-port": str(ports[0]), "port": str(ports[1]),
-                       "cluster": f"http://{HOST}:{ports[2]}", "data-dir": "data"}
+                       "cluster": f"http://{HOST}:{ports[2]}", "data-dir": "data", **extra}
+        return [str(self.binary), "--bind", HOST,
+                *(word for name, value in options.items() for word in (f"--{name}", value))]
+
+    def callgrind(self) -> list[str]:
         return ["valgrind", "--tool=callgrind", "--quiet", "--vgdb=no", "--read-inline-info=no",
                 "--callgrind-out-file=dump", "--dump-before=DumpCounters", "--compress-strings=no",
-                *WITHOUT_COMPACTIONS, *(SIMULATED_CACHES if self.simulates_caches else []),
-                str(self.binary), "--bind", HOST,
-                *(word for name, value in options.items() for word in (f"--{name}", value))]
+                "--collect-systime=yes", *WITHOUT_COMPACTIONS,
+                *(SIMULATED_CACHES if self.simulates_caches else [])]
 
 
 class Server:
@@ -62,6 +65,7 @@ class Server:
         self.directory = directory
         self.port = port
         self.dumps = 0
+        self.last_statuses: list[bytes] | None = None
 
     def await_start(self) -> None:
         for _ in self._polls("listen", interval_s=0.05):
@@ -70,17 +74,16 @@ class Server:
                 break
         for _ in range(START_TICKS):
             self.await_idle()
-            self._tick()
+            self.tick()
         self.await_idle()
 
     def await_idle(self) -> None:
         """Returns when all threads sleep, so that the next request races with no earlier work."""
-        previous = None
         for _ in self._polls("become idle", POLL_S):
             current = self._sleeping_threads()
-            if current is not None and current == previous:
+            if current is not None and current == self.last_statuses:
                 return
-            previous = current
+            self.last_statuses = current
 
     def serialize_threads(self) -> None:
         """Keeps a woken thread from overtaking its waker, which changes how much work it finds."""
@@ -95,7 +98,7 @@ class Server:
         self.dumps += 1
         return self.directory / f"dump.{self.dumps}"
 
-    def _tick(self) -> None:
+    def tick(self) -> None:
         self._request(b"t")
         # Stopping a process interrupts its epoll_wait, so each event loop checks its timers.
         self.process.send_signal(signal.SIGSTOP)
@@ -140,7 +143,8 @@ def reserve_port(stack: contextlib.ExitStack) -> int:
 
 
 @contextlib.contextmanager
-def running(program: Program) -> Iterator[Server]:
+def running(program: Program, options: Mapping[str, str] | None = None,
+            is_counted: bool = True) -> Iterator[Server]:
     """Starts a server without data. A failure within the block gains the end of its log."""
     with contextlib.ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="instructions-")))
@@ -150,9 +154,11 @@ def running(program: Program) -> Iterator[Server]:
         ours.settimeout(TIMEOUT_S)
         environment = {"PATH": os.environ["PATH"], "LD_PRELOAD": str(program.fixed_clock),
                        "FIXED_CLOCK_FD": str(theirs.fileno()), "GLIBC_TUNABLES": GLIBC_TUNABLES}
+        command = [*(program.callgrind() if is_counted else []),
+                   *program.command(directory, ports, options or {})]
         log = directory / "log"
         with log.open("wb") as output, theirs:
-            process = subprocess.Popen(program.command(directory, ports), cwd=directory,
+            process = subprocess.Popen(command, cwd=directory,
                                        env=environment, pass_fds=[theirs.fileno()],
                                        stdin=subprocess.DEVNULL, stdout=output, stderr=output)
         try:

@@ -4,12 +4,14 @@
 #include <pthread.h>
 #include <sched.h>
 #include <sys/epoll.h>
+#include <sys/random.h>
 #include <sys/sysinfo.h>
 #include <sys/time.h>
 #include <unistd.h>
 
 #include <atomic>
 #include <cstdlib>
+#include <cstring>
 #include <ctime>
 #include <random>
 
@@ -42,14 +44,27 @@ time_t time(time_t* timer) noexcept {
   return now;
 }
 
+// A function of its own, so that the call graph tells a wait from a poll.
+__attribute__((noinline)) int AwaitEvents(int epfd, epoll_event* events, int maxevents) {
+  return epoll_pwait(epfd, events, maxevents, -1, nullptr);
+}
+
 // This timeout is relative, so the kernel would let it expire.
 int epoll_wait(int epfd, epoll_event* events, int maxevents, int timeout) {
-  return epoll_pwait(epfd, events, maxevents, timeout == 0 ? 0 : -1, nullptr);
+  if (timeout != 0) return AwaitEvents(epfd, events, maxevents);
+  return epoll_pwait(epfd, events, maxevents, 0, nullptr);
 }
 
 // RocksDB keeps some of its data per core.
 int get_nprocs() noexcept { return 2; }
 int sched_getcpu() noexcept { return 0; }
+
+// The source of a disk's incarnation. Its length as a varint changes the allocations of an entry.
+ssize_t getrandom(void* buffer, size_t length, unsigned int) {
+  static std::atomic<unsigned char> calls{0};
+  std::memset(buffer, 0x80 | ++calls, length);
+  return static_cast<ssize_t>(length);
+}
 
 // Callgrind is told to write and reset its counters on entry to this function.
 __attribute__((noinline)) void DumpCounters() { asm volatile(""); }
