@@ -28,16 +28,17 @@ inline uint32_t ReadBig32(const char* p) {
   return __builtin_bswap32(v);
 }
 
+inline constexpr size_t kMaxVarintBytes = 10;
+// Returns the end of what it has written.
+inline char* WriteVarint(char* at, uint64_t v) {
+  for (; v >= 0x80; v >>= 7) *at++ = static_cast<char>(v | 0x80);
+  *at++ = static_cast<char>(v);
+  return at;
+}
 inline void PutVarint(std::string* out, uint64_t v) {
   if (v < 0x80) return out->push_back(static_cast<char>(v));
-  char buffer[10];
-  int n = 0;
-  while (v >= 0x80) {
-    buffer[n++] = static_cast<char>(v | 0x80);
-    v >>= 7;
-  }
-  buffer[n++] = static_cast<char>(v);
-  out->append(buffer, n);
+  char buffer[kMaxVarintBytes];
+  out->append(buffer, static_cast<size_t>(WriteVarint(buffer, v) - buffer));
 }
 inline void PutBytes(std::string* out, std::string_view bytes) {
   PutVarint(out, bytes.size());
@@ -46,9 +47,11 @@ inline void PutBytes(std::string* out, std::string_view bytes) {
 
 // The Take functions cut a field from the front of *in. They return false, and leave *in in an
 // unspecified place, when the bytes end early or a varint is longer than 10 bytes.
-inline bool TakeLongVarint(std::string_view* in, uint64_t* v) {
+[[gnu::noinline]] inline bool TakeLongVarint(std::string_view* in, uint64_t* v) {
   uint64_t result = 0;
-  for (size_t i = 0; i < in->size() && i < 10; ++i) {
+#pragma GCC unroll 10
+  for (size_t i = 0; i < kMaxVarintBytes; ++i) {
+    if (i == in->size()) return false;
     uint64_t byte = static_cast<unsigned char>((*in)[i]);
     if (i == 9 && byte > 1) return false;
     result |= (byte & 0x7f) << (7 * i);

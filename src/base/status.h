@@ -87,7 +87,8 @@ class [[nodiscard]] Status {
 template <class T>
 class [[nodiscard]] Result {
  public:
-  Result(T value) : value_(std::move(value)) {}  // NOLINT: conversion is the point
+  Result(T&& value) : value_(std::move(value)) {}  // NOLINT: conversion is the point
+  Result(const T& value) : value_(value) {}        // NOLINT
   Result(Status status) : status_(std::move(status)) { CHECK(!status_.ok()); }  // NOLINT
 
   bool ok() const { return value_.has_value(); }

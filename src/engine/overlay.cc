@@ -17,6 +17,8 @@ constexpr size_t kKeptSlots = 1 << 17;
 
 constexpr uint64_t kHashMask = 0xffffffff00000000;
 
+int64_t SizeOf(const std::optional<std::string>& value) { return value ? std::ssize(*value) : 0; }
+
 }  // namespace
 
 std::string_view KeyArena::Add(std::string_view bytes) {
@@ -26,7 +28,7 @@ std::string_view KeyArena::Add(std::string_view bytes) {
     place = large_.back().get();
   } else {
     if (blocks_.empty() || kBlockBytes - used_ < bytes.size()) {
-      blocks_.push_back(std::make_unique<char[]>(kBlockBytes));
+      blocks_.push_back(std::make_unique_for_overwrite<char[]>(kBlockBytes));
       used_ = 0;
     }
     place = blocks_.back().get() + used_;
@@ -62,30 +64,33 @@ size_t Overlay::FindSlot(std::string_view key, uint64_t hash) const {
 
 const Overlay::Write* Overlay::Find(std::string_view key) const {
   if (writes_.empty()) return nullptr;
-  uint64_t slot = slots_[FindSlot(key, TableHash(key))];
-  return slot == 0 ? nullptr : &writes_[static_cast<uint32_t>(slot) - 1];
+  if (!IsLastFound(key))
+    last_found_ = static_cast<uint32_t>(slots_[FindSlot(key, TableHash(key))]) - 1;
+  return last_found_ == UINT32_MAX ? nullptr : &writes_[last_found_];
 }
 
-int64_t Overlay::Set(std::string_view key, std::optional<std::string> value) {
+int64_t Overlay::Replace(uint32_t position, std::optional<std::string>&& value) {
+  Write& write = writes_[position];
+  const int64_t growth = SizeOf(value) - SizeOf(write.value);
+  if (!levels_.empty() && position < levels_.back().writes &&
+      write.saved_for != levels_.back().number) {
+    replaced_.push_back({position, std::move(write.value), write.saved_for});
+    write.saved_for = levels_.back().number;
+  }
+  write.value = std::move(value);
+  return growth;
+}
+
+int64_t Overlay::Set(std::string_view key, std::optional<std::string>&& value) {
   for (; unopened_levels_ > 0; --unopened_levels_) {
     levels_.push_back({++last_level_, writes_.size(), replaced_.size(), keys_.mark()});
   }
+  if (IsLastFound(key)) return Replace(last_found_, std::move(value));
   if (writes_.size() * 2 >= slots_.size()) SetSlots(std::max(kFirstSlots, slots_.size() * 2));
   uint64_t hash = TableHash(key);
   size_t i = FindSlot(key, hash);
-  int64_t value_size = value ? static_cast<int64_t>(value->size()) : 0;
-  if (slots_[i] != 0) {
-    Write& write = writes_[static_cast<uint32_t>(slots_[i]) - 1];
-    int64_t old_size = write.value ? static_cast<int64_t>(write.value->size()) : 0;
-    const uint32_t position = static_cast<uint32_t>(slots_[i]) - 1;
-    if (!levels_.empty() && position < levels_.back().writes &&
-        write.saved_for != levels_.back().number) {
-      replaced_.push_back({position, std::move(write.value), write.saved_for});
-      write.saved_for = levels_.back().number;
-    }
-    write.value = std::move(value);
-    return value_size - old_size;
-  }
+  if (slots_[i] != 0) return Replace(static_cast<uint32_t>(slots_[i]) - 1, std::move(value));
+  const int64_t value_size = SizeOf(value);
   CHECK_LT(writes_.size(), size_t{UINT32_MAX} - 1);
   writes_.push_back({keys_.Add(key), std::move(value)});
   slots_[i] = (hash & kHashMask) | writes_.size();

@@ -46,7 +46,7 @@ class Overlay {
   // Null when the overlay says nothing about the key. Good until the next Set or Clear.
   const Write* Find(std::string_view key) const;
   // Returns how many bytes the overlay grew by (negative when a value shrank).
-  int64_t Set(std::string_view key, std::optional<std::string> value);
+  int64_t Set(std::string_view key, std::optional<std::string>&& value);
   void Clear();
 
   // What Set replaces is kept from here on, until RollBack puts it in its place again or Forget.
@@ -105,6 +105,10 @@ class Overlay {
   // A slot holds the upper half of the key's hash and the position in writes_ plus one, so that a
   // probe touches a key only when it is nearly certain to be the one. 0 is a free slot.
   size_t FindSlot(std::string_view key, uint64_t hash) const;
+  bool IsLastFound(std::string_view key) const {
+    return last_found_ < writes_.size() && writes_[last_found_].key == key;
+  }
+  int64_t Replace(uint32_t position, std::optional<std::string>&& value);
   // A power of two, more than twice the writes.
   void SetSlots(size_t count);
   // After so many writes have been removed, which were all.
@@ -114,6 +118,8 @@ class Overlay {
   std::vector<Write> writes_;
   std::vector<uint64_t> slots_;  // a power of two, at most half full
   mutable std::optional<Order> order_;
+  // A command writes the key that it has read, and a pipeline often works on one collection.
+  mutable uint32_t last_found_ = UINT32_MAX;
 
   // The state at a call of KeepReplaced.
   struct Level {

@@ -36,7 +36,7 @@ uint64_t Sum(std::string_view bytes) { return XXH3_64bits(bytes.data(), bytes.si
 
 }  // namespace
 
-Hash::Hash(const engine::View& view, Record record, const EncodingLimits& limits)
+Hash::Hash(const engine::View& view, Record&& record, const EncodingLimits& limits)
     : FoundCollection(view, std::move(record)) {
   sorts_ =
       IsNumbered(header_) && MayKeepOrder(header_) && HashEncoding(header_, limits) != "hashtable";

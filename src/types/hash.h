@@ -77,7 +77,7 @@ class Hash : public FoundCollection {
   void PickAny(uint64_t count, bool with_values, Random random, const VisitElement& visit) const;
 
  private:
-  Hash(const engine::View& view, Record record, const EncodingLimits& limits);
+  Hash(const engine::View& view, Record&& record, const EncodingLimits& limits);
   // `value` may be null.
   FieldInfo FindField(std::string_view field, std::string* value) const;
   // Removes the deadline from a value that a walk has found. False if it has passed.
@@ -140,7 +140,7 @@ class WritableHash {
   void Save();
 
  private:
-  explicit WritableHash(WritableElements elements);
+  explicit WritableHash(WritableCollection&& collection);
   engine::Txn& txn() const { return elements_.collection().txn(); }
   CollectionHeader& header() { return elements_.collection().header(); }
   const CollectionHeader& header() const { return elements_.collection().header(); }

@@ -167,7 +167,7 @@ std::string_view ListEncoding(const CollectionHeader& header, const EncodingLimi
   return compact ? "listpack" : "quicklist";
 }
 
-WritableList::WritableList(WritableCollection collection)
+WritableList::WritableList(WritableCollection&& collection)
     : collection_(std::move(collection)), ends_(ListEnds::Of(header(), collection_.rest())) {
   if (spread()) return;
   first_ = 1;

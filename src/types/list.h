@@ -81,7 +81,7 @@ class WritableList {
   void Save();
 
  private:
-  explicit WritableList(WritableCollection collection);
+  explicit WritableList(WritableCollection&& collection);
 
   CollectionHeader& header() { return collection_.header(); }
   const CollectionHeader& header() const { return collection_.header(); }

@@ -198,11 +198,16 @@ ScriptId ScriptIdOf(std::string_view source) {
   static const EVP_MD* const sha1 = EVP_MD_fetch(nullptr, "SHA1", nullptr);
   thread_local const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context(
       EVP_MD_CTX_new(), &EVP_MD_CTX_free);
+  // Clients of EVAL send the same text again and again, and comparing it is faster than hashing.
+  constexpr size_t kMaxRememberedBytes = 16 << 10;
+  thread_local std::optional<std::pair<std::string, ScriptId>> last;
+  if (last && last->first == source) return last->second;
   ScriptId id;
   CHECK(EVP_DigestInit_ex(context.get(), sha1, nullptr) == 1 &&
         EVP_DigestUpdate(context.get(), source.data(), source.size()) == 1 &&
         EVP_DigestFinal_ex(context.get(), reinterpret_cast<unsigned char*>(id.data()), nullptr) ==
             1);
+  if (source.size() <= kMaxRememberedBytes) last.emplace(source, id);
   return id;
 }
 

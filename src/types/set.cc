@@ -112,7 +112,7 @@ std::string_view SetEncoding(const CollectionHeader& header, const EncodingLimit
 Result<WritableSet> WritableSet::Open(engine::Txn& txn, int db, std::string_view key) {
   Result<WritableCollection> opened = WritableCollection::Open(txn, db, key, Type::kSet);
   if (!opened.ok()) return opened.status();
-  return WritableSet(WritableElements(std::move(*opened)));
+  return WritableSet(std::move(*opened));
 }
 
 WritableSet WritableSet::Replace(engine::Txn& txn, int db, std::string_view key) {

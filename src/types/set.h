@@ -84,7 +84,7 @@ class WritableSet {
  private:
   friend Result<std::vector<std::string>> PopMembers(engine::Txn& txn, int db, std::string_view key,
                                                      uint64_t count);
-  explicit WritableSet(WritableElements elements) : elements_(std::move(elements)) {}
+  explicit WritableSet(WritableCollection&& collection) : elements_(std::move(collection)) {}
   void Saw(std::string_view member);
   // Of a paged set.
   std::string PopRandom();

@@ -147,7 +147,7 @@ class WritableSortedSet {
                               const SortedSetRange& range);
   friend std::vector<ScoredMember> PopMembers(engine::Txn& txn, int db, std::string_view key,
                                               Direction direction, uint64_t count);
-  explicit WritableSortedSet(WritableElements elements);
+  explicit WritableSortedSet(WritableCollection&& collection);
   CollectionHeader& header() { return elements_.collection().header(); }
   const CollectionHeader& header() const { return elements_.collection().header(); }
   engine::Txn& txn() const { return elements_.collection().txn(); }

@@ -248,7 +248,7 @@ class WritableStream : public Stream {
  private:
   friend class WritableGroup;
   friend class WritableProducers;
-  explicit WritableStream(WritableCollection collection)
+  explicit WritableStream(WritableCollection&& collection)
       : Stream(collection.txn()), collection_(std::move(collection)) {}
 
   engine::Txn& txn() { return collection_.txn(); }

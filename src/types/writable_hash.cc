@@ -42,11 +42,11 @@ size_t HeadBytes(const CollectionHeader& header, std::string_view value) {
 Result<WritableHash> WritableHash::Open(engine::Txn& txn, int db, std::string_view key) {
   Result<WritableCollection> opened = WritableCollection::Open(txn, db, key, Type::kHash);
   if (!opened.ok()) return opened.status();
-  return WritableHash(WritableElements(std::move(*opened)));
+  return WritableHash(std::move(*opened));
 }
 
-WritableHash::WritableHash(WritableElements elements)
-    : elements_(std::move(elements)),
+WritableHash::WritableHash(WritableCollection&& collection)
+    : elements_(std::move(collection)),
       has_deadlines_(field_deadline_ms().has_value()),
       first_deadline_ms_(field_deadline_ms().value_or(INT64_MAX)) {
   if (MaySkipValues(txn())) elements_.KeepHeads(HeadBytes);

@@ -74,11 +74,11 @@ class WritablePagedPlaces {
 Result<WritableSortedSet> WritableSortedSet::Open(engine::Txn& txn, int db, std::string_view key) {
   Result<WritableCollection> opened = WritableCollection::Open(txn, db, key, Type::kZset);
   if (!opened.ok()) return opened.status();
-  return WritableSortedSet(WritableElements(std::move(*opened)));
+  return WritableSortedSet(std::move(*opened));
 }
 
-WritableSortedSet::WritableSortedSet(WritableElements elements)
-    : elements_(std::move(elements)),
+WritableSortedSet::WritableSortedSet(WritableCollection&& collection)
+    : elements_(std::move(collection)),
       fences_(Fences::Of(header(), elements_.collection().rest())) {}
 
 template <class Edit>

@@ -10,6 +10,9 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
+
+#include "base/coding.h"
 
 namespace metastore::engine {
 
@@ -37,12 +40,16 @@ class InlineBytes {
     Append({bytes.data(), bytes.size()});
   }
   void AppendVarint(uint64_t number) {
-    for (; number >= 0x80; number >>= 7) AppendByte(number | 0x80);
-    AppendByte(number);
+    if (size_ <= kCapacity - kMaxVarintBytes) [[likely]] {
+      size_ = static_cast<size_t>(WriteVarint(&inline_[size_], number) - inline_.data());
+      return;
+    }
+    std::array<char, kMaxVarintBytes> bytes;
+    Append({bytes.data(), WriteVarint(bytes.data(), number)});
   }
 
   std::string_view view() const {
-    return size_ <= kCapacity ? std::string_view(inline_.data(), size_) : spilled_;
+    return {size_ <= kCapacity ? inline_.data() : spilled_.data(), size_};
   }
   operator std::string_view() const { return view(); }
 
@@ -50,14 +57,14 @@ class InlineBytes {
   [[gnu::noinline]] void Spill(std::string_view bytes) {
     if (size_ <= kCapacity) {
       spilled_.reserve(size_ + bytes.size());
-      spilled_.append(inline_.data(), size_);
+      spilled_.assign(inline_.data(), inline_.data() + size_);
     }
-    spilled_.append(bytes);
+    spilled_.insert(spilled_.end(), bytes.begin(), bytes.end());
   }
 
   size_t size_ = 0;
   std::array<char, kCapacity> inline_{};
-  std::string spilled_;  // all bytes, once they exceed kCapacity
+  std::vector<char> spilled_;  // all bytes, once they exceed kCapacity
 };
 
 }  // namespace metastore::engine

@@ -54,17 +54,16 @@ bool Patch(const Page& page, const PageEdit& edit, char* heap) {
 }  // namespace
 
 void PageEdit::AppendTo(std::string* out) const {
-  std::array<char, kMaxEditHeaderBytes> header;
-  char* end = header.data();
-  *end++ = static_cast<char>(kind);
-  for (uint64_t number : {index, amount, uint64_t{data.size()}}) {
-    for (; number >= 0x80; number >>= 7) *end++ = static_cast<char>(number | 0x80);
-    *end++ = static_cast<char>(number);
-  }
-  const auto header_bytes = static_cast<size_t>(end - header.data());
-  if (out->empty()) out->reserve(header_bytes + data.size());
-  out->append(header.data(), header_bytes);
-  if (!data.empty()) out->append(data);
+  constexpr size_t kShortDataBytes = 96;
+  std::array<char, kMaxEditHeaderBytes + kShortDataBytes> bytes;
+  bytes[0] = static_cast<char>(kind);
+  char* end = WriteVarint(WriteVarint(WriteVarint(&bytes[1], index), amount), data.size());
+  const bool is_short = data.size() <= kShortDataBytes;
+  if (is_short) end = std::copy(data.begin(), data.end(), end);
+  const auto size = static_cast<size_t>(end - bytes.data());
+  if (!is_short && out->empty()) out->reserve(size + data.size());
+  out->append(bytes.data(), size);
+  if (!is_short) out->append(data);
 }
 
 bool PageEdit::TakeFrom(std::string_view* edits) {

@@ -66,7 +66,9 @@ PageWrites::Change& PageWrites::Touch(const PageId& id) {
   if (position == nullptr) {
     if (BranchSlot(id).first == id) BranchSlot(id) = {};
     positions_[id] = changes_.size();
-    return changes_.emplace_back(Change{id});
+    Change& added = changes_.emplace_back();
+    added.id = id;
+    return added;
   }
   Change& change = changes_[*position];
   if (!save_points_.empty() && change.saved_for != save_points_.back().serial) {

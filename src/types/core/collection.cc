@@ -59,7 +59,7 @@ Result<Record> FindCollection(const engine::View& view, int db, std::string_view
   return std::move(*record);
 }
 
-FoundCollection::FoundCollection(const engine::View& view, Record record)
+FoundCollection::FoundCollection(const engine::View& view, Record&& record)
     : view_(&view), record_(std::move(record)) {
   std::string_view rest = record_.payload();
   header_ = CollectionHeader::Take(&rest);

@@ -55,7 +55,7 @@ Result<Record> FindCollection(const engine::View& view, int db, std::string_view
 // A collection open for reading: its record, and the header that begins it.
 class FoundCollection {
  public:
-  FoundCollection(const engine::View& view, Record record);
+  FoundCollection(const engine::View& view, Record&& record);
 
   uint64_t size() const { return header_.count; }
   const CollectionHeader& header() const { return header_; }

@@ -305,7 +305,7 @@ void ElementCursor::SkipTo(const ElementCursor& other) {
   }
 }
 
-WritableElements::WritableElements(WritableCollection collection)
+WritableElements::WritableElements(WritableCollection&& collection)
     : collection_(std::move(collection)) {
   if (collection_.header().spread()) return;
   std::string_view rest = collection_.rest();

@@ -135,7 +135,7 @@ class ElementCursor {
 // with an Elements over the Txn first: what is found there is then erased or put.
 class WritableElements {
  public:
-  explicit WritableElements(WritableCollection collection);
+  explicit WritableElements(WritableCollection&& collection);
 
   // Gives the external values that are put from now on a head of the size that `head_bytes`
   // returns.

@@ -141,6 +141,10 @@ std::string Record::Encode(const Header& header, std::string_view payload) {
   }
   head.AppendVarint(header.version & ~kRevisionBit);
   if (header.tree_bytes != 0) head.AppendVarint(header.tree_bytes);
+  if (head.view().size() + payload.size() <= InlineBytes::kCapacity) {
+    head.Append(payload);
+    return std::string(head.view());
+  }
   std::string bytes;
   bytes.reserve(head.view().size() + payload.size());
   bytes.append(head.view()).append(payload);
@@ -210,10 +214,10 @@ namespace {
 std::optional<Record> LookUp(const View& view, int db, std::string_view key, bool is_use) {
   const InlineBytes meta_key = InlineMetaKey(PrefixOf(view, db), key);
   std::string bytes;
-  if (!view.Get(Family::kMeta, meta_key, &bytes)) return std::nullopt;
-  Record record(std::move(bytes));
-  if (view.Expired(record.header().deadline_ms)) return std::nullopt;
-  if (is_use) UseRecorder::Note(meta_key, Use::kRead);
+  std::optional<Record> record;
+  if (view.Get(Family::kMeta, meta_key, &bytes)) record.emplace(std::move(bytes));
+  if (record && view.Expired(record->header().deadline_ms)) record.reset();
+  if (record && is_use) UseRecorder::Note(meta_key, Use::kRead);
   return record;
 }
 
@@ -251,7 +255,7 @@ WritableKey::WritableKey(Txn& txn, int db, std::string_view key)
   }
 }
 
-WritableKey::WritableKey(Txn& txn, InlineBytes meta_key, int db)
+WritableKey::WritableKey(Txn& txn, InlineBytes&& meta_key, int db)
     : txn_(txn), db_(db), meta_key_(std::move(meta_key)) {
   Load();
 }
@@ -262,8 +266,7 @@ void WritableKey::Tell() { txn_.events().Touch(db_, UserKeyOf(meta_key_)); }
 
 void WritableKey::Load() {
   // Never so short that they lie in the string object: views into them survive its moves.
-  std::string bytes;
-  bytes.reserve(2 * sizeof bytes);
+  std::string bytes(2 * sizeof(std::string) - 1, '\0');
   if (!txn_.Get(db_ == kStagingDb ? Family::kSystem : Family::kMeta, meta_key_, &bytes)) return;
   found_.emplace(std::move(bytes));
   exists_ = true;

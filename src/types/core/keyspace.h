@@ -152,7 +152,7 @@ class WritableKey {
 
  private:
   friend bool DeleteIfExpired(engine::Txn& txn, std::string_view meta_key, int64_t deadline_ms);
-  WritableKey(engine::Txn& txn, engine::InlineBytes meta_key, int db);
+  WritableKey(engine::Txn& txn, engine::InlineBytes&& meta_key, int db);
   void Load();
   void Tell();
   void Count(int64_t bytes);

@@ -203,8 +203,8 @@ void WritableTree::Recount(uint64_t parent, size_t index) {
 
 void WritableTree::CountAlong(const Path& path, PageEdit::Kind kind, uint64_t rows,
                               uint64_t weight) {
-  std::string data;
-  PutVarint(&data, weight);
+  std::array<char, kMaxVarintBytes> bytes;
+  const std::string_view data(bytes.data(), WriteVarint(bytes.data(), weight));
   for (size_t i = 0; i < path.depth; ++i) {
     Edit(path.branches[i].number, {kind, path.branches[i].index, rows, data});
   }
