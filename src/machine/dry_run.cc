@@ -1,10 +1,14 @@
 // The part of StateMachine that runs entries in a dry run (engine/reads/dry_runner.h). A state
 // machine of its own applies them to a scratch Txn, so it reads what the real one will read.
+#include "base/dry_run.h"
+
 #include <algorithm>
 
 #include "base/memory_budget.h"
+#include "commands/core/keys.h"
 #include "engine/reads/dry_runner.h"
 #include "machine/state_machine.h"
+#include "types/core/keyspace.h"
 
 namespace metastore::replica {
 namespace {
@@ -30,10 +34,35 @@ class ScratchEngine final : public engine::Engine {
   const std::unique_ptr<engine::Txn> txn_;
 };
 
+// Building a state machine costs more than running a few commands, which could get no further than
+// their first missing record anyway. Returns whether a record that a write names is missing.
+bool MissesNamedKeys(const DryEntries& work, const engine::View& view) {
+  constexpr size_t kMaxBytes = 32 << 10;
+  const raft::Entry& entry = work.entries.front();
+  EntryReader reader(entry.Data());
+  if (work.entries.size() > 1 || entry.Size() > kMaxBytes ||
+      entry.type != raft::EntryType::kNormal || !reader.ReadHeader().ok()) {
+    return false;
+  }
+  const uint64_t misses = DryRun::misses();
+  Item item;
+  for (BatchHeader header; reader.NextBatch(&header).ok();) {
+    while (reader.NextItem(&item).ok()) {
+      const Result<const commands::CommandSpec*> spec = CheckItem(item, work.find_command);
+      if (item.kind != ItemKind::kWrite || !spec.ok() || (*spec)->keys.step == 0) return false;
+      for (const commands::KeyUse& key : commands::FindKeys(**spec, item.args)) {
+        types::Exists(view, item.db, item.args[static_cast<size_t>(key.position)]);
+      }
+    }
+  }
+  return DryRun::misses() != misses;
+}
+
 }  // namespace
 
 void StateMachine::RunDry(const DryEntries& work, const engine::View& view,
                           const std::function<void()>& poll) {
+  if (work.is_ahead && MissesNamedKeys(work, view)) return;
   ScratchEngine scratch(view);
   StateMachine machine(&scratch, work.node, /*incarnation=*/0, work.find_command);
   size_t unread_bytes = work.unread_bytes;

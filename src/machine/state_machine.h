@@ -66,6 +66,7 @@ struct DryEntries {
   CommandFinder find_command = nullptr;
   std::vector<raft::Entry> entries;
   size_t unread_bytes = SIZE_MAX;  // of the first entry; the items before them are left out
+  bool is_ahead = false;           // apply has not reached them
 };
 
 class StateMachine {

@@ -49,6 +49,27 @@ std::string ColdNode::ApplyEntry(const raft::Entry& entry) {
   return lanes.empty() ? std::string() : std::move(lanes[0].reply.bytes);
 }
 
+std::string ColdNode::ApplyEntry(const raft::Entry& entry, replica::Prefetcher* prefetcher) {
+  machine_->set_pace([=](size_t unread_bytes) { prefetcher->Reach(unread_bytes); });
+  prefetcher->BeginEntry({&entry, 1});
+  const engine::SlowReadListener::Scope listening(prefetcher);
+  std::string replies = ApplyEntry(entry);
+  machine_->set_pace(nullptr);
+  return replies;
+}
+
+uint64_t ColdNode::ApplyAnnounced(replica::BatchBuilder batch, replica::Prefetcher* prefetcher) {
+  const raft::Entry entry = NextEntry(std::move(batch));
+  const uint64_t before = engine::SlowReads::OfThread().count;
+  engine::PretendSlowDisk(kReadNs);
+  prefetcher->OnAppended({&entry, 1});
+  ApplyEntry(entry, prefetcher);
+  const uint64_t reads = engine::SlowReads::OfThread().count - before;
+  engine::PretendSlowDisk(0);
+  machine_->Commit();
+  return reads;
+}
+
 std::string ColdNode::Apply(replica::BatchBuilder batch) {
   std::string replies = ApplyEntry(NextEntry(std::move(batch)));
   machine_->Commit();
@@ -65,13 +86,9 @@ ColdNode::Outcome ColdNode::ApplyCold(replica::BatchBuilder batch, bool chill) {
   engine::PretendSlowDisk(kReadNs);
   {
     replica::Prefetcher prefetcher(engine_.get(), 1, server::FindCommandSpec);
-    machine_->set_pace([&](size_t unread_bytes) { prefetcher.Reach(unread_bytes); });
-    prefetcher.BeginEntry({&entry, 1});
-    const engine::SlowReadListener::Scope listening(&prefetcher);
-    outcome.replies = ApplyEntry(entry);
+    outcome.replies = ApplyEntry(entry, &prefetcher);
     outcome.reads = prefetcher.reads();
     outcome.rounds = prefetcher.rounds();
-    machine_->set_pace(nullptr);
   }
   engine::PretendSlowDisk(0);
   machine_->Commit();

@@ -13,8 +13,9 @@
 #include "tests/support/scratch.h"
 
 namespace metastore::replica {
+class Prefetcher;
 class StateMachine;
-}
+}  // namespace metastore::replica
 
 namespace metastore::test {
 
@@ -35,6 +36,9 @@ class ColdNode {
   std::string Apply(replica::BatchBuilder batch);
   // `chill` is false to keep what the caches hold.
   Outcome ApplyCold(replica::BatchBuilder batch, bool chill = true);
+  // Tells `prefetcher` of the entry first, as appending it to the log does. Returns the reads that
+  // apply still had to make itself.
+  uint64_t ApplyAnnounced(replica::BatchBuilder batch, replica::Prefetcher* prefetcher);
 
   engine::Engine& engine() { return *engine_; }
 
@@ -44,6 +48,7 @@ class ColdNode {
  private:
   raft::Entry NextEntry(replica::BatchBuilder batch);
   std::string ApplyEntry(const raft::Entry& entry);
+  std::string ApplyEntry(const raft::Entry& entry, replica::Prefetcher* prefetcher);
 
   const engine::ScratchDirectory directory_;
   std::unique_ptr<engine::Engine> engine_;

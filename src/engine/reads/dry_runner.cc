@@ -15,7 +15,6 @@
 namespace metastore::engine {
 namespace {
 
-constexpr size_t kMaxPasses = 64;
 constexpr size_t kMaxMissesPerPass = 2048;
 constexpr size_t kMaxRememberedReads = 1 << 17;
 // A run ends when it has used this much more CPU time than its loads have saved.
@@ -161,15 +160,15 @@ bool DryRunner::Run::AwaitBriefly() const {
   return ended.wait_for(kPatience) != std::future_status::ready && progress != before;
 }
 
-std::shared_ptr<DryRunner::Run> DryRunner::Start(NewView new_view, Work work) {
+std::shared_ptr<DryRunner::Run> DryRunner::Start(NewView new_view, Work work, size_t max_passes) {
   if (++running_ > kMaxRuns) {
     --running_;
     running_.notify_all();
     return nullptr;
   }
   auto run = std::make_shared<Run>();
-  runners_.Run([this, run, new_view = std::move(new_view), work = std::move(work)] {
-    Repeat(new_view, work, run);
+  runners_.Run([this, run, max_passes, new_view = std::move(new_view), work = std::move(work)] {
+    Repeat(new_view, work, max_passes, run);
     --running_;
     running_.notify_all();
     run->end.set_value();
@@ -181,12 +180,13 @@ std::shared_ptr<DryRunner::Run> DryRunner::Start(NewView new_view, Work work) {
 // typically by one level of each tree. Reads that do not depend on each other miss in the same
 // pass, so the waits for the disk follow the longest chain of dependent reads instead of their
 // number. It ends when a pass misses nothing, or at a limit.
-void DryRunner::Repeat(const NewView& new_view, const Work& work, const std::shared_ptr<Run>& run) {
+void DryRunner::Repeat(const NewView& new_view, const Work& work, size_t max_passes,
+                       const std::shared_ptr<Run>& run) {
   // A pass takes only part of the space, so that the first commands get all their levels.
   Misses misses(run.get(), std::clamp<size_t>(max_bytes_ / kBlockBytes / 4, 1, kMaxMissesPerPass));
   const std::function<void()> poll = [&misses] { misses.Poll(); };
   DryRun dry_run;
-  for (size_t pass = 0; pass < kMaxPasses && run->loaded_bytes < max_bytes_; ++pass) {
+  for (size_t pass = 0; pass < max_passes && run->loaded_bytes < max_bytes_; ++pass) {
     const uint64_t before = SlowReads::OfThread().count;
     try {
       const std::unique_ptr<View> view = new_view();
@@ -200,6 +200,7 @@ void DryRunner::Repeat(const NewView& new_view, const Work& work, const std::sha
     rounds_ += SlowReads::OfThread().count - before;
     std::vector<Place> places = misses.EndPass();
     if (places.empty()) return;
+    ++run->depth;
     LoadTogether(std::shared_ptr<Loads>(new Loads{std::move(places), new_view, run, max_bytes_}));
   }
 }

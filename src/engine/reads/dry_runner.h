@@ -26,6 +26,7 @@ std::unique_ptr<Txn> NewScratchTxn(const View& base);
 class DryRunner {
  public:
   static constexpr size_t kMaxRuns = 16;
+  static constexpr size_t kMaxPasses = 64;
   static constexpr size_t kMaxReadsInFlight = 64;
   // The MemoryBudget of a command in a dry run.
   static constexpr uint64_t kCommandBytes = 16 << 20;
@@ -42,6 +43,7 @@ class DryRunner {
     std::atomic<bool> cancelled = false;
     std::atomic<uint64_t> progress = 0;
     std::atomic<size_t> loaded_bytes = 0;
+    std::atomic<size_t> depth = 0;  // the passes that have missed something
     // How long its loads would have taken one by one, less the CPU time of the work.
     std::atomic<int64_t> gain_ns = 0;
     std::promise<void> end;
@@ -59,7 +61,7 @@ class DryRunner {
   size_t max_bytes() const { return max_bytes_; }
 
   // Null if kMaxRuns are running. The run's thread shares the result.
-  std::shared_ptr<Run> Start(NewView new_view, Work work);
+  std::shared_ptr<Run> Start(NewView new_view, Work work, size_t max_passes = kMaxPasses);
 
   // Call it when no more runs can start, and before destroying what they use.
   void AwaitIdle() const {
@@ -75,7 +77,8 @@ class DryRunner {
   class NotingView;
   struct Loads;
 
-  void Repeat(const NewView& new_view, const Work& work, const std::shared_ptr<Run>& run);
+  void Repeat(const NewView& new_view, const Work& work, size_t max_passes,
+              const std::shared_ptr<Run>& run);
   void LoadTogether(const std::shared_ptr<Loads>& loads);
 
   std::atomic<size_t> max_bytes_ = 32 << 20;

@@ -25,11 +25,22 @@ Prefetcher::~Prefetcher() {
 std::shared_ptr<Prefetcher::Run> Prefetcher::Start(std::span<const raft::Entry> entries,
                                                    size_t unread_bytes) {
   entries = entries.first(std::min(entries.size(), kMaxEntriesPerRun));
-  DryEntries work{node_, find_command_, {entries.begin(), entries.end()}, unread_bytes};
+  DryEntries work{node_,
+                  find_command_,
+                  {entries.begin(), entries.end()},
+                  unread_bytes,
+                  /*is_ahead=*/unread_bytes == SIZE_MAX};
   std::shared_ptr<Run> run = runner_.Start([engine = engine_] { return engine->NewView(0); },
-                                           std::bind_front(StateMachine::RunDry, std::move(work)));
+                                           std::bind_front(StateMachine::RunDry, std::move(work)),
+                                           std::max<size_t>(1, std::ranges::max(depths_)));
   if (run != nullptr) started_.push_back({entries.front().index, entries.back().index, run});
   return run;
+}
+
+void Prefetcher::CountEnded(Started* started) {
+  if (std::exchange(started->counted, true)) return;
+  credit_.Add(started->run->gain_ns);
+  NoteDepth(started->run->depth);
 }
 
 void Prefetcher::OnAppended(std::span<const raft::Entry> entries) {
@@ -54,7 +65,7 @@ bool Prefetcher::BeginEntry(std::span<const raft::Entry> entries) {
   for (Started& started : started_) {
     if (started.run->loaded_bytes > 0) entries_left_ = kActiveEntries;
     if (started.run->done()) {
-      if (!std::exchange(started.counted, true)) credit_.Add(started.run->gain_ns);
+      CountEnded(&started);
     } else if (started.first == index) {
       awaited_ = started.run;
     }
@@ -76,9 +87,7 @@ void Prefetcher::Await() {
   if (awaited_->AwaitBriefly()) return WorkWatch::PollSoon();
   const MutexLock lock(mutex_);
   for (Started& started : started_) {
-    if (started.run == awaited_ && !std::exchange(started.counted, true)) {
-      credit_.Add(started.run->gain_ns);
-    }
+    if (started.run == awaited_) CountEnded(&started);
   }
   awaited_.reset();
 }
@@ -89,6 +98,7 @@ void Prefetcher::OnSlowRead(engine::SlowReads reads) {
   if (awaited_ == nullptr) {
     const MutexLock lock(mutex_);
     credit_.OnSlowRead(reads.ns);
+    NoteDepth(engine::DryRunner::kMaxPasses);
     // One slow read may be due to the scheduler, so it takes two in the same or in adjacent
     // entries.
     const raft::Index previous = std::exchange(slow_entry_, index);

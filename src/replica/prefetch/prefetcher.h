@@ -5,6 +5,7 @@
 // has left to do, and for a while each entry also gets one as soon as it is appended to the log.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -55,6 +56,8 @@ class Prefetcher final : public engine::SlowReadListener {
 
   void OnSlowRead(engine::SlowReads reads) override;
   void Await();
+  void CountEnded(Started* started) REQUIRES(mutex_);
+  void NoteDepth(size_t depth) REQUIRES(mutex_) { depths_[next_depth_++ % depths_.size()] = depth; }
   std::shared_ptr<Run> Start(std::span<const raft::Entry> entries, size_t unread_bytes)
       REQUIRES(mutex_);
 
@@ -75,6 +78,10 @@ class Prefetcher final : public engine::SlowReadListener {
   Mutex mutex_;
   engine::DryRunCredit credit_ GUARDED_BY(mutex_);
   std::deque<Started> started_ GUARDED_BY(mutex_);  // for entries that apply has not passed
+  // The last pass of a run only shows that nothing is missing. A run therefore ends after as many
+  // passes as recent ones have needed. A slow read of apply lifts that limit for a while.
+  std::array<size_t, 16> depths_ GUARDED_BY(mutex_) = {};
+  size_t next_depth_ GUARDED_BY(mutex_) = 0;
   engine::DryRunner runner_;
 };
 

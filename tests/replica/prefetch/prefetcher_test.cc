@@ -1,4 +1,6 @@
 // On cold data, apply needs few rounds of reads and computes what it does on warm data.
+#include "replica/prefetch/prefetcher.h"
+
 #include <gtest/gtest.h>
 
 #include <atomic>
@@ -9,6 +11,7 @@
 #include <vector>
 
 #include "base/dry_run.h"
+#include "commands/core/command_table.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/reads/dry_runner.h"
 #include "tests/support/cold_node.h"
@@ -171,6 +174,31 @@ TEST_F(ColdApplyTest, WarmDataNeedsNoRead) {
   EXPECT_EQ(cold_.ApplyCold(ColdNode::Batch({Wide({"DEL"}, Keys)}), /*chill=*/false).reads, 0u);
 }
 
+TEST_F(ColdApplyTest, RunsAheadOfApplyFollowTheDepthOfTheData) {
+  constexpr int kCommands = 10, kEntries = 40;
+  Fill([](int i) -> Command { return {"SET", Key(i), std::string(4000, 'v')}; });
+  Fill([](int i) -> Command { return {"HSET", "h", Name(i), Name(-i)}; });
+  ASSERT_TRUE(cold_.engine().Flush().ok());
+  cold_.engine().DropCaches();
+  replica::Prefetcher prefetcher(&cold_.engine(), 1, server::FindCommandSpec);
+  int next = 0;
+  const auto own_reads = [&](bool is_deep) {
+    uint64_t reads = 0;
+    for (int entry = 0; entry < kEntries; ++entry) {
+      std::vector<Command> commands;
+      for (int i = 0; i < kCommands; ++i, ++next) {
+        commands.push_back({"APPEND", Key(next), "x"});
+        if (is_deep) commands.push_back({"HDEL", "h", Name(next)});
+      }
+      reads += cold_.ApplyAnnounced(ColdNode::Batch(commands), &prefetcher);
+    }
+    return reads;
+  };
+  EXPECT_LT(own_reads(/*is_deep=*/false), uint64_t{kEntries});
+  EXPECT_LT(own_reads(/*is_deep=*/true), uint64_t{kEntries});
+  EXPECT_GT(prefetcher.reads(), uint64_t{kCommands} * kEntries);
+}
+
 class DryRunnerTest : public ColdApplyTest {
  protected:
   ~DryRunnerTest() override { engine::PretendSlowDisk(0); }
@@ -193,6 +221,25 @@ TEST_F(DryRunnerTest, LoadsStayWithinAQuarterOfTheCache) {
   });
   run->ended.wait();
   EXPECT_EQ(run->loaded_bytes, 256u << 10);
+}
+
+TEST_F(DryRunnerTest, ARunOfKnownDepthSkipsThePassThatWouldFindNothing) {
+  FillDocuments();
+  ASSERT_TRUE(cold_.engine().Flush().ok());
+  engine::PretendSlowDisk(1'000'000'000);
+  for (const size_t max_passes : {DryRunner::kMaxPasses, size_t{1}}) {
+    cold_.engine().DropCaches();
+    int passes = 0;
+    const auto work = [&passes](const engine::View& view, const auto& /*poll*/) {
+      std::string value;
+      view.Get(engine::Family::kMeta, MetaKey(0), &value);
+      ++passes;
+    };
+    const auto run = runner_.Start([this] { return cold_.engine().NewView(0); }, work, max_passes);
+    run->ended.wait();
+    EXPECT_EQ(run->depth, 1u);
+    EXPECT_EQ(passes, max_passes == 1 ? 1 : 2);
+  }
 }
 
 TEST_F(DryRunnerTest, EndlessWorkAndFailedChecksEndOnlyTheRun) {
