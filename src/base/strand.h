@@ -38,7 +38,7 @@ class Strand {
     MutexLock lock(mutex_);
     waiting_.push_back(std::move(task));
     CHECK_LT(waiting_.size(), kMaxMailboxValues);
-    return waiting_.size() == 1;
+    return count_.fetch_add(1) == 0;
   }
   // Does all that waits in this thread, if `is_brief` says yes to each and no other thread is at
   // work. If not, another thread does it; also once the strand is closed. True: something was done.
@@ -56,10 +56,9 @@ class Strand {
   void CallIfWaiting() {
     if (!empty()) Call();
   }
-  bool empty() const {
-    MutexLock lock(mutex_);
-    return waiting_.empty();
-  }
+  // This is a write, so that it is ordered with Add: either a thread that has left sees the new
+  // task, or the thread that has added it sees that the other has left.
+  bool empty() const { return count_.fetch_add(0) == 0; }
 
   // --- the strand's thread ---------------------------------------------------------------------
   // Until something waits. False: closed, and nothing is left.
@@ -88,6 +87,7 @@ class Strand {
     taken_.clear();
     MutexLock lock(mutex_);
     std::swap(taken_, waiting_);
+    count_.exchange(0);
     return taken_;
   }
 
@@ -107,13 +107,15 @@ class Strand {
       if (!is_brief(task)) return false;
     }
     std::swap(taken_, waiting_);
+    count_.exchange(0);
     return true;
   }
 
   const std::function<void()> call_;
   std::vector<Task> taken_ GUARDED_BY(at_work_);
   std::atomic<bool> enters_{false};
-  mutable Mutex mutex_;
+  mutable std::atomic<size_t> count_{0};  // of waiting_
+  Mutex mutex_;
   CondVar called_;
   std::vector<Task> waiting_ GUARDED_BY(mutex_);
   bool closed_ GUARDED_BY(mutex_) = false;

@@ -12,6 +12,9 @@
 namespace metastore::commands {
 
 Result<int64_t> ParseTimeout(std::string_view text, uint8_t machine_version) {
+  // Workers send whole seconds, which need no emulated 80-bit arithmetic.
+  if (int64_t whole; ParseInt64(text, &whole) && whole >= 0 && whole <= INT32_MAX)
+    return whole * 1000;
   const std::optional<Float80> seconds = types::ParseFloat(text, machine_version);
   if (!seconds) return errors::Custom("ERR timeout is not a float or out of range");
   const auto ms = static_cast<int64_t>(ceil(*seconds * 1000));

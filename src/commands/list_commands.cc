@@ -416,9 +416,11 @@ constexpr CommandSpec kTable[] = {
         .Sends(StandbyForm::kUnchanged),
     Row("lpop key [count@6.2.0]", -2, kWrite | kFast, Bind<Pop, End::kLeft, Name("lpop")>(), kPops,
         "1.0.0", kPopComplexity, "Pops elements from the head of a list.")
+        .With(Trait::kTakesCount)
         .Sends(StandbyForm::kUnchanged),
     Row("rpop key [count@6.2.0]", -2, kWrite | kFast, Bind<Pop, End::kRight, Name("rpop")>(), kPops,
         "1.0.0", kPopComplexity, "Pops elements from the tail of a list.")
+        .With(Trait::kTakesCount)
         .Sends(StandbyForm::kUnchanged),
     Row("llen key", 2, kReadonly | kFast, LLen, kLooks, "1.0.0", "O(1)",
         "Counts a list's elements."),

@@ -350,6 +350,7 @@ constexpr CommandSpec kTable[] = {
         "Works like SISMEMBER for several members."),
     Row("spop key [count@3.2.0]", -2, kWrite | kFast, SPop, kPops, "1.0.0",
         "O(N) in the number of members returned.", "Pops randomly chosen members from a set.")
+        .With(Trait::kTakesCount)
         .Tips("nondeterministic_output")
         .Sends(StandbyForm::kSetPop),
     Row("srandmember key [count@2.6.0]", -2, kReadonly | kLargeReply, SRandMember, kReads, "1.0.0",

@@ -439,9 +439,11 @@ constexpr CommandSpec kTable[] = {
         .Sends(StandbyForm::kUnchanged),
     Row("zpopmin key [count]", -2, kWrite | kFast, Bind<Pop, Direction::kForward>(), kPops, "5.0.0",
         kRemovals, "Pops a sorted set's lowest-scored members.")
+        .With(Trait::kTakesCount)
         .Sends(StandbyForm::kUnchanged),
     Row("zpopmax key [count]", -2, kWrite | kFast, Bind<Pop, Direction::kBackward>(), kPops,
         "5.0.0", kRemovals, "Pops a sorted set's highest-scored members.")
+        .With(Trait::kTakesCount)
         .Sends(StandbyForm::kUnchanged),
     CountedRow("zmpop numkeys key... where(MIN|MAX) [COUNT count]", -4, kWrite,
                Bind<ZMPop, /*blocking=*/false>(),

@@ -43,6 +43,7 @@ void PrefetchedRecords::Read(const Database& database, const rocksdb::ReadOption
                              std::vector<std::string_view> keys) {
   rows_.clear();
   rows_.swap(next_);
+  if (rows_.empty() && keys.empty()) return;
   std::vector<std::string_view> announced;
   announced.reserve(rows_.size());
   for (const Row& row : rows_) announced.push_back(row.key);

@@ -21,7 +21,7 @@ void PutField(std::string* out, const Field& field) {
 
 // Returns false if the bytes end early or a number does not fit its field.
 template <class Field>
-bool TakeField(std::string_view* in, Field& field) {
+[[gnu::always_inline]] inline bool TakeField(std::string_view* in, Field& field) {
   if constexpr (std::is_scalar_v<Field>) {
     uint64_t number = 0;
     if (!TakeVarint(in, &number)) return false;

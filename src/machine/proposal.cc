@@ -6,6 +6,7 @@
 
 #include "base/coding.h"
 #include "base/last_words.h"
+#include "engine/core/inline_bytes.h"
 #include "machine/feature.h"
 #include "machine/fields.h"
 
@@ -76,12 +77,14 @@ std::string BatchBuilder::Take() {
 }
 
 std::string EncodeBatch(const BatchHeader& header, std::string body) {
-  std::string fields;
-  PutFields(&fields, header.node, header.incarnation, header.seq, header.lane, header.ticket,
-            header.count);
-  std::string size;
-  PutVarint(&size, fields.size() + body.size());
-  body.insert(0, size + fields);
+  engine::InlineBytes fields, head;
+  for (const uint64_t field : {header.node, header.incarnation, header.seq, uint64_t{header.lane},
+                               header.ticket, uint64_t{header.count}}) {
+    fields.AppendVarint(field);
+  }
+  head.AppendVarint(fields.view().size() + body.size());
+  head.Append(fields);
+  body.insert(0, head.view());
   return body;
 }
 
@@ -113,7 +116,7 @@ Status EntryReader::ReadHeader() {
   if (version_ < engine::kOldestMachineVersion || version_ > engine::kMachineVersion) {
     return Bad("written by another version, which this node does not know");
   }
-  RETURN_IF_ERROR(CheckReleased(version_));
+  if (engine::IsUnreleasedVersion(version_)) return CheckReleased(version_);
   if (!TakeBig64(&rest_, &now_ms) || !TakeBig64(&rest_, &seed_) ||
       !TakeFields(&rest_, script_limits_.steps, script_limits_.memory_bytes)) {
     return Bad("short header");

@@ -320,13 +320,17 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
   uint32_t count = 0;
   DroppedCommands::Command command = {header.node, header.incarnation, header.lane, header.ticket};
   EntryReader ahead = *reader;
+  // Only the lookups of several keys can overlap.
+  constexpr size_t kFewArguments = 5;
+  const bool reads_ahead = header.count > 1 || (EntryReader(ahead).NextItem(&item_).ok() &&
+                                                item_.args.size() > kFewArguments);
   routing::Gate* const slots =
       engine::SlotStatesOf(engine_->txn()) != nullptr ? &features_.Get<routing::Gate>() : nullptr;
   for (;;) {
     if (count % commands::ReadAhead::kCommands == 0) {
       if (pace_) pace_(reader->unread_items().size() + reader->unread_batches().size());
-      if (count == 0) ReadAhead(&ahead, own);
-      ReadAhead(&ahead, own);
+      if (reads_ahead && count == 0) ReadAhead(&ahead, own);
+      if (reads_ahead) ReadAhead(&ahead, own);
       if (own) statistics_.timer.Restart();
     }
     Status next = reader->NextItem(&item_);

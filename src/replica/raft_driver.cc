@@ -555,23 +555,17 @@ void RaftDriver::GrantConfirmedReads() {
 }
 
 void RaftDriver::ObeyReady() {
-  if (installing_) return;
-  raft::Ready ready;
-  if (held_) {
-    ready = std::move(*held_);
-    held_.reset();
-  } else {
-    if (!node_.HasReady()) return;
-    ready = node_.TakeReady();
-    if (ready.snapshot) {
-      // The state comes first: a crash in between leaves a state machine ahead of the log, which
-      // start-up repairs; the other way round would lose the entries the snapshot stands for.
-      installing_ = true;
-      work_->Install(*ready.snapshot);
-      held_ = std::move(ready);
-      return;
-    }
+  if (installing_ || (!held_ && !node_.HasReady())) return;
+  raft::Ready ready = held_ ? std::move(*held_) : node_.TakeReady();
+  if (ready.snapshot && !held_) {
+    // The state comes first: a crash in between leaves a state machine ahead of the log, which
+    // start-up repairs; the other way round would lose the entries the snapshot stands for.
+    installing_ = true;
+    work_->Install(*ready.snapshot);
+    held_ = std::move(ready);
+    return;
   }
+  held_.reset();
   for (raft::Message& m : ready.messages) {
     if (m.type == raft::MessageType::kInstallSnapshot) {
       work_->SendSnapshot(m.to);

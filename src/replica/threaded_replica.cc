@@ -158,7 +158,9 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   }
 
   // --- Replica, any thread ---------------------------------------------------------------------
-  void Tell(const std::shared_ptr<const engine::CommitEvents>& events) override { Deliver(events); }
+  void Tell(const std::shared_ptr<const engine::CommitEvents>& events) override {
+    replies_.Deliver(events);
+  }
   void Reply(Lane lane, uint64_t ticket, std::string_view reply) override {
     replies_.Reply(lane, ticket, std::string(reply));
   }
@@ -494,6 +496,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     });
   }
   void Deliver(const std::shared_ptr<const engine::CommitEvents>& events) override {
+    answered_.store(apply_role_.applied(), std::memory_order_release);
     replies_.Deliver(events);
   }
   void Deliver(Lane lane, BatchReply reply) override {
@@ -549,7 +552,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   FreshnessProbe freshness_probe_{&freshness(), &role_.gate(), &apply_role_,
                                   [this](auto done) { RequestOwnRead(std::move(done)); }};
 
-  std::atomic<raft::Index> answered_{0};  // covers every write whose reply has left apply
+  std::atomic<raft::Index> answered_{0};  // covers every write whose reply or event has left apply
   std::atomic<bool> active_expire_;
   std::atomic<bool> leads_{false};
 

@@ -156,10 +156,13 @@ void SectorWriter::Begin(uint32_t segment, uint32_t begin, Sink sink) {
   used_ = kSectorHeadBytes;
 }
 
+void SectorWriter::PutHead(char kind, uint64_t size) {
+  char head[1 + kMaxVarintBytes] = {kind};
+  Put({head, WriteVarint(head + 1, size)});
+}
+
 uint64_t SectorWriter::PutItem(char kind, std::string_view content, std::string_view more) {
-  std::string head(1, kind);
-  PutVarint(&head, content.size() + more.size());
-  Put(head);
+  PutHead(kind, content.size() + more.size());
   const uint64_t at = (offset_ + sector_) / kSectorBytes * kPayloadBytes + used_ - kSectorHeadBytes;
   Put(content);
   Put(more);
@@ -171,7 +174,18 @@ void SectorWriter::PadTo(uint64_t unit_bytes, char kind) {
   const uint64_t sectors_left = (unit_bytes - (offset_ + sector_) % unit_bytes) / kSectorBytes - 1;
   if (sectors_left == 0) return;
   // With its own head, the item reaches a few bytes into the last sector.
-  PutItem(kind, std::string(kSectorBytes - used_ + (sectors_left - 1) * kPayloadBytes, '\0'));
+  size_t left = kSectorBytes - used_ + (sectors_left - 1) * kPayloadBytes;
+  PutHead(kind, left);
+  // The sectors that hold nothing but zeros are equal, so one checksum serves them all.
+  std::optional<uint32_t> checksum;
+  for (;;) {
+    const size_t n = std::min(left, kSectorBytes - used_);
+    std::memset(buffer_.get() + sector_ + used_, 0, n);
+    used_ += n;
+    if ((left -= n) == 0) return;
+    const uint32_t sealed = Seal(checksum);
+    if (n == kPayloadBytes) checksum = sealed;
+  }
 }
 
 void SectorWriter::Put(std::string_view bytes) {
@@ -184,14 +198,16 @@ void SectorWriter::Put(std::string_view bytes) {
   }
 }
 
-void SectorWriter::Seal() {
+uint32_t SectorWriter::Seal(std::optional<uint32_t> known_checksum) {
   char* sector = buffer_.get() + sector_;
   WriteLittle32(sector + 4, segment_);
   WriteLittle32(sector + 8, begin_);
-  WriteLittle32(sector, ChecksumOf(sector));
+  const uint32_t checksum = known_checksum ? *known_checksum : ChecksumOf(sector);
+  WriteLittle32(sector, checksum);
   sector_ += kSectorBytes;
   used_ = kSectorHeadBytes;
   if (sector_ == kBufferBytes) Flush();
+  return checksum;
 }
 
 void SectorWriter::Flush() {

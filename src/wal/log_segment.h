@@ -81,7 +81,9 @@ class SectorWriter {
   static constexpr size_t kBufferBytes = 256 << 10;
 
   void Put(std::string_view bytes);
-  void Seal();
+  void PutHead(char kind, uint64_t size);
+  // Ends the sector, and returns its checksum.
+  uint32_t Seal(std::optional<uint32_t> known_checksum = {});
   void Flush();
 
   const std::unique_ptr<char[]> buffer_ = std::make_unique_for_overwrite<char[]>(kBufferBytes);

@@ -62,6 +62,9 @@ enum class Trait : uint8_t {
 
   kAudited,  // the log says who has sent it (server/node/audit_log.h)
 
+  // kFast, but an argument after its key can make it work on any number of elements.
+  kTakesCount,
+
   kCount,
 };
 

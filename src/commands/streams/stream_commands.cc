@@ -516,6 +516,7 @@ constexpr CommandSpec kTable[] = {
     Row("xautoclaim key group consumer min-idle-time start:string [COUNT count] [JUSTID]", -6,
         kWrite | kFast, XAutoClaim, kDeletes, "6.2.0", "O(COUNT)",
         "Scans a group's pending entries and reassigns those idle for long enough to a consumer.")
+        .With(Trait::kTakesCount)
         .Tips("nondeterministic_output")
         .Sends(StandbyForm::kElements),
     Row("xdelex key [condition(KEEPREF|DELREF|ACKED)] IDS ids(numids:integer id...)", -5,

@@ -9,6 +9,8 @@ namespace metastore::engine {
 
 void Events::Add(EventKind kind, int db, std::string_view key, std::string_view message) {
   if (gathered_ == nullptr) gathered_ = std::make_shared<CommitEvents>();
+  of_state_ |= kind != EventKind::kMessage && kind != EventKind::kShardMessage &&
+               kind != EventKind::kWaitEnded;
   std::string& bytes = gathered_->bytes_;
   const size_t begin = bytes.size();
   bytes += key;
@@ -126,7 +128,11 @@ std::shared_ptr<const CommitEvents> Events::Take(uint64_t index) {
     PublishUsers();
     Add(EventKind::kUsers, 0, {}, {});
   }
-  untold_ = everything_ = lost_ = users_ = false;
+  untold_ = everything_ = lost_ = users_ = of_state_ = false;
+  return TakeGathered(index);
+}
+
+std::shared_ptr<const CommitEvents> Events::TakeGathered(uint64_t index) {
   if (gathered_ == nullptr) return nullptr;
   gathered_->index_ = index;
   return std::exchange(gathered_, nullptr);

@@ -1,6 +1,6 @@
 // Events: what apply tells this node's clients beside replies: which keys were written (client-side
 // caches and blocked clients wait for that) and messages (PUBLISH, keyspace notifications), in the
-// order of the log. They are handed to the io loops after the commit that they belong to.
+// order of the log. Most are handed to the io loops after the commit that they belong to.
 //
 // They are part of no state: every node gathers what its own clients listen for, and nothing that
 // is applied may depend on it. Where nobody listens, gathering costs a load and a branch.
@@ -348,6 +348,12 @@ class Events {
   // listen while it was gathered; they are told that everything may have changed.
   std::shared_ptr<const CommitEvents> Take(uint64_t index);
 
+  // Messages and the replies to waits are complete in themselves, like the reply to a write. Any
+  // other event may make its listener read the state, so it has to follow the commit.
+  bool needs_commit() const { return of_state_ || everything_ || lost_ || users_; }
+  // Takes what has been gathered, or null, without a commit. needs_commit() must be false.
+  std::shared_ptr<const CommitEvents> TakeGathered(uint64_t index);
+
  private:
   // Reads and calls leave the rest of kMaxCommitEventBytes to messages.
   static constexpr size_t kMaxTraceBytes = kMaxCommitEventBytes / 2;
@@ -372,6 +378,7 @@ class Events {
   bool untold_ = false;      // keys were written, and nobody listened
   bool everything_ = false;  // too much was written to name it
   bool lost_ = false;        // messages were dropped
+  bool of_state_ = false;    // an event that must follow the commit was added
   bool users_ = false;       // users have changed
   Origin denied_;            // the last one of kDenied
 };

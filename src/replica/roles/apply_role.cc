@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/last_words.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "base/unwind.h"
 #include "engine/core/system_keys.h"
 #include "machine/prefix.h"
@@ -28,6 +29,8 @@ constexpr size_t kStagedBytes = 64 << 10;
 // What another thread than the role's applies.
 constexpr size_t kBriefBytes = 8 << 10;
 constexpr size_t kBriefEventBytes = 64 << 10;  // until the role's thread waits for room again
+constexpr size_t kBriefTransactionCommands = 8;
+constexpr int64_t kBriefElements = 128;
 constexpr int64_t kBriefNs = 1'000'000;
 constexpr size_t kLoneCommandBytes = 2 << 10;
 constexpr int64_t kSlowNs = 5'000'000;
@@ -49,6 +52,14 @@ bool IsBrief(const Item& item, CommandFinder find_command) {
     const std::optional<PresenceReport> report = DecodeReport(item.args);
     return report && (report->op <= PresenceOp::kConfirm || report->op == PresenceOp::kRenew);
   }
+  if (item.kind == ItemKind::kTransaction && item.args.size() == 2) {
+    std::string_view items = item.args[1];
+    Item inner;
+    for (size_t i = 0; i < kBriefTransactionCommands && TakeItem(&items, &inner).ok(); ++i) {
+      if (!IsBrief(inner, find_command)) return false;
+    }
+    return items.empty();
+  }
   commands::Args args = item.args;
   if (item.kind == ItemKind::kWait) {
     const std::optional<WaitRequest> request = DecodeWaitRequest(item.args);
@@ -58,6 +69,14 @@ bool IsBrief(const Item& item, CommandFinder find_command) {
     return false;
   }
   const commands::CommandSpec* spec = SkipPrefixes(&args, find_command);
+  const auto is_many = [](std::string_view arg) {
+    int64_t count = 0;
+    return ParseInt64(arg, &count) && count > kBriefElements;
+  };
+  if (spec != nullptr && spec->Has(commands::Trait::kTakesCount) && args.size() > 2 &&
+      std::ranges::any_of(args.subspan(2), is_many)) {
+    return false;
+  }
   return spec != nullptr && (spec->categories & commands::kAclDangerous) == 0 &&
          ((spec->flags & commands::kFast) != 0 || spec->Has(commands::Trait::kBrief));
 }
@@ -307,8 +326,12 @@ void ApplyRole::Do(std::vector<raft::Entry>& entries) {
     } else if (entry.Size() > kLoneCommandBytes && !replies_.empty() && !HasNews()) {
       // These clients send their next commands while the following entries are applied.
       FinishTurn();
+      AwaitRoomForEvents();
     } else if (&entry != &entries.back()) {
       StageIfLarge();
+    } else if (own_thread_.IsHere() && entry.Size() <= kLoneCommandBytes) {
+      // The next script would need this commit. After the replies, nobody waits for it.
+      must_show_ |= HasScript(entry, options_.find_command);
     }
   }
 }
@@ -355,10 +378,15 @@ void ApplyRole::Do(raft::SnapshotMetadata& snapshot) {
 
 // Whether what is applied tells others than those whose commands it ran. They look at once.
 bool ApplyRole::HasNews() const {
-  return state_machine_.must_commit() || engine_->txn().events().bytes() > 0 ||
-         engine_->txn().events().touches_users() ||
+  return state_machine_.must_commit() || engine_->txn().events().needs_commit() ||
          state_machine_.membership().index != told_membership_ ||
          state_machine_.topology().epoch != told_epoch_;
+}
+
+void ApplyRole::DeliverEvents(const std::shared_ptr<const engine::CommitEvents>& events) {
+  if (events == nullptr) return;
+  unawaited_event_bytes_ += events->bytes();
+  outputs_->Deliver(events);
 }
 
 void ApplyRole::DeliverReplies() {
@@ -390,7 +418,10 @@ void ApplyRole::FinishTurn() {
     changes_.store(state_machine_.changes(), std::memory_order_relaxed);
     expired_keys_.store(state_machine_.expired_keys(), std::memory_order_relaxed);
     expired_fields_.store(state_machine_.expired_fields(), std::memory_order_relaxed);
-    if (may_hide) DeliverReplies();
+    if (may_hide) {
+      DeliverEvents(engine_->txn().events().TakeGathered(now.index));
+      DeliverReplies();
+    }
     if (hides) return StageIfLarge();
     if (!state_machine_.Commit(own_thread_.IsHere())) {
       strand_.Put([] {});  // which only the own thread does, and finishes this turn before
@@ -401,10 +432,7 @@ void ApplyRole::FinishTurn() {
     const std::shared_ptr<const engine::CommitEvents> events = state_machine_.TakeEvents();
     SetShown(now.index);
     TellTopology();
-    if (events != nullptr) {
-      unawaited_event_bytes_ += events->bytes();
-      outputs_->Deliver(events);
-    }
+    DeliverEvents(events);
     DeliverReplies();
     outputs_->OnApplied(now, state_machine_.own_seq());
     TellMembership();

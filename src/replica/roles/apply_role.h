@@ -162,6 +162,7 @@ class ApplyRole {
   void CheckOwnSession() const;
   void SetShown(raft::Index index);
   bool HasNews() const;
+  void DeliverEvents(const std::shared_ptr<const engine::CommitEvents>& events);
   void DeliverReplies();
   void PublishUsers();
   void TellMembership();

@@ -58,6 +58,7 @@ void Reads::Add(QueuedRead read, commands::Args args) {
 }
 
 void Reads::EndOfTurn() {
+  if (reads_ == 0) return streams_.Resume(&executor_->uses());
   const size_t added = next_.size();
   ReadGroup permitted;
   parked_.Unpark(&next_, &permitted, turn_->boot_ns());

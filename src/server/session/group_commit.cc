@@ -84,7 +84,8 @@ void GroupCommit::Closed(bool alone) {
   under_way_ = true;
   deadline_ns_ = INT64_MAX;
   if (batches_without_wait_ > 0) --batches_without_wait_;
-  batches_of_all_ = alone && heard_ == joined_ ? std::min(batches_of_all_ + 1, kBatchesOfAll) : 0;
+  alone_ = alone;
+  batches_of_all_ = heard_ == joined_ ? std::min(batches_of_all_ + 1, kBatchesOfAll) : 0;
   awaited_ += joined_quick_;
   heard_ = joined_ = joined_quick_ = 0;
   ++batch_;

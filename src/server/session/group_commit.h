@@ -32,7 +32,7 @@ inline constexpr size_t kMaxGatheredBytes = 32 << 10;
 // and so many others behind each other lower it by one.
 inline constexpr uint32_t kMaxLevel = 10;
 inline constexpr uint32_t kGoodWaitsPerLevel = 16;
-// All clients of a loop were in so many batches in a row: they will all be in the next one.
+// After so many batches in a row without a client that only reads, none is expected.
 inline constexpr uint32_t kBatchesOfAll = 16;
 
 class GroupCommit {
@@ -68,7 +68,7 @@ class GroupCommit {
   int64_t deadline_ns() const { return deadline_ns_; }
   // Whoever has sent anything lately is in the batch that was closed last: until that is answered
   // the loop has nothing to do.
-  bool all_wait() const { return batches_of_all_ >= kBatchesOfAll; }
+  bool all_wait() const { return alone_ && batches_of_all_ >= kBatchesOfAll; }
 
  private:
   void StopAwaiting(Client* client);
@@ -79,6 +79,7 @@ class GroupCommit {
   int64_t free_since_ns_ = 0;
   int64_t idle_ns_ = 0;     // before this turn
   bool under_way_ = false;  // the batch that was closed last
+  bool alone_ = false;      // no other batch was in flight when that one was closed
   int64_t closed_ns_ = 0;
   int64_t batch_ns_ = kGatherNs;  // what a batch takes
 

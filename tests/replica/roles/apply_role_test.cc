@@ -18,7 +18,9 @@ namespace metastore::replica {
 namespace {
 
 const commands::CommandSpec* FindCommand(std::string_view name) {
-  for (auto group : {commands::StringCommands(), commands::GenericCommands()}) {
+  for (auto group :
+       {commands::StringCommands(), commands::GenericCommands(), commands::PublishCommands(),
+        commands::ScriptCommands(), commands::SetCommands()}) {
     for (const commands::CommandSpec& spec : group) {
       if (EqualsIgnoreCase(spec.name, name)) return &spec;
     }
@@ -316,6 +318,79 @@ TEST_F(ApplyRoleTest, WhoIsAnsweredFindsTheExpiredKeysCounted) {
   role_->Start({});
   role_->Stop();
   EXPECT_EQ(counted, 1u);
+}
+
+TEST_F(ApplyRoleTest, AMessageNeedsNoCommitButAReadAfterItDoes) {
+  interest_.AddMessages(1);
+  outputs_.on_events = [this] {
+    EXPECT_EQ(role_->applied(), 2u);
+    EXPECT_EQ(outputs_.replies, 0u);
+  };
+  role_->Apply({Append(1), EntryWith(2, {"PUBLISH", "channel", "written"})});
+  EXPECT_TRUE(role_->TryApply());
+  EXPECT_EQ(outputs_.events, 1);
+  EXPECT_EQ(role_->shown(), 0u);
+
+  role_->Show();
+  EXPECT_EQ(ValueSeen(), "x");
+  EXPECT_EQ(outputs_.events, 1);
+}
+
+TEST_F(ApplyRoleTest, AnEarlyMessageDoesNotHideAWriteFromALaterListener) {
+  interest_.AddMessages(1);
+  role_->Apply({Append(1), EntryWith(2, {"PUBLISH", "channel", "written"})});
+  EXPECT_TRUE(role_->TryApply());
+  interest_.AddKeys(1);
+  role_->Show();
+  EXPECT_EQ(outputs_.events, 2);
+}
+
+TEST_F(ApplyRoleTest, AMessageDoesNotOvertakeAKeyEvent) {
+  interest_.AddMessages(1);
+  interest_.AddKeys(1);
+  outputs_.on_events = [this] { EXPECT_EQ(ValueSeen(), "x"); };
+  role_->Apply({Append(1), EntryWith(2, {"PUBLISH", "channel", "written"})});
+  EXPECT_TRUE(role_->TryApply());
+  EXPECT_EQ(outputs_.events, 1);
+}
+
+raft::Entry TransactionOf(raft::Index index, int count,
+                          const std::vector<std::string_view>& command) {
+  BatchBuilder items;
+  for (int i = 0; i < count; ++i) items.Add(ItemKind::kWrite, 2, 0, command);
+  return EntryWith(index, {"", items.Take()}, ItemKind::kTransaction);
+}
+
+TEST_F(ApplyRoleTest, AnotherThreadAppliesOnlyShortTransactions) {
+  role_->Apply({TransactionOf(1, 8, {"APPEND", "key", "x"})});
+  EXPECT_TRUE(role_->TryApply());
+  role_->Apply({TransactionOf(2, 9, {"APPEND", "key", "x"})});
+  EXPECT_FALSE(role_->TryApply());
+}
+
+TEST_F(ApplyRoleTest, AnotherThreadAppliesNoTransactionWithAScript) {
+  role_->Apply({TransactionOf(1, 1, {"EVAL", "return 1", "0"})});
+  EXPECT_FALSE(role_->TryApply());
+}
+
+TEST_F(ApplyRoleTest, EarlierWritesAreShownBeforeAPopOfManyElements) {
+  role_->Apply({Append(1), TransactionOf(2, 1, {"SPOP", "set", "10"})});
+  EXPECT_TRUE(role_->TryApply());
+  role_->Apply({TransactionOf(3, 1, {"SPOP", "set", "30000"})});
+  EXPECT_FALSE(role_->TryApply());
+  outputs_.on_reply = [this] { EXPECT_EQ(role_->shown(), 2u); };
+  role_->Start({});
+  role_->Stop();
+  EXPECT_EQ(outputs_.replies, 3u);
+}
+
+TEST_F(ApplyRoleTest, ALoneScriptIsCommittedRightAfterItsReply) {
+  outputs_.on_reply = [this] { EXPECT_EQ(role_->shown(), 0u); };
+  role_->Apply({EntryWith(1, {"EVAL", "redis.call('SET', 'key', 'x')", "0"})});
+  role_->Start({});
+  while (role_->shown() < 1) std::this_thread::yield();
+  EXPECT_EQ(ValueSeen(), "x");
+  role_->Stop();
 }
 
 }  // namespace

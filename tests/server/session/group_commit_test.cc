@@ -173,5 +173,19 @@ TEST_F(GroupCommitTest, TheLoopHasNothingElseToDoWhenAllAreInEachBatch) {
   EXPECT_FALSE(commit_.all_wait());
 }
 
+TEST_F(GroupCommitTest, OverlappingWritersKeepTheLoopBusyOnlyWhileTheyOverlap) {
+  for (uint32_t i = 0; i < kBatchesOfAll; ++i) {
+    Send({0});
+    Answer({0});
+  }
+  commit_.Heard(&clients_[1]);
+  commit_.Joined(&clients_[1]);
+  commit_.Closed(/*alone=*/false);
+  EXPECT_FALSE(commit_.all_wait());
+  Answer({1});
+  EXPECT_FALSE(Send({0}));
+  EXPECT_TRUE(commit_.all_wait());
+}
+
 }  // namespace
 }  // namespace metastore::server
