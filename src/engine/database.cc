@@ -88,6 +88,8 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
   rocksdb::BlockBasedTableOptions table = PortableTableOptions();
   table.block_cache = given.block_cache;
   table.block_size = 4 << 10;
+  // Entries between restart points are delta-encoded, which halves the memory for indexes.
+  table.index_block_restart_interval = 8;
   table.cache_index_and_filter_blocks = true;
   table.cache_index_and_filter_blocks_with_high_priority = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;

@@ -89,6 +89,10 @@ class Database {
   RecordCache& records() const { return records_; }
   PageStore& pages() const { return pages_; }
 
+  // False if no key counts were ever stored for this physical prefix, as for most of them. The Txn
+  // sets it before a View can see such counts.
+  std::atomic<bool>& has_counts(uint8_t prefix) const { return has_counts_[prefix]; }
+
   DeadSpace& dead_space() { return dead_space_; }
   KeyScan& key_scan() { return key_scan_; }
   Stamps& stamps() { return stamps_; }
@@ -117,6 +121,7 @@ class Database {
   std::array<rocksdb::ColumnFamilyHandle*, kFamilyCount> families_{};
   mutable RecordCache records_;
   mutable PageStore pages_;
+  mutable std::array<std::atomic<bool>, 256> has_counts_{};
   DeadSpace dead_space_;
   KeyScan key_scan_;
   FlushGuard guard_;

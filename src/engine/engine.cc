@@ -130,6 +130,7 @@ class SnapshotView final : public View {
   }
   const DatabaseMap& databases() const override { return shared_->databases(); }
   KeyCounts Counts(uint8_t prefix) const override {
+    if (!shared_->database().has_counts(prefix)) return {};
     std::string value;
     if (!Get(Family::kSystem, CountsKey(prefix), &value)) return {};
     std::optional<KeyCounts> counts = DecodeCounts(value);
@@ -291,7 +292,11 @@ class EngineImpl final : public Engine {
   }
   Result<uint64_t> CountTombstones() override {
     std::shared_ptr<Database> database = this->database();
-    return database->dead_space().tombstones().Count(*database);
+    Result<uint64_t> count = database->dead_space().tombstones().Count(*database);
+    const std::lock_guard<std::mutex> lock(resize_mutex_);
+    lookup_bytes_ = database->dead_space().tombstones().LookupBytes();
+    ShareCaches();
+    return count;
   }
   Status CollectBlobs(bool urgent) override {
     std::shared_ptr<Database> database = this->database();
@@ -337,7 +342,7 @@ class EngineImpl final : public Engine {
       committed_databases_ = txn_.databases();
     }
     const std::lock_guard<std::mutex> lock(resize_mutex_);
-    if (resized_) ApplyCacheSizes();
+    ApplyCacheSizes();
     return Status::Ok();
   }
 
@@ -349,17 +354,15 @@ class EngineImpl final : public Engine {
 
   void DropCaches() override {
     const std::lock_guard<std::mutex> lock(resize_mutex_);
-    const CacheSizes sizes = resized_.value_or(CacheSizes{
-        options_.block_cache_bytes, options_.record_cache_bytes, options_.page_cache_bytes});
-    for (const CacheSizes& step : {CacheSizes(), sizes}) {
-      resized_ = step;
+    for (const CacheSizes& step : {CacheSizes(), sizes_}) {
+      sizes_ = step;
       ApplyCacheSizes();
     }
   }
 
   void ResizeCaches(const CacheSizes& sizes) override {
     const std::lock_guard<std::mutex> lock(resize_mutex_);
-    resized_ = sizes;
+    sizes_ = sizes;
     ApplyCacheSizes();
   }
 
@@ -416,9 +419,17 @@ class EngineImpl final : public Engine {
 
   // Under resize_mutex_.
   void ApplyCacheSizes() {
-    database_options_.block_cache->SetCapacity(resized_->block_bytes);
-    database()->records().Resize(resized_->record_bytes);
-    database()->pages().cache().Resize(resized_->page_bytes);
+    database()->records().Resize(sizes_.record_bytes);
+    ShareCaches();
+  }
+  // A lookup that misses a table's filter or index reads hundreds of KB, and one that misses a page
+  // reads 4 KB. The block cache therefore takes what they need from the page cache.
+  void ShareCaches() {
+    const uint64_t wanted = lookup_bytes_ + lookup_bytes_ / 2;
+    const uint64_t lent = std::min<uint64_t>(
+        wanted - std::min<uint64_t>(wanted, sizes_.block_bytes), sizes_.page_bytes / 4 * 3);
+    database()->pages().cache().Resize(sizes_.page_bytes - lent);
+    database_options_.block_cache->SetCapacity(sizes_.block_bytes + lent);
   }
 
   LogTime TxnTime() const { return {txn_.now_ms(), txn_.expiry_offset_ms()}; }
@@ -436,7 +447,9 @@ class EngineImpl final : public Engine {
   uint64_t generation_;
   const std::shared_ptr<Reaper> reaper_ = std::make_shared<Reaper>();
   std::mutex resize_mutex_;
-  std::optional<CacheSizes> resized_;
+  CacheSizes sizes_{options_.block_cache_bytes, options_.record_cache_bytes,
+                    options_.page_cache_bytes};
+  uint64_t lookup_bytes_ = 0;  // of all filters and indexes
   mutable std::mutex mutex_;
   // Guarded by mutex_; the apply role, which alone changes it, reads it without.
   std::shared_ptr<Database> database_;

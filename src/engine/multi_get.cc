@@ -33,6 +33,7 @@ void MultiGet(const Database& database, rocksdb::ReadOptions options, Family fam
     std::vector<rocksdb::Status> statuses(count);
     {
       const ReadAttempt attempt;
+      options.fill_cache = ReadAttempt::FillsBlockCache();
       database.db()->MultiGet(options, database.family(family), count, slices.data(), values.data(),
                               statuses.data(), /*sorted_input=*/true);
       if (attempt.refused()) return;

@@ -1,5 +1,6 @@
 #include "engine/tombstones.h"
 
+#include <rocksdb/listener.h>
 #include <rocksdb/metadata.h>
 #include <rocksdb/table_properties.h>
 
@@ -17,6 +18,8 @@ constexpr uint64_t kDeadShare = 8;
 constexpr uint64_t kManyDeletions = 10'000;
 // What a deletion is assumed to free in a family that has blob files.
 constexpr uint64_t kBlobBytesPerDeletion = 64 << 10;
+// A merged read visits at least one more block, and usually several.
+constexpr uint64_t kBytesPerMergedRead = 8 << 10;
 
 bool HasLiveSnapshotBelow(rocksdb::DB* db, rocksdb::SequenceNumber sequence) {
   uint64_t oldest = 0;
@@ -36,10 +39,13 @@ struct Tombstones::Survey {
   uint64_t rows = 0;
   uint64_t bytes = 0;
   uint64_t blob_bytes = 0;
+  uint64_t lookup_bytes = 0;
   // Only those in the levels above the last.
   uint64_t deletions = 0;
   std::string file;  // the topmost with a tombstone
   int output_level = 0;
+  std::string edited_file;  // the topmost with an edit of a page
+  int edited_output_level = 0;
   // Files of the last level that are worth rewriting by themselves, and their tombstones.
   std::string stranded_file;
   uint64_t stranded_deletions = 0;
@@ -61,7 +67,9 @@ Result<Tombstones::Survey> Tombstones::SurveyFamily(const Database& database, Fa
     RETURN_IF_ERROR(FromRocks(db->GetPropertiesOfAllTables(database.family(family), &all),
                               "cannot read a table"));
     tables.clear();
-    for (const auto& [path, table] : all) tables[path] = {table->num_entries, table->num_deletions};
+    for (const auto& [path, table] : all)
+      tables[path] = {table->num_entries, table->num_deletions, table->num_merge_operands > 0,
+                      table->filter_size + table->index_size};
   }
   Survey survey;
   survey.bytes = meta.size;
@@ -75,6 +83,11 @@ Result<Tombstones::Survey> Tombstones::SurveyFamily(const Database& database, Fa
       if (found == tables.end()) continue;
       const Table& table = found->second;
       survey.rows += table.rows;
+      survey.lookup_bytes += table.lookup_bytes;
+      if (table.has_edits && level->level != survey.last_level) {
+        survey.edited_file = file->name;
+        survey.edited_output_level = next_level;
+      }
       if (table.deletions == 0) continue;
       if (level->level != survey.last_level) {
         survey.deletions += table.deletions;
@@ -116,8 +129,15 @@ Result<uint64_t> Tombstones::Count(const Database& database) {
     if (!survey.ok()) return survey.status();
     if (survey->IsWorthAPass(families_[i])) count += survey->deletions;
     count += survey->stranded_deletions;
+    families_[i].lookup_bytes = survey->lookup_bytes;
   }
   return count;
+}
+
+uint64_t Tombstones::LookupBytes() const {
+  uint64_t bytes = 0;
+  for (const State& state : families_) bytes += state.lookup_bytes;
+  return bytes;
 }
 
 Result<bool> Tombstones::CompactOne(const Database& database, bool urgent) {
@@ -137,13 +157,25 @@ Result<bool> Tombstones::CompactOne(const Database& database, Family family, boo
   if (!survey.ok()) return survey.status();
   if (survey->file.empty() && state.compacting) state.dead_bytes = 0;
   state.compacting = !survey->file.empty() && (urgent || survey->IsWorthAPass(state));
-  const std::string& file = state.compacting ? survey->file : survey->stranded_file;
+  std::string file = state.compacting ? survey->file : survey->stranded_file;
+  int level = state.compacting ? survey->output_level : survey->last_level;
+  if (family == Family::kData) {
+    state.reread_bytes += kBytesPerMergedRead * database.pages().TakeMergedReads();
+    state.reread_bytes = std::min(state.reread_bytes, 2 * survey->bytes);
+  }
+  // This frees little space, so it must not use the last of it.
+  if (file.empty() && !urgent && state.reread_bytes >= survey->bytes) {
+    file = survey->edited_file;
+    level = survey->edited_output_level;
+  }
   if (file.empty()) return false;
-  const int level = state.compacting ? survey->output_level : survey->last_level;
   rocksdb::CompactionOptions options;
   options.compression = rocksdb::kDisableCompressionOption;  // the family's own
   options.output_file_size_limit = database.db()->GetOptions(handle).target_file_size_base;
-  const rocksdb::Status status = database.db()->CompactFiles(options, handle, {file}, level);
+  rocksdb::CompactionJobInfo job;
+  const rocksdb::Status status = database.db()->CompactFiles(
+      options, handle, {file}, level, /*output_path_id=*/-1, /*output_file_names=*/nullptr, &job);
+  state.reread_bytes -= std::min(state.reread_bytes, job.stats.total_input_bytes);
   // Any other refusal means that a background compaction has the files.
   if (status.IsIOError() || status.IsCorruption()) return FromRocks(status, "cannot compact");
   return true;

@@ -3,6 +3,9 @@
 // RocksDB compacts when new data arrives, so a node that has only deleted would keep the space, and
 // its scans would keep stepping over dead rows. It also moves a file that overlaps nothing into the
 // last level as it is, tombstones included, and never looks at it again. One thread at a time.
+//
+// The edits of pages stay behind in the same way, and cost a lookup one file read for each level.
+// They are compacted once readers have paid as much for them as a pass would cost.
 #pragma once
 
 #include <array>
@@ -29,16 +32,22 @@ class Tombstones {
   bool HasManyUnflushed(const Database& database);
   Result<bool> CompactOne(const Database& database, bool urgent);
   Result<uint64_t> Count(const Database& database);
+  // The size of the filters and indexes of all tables, as of the last Count.
+  uint64_t LookupBytes() const;
 
  private:
   struct Table {
     uint64_t rows = 0;
     uint64_t deletions = 0;
+    bool has_edits = false;
+    uint64_t lookup_bytes = 0;
   };
   struct Survey;
   struct State {
     uint64_t dead_bytes = 0;
-    bool compacting = false;              // until no tombstone is left above the last level
+    uint64_t lookup_bytes = 0;
+    uint64_t reread_bytes = 0;  // what page edits have cost readers, less what was compacted for it
+    bool compacting = false;    // until no tombstone is left above the last level
     std::map<std::string, Table> tables;  // by path; reading their properties may need the disk
   };
 

@@ -166,6 +166,7 @@ void TxnImpl::Attach(const Database* database) {
     CHECK_MSG(counts.has_value() && it->key().size() == 2,
               "a key count in " + path + " is damaged");
     counts_[static_cast<uint8_t>(it->key()[1])] = *counts;
+    if (base_ == nullptr) database->has_counts(static_cast<uint8_t>(it->key()[1])) = true;
   }
 }
 
@@ -431,6 +432,8 @@ void TxnImpl::UpdateCaches(uint64_t number) {
   }
   for (const Overlay::Write& write : overlay(Family::kSystem).writes()) {
     if (system_.Find(write.key) != nullptr) KeepSystem(write.key, write.value);
+    if (write.key.starts_with(kCountsPrefix))
+      database_->has_counts(static_cast<uint8_t>(write.key.back())) = true;
   }
 }
 

@@ -92,6 +92,7 @@ StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot,
   ReadFiles([&] {
     encoded.Reset();
     read.result = {};
+    if (key) options.fill_cache = ReadAttempt::FillsBlockCache();
     current_read = &read;
     status = db_->Get(options, family_, id.InlineKey().view(), &encoded);
     current_read = nullptr;
@@ -99,6 +100,7 @@ StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot,
   if (status.IsNotFound()) return {};
   CHECK_MSG(status.ok(), "the state machine's database failed while reading " + db_->GetName() +
                              ": " + status.ToString());
+  if (key && read.result.page != nullptr) merged_reads_.fetch_add(1, std::memory_order_relaxed);
   if (read.result.page == nullptr) read.result = Assemble(encoded, {}, key);
   CHECK_MSG(read.result.page != nullptr, "a page in " + db_->GetName() + " is damaged");
   return std::move(read.result);

@@ -3,6 +3,7 @@
 
 #include <rocksdb/db.h>
 
+#include <atomic>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -38,9 +39,12 @@ class PageStore {
   StoredPage Read(const PageId& id, const rocksdb::Snapshot* snapshot, SoughtKey key = {}) const;
 
   PageCache& cache() { return cache_; }
+  // Since the last call: the point lookups beyond a full cache that had to apply stored edits.
+  uint64_t TakeMergedReads() { return merged_reads_.exchange(0); }
 
  private:
   PageCache cache_;
+  mutable std::atomic<uint64_t> merged_reads_ = 0;
   rocksdb::DB* db_ = nullptr;
   rocksdb::ColumnFamilyHandle* family_ = nullptr;
 };
