@@ -81,12 +81,6 @@ bench-script-limit: all test-deps
 	+@$(AGAIN) build/peers/redis
 	REDIS_SERVER=$$(ls build/peers/redis/bin/redis-server 2>/dev/null) /usr/bin/python3 bench/script_limit.py
 
-.PHONY: bench-storage
-bench-storage: test-deps
-	$(call install_packages,rocksdb-tools)
-	+@$(AGAIN) all $(BUILD)/bench/load
-	python3 bench/storage.py $(ARGS)
-
 # Linked as the server is, or the figures would be others.
 microbench: bench-deps
 	+@$(AGAIN) $(BUILD)/bench/micro
