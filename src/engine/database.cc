@@ -33,9 +33,6 @@ constexpr auto kNoSpaceRetry = std::chrono::milliseconds(100);
 constexpr int kNoSpaceRetriesPerWarning = 10;
 constexpr auto kFlushPoll = std::chrono::milliseconds(10);
 constexpr int kMaxWriteBuffers = 4;
-// One flush and two compactions. RocksDB starts the second only when it has fallen behind. While a
-// long compaction runs, the second merges the new files of level 0, so that writes need not stall.
-constexpr int kBackgroundJobs = 3;
 constexpr size_t kCompactionReadBytes = 128 << 10;
 // Records are in hash order, so each compaction of level 0 rewrites the whole next level. Waiting
 // for twice the usual number of files saves much of that, and filters keep lookups cheap meanwhile.
@@ -75,7 +72,9 @@ rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
   // The apply role alone writes.
   options.allow_concurrent_memtable_write = false;
   options.db_write_buffer_size = given.write_buffer_bytes;
-  options.max_background_jobs = kBackgroundJobs;
+  // One flush, and at least two compactions. RocksDB starts the second only when it is behind.
+  // During a long compaction, it merges the new files of level 0, which would stall writes.
+  options.max_background_jobs = 1 + std::max(2, given.background_threads);
   options.compaction_readahead_size = kCompactionReadBytes;
   options.max_open_files = given.max_open_files;
   return options;
@@ -91,7 +90,8 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
   options.level_compaction_dynamic_level_bytes = true;
   options.target_file_size_base = 32 << 20;
   options.max_bytes_for_level_base = std::max<uint64_t>(given.write_buffer_bytes * 4, 64 << 20);
-  // Limits a merged file of level 0, whose filter and index are built in memory and read whole.
+  // Also limits a merged file of level 0, whose filter and index are built in memory and read
+  // whole.
   options.max_compaction_bytes = 2 * options.max_bytes_for_level_base;
   options.compression = FastCompression();
 
