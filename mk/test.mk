@@ -86,6 +86,7 @@ features-test: $(BUILD)/metaStore
 	+@$(AGAIN) --output-sync=target $(FEATURE_RUNS)
 $(FEATURE_RUNS): run-feature-%:
 	$(PYTHON_TEST) tests/features/$*_test.py -v
+run-feature-stopped_clock: $(BUILD)/tests/stopped_clock.so
 run-feature-local_reads run-feature-shard_state: $(BUILD)/tests/shifted_clock.so
 run-feature-backlog: $(BUILD)/tests/small_machine.so
 $(filter run-feature-slow_disk_%,$(FEATURE_RUNS)): $(BUILD)/tests/slow_reads.so

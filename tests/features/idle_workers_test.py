@@ -1,4 +1,4 @@
-"""What idle workers write to the log, and that their polls lose no job and keep their order."""
+"""Polls of idle workers lose no job and keep their order. stopped_clock_test.py has their cost."""
 
 import concurrent.futures
 import random
@@ -12,7 +12,6 @@ from servers import HOST, Servers
 from waiting import leader_of, until
 
 QUEUES = [f"queue:background_{i}" for i in range(30)]
-TIMEOUT_S = 0.2
 
 
 def encode(*words):
@@ -38,40 +37,6 @@ class IdleWorkersTest(unittest.TestCase):
 
     def worker(self, node):
         return self.enterContext(socket.create_connection((HOST, node.port), timeout=60))
-
-    def shuffled_pop(self):
-        return encode("BRPOP", *self.random.sample(QUEUES, len(QUEUES)), TIMEOUT_S)
-
-    def await_cheap_round(self, workers, is_cheap):
-        """`is_cheap` gets the entries and bytes per poll. A busy machine can spoil many rounds."""
-        costs = []
-
-        def poll():
-            commands = [self.shuffled_pop() for _ in workers]
-            before = self.client.info("everything")
-            for worker, command in zip(workers, commands):
-                worker.sendall(command)
-            for worker in workers:
-                self.assertEqual(worker.recv(100), b"*-1\r\n")
-            after = self.client.info("everything")
-            costs.append([(after[field] - before[field]) / len(workers)
-                          for field in ("raft_commit_index", "raft_log_bytes_written")])
-            return is_cheap(*costs[-1])
-
-        until(poll, explain=lambda: costs)
-
-    def test_the_workers_of_one_node_write_nothing(self):
-        for node in (self.leader, self.followers[0]):
-            workers = [self.worker(node) for _ in range(20)]
-            self.await_cheap_round(workers, lambda entries, size: entries == size == 0)
-
-    def test_many_workers_write_a_few_bytes_for_each_poll(self):
-        workers = [self.worker(self.leader) for _ in range(300)]
-        self.await_cheap_round(workers, lambda entries, size: entries < 0.1 and size < 60)
-
-    def test_workers_that_share_queues_across_nodes_write_a_small_item(self):
-        workers = [self.worker(node) for node in self.nodes for _ in range(30)]
-        self.await_cheap_round(workers, lambda _, size: size < len(self.shuffled_pop()) / 3)
 
     def test_a_repeated_poll_keeps_its_place_among_the_clients_of_other_nodes(self):
         near, far = self.followers

@@ -4,7 +4,6 @@ for itself never changes an answer."""
 import pathlib
 import random
 import re
-import select
 import struct
 import unittest
 
@@ -392,22 +391,18 @@ class NodesTest(BackupCase):
 
     def test_a_long_query_does_not_hold_up_its_io_thread(self):
         node = self.start(1000, "--io-threads", "1", "--search-memory", "0", words=300)
-        slow, quick = Client(self, node), Client(self, node)
+        client = Client(self, node)
         query = "|".join(f'"{a} {b} absent"' for a, b in zip(WORDS, WORDS[1:]))
 
-        def served_during(name):
-            slow.send([[name, b"notes", query.encode()]])
-            served = 0
-            while not select.select([slow.socket], [], [], 0)[0]:
-                served += quick("EXISTS", "n:0")
-            self.assertEqual(decoded(slow.read()), [0])
-            return served
+        def turns():
+            return int(re.search(r"total_loop_turns:(\d+)", client("INFO", "everything"))[1])
 
-        # Each round trip takes an iteration of the event loop, so a query that never pauses admits
-        # at most three, however often it is tried. A client that gets no CPU time misses pauses.
-        for name in (b"FT.SEARCH", b"FT.AGGREGATE"):
+        # Each iteration of the event loop serves the other clients. A short command takes two.
+        for name in ("FT.SEARCH", "FT.AGGREGATE"):
             with self.subTest(command=name):
-                until(lambda: served_during(name) > 5)
+                before = turns()
+                self.assertEqual(client(name, "notes", query), [0])
+                self.assertGreater(turns() - before, 7)
 
     def test_a_restored_backup_has_the_indexes_and_aliases(self):
         node = self.start(300)

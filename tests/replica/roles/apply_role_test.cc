@@ -388,7 +388,10 @@ TEST_F(ApplyRoleTest, ALoneScriptIsCommittedRightAfterItsReply) {
   outputs_.on_reply = [this] { EXPECT_EQ(role_->shown(), 0u); };
   role_->Apply({EntryWith(1, {"EVAL", "redis.call('SET', 'key', 'x')", "0"})});
   role_->Start({});
-  while (role_->shown() < 1) std::this_thread::yield();
+  const auto hung_at = std::chrono::steady_clock::now() + std::chrono::minutes(1);
+  while (role_->shown() < 1 && std::chrono::steady_clock::now() < hung_at) {
+    std::this_thread::yield();
+  }
   EXPECT_EQ(ValueSeen(), "x");
   role_->Stop();
 }

@@ -142,6 +142,27 @@ TEST_F(WaitsTest, ARenewedWaitIsServedBeforeTheNextCommandAndAfterEarlierWaits) 
   EXPECT_EQ(client.Received(), kPopped);
 }
 
+TEST_F(WaitsTest, ManyWorkersThatPollAtDifferentTimesTimeOutTogether) {
+  std::vector<std::unique_ptr<Client>> clients;
+  const auto add_client = [&]() -> Client& {
+    return *clients.emplace_back(new Client(NewClient()));
+  };
+  TimeOutTwice(add_client(), "BLPOP k 1");
+  for (int i = 0; i < 20; ++i) EXPECT_EQ(Run(add_client(), "BLPOP other 0"), "");
+  for (int i = 0; i < 10; ++i) {
+    EXPECT_EQ(Run(add_client(), "BLPOP k 1"), "");
+    Pass(5);
+  }
+  int moments = 0;
+  for (int ms = 0; ms < 1100; ms += 5) {
+    const auto before = server_.blocked_clients.load();
+    Pass(5);
+    if (server_.blocked_clients != before) ++moments;
+  }
+  EXPECT_EQ(server_.blocked_clients, 20);
+  EXPECT_LE(moments, 2);
+}
+
 TEST_F(WaitsTest, ARestingWaitTakesNoElement) {
   Client client = NewClient();
   TimeOutTwice(client, "BLPOP k 1");

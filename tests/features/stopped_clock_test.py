@@ -1,0 +1,130 @@
+"""Bounds that depend on time, on three servers whose clocks move only when the test says so."""
+
+import os
+import pathlib
+import random
+import signal
+import socket
+import time
+import unittest
+from unittest import mock
+
+import redis
+
+import servers
+from idle_workers_test import QUEUES, encode
+from waiting import leader_of, until
+
+LIBRARY = pathlib.Path(servers.metastore_binary()).parent / "tests" / "stopped_clock.so"
+
+
+class StoppedClockCase(unittest.TestCase):
+    def setUp(self):
+        group = self.enterContext(servers.Servers())
+        self.link = group.directory / "clock"
+        with mock.patch.dict(os.environ, LD_PRELOAD=str(LIBRARY.resolve(strict=True)),
+                             STOPPED_CLOCK_LINK=str(self.link)):
+            self.nodes = group.metastore(3, extra=["--io-threads", "2"])
+        self.addCleanup(self.signal_all, signal.SIGKILL)
+        self.clients = [self.enterContext(redis.Redis(servers.HOST, node.port, socket_timeout=60))
+                        for node in self.nodes]
+        until(lambda: all(client.info("raft")["raft_state_machine_version"] >= 12
+                          for client in self.clients))
+        self.leader = leader_of(self.nodes)
+        self.client = self.clients[self.nodes.index(self.leader)]
+        # No server may see a later time than the one at which the clocks stop.
+        self.signal_all(signal.SIGSTOP)
+        for node in self.nodes:
+            os.waitpid(node.pid, os.WUNTRACED)
+        self.times_ns = [time.time_ns(), time.clock_gettime_ns(time.CLOCK_BOOTTIME)]
+        self.advance(0)
+        self.signal_all(signal.SIGCONT)
+
+    def signal_all(self, number):
+        for node in self.nodes:
+            node.process.send_signal(number)
+
+    def advance(self, milliseconds):
+        self.times_ns = [ns + milliseconds * 1_000_000 for ns in self.times_ns]
+        new = self.link.with_suffix(".new")
+        new.symlink_to(" ".join(map(str, self.times_ns)))
+        new.replace(self.link)
+
+
+class ExpiryTest(StoppedClockCase):
+    def check_lateness(self, job, write):
+        """`write` stores something for 50 ms. DBSIZE counts its key until `job` deletes it."""
+        for _ in range(10):
+            with self.client.pipeline(transaction=False) as batch:
+                for name in range(100):
+                    write(batch, name)
+                batch.execute()
+            self.assertGreater(self.client.dbsize(), 0)
+            # In two steps, because a server may read one clock before a step and one after it.
+            self.advance(100)
+            self.client.publish("clock", "moved")
+            self.advance(100)
+            until(lambda: not any(client.dbsize() for client in self.clients))
+            until(lambda: self.client.info("everything")[f"backlog_{job}"] == 0)
+
+    def test_untouched_keys_leave_all_nodes_within_150_ms_of_their_deadline(self):
+        self.check_lateness("expired_keys", lambda batch, key: batch.set(key, "v", px=50))
+
+    def test_untouched_fields_leave_all_nodes_within_150_ms_of_their_deadline(self):
+        def write(batch, field):
+            batch.execute_command("HSETEX", "hash", "PX", 50, "FIELDS", 1, field, "v")
+
+        self.check_lateness("expired_fields", write)
+
+
+class HandOverTest(StoppedClockCase):
+    def test_sigterm_hands_leadership_over_before_an_election_is_due(self):
+        self.client.set("key", 1)
+        self.assertEqual([client.incr("key") for client in self.clients], [2, 3, 4])
+        self.leader.process.terminate()
+        successor = leader_of([node for node in self.nodes if node is not self.leader])
+        self.assertEqual(servers.ask(successor.port, "INCR key"), ":5")
+
+
+class IdlePollsTest(StoppedClockCase):
+    """In the log, a poll takes hundreds of bytes in full, and about 40 as a known shape."""
+
+    def cost_per_poll(self, nodes):
+        """Log entries and bytes in all rounds but the first, with a worker on each of `nodes`."""
+        workers = [self.enterContext(socket.create_connection((servers.HOST, node.port), 60))
+                   for node in nodes]
+        order, infos = random.Random(1), []
+        for _ in range(10):
+            for worker in workers:
+                worker.sendall(encode("BRPOP", *order.sample(QUEUES, len(QUEUES)), 0.04))
+            until(lambda: sum(client.info("clients")["blocked_clients"]
+                              for client in self.clients) == len(workers))
+            self.advance(50)
+            for worker in workers:
+                self.assertEqual(worker.recv(100), b"*-1\r\n")
+            infos.append(self.client.info("everything"))
+        return [(infos[-1][field] - infos[0][field]) / (len(infos) - 1) / len(workers)
+                for field in ("raft_commit_index", "raft_log_bytes_written")]
+
+    def check_polls_stay_out_of_the_log(self, node):
+        _, size = self.cost_per_poll([node] * 20)
+        self.assertLess(size, 8)  # A new cluster may still write a few entries of its own.
+
+    def test_polls_on_the_leader_stay_out_of_the_log(self):
+        self.check_polls_stay_out_of_the_log(self.leader)
+
+    def test_polls_on_a_follower_stay_out_of_the_log(self):
+        self.check_polls_stay_out_of_the_log(self.nodes[self.nodes.index(self.leader) - 1])
+
+    def test_many_workers_write_a_few_bytes_for_each_poll(self):
+        entries, size = self.cost_per_poll([self.leader] * 300)
+        self.assertLess(entries, 0.1)
+        self.assertLess(size, 60)
+
+    def test_workers_that_share_queues_across_nodes_write_a_small_item(self):
+        _, size = self.cost_per_poll(self.nodes * 30)
+        self.assertLess(size, len(encode("BRPOP", *QUEUES, 0.04)) / 3)
+
+
+if __name__ == "__main__":
+    unittest.main()
