@@ -119,7 +119,8 @@ def write(name: str, result: dict[str, Any], directory: Path, readme: Path | Non
         f"{result['seconds']:.0f}", f"{result['busy_before']:.2f}, {result['busy_during']:.2f}",
         warning])
     page.write(f"""The latest run measured a {result['build']} build next to {result['peers']}. The
-        servers and the load generator shared {result['machine']}.""", readme)
+        servers and the load generator shared {result['machine']}. Other sections may be from
+        earlier runs, which the end of the results lists.""", readme)
     print(f"{name}: {result['seconds']:.0f} s, {warning or 'idle'}, in {page.path}", flush=True)
 
 
