@@ -111,7 +111,12 @@ class Gate:
     def _accept(self):
         with contextlib.suppress(OSError):
             while True:
-                ends = self.listener.accept()[0], socket.create_connection((HOST, self.server.port))
+                caller = self.listener.accept()[0]
+                try:
+                    ends = caller, socket.create_connection((HOST, self.server.port))
+                except ConnectionError:  # The server is restarting, and the caller will try again.
+                    caller.close()
+                    continue
                 self.sockets += ends
                 gated = threading.Event()
                 for copy in (self._copy_requests, self._copy_replies):
