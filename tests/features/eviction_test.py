@@ -99,16 +99,10 @@ class SingleNodeTest(unittest.TestCase):
     def test_usage_is_visible(self):
         call = self.start("--maxmemory-policy", "allkeys-lfu", "--lfu-log-factor", "0",
                           "--lfu-decay-time", "0")
-
-        def count_uses():
-            call.delete("hot")
-            raw(self.node, "SET hot v", "GET hot", "EVAL_RO \"redis.call('GET', 'hot')\" 0",
-                "TTL hot", "EXISTS hot", "TYPE hot", "MEMORY USAGE hot", "CLIENT NO-TOUCH ON",
-                "SET cold v", "GET hot", "TOUCH hot")
-            return call.object("freq", "hot")
-
-        # A script that loses the CPU starts again on its own thread, and then counts twice.
-        until(lambda: count_uses() == 8, explain=count_uses)
+        raw(self.node, "SET hot v", "GET hot", "EVAL_RO \"redis.call('GET', 'hot')\" 0",
+            "TTL hot", "EXISTS hot", "TYPE hot", "MEMORY USAGE hot", "CLIENT NO-TOUCH ON",
+            "SET cold v", "GET hot", "TOUCH hot")
+        self.assertEqual(call.object("freq", "hot"), 8)
         report = subprocess.check_output(["redis-cli", "-p", str(self.node.port), "--hotkeys"])
         self.assertRegex(report.decode(), r'counter: 8\s+keyname: "?hot')
         call.restore("copy", 0, call.dump("hot"), frequency=100)
@@ -130,9 +124,9 @@ class SingleNodeTest(unittest.TestCase):
         self.assertEqual([call.object("freq", key) for key in keys], [10] * 40)
         raw(self.node, "CLIENT NO-TOUCH ON", "MGET " + " ".join(keys))
         self.assertEqual(call.object("freq", keys[-1]), 10)
-        # A slow read-only script starts again on its own thread, and then counts twice.
-        call.eval_ro("return redis.call('MGET', unpack(KEYS))", 40, *keys)
-        self.assertLessEqual({call.object("freq", key) for key in keys}, {11, 12})
+        # A slow read-only script starts again on its own thread, but counts once.
+        call.eval_ro("redis.call('MGET', unpack(KEYS)) for i = 1, 1e7 do end", 40, *keys)
+        self.assertEqual([call.object("freq", key) for key in keys], [11] * 40)
 
     def test_counters_survive_a_restart_and_a_crash(self):
         call = self.start(*COUNTING)

@@ -435,10 +435,10 @@ void Executor::Suspend(LocalContext* context, const std::shared_ptr<Unfinished>&
 
 bool Executor::MoveToJob(const QueuedRead& read, Args args, bool cold) {
   if (read.track && (cold || slice_.expired())) tracking_->OnReadLeaves(read.session);
+  if (cold || slice_.expired()) types::UseRecorder::Retract();  // the job counts the uses
   if (slice_.expired()) {
     jobs_.StartSlow(read, args, {slice_.name(), slice_.is_function()});
   } else if (cold) {
-    types::UseRecorder::Retract();
     jobs_.StartCold(read, args, CountsAsUse(*read.session, *read.command->spec));
   }
   return cold || slice_.expired();
