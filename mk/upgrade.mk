@@ -21,6 +21,7 @@ fixtures-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/upgrade/version9_fixtures_test.py -v
 	$(PYTHON_TEST) tests/upgrade/version10_fixtures_test.py -v
 	$(PYTHON_TEST) tests/upgrade/version11_fixtures_test.py -v
+	$(PYTHON_TEST) tests/upgrade/version12_fixtures_test.py -v
 	$(PYTHON_TEST) tests/upgrade/wedged_test.py -v
 	$(PYTHON_TEST) tests/upgrade/killed_once_test.py -v
 	$(PYTHON_TEST) tests/upgrade/sharding_test.py -v
@@ -38,7 +39,8 @@ upgrade-test: test-deps
 	  $(PYTHON_TEST) tests/upgrade/rolling_test.py && \
 	  $(PYTHON_TEST) tests/upgrade/sharding_test.py ShardingTest.convert_running_cluster || exit; done
 
-# The fixtures of 0.4.0 need the package datefudge.
+# The fixtures of 0.4.0 and later need the package datefudge. Those of 0.5.0 are written only if
+# RELEASE_0_5_0 names its binary.
 upgrade-fixtures: test-deps
 	+@$(AGAIN) $(RELEASES)
 	$(PYTHON_TEST) tests/upgrade/make_fixtures.py
@@ -50,3 +52,7 @@ upgrade-fixtures: test-deps
 	$(patsubst METASTORE=%,METASTORE=$(RELEASE_11332d48),$(PYTHON_TEST)) \
 	  tests/upgrade/make_version11_fixtures.py
 	RELEASED_METASTORE=$(RELEASE_11332d48) $(PYTHON_TEST) tests/upgrade/make_killed_once_fixture.py
+ifdef RELEASE_0_5_0
+	$(patsubst METASTORE=%,METASTORE=$(RELEASE_0_5_0),$(PYTHON_TEST)) \
+	  tests/upgrade/make_version12_fixtures.py
+endif

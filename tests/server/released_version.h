@@ -4,6 +4,6 @@
 
 namespace metastore::server {
 
-inline constexpr int kNewestReleased = 11;
+inline constexpr int kNewestReleased = 12;
 
 }  // namespace metastore::server
