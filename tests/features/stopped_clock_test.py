@@ -85,6 +85,13 @@ class HandOverTest(StoppedClockCase):
         successor = leader_of([node for node in self.nodes if node is not self.leader])
         self.assertEqual(servers.ask(successor.port, "INCR key"), ":5")
 
+    def test_a_transfer_waits_for_no_timer(self):
+        self.assertEqual([client.incr("key") for client in self.clients], [1, 2, 3])
+        target = (self.nodes.index(self.leader) + 1) % 3
+        self.assertEqual(servers.ask(self.leader.port, f"RAFT TRANSFER {target + 1}", 60), "+OK")
+        self.assertIs(leader_of(self.nodes), self.nodes[target])
+        self.assertEqual([client.incr("key") for client in self.clients], [4, 5, 6])
+
 
 class IdlePollsTest(StoppedClockCase):
     """In the log, a poll takes hundreds of bytes in full, and about 40 as a known shape."""
