@@ -43,13 +43,7 @@ bool HasBlockOption(const CommandSpec& spec, Args args) {
 }
 
 std::optional<int64_t> TimeoutMs(const Blocking& blocking, Args args) {
-  if (blocking.lock != nullptr) {
-    const auto at = static_cast<size_t>(blocking.timeout_at);
-    int64_t ms = 0;
-    const bool waits =
-        at < args.size() && EqualsIgnoreCase(args[at - 1], "WAIT") && ParseInt64(args[at], &ms);
-    return waits && ms >= 0 ? std::optional(ms) : std::nullopt;
-  }
+  if (blocking.lock != nullptr) return blocking.lock->timeout_ms(args);
   if (blocking.timeout_at == 0) {
     const std::optional<size_t> at = FindReadOption(args, "BLOCK");
     int64_t ms;

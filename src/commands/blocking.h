@@ -27,6 +27,18 @@ Status ParseTimeoutMs(std::string_view text, int64_t* timeout_ms);
 // How often a node asks again for a client that waits for a lock.
 inline constexpr int64_t kPlaceRefreshMs = 1000;
 
+// How a client waits for a lock, whose feature keeps the queue. The name of the lock is the key.
+struct LockWait {
+  size_t owner_at;  // the index of the argument that names the owner
+  // Appended to each try, so that the owner keeps its place in the queue.
+  std::string_view keep_place;
+  // The command and subcommand that give the place up. They take the name and the owner.
+  std::string_view leave[2];
+  std::optional<int64_t> (*timeout_ms)(Args args);  // see TimeoutMs
+  // Returns the only owner that could acquire the lock now. Empty: any could.
+  std::string (*next_owner)(const engine::View& view, int db, std::string_view name);
+};
+
 struct Blocking {
   types::Type waits_for = {};
   // The index of the timeout; negative from the end; 0: behind the word BLOCK, in milliseconds.
@@ -36,11 +48,8 @@ struct Blocking {
   bool takes = true;
   // It fails when there is no such key any more, or one of another type.
   bool needs_key = false;
-  bool pins_ids = false;  // see ArgsToWaitWith
-  // Set for LOCK ACQUIRE name owner ttl WAIT timeout, which waits for its turn. Returns the only
-  // owner that could acquire the lock now. Empty: any could.
-  using NextOwner = std::string (*)(const engine::View& view, int db, std::string_view name);
-  NextOwner lock = nullptr;
+  bool pins_ids = false;           // see ArgsToWaitWith
+  const LockWait* lock = nullptr;  // set if it waits for its turn at a lock, and not for a key
 };
 
 // Whether its clients wait in the replicated queues (machine/presence/wait_queues.h).

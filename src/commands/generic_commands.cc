@@ -318,8 +318,8 @@ Status ObjectUsage(ReadContext& ctx, Args args, bool frequency, resp::Writer& re
   }
   const bool lfu =
       ctx.Has(engine::kCurrentRedis) &&
-      evict::Policy::Named(engine::ReadClusterSettings(ctx.view()).maxmemory_policy).order ==
-          evict::Policy::kLfu;
+      engine::EvictionPolicy::Named(engine::ReadClusterSettings(ctx.view()).maxmemory_policy)
+              .order == engine::EvictionPolicy::kLfu;
   if (lfu != frequency) {
     return errors::Custom(
         std::string("ERR An LFU maxmemory policy is ") +

@@ -81,8 +81,7 @@ uint64_t SumOf(const Settings& settings, uint64_t command) {
   const uint64_t caches = Bytes(settings.record_cache_bytes) + Bytes(settings.page_cache_bytes) +
                           Bytes(settings.block_cache_bytes);
   const uint64_t usage = Bytes(settings.usage_table_bytes);
-  const uint64_t indexes = usage + std::min<uint64_t>(usage, types::kMaxKeyDirectoryBytes) +
-                           Bytes(settings.once_max_bytes) / 2;
+  const uint64_t indexes = usage + std::min<uint64_t>(usage, types::kMaxKeyDirectoryBytes);
   const uint64_t writes = 2 * Bytes(settings.write_buffer_bytes) + Bytes(settings.log_cache_bytes) +
                           kInflightCopies * Bytes(settings.max_inflight_bytes);
   const uint64_t clients = Bytes(settings.client_memory_bytes) +

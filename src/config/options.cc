@@ -242,27 +242,6 @@ constexpr OptionSpec kOptions[] = {
      "member's value counts."},
     {"active-expire", kBool, &Settings::active_expire, "yes", kAny, kPropagated,
      "Delete expired keys in the background; reads hide them either way."},
-    {"maxmemory", kMemory, &Settings::maxmemory_bytes, "0", Range(0, kMaxBytes, "bytes"),
-     kClusterWide,
-     "Limit on the logical size of the data, not on the process's memory; 0 means no limit."},
-    {"maxmemory-policy", kChoice, &Settings::maxmemory_policy, "noeviction",
-     OneOf("volatile-lru volatile-lfu volatile-random volatile-ttl volatile-lrm allkeys-lru "
-           "allkeys-lfu allkeys-random allkeys-lrm noeviction"),
-     kClusterWide, "Which keys to evict above maxmemory; noeviction refuses writes that add data."},
-    {"maxmemory-samples", kInteger, &Settings::maxmemory_samples, "5", Range(1, 64, "keys"),
-     kClusterWide, "Keys examined for each evicted key; more is more precise and slower."},
-    {"lfu-log-factor", kInteger, &Settings::lfu_log_factor, "10", Range(0, INT32_MAX), kClusterWide,
-     "A higher factor makes a key's access counter rise more slowly."},
-    {"lfu-decay-time", kInteger, &Settings::lfu_decay_minutes, "1", Range(0, INT32_MAX, "min"),
-     kClusterWide, "A key's access counter falls by one in this time; 0 disables decay."},
-    {"usage-table", kMemoryOrShare, &Settings::usage_table_bytes, "auto",
-     Range(0, kMaxBytes, "bytes"), kAtRunTime,
-     "Memory limit for the access times and counters of keys, at about 12 bytes per key."},
-    {"once-retention", kInteger, &Settings::once_retention_seconds, "300", Range(1, 2592000, "s"),
-     kClusterWide, "How long ONCE keeps a token and its reply."},
-    {"once-max-bytes", kMemory, &Settings::once_max_bytes, "256mb",
-     Range(0, int64_t{64} << 30, "bytes"), kClusterWide,
-     "Space for ONCE tokens and replies; at the limit, new tokens are refused."},
     {"stream-idmp-duration", kInteger, &Settings::stream_idmp_duration_seconds, "100",
      Range(1, 86400, "s"), kClusterWide,
      "How long XADD IDMP remembers a message, unless XCFGSET says otherwise."},
@@ -275,20 +254,6 @@ constexpr OptionSpec kOptions[] = {
      "With restore-from, stop just before this log position or time; empty means the end."},
     {"restore-users", kChoice, &Settings::restore_users, "backup", OneOf("backup file"), kAtStart,
      "At the first start after a restore, whether the backup's users or the declared ones win."},
-    {"change-stream", kText, &Settings::change_stream, "", kAny, kClusterWide,
-     "Key of the stream in database 0 that records every change; empty turns it off."},
-    {"change-stream-keys", kList, &Settings::change_stream_keys, "", kAny, kClusterWide,
-     "Glob patterns of the keys whose changes are recorded; empty means all."},
-    {"change-stream-values", kBool, &Settings::change_stream_values, "no", kAny, kClusterWide,
-     "Include the values of strings in the change stream."},
-    {"change-stream-max-value", kMemory, &Settings::change_stream_max_value_bytes, "64kb",
-     Range(0, 1 << 20, "bytes"), kClusterWide, "Longer values are left out of the change stream."},
-    {"change-stream-maxlen", kInteger, &Settings::change_stream_maxlen, "1000000",
-     Range(1, int64_t{1} << 40, "entries"), kClusterWide,
-     "Length of the change stream; older entries are trimmed, even if unread."},
-    {"change-stream-max-bytes", kMemory, &Settings::change_stream_max_bytes, "1gb",
-     Range(64 << 10, kMaxBytes, "bytes"), kClusterWide,
-     "Size of the change stream; older entries are trimmed, even if unread."},
     {"script-steps", kInteger, &Settings::script_steps, "1500000000",
      Range(100000, INT64_MAX, "instructions"), kPropagated,
      "A script that exceeds this is stopped and rolled back; the leader's value applies."},
@@ -351,10 +316,7 @@ constexpr std::pair<std::string_view, std::string_view> kTopics[] = {
     {"request-timeout", "Raft replication"},
     {"cluster-enabled", "Redis Cluster and Sentinel clients"},
     {"record-cache", "Storage and memory"},
-    {"maxmemory", "Eviction"},
-    {"once-retention", "Safe retries"},
     {"restore-from", "Starting from a backup"},
-    {"change-stream", "Change stream"},
     {"script-steps", "Scripts"},
     {"hash-max-listpack-entries", "Encodings"},
 };
@@ -438,3 +400,12 @@ const FixedOption* FindFixedOption(std::string_view name) {
 }
 
 }  // namespace metastore::server
+
+std::vector<metastore::engine::StoredOption> metastore::engine::StoredOptionsOfFeatures() {
+  std::vector<StoredOption> stored;
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    if (spec->options == nullptr) continue;
+    stored.insert(stored.end(), spec->options->stored.begin(), spec->options->stored.end());
+  }
+  return stored;
+}

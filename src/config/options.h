@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "config/settings.h"
+#include "engine/core/stored_option.h"
 
 namespace metastore::server {
 
@@ -52,11 +53,17 @@ struct FeatureValue {
   const T& (*read)(const Settings&);
   T& (*write)(Settings&);
 };
-template <auto kMember>
+template <auto kMember, auto kStructs = &Settings::of_features>
 inline constexpr auto kOwn = []<class Values, class T>(T Values::*) {
-  return FeatureValue<T>{[](const Settings& all) -> const T& { return all.Of<Values>().*kMember; },
-                         [](Settings& all) -> T& { return all.Of<Values>().*kMember; }};
+  return FeatureValue<T>{
+      [](const Settings& all) -> const T& {
+        return (all.*kStructs).template Get<Values>().*kMember;
+      },
+      [](Settings& all) -> T& { return (all.*kStructs).template Edit<Values>().*kMember; }};
 }(kMember);
+// The same for a cluster-wide option (ClusterSettings::Shared).
+template <auto kMember>
+inline constexpr auto kShared = kOwn<kMember, &Settings::shared_of_features>;
 
 struct OptionSpec {
   std::string_view name;
@@ -98,6 +105,8 @@ struct OptionGroup {
   std::string_view (*check)(const Settings& settings) = nullptr;
   // Its part of the memory total (memory_total.h).
   int64_t (*memory_bytes)(const Settings& settings) = nullptr;
+  // One entry for each of the options that is kClusterWide or kPropagated.
+  std::span<const engine::StoredOption> stored = {};
 };
 
 // What a Redis option that this server does not have amounts to here. CONFIG GET shows them because

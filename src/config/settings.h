@@ -2,14 +2,12 @@
 // stand in the table (options.h).
 #pragma once
 
-#include <any>
 #include <cstdint>
-#include <map>
 #include <string>
-#include <typeindex>
 #include <vector>
 
 #include "base/status.h"
+#include "base/values_by_type.h"
 #include "config/output_limit.h"
 #include "engine/core/cluster_settings.h"
 
@@ -31,15 +29,9 @@ struct Settings : engine::ClusterSettings {
   // The values of a feature's options, in a struct of that feature (kOwn in options.h).
   template <class Values>
   const Values& Of() const {
-    static const Values kUnset;
-    const auto found = of_features.find(typeid(Values));
-    return found == of_features.end() ? kUnset : std::any_cast<const Values&>(found->second);
+    return of_features.Get<Values>();
   }
-  template <class Values>
-  Values& Of() {
-    return std::any_cast<Values&>(of_features.try_emplace(typeid(Values), Values()).first->second);
-  }
-  std::map<std::type_index, std::any> of_features;
+  ValuesByType of_features;
 
   // Who this node is. Fixed for the run.
   int64_t id = 0;

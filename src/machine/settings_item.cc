@@ -154,8 +154,8 @@ Status ApplySettingsItem(engine::Txn& txn, commands::Args args, const raft::Memb
     }
   }
   // Shard 0 decides the values of all shards. The others only record what their members declare.
-  const bool decides = shared_state::RoleOf(txn) != shared_state::Role::kCopy;
-  if (action == SettingsAction::kSet && !decides) return shared_state::NotTheOriginal();
+  const bool decides = shards::CopyRoleOf(txn) != shards::CopyRole::kCopy;
+  if (action == SettingsAction::kSet && !decides) return shards::NotTheOriginal();
   if (action == SettingsAction::kSet) SetValues(given, &values);
   if (action == SettingsAction::kDeclare && decides) Declare(txn, members, node, given, &values);
   // A declaration still stores its other options.

@@ -181,6 +181,46 @@ TEST(LayersTest, EveryFolderOfTheSourceHasItsPlace) {
   }
 }
 
+// The namespaces that files of a feature define something in, other than the feature's own. A block
+// of forward declarations does not count.
+std::vector<std::string> ForeignNamespaces(const Sources& sources) {
+  const std::regex opening(R"(namespace ([\w:]+) \{.*)");
+  const std::regex declaration(R"((class|struct|enum class) [\w :]+;|[^={]+\);)");
+  std::vector<std::string> found;
+  for (const auto& [path, text] : sources) {
+    if (FeatureOf(path).empty() || path == "features/all.cc") continue;
+    std::istringstream lines(text);
+    for (std::string line; std::getline(lines, line);) {
+      std::smatch match;
+      if (!line.starts_with("namespace ") || !std::regex_match(line, match, opening)) continue;
+      const std::string name = match[1];
+      if (name == "metastore::" + FeatureOf(path)) continue;
+      while (std::getline(lines, line) && std::regex_match(line, declaration)) continue;
+      if (!line.starts_with('}')) found.emplace_back(path).append(": ").append(name);
+    }
+  }
+  return found;
+}
+
+TEST(LayersTest, AFeaturesNamespaceIsTheNameOfItsFolder) {
+  Sources sources = ReadSources();
+  std::ifstream exempt(SourceRoot().parent_path() / "tools/lint_exempt.txt");
+  for (std::string path; std::getline(exempt, path);) {
+    if (path.starts_with("src/")) sources.erase(path.substr(path.find('/') + 1));
+  }
+  EXPECT_EQ(ForeignNamespaces(sources), std::vector<std::string>{});
+}
+
+TEST(LayersTest, AForeignOrNestedNamespaceInAFeatureIsFound) {
+  EXPECT_EQ(
+      ForeignNamespaces(
+          {{"features/a/ahead.h", "namespace metastore::net {\nclass IoLoop;\n}"},
+           {"features/a/foreign.h", "namespace metastore::net {\nclass A {};\n}"},
+           {"features/a/nested.h", "namespace metastore::a {\nnamespace b {\nint c;\n}\n}"},
+           {"features/a/own.cc", "namespace metastore::a {\nnamespace {\nint c;\n}\n}"}}),
+      (std::vector<std::string>{"features/a/foreign.h: metastore::net", "features/a/nested.h: b"}));
+}
+
 // The lines that compare a command's name or documentation, or keep its name in a variable.
 std::vector<std::string> NameComparisons(const Sources& sources) {
   const std::regex pattern(

@@ -9,12 +9,12 @@ using namespace metastore;
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   const std::string_view bytes = fuzz::Bytes(data, size);
-  if (const auto files = transfer::ParseAofManifest(bytes); files.ok()) {
+  if (const auto files = migration::ParseAofManifest(bytes); files.ok()) {
     for (const std::string& name : *files) FUZZ_CHECK(!name.empty() && name.find('/') == name.npos);
   }
   rdb::Input in(bytes);
   std::vector<std::string> args;
-  for (uint64_t start = 0; transfer::ReadAofCommand(in, &args).ok(); start = in.offset()) {
+  for (uint64_t start = 0; migration::ReadAofCommand(in, &args).ok(); start = in.offset()) {
     std::string encoded;
     resp::WriteCommand(&encoded, args);
     FUZZ_CHECK(args.empty() ? bytes[start] == '#'

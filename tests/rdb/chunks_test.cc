@@ -145,7 +145,7 @@ TEST_F(ChunksTest, TheSpoolMergesItsRunsIntoStorageOrder) {
   piece.elements = {"v"};
   // With the smaller size there are more runs than one merge takes.
   for (size_t run_bytes : {4000, 200}) {
-    transfer::Spool spool(testing::TempDir(), run_bytes);
+    migration::Spool spool(testing::TempDir(), run_bytes);
     for (size_t i = 0; i < kKeys; ++i) CHECK_OK(spool.AddPiece({0, std::to_string(i), {}}, piece));
     CHECK_OK(spool.Finish());
     std::vector<uint64_t> hashes;

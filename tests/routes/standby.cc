@@ -82,17 +82,17 @@ void ExpectSameKeys(PlainRun& plain, engine::Txn& cluster, engine::Txn& standby,
 }  // namespace
 
 StandbyFeed::StandbyFeed(Node* node, Random& random) : node_(*node) {
-  auto& recording = node_.interest().Shared<standby::Recording>();
+  auto& recording = node_.interest().Shared<migration::Recording>();
   recording.queue.Open(kRecordingId);
   recording.abilities = random.OneIn(4)
-                            ? standby::Abilities{rdb::kFieldDeadlinesVersion, random.OneIn(2)}
-                            : standby::Abilities{rdb::kReleasedEntriesVersion, true};
+                            ? migration::Abilities{rdb::kFieldDeadlinesVersion, random.OneIn(2)}
+                            : migration::Abilities{rdb::kReleasedEntriesVersion, true};
   recording.id = kRecordingId;
 }
 
 std::optional<std::string> StandbyFeed::Take() {
   const auto entries =
-      node_.interest().Shared<standby::Recording>().queue.Take(kRecordingId, UINT64_MAX);
+      node_.interest().Shared<migration::Recording>().queue.Take(kRecordingId, UINT64_MAX);
   if (!entries.ok()) return std::nullopt;
   std::string stream;
   for (const replica::SpoolQueue::Entry& entry : *entries) stream += entry.steps;

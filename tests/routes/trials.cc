@@ -25,8 +25,8 @@ Ids IdsOf(const std::vector<types::Use>& uses) {
 // The uses of which the other nodes learn when only this one has recorded them.
 Ids IdsKnownToPeers(const std::vector<types::Use>& uses) {
   if (uses.empty()) return {};
-  evict::UsageTable own(0);
-  evict::UsageTable peer(0);
+  eviction::UsageTable own(0);
+  eviction::UsageTable peer(0);
   own.Record(uses, 1);
   peer.MergeReport(own.TakeReport(), 1);
   Ids ids = IdsOf(uses);
@@ -99,7 +99,7 @@ bool MayHaveTrial(const Request& request, Node& node) {
   const server::Command command{call.spec, nullptr, 0, "", {}};
   return server::IdleWrites::SignatureOf(command, 0, call.args()) !=
              server::IdleWrites::kNeverIdle &&
-         !evict::IsOutOfMemory(node.engine().txn());
+         !eviction::IsOutOfMemory(node.engine().txn());
 }
 
 // The limits of apply are not those of an I/O thread, and a script may draw other random elements.

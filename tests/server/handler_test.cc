@@ -15,7 +15,7 @@ SteeredReplica::~SteeredReplica() = default;
 replica::ReplicaInfo SteeredReplica::Info() const { return info; }
 
 HandlerTest::HandlerTest() {
-  server_.Provide<replica::BackupControl>(&replica_);
+  server_.Provide<backup::BackupControl>(&replica_);
   session_ = NewSession();
 }
 

@@ -308,27 +308,29 @@ class ScenarioRun {
   }
 
   std::string FollowRequest(const Tokens& words) {
-    using follow::Request;
+    using migration::ImportRequest;
     if (words[1] == "start") {
-      follow::Plan plan;
+      migration::Plan plan;
       plan.sources = {{"source", 1, ""}};
       plan.flush = words.size() > 2;
-      return EncodeRequest(Request::kStart, plan.Encode());
+      return EncodeRequest(ImportRequest::kStart, plan.Encode());
     }
-    const follow::Import current = follow::ReadImport(*Now()).value();
-    const follow::Progress& progress = current.progress[0];
+    const migration::Import current = migration::ReadImport(*Now()).value();
+    const migration::ImportProgress& progress = current.progress[0];
     const uint64_t generation = current.plan.generation;
-    if (words[1] == "stop") return EncodeRequest(Request::kStop, generation, words.size() > 2);
-    if (words[1] == "attach") return EncodeRequest(Request::kAttach, generation, 0, index_);
-    std::string request = EncodeRequest(Request::kSteps, 0, progress.token, progress.steps);
+    if (words[1] == "stop")
+      return EncodeRequest(ImportRequest::kStop, generation, words.size() > 2);
+    if (words[1] == "attach") return EncodeRequest(ImportRequest::kAttach, generation, 0, index_);
+    std::string request = EncodeRequest(ImportRequest::kSteps, 0, progress.token, progress.steps);
     if (words[1] == "command") {
       std::string body;
-      follow::AppendCommand(numbers_["db"], ViewsOf(From(words, 2)), &body);
-      follow::Step{follow::Step::Kind::kCommands, body, progress.offset + 1}.AppendTo(&request);
+      migration::AppendCommand(numbers_["db"], ViewsOf(From(words, 2)), &body);
+      migration::Step{migration::Step::Kind::kCommands, body, progress.offset + 1}.AppendTo(
+          &request);
     } else {
-      const auto kind = static_cast<follow::Step::Kind>(std::stoi(words[2]));
+      const auto kind = static_cast<migration::Step::Kind>(std::stoi(words[2]));
       const uint64_t extra = words.size() > 5 ? std::stoull(words[5]) : 0;
-      follow::Step{kind, words[3], std::stoull(words[4]), extra}.AppendTo(&request);
+      migration::Step{kind, words[3], std::stoull(words[4]), extra}.AppendTo(&request);
     }
     return request;
   }

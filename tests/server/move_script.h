@@ -31,7 +31,7 @@ class MoveScript {
     move_ = shards::ReadOutgoing(view).value_or(move_);
     if (step == "register") return {shards::kDirectoryItem, Registration()};
     if (step == "activate") {
-      return {shards::kDirectoryItem, EncodeFields(shards::DirectoryRequest::kActivate, 1)};
+      return {shards::kDirectoryItem, EncodeFields(sharding::DirectoryRequest::kActivate, 1)};
     }
     if (step == "steps") return {shards::kStepsItem, Steps(view)};
     if (step == "begin") {
@@ -46,8 +46,7 @@ class MoveScript {
       return Move(MoveRequest::kRelease, move_.id, prepared, std::stoi(words[2]));
     }
     if (step == "release-counted") {
-      const shards::Prepared prepared = {move_.frozen_ms,
-                                         shard_recovery::CountKeys(view, move_.slots)};
+      const shards::Prepared prepared = {move_.frozen_ms, sharding::CountKeys(view, move_.slots)};
       return Move(MoveRequest::kRelease, move_.id, prepared.Encode());
     }
     if (step == "park") return Move(MoveRequest::kPark, move_.id);
@@ -70,7 +69,7 @@ class MoveScript {
     TakeRecordedWrites(source);
     steps_.clear();
     count_ = 0;
-    CHECK_OK(slot_copy::ExportSlots(view, move_.slots, 0, [this](const slot_copy::Step& step) {
+    CHECK_OK(sharding::ExportSlots(view, move_.slots, 0, [this](const sharding::Step& step) {
       Add(step);
       return Status::Ok();
     }));
@@ -87,7 +86,7 @@ class MoveScript {
   static std::string Registration() {
     const std::string name(replica::kNodeNameSize, 'b');
     const replica::Topology members = {1, 1, 1, {{1, name, "other", 7000}}};
-    return shards::EncodeFields(shards::DirectoryRequest::kRegister, std::string("cluster"),
+    return shards::EncodeFields(sharding::DirectoryRequest::kRegister, std::string("cluster"),
                                 std::string("secret"), std::string(name.size(), 'a'), name,
                                 replica::EncodeTopology(members));
   }
@@ -97,17 +96,17 @@ class MoveScript {
     CHECK_OK(entries.status());
     for (const replica::SpoolQueue::Entry& entry : *entries) {
       std::string_view rest = entry.steps;
-      for (slot_copy::Step step; step.TakeFrom(&rest);) Add(step);
+      for (sharding::Step step; step.TakeFrom(&rest);) Add(step);
     }
   }
 
-  void Add(const slot_copy::Step& step) {
+  void Add(const sharding::Step& step) {
     step.AppendTo(&steps_);
     ++count_;
   }
 
   std::string Steps(const engine::View& view) const {
-    const std::string settings = slot_copy::ReplaySettings(engine::ReadClusterSettings(view));
+    const std::string settings = sharding::ReplaySettings(engine::ReadClusterSettings(view));
     return shards::EncodeFields(1, move_.id, kVersion, settings, 0) + steps_;
   }
 

@@ -20,53 +20,54 @@ class RepairScript {
  public:
   // From now on, the users and options of the View are those of shard 1, and the newest.
   void RememberCopy(const engine::View& view) {
-    shared_state::Copy copy = shared_state::Copy::Of(view);
+    shards::SharedCopy copy = shards::SharedCopy::Of(view);
     copy.version.changes += 100;
     copy_ = copy.Encode();
   }
 
   std::pair<replica::ItemKind, std::string> Next(const std::string& step,
                                                  const engine::View& view) const {
-    using shard_recovery::Request;
     using shards::EncodeFields;
+    using shards::RecoveryRequest;
     if (step == "give-up") {
-      return {shards::kDirectoryItem, EncodeFields(shards::DirectoryRequest::kGiveUp, 1)};
+      return {shards::kDirectoryItem, EncodeFields(sharding::DirectoryRequest::kGiveUp, 1)};
     }
-    if (step == "detach") return {shards::kRecoveryItem, EncodeFields(Request::kDetach, 0)};
+    if (step == "detach") return {shards::kRecoveryItem, EncodeFields(RecoveryRequest::kDetach, 0)};
     if (step == "commit") return {shards::kRecoveryItem, Commit(view)};
     const std::string part = Plan(step, view).attachments.at(0).Encode();
-    if (step == "stage") return {shards::kRecoveryItem, EncodeFields(Request::kStage, part)};
+    if (step == "stage")
+      return {shards::kRecoveryItem, EncodeFields(RecoveryRequest::kStage, part)};
     CHECK_MSG(step == "admit" || step == "inherit", "unknown step " + step);
     return {shards::kRecoveryItem,
-            EncodeFields(Request::kAdmit, part) + shard_recovery::DescribeKept(view, part)};
+            EncodeFields(RecoveryRequest::kAdmit, part) + sharding::DescribeKept(view, part)};
   }
 
  private:
   static constexpr uint64_t kRaisedRevision = 1'000'000;
 
   // Shard 1 is lost for "inherit", and otherwise restored.
-  static sharding::AttachPlan Plan(const std::string& step, const engine::View& view) {
-    shard_recovery::Survey own = shard_recovery::Survey::Of(view).value();
+  static backup::AttachPlan Plan(const std::string& step, const engine::View& view) {
+    backup::Survey own = backup::Survey::Of(view).value();
     own.repairs = true;
     own.unacknowledged = shards::ReadUnacknowledged(view);
-    shard_recovery::Survey other;
+    backup::Survey other;
     other.map = own.map;
     other.map.own = 1;
     other.map.detached = true;
     other.map.owners = {shards::OwnedRange()};
-    Result<sharding::AttachPlan> plan =
-        step == "inherit" ? sharding::PlanGiveUp({{0, own}}, 1, kRaisedRevision)
-                          : sharding::PlanAttach({{0, own}, {1, other}}, kRaisedRevision);
+    Result<backup::AttachPlan> plan =
+        step == "inherit" ? backup::PlanGiveUp({{0, own}}, 1, kRaisedRevision)
+                          : backup::PlanAttach({{0, own}, {1, other}}, kRaisedRevision);
     CHECK_OK(plan.status());
     return std::move(*plan);
   }
 
   std::string Commit(const engine::View& view) const {
-    const SlotSet dropped = shard_recovery::SlotsToDrop(view);
-    const engine::KeyCounts n = shard_recovery::CountKeys(view, dropped);
-    return shards::EncodeFields(shard_recovery::Request::kCommit, std::string("cluster"),
+    const SlotSet dropped = sharding::SlotsToDrop(view);
+    const engine::KeyCounts n = sharding::CountKeys(view, dropped);
+    return shards::EncodeFields(shards::RecoveryRequest::kCommit, std::string("cluster"),
                                 dropped.Encode(), n.keys, n.expiring, n.spread, n.bytes) +
-           shard_recovery::DescribeKept(view, shard_recovery::ReadRecovery(view).staged) +
+           sharding::DescribeKept(view, backup::ReadRecovery(view).staged) +
            shards::EncodeFields(copy_);
   }
 

@@ -146,8 +146,7 @@ class IncidentRun {
     OrderSomeMove(&world_);
     if (!random_.OneIn(6)) return;
     AwaitStep(&world_);
-    const std::string request =
-        shards::EncodeFields(shards::DirectoryRequest::kCancel, shards::kAllOrders);
+    const std::string request = shards::EncodeFields(DirectoryRequest::kCancel, kAllOrders);
     counts_.cancels += Request(&world_, shards::kFirstShard, request).ok() ? 1 : 0;
   }
 
@@ -179,7 +178,7 @@ class IncidentRun {
       Shared& last = shared_[shard];
       if (shard == victim_ || node == nullptr || node->applied() <= last.index) continue;
       if (node->detached()) world_.Fail(fmt::format("healthy shard {} has detached", shard));
-      const shared_state::Copy copy = shared_state::Copy::Of(*node->Peek());
+      const shards::SharedCopy copy = shards::SharedCopy::Of(*node->Peek());
       Shared now = {node->applied(), {}, {}};
       for (const auto& [name, value] : copy.options) now.options.insert(name + "=" + value);
       for (const auto& [name, user] : copy.users) now.users.insert(name);
@@ -195,7 +194,7 @@ class IncidentRun {
     std::set<std::string> digests;
     for (const ShardId shard : world_.RunningShards()) {
       ShardNode* const node = world_.Freshest(shard);
-      digests.insert(node == nullptr ? "" : shared_state::Copy::Of(*node->Peek()).Digest());
+      digests.insert(node == nullptr ? "" : shards::SharedCopy::Of(*node->Peek()).Digest());
     }
     return digests.size() == 1;
   }
@@ -241,7 +240,7 @@ class IncidentRun {
   }
 
   bool TryRepair(Damage* damage, std::optional<ShardId> lost) {
-    const Status status = Repair(&world_, lost, [&](const Surveys& surveys) {
+    const Status status = Repair(&world_, lost, [&](const backup::Surveys& surveys) {
       Tell("surveyed\n" + DescribeShards());
       for (const auto& [id, survey] : surveys) {
         for (const shards::Outgoing& move : survey.unacknowledged) {
@@ -370,7 +369,7 @@ class IncidentRun {
       ShardNode* const node = world_.Freshest(shard);
       if (node == nullptr) continue;
       const std::unique_ptr<engine::View> view = node->Peek();
-      const std::optional<shard_recovery::Survey> survey = shard_recovery::Survey::Of(*view);
+      const std::optional<backup::Survey> survey = backup::Survey::Of(*view);
       if (!survey) continue;
       text += fmt::format("  shard {}{} holds {}; map", shard,
                           node->detached() ? " (detached)" : "", survey->held.ToString());

@@ -18,7 +18,6 @@ namespace metastore::sharding {
 namespace {
 
 using engine::SlotState;
-using shards::DirectoryRequest;
 using shards::EncodeFields;
 
 constexpr int64_t kPatienceMs = 5000;

@@ -17,7 +17,7 @@ namespace metastore::sharding {
 namespace {
 
 using shards::EncodeFields;
-using Step = shard_recovery::Request;
+using Step = shards::RecoveryRequest;
 
 constexpr int64_t kBusyPauseMs = 20;
 constexpr int64_t kBusyPatienceMs = 20'000;
@@ -39,16 +39,16 @@ Status Propose(World* world, ShardId shard, const std::string& request) {
   return Call(world, shard, work).status();
 }
 
-Status Refresh(World* world, Surveys* surveys) {
+Status Refresh(World* world, backup::Surveys* surveys) {
   for (const ShardId shard : world->RunningShards()) {
-    const Result<std::string> reply = Call(world, shard, server::TakeSurvey);
+    const Result<std::string> reply = Call(world, shard, TakeSurvey);
     RETURN_IF_ERROR(reply.status());
-    (*surveys)[shard] = shard_recovery::Survey::Decode(*reply).value();
+    (*surveys)[shard] = backup::Survey::Decode(*reply).value();
   }
   return Status::Ok();
 }
 
-Status SurveyAtRest(World* world, Surveys* surveys) {
+Status SurveyAtRest(World* world, backup::Surveys* surveys) {
   const int64_t began_ms = world->now_ms();
   for (const auto& [id, survey] : *surveys) {
     if (survey.map.detached) continue;
@@ -59,26 +59,26 @@ Status SurveyAtRest(World* world, Surveys* surveys) {
   return {Code::kUnavailable, "the survey took too long"};
 }
 
-Status Admit(World* world, const Surveys& surveys, const AttachPlan& plan) {
+Status Admit(World* world, const backup::Surveys& surveys, const backup::AttachPlan& plan) {
   for (const auto& [id, survey] : surveys) {
     if (survey.map.detached) continue;
     const auto work = [part = plan.attachments.at(id).Encode()](Port& port) {
-      return server::AdmitAttachment(port, part);
+      return AdmitAttachment(port, part);
     };
     RETURN_IF_ERROR(Call(world, id, work).status());
   }
   return Status::Ok();
 }
 
-Result<std::string> NewestCopy(World* world, const Surveys& surveys) {
+Result<std::string> NewestCopy(World* world, const backup::Surveys& surveys) {
   std::string newest;
-  shared_state::Version highest;
+  shards::CopyVersion highest;
   for (const auto& [id, survey] : surveys) {
     const Result<std::string> copy =
         Call(world, id, [](Port& port) { return AnswerCopy(port, {}); });
     RETURN_IF_ERROR(copy.status());
     std::string_view fields = *copy;
-    shared_state::Version version;
+    shards::CopyVersion version;
     CHECK(TakeFields(&fields, version.incarnation, version.changes));
     if (version <= highest) continue;
     highest = version;
@@ -87,8 +87,8 @@ Result<std::string> NewestCopy(World* world, const Surveys& surveys) {
   return newest;
 }
 
-Status Attach(World* world, const Surveys& surveys, uint64_t revision) {
-  const Result<AttachPlan> plan = PlanAttach(surveys, revision);
+Status Attach(World* world, const backup::Surveys& surveys, uint64_t revision) {
+  const Result<backup::AttachPlan> plan = backup::PlanAttach(surveys, revision);
   RETURN_IF_ERROR(plan.status());
   for (const auto& [id, survey] : surveys) {
     if (!survey.map.detached) continue;
@@ -101,17 +101,17 @@ Status Attach(World* world, const Surveys& surveys, uint64_t revision) {
   for (const auto& [id, survey] : surveys) {
     if (!survey.map.detached) continue;
     const auto work = [cluster = survey.map.cluster, newest = *copy](Port& port) {
-      return server::CommitAttachment(port, cluster, newest);
+      return CommitAttachment(port, cluster, newest);
     };
     RETURN_IF_ERROR(Call(world, id, work).status());
   }
   return Status::Ok();
 }
 
-Status GiveUp(World* world, const Surveys& surveys, ShardId lost, uint64_t revision) {
-  const Result<AttachPlan> plan = PlanGiveUp(surveys, lost, revision);
+Status GiveUp(World* world, const backup::Surveys& surveys, ShardId lost, uint64_t revision) {
+  const Result<backup::AttachPlan> plan = backup::PlanGiveUp(surveys, lost, revision);
   RETURN_IF_ERROR(plan.status());
-  const std::string request = EncodeFields(shards::DirectoryRequest::kGiveUp, lost);
+  const std::string request = EncodeFields(DirectoryRequest::kGiveUp, lost);
   RETURN_IF_ERROR(Request(world, shards::kFirstShard, request).status());
   return Admit(world, surveys, *plan);
 }
@@ -146,8 +146,8 @@ void Restore(World* world, ShardId shard, const ShardImage& image, int64_t taken
 }
 
 Status Repair(World* world, std::optional<ShardId> lost,
-              const std::function<void(const Surveys&)>& on_survey) {
-  Surveys surveys;
+              const std::function<void(const backup::Surveys&)>& on_survey) {
+  backup::Surveys surveys;
   RETURN_IF_ERROR(Refresh(world, &surveys));
   const auto is_detached = [](const auto& shard) { return shard.second.map.detached; };
   if (!lost && std::ranges::none_of(surveys, is_detached)) return Status::Ok();

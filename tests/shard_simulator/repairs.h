@@ -18,6 +18,6 @@ void Restore(World* world, shards::ShardId shard, const ShardImage& image, int64
 // From a task. With `lost`, this is `shard remove --accept-loss`, and otherwise `shard attach
 // --accept-loss` for the shards that are detached. `on_survey` sees what the plan is made from.
 Status Repair(World* world, std::optional<shards::ShardId> lost,
-              const std::function<void(const Surveys&)>& on_survey);
+              const std::function<void(const backup::Surveys&)>& on_survey);
 
 }  // namespace metastore::sharding

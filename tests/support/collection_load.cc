@@ -10,6 +10,7 @@
 #include "commands/core/context.h"
 #include "commands/core/errors.h"
 #include "commands/core/module.h"
+#include "features/coordination/node/coordination_commands.h"
 #include "features/migration/node/node_side.h"
 #include "machine/item_check.h"
 #include "rdb/chunk.h"
@@ -238,9 +239,9 @@ const commands::CommandSpec* FindDataCommand(std::string_view name) {
        {commands::StringCommands(), commands::BitmapCommands(), commands::HyperloglogCommands(),
         commands::HashCommands(), commands::ListCommands(), commands::SetCommands(),
         commands::SortedSetCommands(), commands::StreamCommands(), commands::GeoCommands(),
-        commands::SortCommands(), commands::DumpCommands(), server::TransferCommands(),
+        commands::SortCommands(), commands::DumpCommands(), migration::TransferCommands(),
         commands::GenericCommands(), commands::ScriptCommands(), commands::FunctionCommands(),
-        server::CoordinationCommands()}) {
+        coordination::CoordinationCommands()}) {
     for (const commands::CommandSpec& spec : group) {
       if (EqualsIgnoreCase(spec.name, name)) return &spec;
     }

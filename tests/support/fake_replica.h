@@ -22,7 +22,7 @@
 
 namespace metastore::test {
 
-class FakeReplica : public replica::Replica, public replica::BackupControl {
+class FakeReplica : public replica::Replica, public backup::BackupControl {
  public:
   // `commands` is CommandTable::All() or TestCommands().
   explicit FakeReplica(const server::CommandTable* commands);
@@ -35,7 +35,7 @@ class FakeReplica : public replica::Replica, public replica::BackupControl {
   // Loops that are made from now on use the replicated wait queues and subscriber counts.
   bool has_presence = false;
   std::atomic<bool> may_read_now{true};
-  replica::BackupInfo backup;  // what Summary returns
+  backup::BackupInfo backup;  // what Summary returns
   std::atomic<bool> disk_nearly_full{false};
   // Of at_once: what the answers say.
   std::atomic<replica::BatchOutcome> outcome{replica::BatchOutcome::kApplied};
@@ -112,7 +112,7 @@ class FakeReplica : public replica::Replica, public replica::BackupControl {
   bool CancelSave() override { return false; }
   void BeginDownload(replica::Lane, uint64_t, std::weak_ptr<const void>) override {}
   void ContinueDownload(replica::Lane, uint64_t, std::weak_ptr<const void>) override {}
-  replica::BackupInfo Summary() const override { return backup; }
+  backup::BackupInfo Summary() const override { return backup; }
 
   replica::Failover failover_;
   replica::jobs::Board job_board_;

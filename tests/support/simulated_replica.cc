@@ -64,7 +64,7 @@ void SimulatedReplica::RecoverLog() {
 }
 
 void SimulatedReplica::Start(RaftRoleOptions options) {
-  state_machine_.feature<evict::Eviction>().ShareWith(interest_);
+  state_machine_.feature<eviction::Eviction>().ShareWith(interest_);
   state_machine_.AdoptMembership(disk_->membership);
   shown_ = state_machine_.applied().index;
   RecoverLog();

@@ -153,7 +153,7 @@ class SimulatedReplica : protected RaftHost,
   const raft::NodeId id_;
   SimulatedDisk* const disk_;
   engine::Interest interest_;
-  evict::NodeState& eviction_ = interest_.Shared<evict::NodeState>();
+  eviction::NodeState& eviction_ = interest_.Shared<eviction::NodeState>();
   // Searches never start over, so a floor that is too high leaves keys behind for the judge.
   jobs::Scheduler scheduler_{
       &disk_->engine,

@@ -102,7 +102,6 @@ class StateCheck {
   void KnowCollection(uint64_t id);
   void SeeCollection(std::string_view prefix);
   void CheckCounts();
-  void CheckChangeStream();
   void NameExpiryDifferences();
 
   engine::StoppedNode* const node_;
@@ -409,26 +408,6 @@ void StateCheck::CheckCounts() {
   }
 }
 
-// A node does not start without it. The options must decode.
-void StateCheck::CheckChangeStream() {
-  const engine::ClusterSettings settings = engine::ReadClusterSettings(node_->view());
-  const std::string& key = settings.change_stream;
-  if (key.empty()) return;
-  const std::string record =
-      node_->Get(Family::kMeta, types::MetaKey(databases_.prefix[0], key)).value_or("");
-  std::string_view bytes = record;
-  const std::optional<types::Header> header = ParseHeader(&bytes);
-  if (!header || header->type != types::Type::kStream || header->deadline_ms) {
-    findings_->Add("system", "the change stream is on, but its key is not a stream without a TTL");
-    return;
-  }
-  // The default limit applies only from the first change after an upgrade.
-  if (header->tree_bytes > static_cast<uint64_t>(settings.change_stream_max_bytes) &&
-      settings.change_stream_max_bytes != engine::ClusterSettings().change_stream_max_bytes) {
-    findings_->Add("system", "the change stream is larger than change-stream-max-bytes");
-  }
-}
-
 // Hashes and checks every row of a family. False: the family cannot be read.
 bool StateCheck::Visit(Family family, CheckRow check) {
   return node_->ForEach(family, [&](std::string_view key, std::string_view value) {
@@ -476,7 +455,6 @@ void StateCheck::Run(const std::optional<engine::Identity>& identity) {
   }
   CheckCounts();
   if (findings_->total() > 0) return;
-  CheckChangeStream();
   for (const Feature* feature : Features()) {
     for (const std::string& problem : feature->CheckAgainstKeys(node_->view(), databases_)) {
       findings_->Add("system", problem);

@@ -53,7 +53,7 @@ Result<std::optional<DetachingEntry>> DetachingEntry::Plan(const engine::Engine&
 }
 
 raft::Entry DetachingEntry::Make(raft::Position at, const engine::Identity& identity) const {
-  const std::string request = shards::EncodeFields(shard_recovery::Request::kDetach, at.term);
+  const std::string request = shards::EncodeFields(shards::RecoveryRequest::kDetach, at.term);
   const std::string_view args[] = {request};
   BatchBuilder batch;
   batch.Add(shards::kRecoveryItem, /*protocol=*/2, /*db=*/0, args);

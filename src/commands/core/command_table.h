@@ -65,7 +65,6 @@ std::span<const commands::CommandSpec> ServerCommands();
 std::span<const commands::CommandSpec> CopiesCommands();
 std::span<const commands::CommandSpec> LatencyCommands();
 std::span<const commands::CommandSpec> TransactionCommands();
-std::span<const commands::CommandSpec> CoordinationCommands();
 std::span<const commands::CommandSpec> PubSubCommands();
 std::span<const commands::CommandSpec> RaftCommands();
 std::span<const commands::CommandSpec> CommandCommands();

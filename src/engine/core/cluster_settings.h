@@ -2,9 +2,9 @@
 // the configuration file change them through the log, always between two commands. Apply calls
 // SettingsOf, which reads no record; other threads call ReadClusterSettings.
 //
-// An option needs a member here, a row in cluster_settings.cc, and a kClusterWide row in
-// config/options.cc. The defaults below are constants of the state machine. A kPropagated option
-// shares the record, but needs only its name in cluster_settings.cc.
+// An option needs a member, a StoredOption, and a kClusterWide row in the option table. A feature
+// declares all three in its folder. The members' defaults are constants of the state machine. A
+// kPropagated option shares the record, but has no member here.
 //
 //   Family::kSystem 'e' := (name:bytes value:bytes)*      sorted; values as CONFIG GET shows them
 #pragma once
@@ -17,6 +17,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/values_by_type.h"
 #include "engine/core/system_keys.h"
 #include "engine/core/view.h"
 
@@ -35,23 +36,19 @@ inline constexpr std::string_view kStreamKeyError =
 struct ClusterSettings {
   int64_t maxmemory_bytes = 0;
   std::string maxmemory_policy = "noeviction";
-  int64_t maxmemory_samples = 5;
-  int64_t lfu_log_factor = 10;
-  int64_t lfu_decay_minutes = 1;
   int64_t stream_idmp_duration_seconds = 100;
   int64_t stream_idmp_maxsize = 100;
-  int64_t once_retention_seconds = 300;
-  int64_t once_max_bytes = 256 << 20;
   std::string change_stream;  // empty: off
-  std::vector<std::string> change_stream_keys;
-  bool change_stream_values = false;
-  int64_t change_stream_max_value_bytes = 64 << 10;
-  int64_t change_stream_maxlen = 1'000'000;
-  int64_t change_stream_max_bytes = 1 << 30;
   bool cluster_strict = false;
   bool read_only = false;
   std::string module_rules = "0.3.0";
-  int64_t search_default_dialect = 1;
+
+  // The values that only one feature reads, in a struct of that feature.
+  template <class Values>
+  const Values& Shared() const {
+    return shared_of_features.Get<Values>();
+  }
+  ValuesByType shared_of_features;
 
   // False, without effect, for an unknown name or a value of the wrong type.
   bool Set(std::string_view name, std::string_view value);

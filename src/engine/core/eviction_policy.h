@@ -4,17 +4,17 @@
 #include <cstdint>
 #include <string_view>
 
-namespace metastore::evict {
+namespace metastore::engine {
 
-struct Policy {
+struct EvictionPolicy {
   // kLrm: least recently modified.
   enum Order : uint8_t { kNone, kLru, kLfu, kLrm, kRandom, kTtl };
 
   Order order = kNone;
   bool only_volatile = false;  // only keys with an expiry time
 
-  static constexpr Policy Named(std::string_view name) {
-    Policy policy{kNone, name.starts_with("volatile-")};
+  static constexpr EvictionPolicy Named(std::string_view name) {
+    EvictionPolicy policy{kNone, name.starts_with("volatile-")};
     if (name.ends_with("-lru")) policy.order = kLru;
     if (name.ends_with("-lfu")) policy.order = kLfu;
     if (name.ends_with("-lrm")) policy.order = kLrm;
@@ -24,7 +24,7 @@ struct Policy {
   }
   bool evicts() const { return order != kNone; }
   bool needs_usage() const { return order == kLru || order == kLfu; }
-  friend bool operator==(const Policy&, const Policy&) = default;
+  friend bool operator==(const EvictionPolicy&, const EvictionPolicy&) = default;
 };
 
-}  // namespace metastore::evict
+}  // namespace metastore::engine

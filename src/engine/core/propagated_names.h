@@ -6,16 +6,12 @@
 #pragma once
 
 #include <cstdint>
-#include <span>
 #include <string>
 #include <string_view>
 
 #include "engine/core/cluster_settings.h"
 
 namespace metastore::engine {
-
-// These are constants of the state machine. A test compares them with the table of options.
-std::span<const std::string_view> PropagatedSettingNames();
 
 bool IsStampName(std::string_view name);
 // 0 if the option has no stamp.

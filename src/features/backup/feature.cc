@@ -7,8 +7,7 @@
 namespace metastore::backup {
 namespace {
 
-constexpr const cli::Subcommand* kSubcommands[] = {&cli::kCheckWithBackups, &cli::kBackup,
-                                                   &cli::kRestore, &cli::kLog};
+constexpr const cli::Subcommand* kSubcommands[] = {&kCheckWithBackups, &kBackup, &kRestore, &kLog};
 
 }  // namespace
 

@@ -23,6 +23,8 @@ class ChangeStream final : public replica::Feature, public shards::Participant {
     const auto key = values.find("change-stream");
     return key == values.end() ? Status::Ok() : CheckStreamKey(view, key->second);
   }
+  std::vector<std::string> CheckAgainstKeys(const engine::View& view,
+                                            const engine::DatabaseMap& databases) const override;
   void Load() override { writer_.emplace(&txn()); }
 
   void BeginEntry() override {

@@ -3,16 +3,18 @@
 #include <algorithm>
 
 #include "base/glob.h"
+#include "features/changes/shared_values.h"
 
 namespace metastore::changes {
 
 StreamSettings StreamSettings::Of(const engine::ClusterSettings& cluster) {
+  const auto& own = cluster.Shared<SharedValues>();
   return {cluster.change_stream,
-          cluster.change_stream_keys,
-          cluster.change_stream_values,
-          static_cast<uint64_t>(cluster.change_stream_max_value_bytes),
-          static_cast<uint64_t>(cluster.change_stream_maxlen),
-          static_cast<uint64_t>(cluster.change_stream_max_bytes)};
+          own.keys,
+          own.values,
+          static_cast<uint64_t>(own.max_value_bytes),
+          static_cast<uint64_t>(own.maxlen),
+          static_cast<uint64_t>(own.max_bytes)};
 }
 
 bool StreamSettings::Covers(std::string_view changed_key) const {

@@ -1,4 +1,6 @@
 // ONCE tokens, locks and conditional writes.
+#include "features/coordination/node/coordination_commands.h"
+#include "features/coordination/node/options.h"
 #include "features/coordination/state/coordination.h"
 #include "features/coordination/state/lock.h"
 #include "features/coordination/state/lock_sweep.h"
@@ -12,7 +14,7 @@ namespace {
 
 void AddState(replica::FeatureSet* features) { features->Add<Coordination>(90); }
 
-void AddCommands(server::CommandGroups* groups) { groups->Add(server::CoordinationCommands()); }
+void AddCommands(server::CommandGroups* groups) { groups->Add(CoordinationCommands()); }
 
 void Describe(server::Server& server, server::Report* out) {
   if (!out->Begin("stats")) return;
@@ -22,12 +24,14 @@ void Describe(server::Server& server, server::Report* out) {
   out->Field("once_bytes", queue.bytes).Gauge("Space that ONCE tokens take.");
   out->Field("lock_claims", CountClaims(*view)).Gauge("Holders and waiters of all locks.");
   out->metrics.Gauge("once_max_bytes", "Space at which new ONCE tokens are refused.",
-                     static_cast<uint64_t>(engine::ReadClusterSettings(*view).once_max_bytes));
+                     TokenLimits::Of(engine::ReadClusterSettings(*view)).max_bytes);
 }
 
 }  // namespace
 
-extern constinit const FeatureSpec kFeature = {
-    .add_state = AddState, .add_commands = AddCommands, .describe = Describe};
+extern constinit const FeatureSpec kFeature = {.add_state = AddState,
+                                               .options = &kOptionGroup,
+                                               .add_commands = AddCommands,
+                                               .describe = Describe};
 
 }  // namespace metastore::coordination

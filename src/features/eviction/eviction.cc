@@ -4,7 +4,7 @@
 #include "engine/core/uncharged.h"
 #include "features/eviction/limit.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 
 using replica::ItemKind;
 
@@ -105,4 +105,4 @@ void Eviction::Publish() {
   if (node_->out_of_memory) node_->expiry_floor_ms = expired_first_.FloorMs(txn());
 }
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

@@ -6,7 +6,7 @@
 #include "features/eviction/node_state.h"
 #include "machine/feature.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 
 class Eviction final : public replica::Feature {
  public:
@@ -34,4 +34,4 @@ class Eviction final : public replica::Feature {
   engine::DatabaseMap databases_;  // at the start of the entry
 };
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

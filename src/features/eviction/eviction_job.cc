@@ -7,7 +7,7 @@
 #include "features/eviction/eviction.h"
 #include "features/eviction/victims.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 namespace {
 
 using replica::jobs::Backlog;
@@ -61,4 +61,4 @@ void Eviction::AddJobs(const JobOptions& options, replica::jobs::Jobs* jobs) con
   if (options.interest != nullptr) jobs->push_back(std::make_unique<EvictionJob>(options));
 }
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

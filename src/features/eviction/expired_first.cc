@@ -8,7 +8,7 @@
 #include "features/eviction/limit.h"
 #include "types/hash.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 namespace {
 
 using types::ExpiredKey;
@@ -92,4 +92,4 @@ bool HasExpiredData(const engine::View& view, int64_t floor_ms) {
       [&](ExpiryQueue::Of of) { return !ExpiryQueue(of, floor_ms).Oldest(view, 0, 1).empty(); });
 }
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

@@ -11,7 +11,7 @@
 #include "machine/deletion_work.h"
 #include "types/core/expiry_queue.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 
 // Constants of the state machine. They bound what one entry deletes.
 inline constexpr uint64_t kMaxExpiredPerEntry = 16384;
@@ -53,4 +53,4 @@ class ExpiredFirst : private engine::KeyObserver {
 // Whether a key or field is due by the view's time, given that none expires before `floor_ms`.
 bool HasExpiredData(const engine::View& view, int64_t floor_ms);
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

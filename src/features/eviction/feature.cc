@@ -3,6 +3,7 @@
 
 #include "config/config.h"
 #include "features/eviction/eviction.h"
+#include "features/eviction/node/options.h"
 #include "features/eviction/usage_exchange.h"
 #include "features/eviction/usage_file.h"
 #include "machine/feature_spec.h"
@@ -17,8 +18,8 @@ namespace {
 
 constexpr int64_t kUsageIntervalNs = 20'000'000;
 
-evict::NodeState& StateOf(server::Server& server) {
-  return server.replica().interest().Shared<evict::NodeState>();
+NodeState& StateOf(server::Server& server) {
+  return server.replica().interest().Shared<NodeState>();
 }
 
 // Keeps the usage table across restarts, and in line with those of the peers.
@@ -58,14 +59,14 @@ class UsageService final : public server::NodeService, private replica::Part {
   int64_t NowMs() const { return server_.clock().BootNs() / 1'000'000; }
 
   server::Server& server_;
-  evict::NodeState& state_;
-  evict::UsageExchange exchange_;
-  std::optional<evict::UsageKeeper> keeper_;
+  NodeState& state_;
+  UsageExchange exchange_;
+  std::optional<UsageKeeper> keeper_;
   int64_t last_tick_ns_ = 0;
 };
 
 void AddState(replica::FeatureSet* features) {
-  features->Add<evict::Eviction>(160);  // after all that change the size of the data
+  features->Add<Eviction>(160);  // after all that change the size of the data
 }
 
 std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts) {
@@ -73,7 +74,7 @@ std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts)
 }
 
 void Describe(server::Server& server, server::Report* out) {
-  const evict::NodeState& state = StateOf(server);
+  const NodeState& state = StateOf(server);
   if (out->Begin("memory")) out->Field("mem_usage_table", state.usage.memory_bytes());
   if (!out->Begin("stats")) return;
   out->Field("evicted_keys", state.evicted_keys - state.evicted_keys_at_reset)
@@ -83,7 +84,9 @@ void Describe(server::Server& server, server::Report* out) {
 
 }  // namespace
 
-extern constinit const FeatureSpec kFeature = {
-    .add_state = AddState, .make_service = MakeService, .describe = Describe};
+extern constinit const FeatureSpec kFeature = {.add_state = AddState,
+                                               .options = &kOptionGroup,
+                                               .make_service = MakeService,
+                                               .describe = Describe};
 
 }  // namespace metastore::eviction

@@ -8,7 +8,7 @@
 #include "types/core/keyspace_rows.h"
 #include "types/core/logical_size.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 namespace {
 
 // A step of Load reads this much, and each record counts extra.
@@ -146,4 +146,4 @@ void KeyDirectory::Clear() {
   max_keys_ = INT64_MAX;
 }
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

@@ -18,7 +18,7 @@
 #include "engine/engine.h"
 #include "types/core/key_uses.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 
 inline constexpr size_t kDirectoryShards = 256;
 
@@ -87,4 +87,4 @@ class KeyDirectory {
   std::array<std::string, kDirectoryShards> shards_;
 };
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

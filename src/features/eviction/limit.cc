@@ -11,7 +11,7 @@
 #include "types/core/logical_size.h"
 #include "types/core/slot_walks.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 namespace {
 
 // Constants of the state machine.
@@ -49,7 +49,8 @@ bool IsOverLimit(const engine::Txn& txn) {
 
 bool IsOutOfMemory(const engine::Txn& txn) {
   if (engine::SettingsOf(txn).maxmemory_bytes == 0) return false;
-  const Policy policy = Policy::Named(engine::SettingsOf(txn).maxmemory_policy);
+  const engine::EvictionPolicy policy =
+      engine::EvictionPolicy::Named(engine::SettingsOf(txn).maxmemory_policy);
   const bool can_evict = policy.evicts() && (!policy.only_volatile || HasVolatileKeys(txn));
   return !can_evict && IsOverLimit(txn);
 }
@@ -64,7 +65,7 @@ Status CheckEvictItem(std::span<const std::string_view> args) {
 
 uint64_t ApplyEvictItem(engine::Txn& txn, std::span<const std::string_view> args) {
   const engine::ClusterSettings& settings = engine::SettingsOf(txn);
-  const Policy policy = Policy::Named(settings.maxmemory_policy);
+  const engine::EvictionPolicy policy = engine::EvictionPolicy::Named(settings.maxmemory_policy);
   if (!policy.evicts() || !IsOverLimit(txn)) return 0;
   int64_t excess_bytes = UsedBytes(txn, settings) - TargetBytes(settings.maxmemory_bytes);
   uint64_t evicted = 0;
@@ -93,4 +94,4 @@ uint64_t ApplyEvictItem(engine::Txn& txn, std::span<const std::string_view> args
   return evicted;
 }
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

@@ -14,7 +14,7 @@
 #include "engine/core/txn.h"
 #include "machine/space_limit.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 
 using replica::IsExempt;
 using replica::UsedBytes;
@@ -32,4 +32,4 @@ Status CheckEvictItem(std::span<const std::string_view> args);
 // Returns the number of evicted keys.
 uint64_t ApplyEvictItem(engine::Txn& txn, std::span<const std::string_view> args);
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

@@ -6,7 +6,7 @@
 #include "engine/core/cluster_settings.h"
 #include "features/eviction/limit.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 
 int64_t SlackBytes(int64_t maxmemory_bytes) {
   constexpr int64_t kMinBytes = 16 << 10, kMaxBytes = 16 << 20;
@@ -22,7 +22,8 @@ void NodeState::Publish(const engine::Txn& txn, bool rebased) {
   limit_bytes = limit;
   used_bytes = used;
   out_of_memory = IsOutOfMemory(txn);
-  const bool evicts = limit > 0 && Policy::Named(settings.maxmemory_policy).evicts() &&
+  const bool evicts = limit > 0 &&
+                      engine::EvictionPolicy::Named(settings.maxmemory_policy).evicts() &&
                       !out_of_memory && !commands::RulesOf(txn).follows_source;
   const int64_t slack = SlackBytes(limit);
   const int64_t highest = std::max(limit, used) + slack;
@@ -41,4 +42,4 @@ void NodeState::CountEvicted(uint64_t keys, int64_t bytes) {
   if (ceiling_bytes != INT64_MAX) ceiling_bytes -= bytes / 2;
 }
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

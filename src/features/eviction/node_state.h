@@ -11,7 +11,7 @@
 #include "features/eviction/usage_table.h"
 #include "machine/space_limit.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 
 // How far writes may run ahead of eviction.
 int64_t SlackBytes(int64_t maxmemory_bytes);
@@ -41,4 +41,4 @@ struct NodeState final : replica::SpaceLimit {
   std::atomic<uint64_t> evicted_keys_at_reset{0};  // CONFIG RESETSTAT
 };
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

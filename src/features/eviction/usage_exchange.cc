@@ -3,7 +3,7 @@
 #include "base/coding.h"
 #include "engine/core/machine_version.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 namespace {
 
 constexpr char kCount = 'n';
@@ -80,4 +80,4 @@ void UsageExchange::SendPage(raft::NodeId to, uint64_t cursor, int64_t now_ms) {
   send_(to, message + page + kPage);
 }
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

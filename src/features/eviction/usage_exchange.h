@@ -21,7 +21,7 @@
 #include "features/eviction/usage_table.h"
 #include "raft/membership.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 
 inline constexpr int64_t kReportCountIntervalMs = 250;
 
@@ -58,4 +58,4 @@ class UsageExchange {
   std::map<raft::NodeId, Peer> peers_;
 };
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

@@ -15,7 +15,7 @@
 #include "base/log.h"
 #include "disk/file.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 namespace {
 
 constexpr std::chrono::milliseconds kSaveInterval(1000);
@@ -102,4 +102,4 @@ UsageKeeper::~UsageKeeper() {
   file_.Save();
 }
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

@@ -15,7 +15,7 @@
 #include "base/ticker.h"
 #include "features/eviction/usage_table.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 
 // The average disk bandwidth of periodic saves. A larger table is saved less often.
 inline constexpr int64_t kUsageSaveBytesPerSecond = 256 << 10;
@@ -59,4 +59,4 @@ class UsageKeeper {
   std::optional<Ticker> ticker_;
 };
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

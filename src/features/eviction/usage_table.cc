@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <utility>
 
-namespace metastore::evict {
+#include "features/eviction/shared_values.h"
+
+namespace metastore::eviction {
 
 using types::Use;
 
@@ -69,9 +71,11 @@ UsageTable::Slot UsageTable::Shard::Find(uint32_t tag) {
 
 void UsageTable::Configure(const engine::ClusterSettings& settings) {
   const MutexLock lock(mutex_);
-  policy_ = Policy::Named(settings.maxmemory_policy);
-  log_factor_ = static_cast<uint64_t>(std::min<int64_t>(settings.lfu_log_factor, INT32_MAX));
-  decay_ms_ = std::min<int64_t>(settings.lfu_decay_minutes, INT32_MAX) * 60 * kSecondMs;
+  policy_ = engine::EvictionPolicy::Named(settings.maxmemory_policy);
+  log_factor_ = static_cast<uint64_t>(
+      std::min<int64_t>(settings.Shared<SharedValues>().lfu_log_factor, INT32_MAX));
+  decay_ms_ = std::min<int64_t>(settings.Shared<SharedValues>().lfu_decay_minutes, INT32_MAX) * 60 *
+              kSecondMs;
   if (policy_.needs_usage()) paused_until_ms_ = 0;
 }
 
@@ -229,7 +233,8 @@ UsageTable::Slot UsageTable::Insert(Shard& shard, uint32_t tag) {
   Slot coldest;
   std::pair<int, int64_t> most = {INT32_MIN, 0};
   for (Slot slot{&shard.Probe(tag, 0), 0}; slot.index < kSlots; ++slot.index) {
-    const std::pair coldness(policy_.order == Policy::kLfu ? -Decayed(slot) : 0, IdleMs(slot));
+    const std::pair coldness(policy_.order == engine::EvictionPolicy::kLfu ? -Decayed(slot) : 0,
+                             IdleMs(slot));
     if (coldness <= most) continue;
     most = coldness;
     coldest = slot;
@@ -260,7 +265,7 @@ int64_t UsageTable::IdleMs(Slot slot) const {
 
 // A counter loses one for each period that has begun since the last use.
 int64_t UsageTable::DecayPeriods(int64_t idle_ms) const {
-  if (decay_ms_ == 0 || policy_.order != Policy::kLfu) return 0;
+  if (decay_ms_ == 0 || policy_.order != engine::EvictionPolicy::kLfu) return 0;
   const int64_t tick_ms = now_ms_ - now_ms_ % kUsageTickMs;
   return (idle_ms + decay_ms_ - 1 - tick_ms % decay_ms_) / decay_ms_;
 }
@@ -381,4 +386,4 @@ void UsageTable::MergeOne(uint64_t id, uint8_t frequency, int64_t idle_ms) {
   ++changes_;
 }
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

@@ -20,7 +20,7 @@
 #include "engine/core/eviction_policy.h"
 #include "types/core/key_uses.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 
 inline constexpr int64_t kUsageTickMs = 16;
 inline constexpr uint8_t kInitialFrequency = 5;
@@ -114,7 +114,7 @@ class UsageTable final : public types::UseStore {
   mutable Mutex mutex_;
   std::array<Shard, kShards> shards_ GUARDED_BY(mutex_);
   size_t max_shard_buckets_ GUARDED_BY(mutex_) = 1024;
-  Policy policy_ GUARDED_BY(mutex_);
+  engine::EvictionPolicy policy_ GUARDED_BY(mutex_);
   uint64_t log_factor_ GUARDED_BY(mutex_) = 0;
   int64_t decay_ms_ GUARDED_BY(mutex_) = 0;
   Random random_ GUARDED_BY(mutex_){1};
@@ -131,4 +131,4 @@ class UsageTable final : public types::UseStore {
   std::atomic<int64_t> paused_until_ms_{0};
 };
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

@@ -5,10 +5,11 @@
 
 #include "engine/core/system_keys.h"
 #include "features/eviction/limit.h"
+#include "features/eviction/shared_values.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/slot_walks.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 
 using engine::Family;
 
@@ -30,7 +31,7 @@ constexpr uint64_t kUnused = kExpired - 1;
 constexpr int kIdleBits = 40;
 constexpr int64_t kMaxPeriodsAtZero = 1 << 20;
 
-int64_t EligibleKeys(const engine::View& view, int db, Policy policy) {
+int64_t EligibleKeys(const engine::View& view, int db, engine::EvictionPolicy policy) {
   const engine::KeyCounts counts = types::DatabaseCounts(view, db);
   return policy.only_volatile ? counts.expiring : counts.keys;
 }
@@ -40,7 +41,7 @@ int64_t EligibleKeys(const engine::View& view, int db, Policy policy) {
 std::vector<std::string> VictimPool::Choose(const engine::View& view, int64_t used_bytes,
                                             bool insist, int64_t now_ms) {
   settings_ = engine::ReadClusterSettings(view);
-  const Policy policy = Policy::Named(settings_.maxmemory_policy);
+  const engine::EvictionPolicy policy = engine::EvictionPolicy::Named(settings_.maxmemory_policy);
   if (std::exchange(policy_, policy) != policy) {
     medians_.clear();
     Clear();
@@ -89,11 +90,12 @@ void VictimPool::Refill(const engine::View& view, double share, int64_t now_ms) 
   if (candidates_.empty()) return;
   if (policy_.needs_usage()) RateByUsage(now_ms);
   const size_t scanned = candidates_.size();
-  const auto samples = static_cast<size_t>(std::max<int64_t>(1, settings_.maxmemory_samples));
+  const auto samples =
+      static_cast<size_t>(std::max<int64_t>(1, settings_.Shared<SharedValues>().samples));
   const size_t kept =
       std::max(scanned / samples, static_cast<size_t>(share * static_cast<double>(scanned))) + 1;
-  if (!listed && policy_.order != Policy::kRandom && policy_.order != Policy::kTtl &&
-      kept < scanned / 2) {
+  if (!listed && policy_.order != engine::EvictionPolicy::kRandom &&
+      policy_.order != engine::EvictionPolicy::kTtl && kept < scanned / 2) {
     DropWarmerThanUsual(static_cast<size_t>(total) / scanned);
   }
   KeepColdest(kept);
@@ -110,12 +112,13 @@ void VictimPool::SampleDirectory(const engine::View& view) {
 void VictimPool::Scan(const engine::View& view, int db, int64_t wanted) {
   const uint8_t prefix = types::PrefixOf(view, db);
   const engine::KeyCounts counts = types::DatabaseCounts(view, db);
-  const bool by_index = policy_.order == Policy::kTtl ||
+  const bool by_index = policy_.order == engine::EvictionPolicy::kTtl ||
                         (policy_.only_volatile && counts.expiring < counts.keys / kSparseRatio);
   const std::string begin =
       by_index ? types::ExpiryPrefix(types::kExpiryTag, prefix) : types::PrefixBytes(prefix);
   std::string& position = positions_[static_cast<size_t>(db)];
-  if (policy_.order == Policy::kTtl || !position.starts_with(begin)) position = begin;
+  if (policy_.order == engine::EvictionPolicy::kTtl || !position.starts_with(begin))
+    position = begin;
   const auto it = by_index ? types::NewWritableDeadlines(view, begin, engine::PrefixEnd(begin))
                            : types::NewVisibleKeys(view, db);
   const size_t full = candidates_.size() + static_cast<size_t>(wanted);
@@ -147,8 +150,9 @@ bool VictimPool::Add(const engine::View& view, std::string_view meta_key, const 
     return true;
   }
   uint64_t rank = 0;
-  if (policy_.order == Policy::kRandom) rank = random_.Uniform(kUnused);
-  if (policy_.order == Policy::kTtl) rank = static_cast<uint64_t>(INT64_MAX - facts.deadline_ms);
+  if (policy_.order == engine::EvictionPolicy::kRandom) rank = random_.Uniform(kUnused);
+  if (policy_.order == engine::EvictionPolicy::kTtl)
+    rank = static_cast<uint64_t>(INT64_MAX - facts.deadline_ms);
   if (facts.deadline_ms != 0 && view.Expired(facts.deadline_ms)) rank = kExpired;
   candidates_.push_back({{rank, ~facts.version}, facts.bytes, keys_.size(), meta_key.size()});
   keys_.append(meta_key);
@@ -166,8 +170,9 @@ void VictimPool::RateByUsage(int64_t now_ms) {
     const types::Usage& usage = usages[i];
     // Counting below zero keeps the order of keys through a long pause or downtime.
     const int64_t below_zero = std::min(usage.periods_at_zero, kMaxPeriodsAtZero);
-    const auto rarity = static_cast<uint64_t>(
-        policy_.order == Policy::kLfu ? UINT8_MAX - usage.frequency + below_zero : 0);
+    const auto rarity = static_cast<uint64_t>(policy_.order == engine::EvictionPolicy::kLfu
+                                                  ? UINT8_MAX - usage.frequency + below_zero
+                                                  : 0);
     uint64_t& rank = candidates_[i].coldness.first;
     rank = std::max(
         rank, usage.known ? rarity << kIdleBits | static_cast<uint64_t>(usage.idle_ms) : kUnused);
@@ -203,4 +208,4 @@ bool VictimPool::WasUsedSinceRefill(const Candidate& candidate, int64_t now_ms) 
   return usage.known && usage.idle_ms < now_ms - filled_ms_ + kUsageTickMs;
 }
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

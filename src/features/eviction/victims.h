@@ -20,7 +20,7 @@
 #include "features/eviction/key_directory.h"
 #include "features/eviction/usage_table.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 
 inline constexpr int64_t kWindowKeys = 16384;
 
@@ -65,7 +65,7 @@ class VictimPool {
   Random random_;
   const int64_t window_keys_;
   engine::ClusterSettings settings_;
-  Policy policy_;
+  engine::EvictionPolicy policy_;
   std::array<std::string, engine::kDatabases> positions_;
   std::vector<Candidate> candidates_;  // the coldest last
   std::string keys_;
@@ -73,4 +73,4 @@ class VictimPool {
   std::deque<Coldness> medians_;  // of the latest windows
 };
 
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

@@ -10,13 +10,12 @@ namespace metastore::migration {
 namespace {
 
 void AddState(replica::FeatureSet* features) {
-  features->Add<follow::LiveImport>(100);
+  features->Add<LiveImport>(100);
   // Last, because other features write when an entry ends.
-  features->Add<standby::Recorder>(2000);
+  features->Add<StandbyRecorder>(2000);
 }
 
-constexpr const cli::Subcommand* kSubcommands[] = {&cli::kMigrate, &cli::kImport, &cli::kExport,
-                                                   &cli::kCompare};
+constexpr const cli::Subcommand* kSubcommands[] = {&kMigrate, &kImport, &kExport, &kCompare};
 
 }  // namespace
 
@@ -26,6 +25,6 @@ extern constinit const FeatureSpec kFeature = {.add_state = AddState,
                                                .make_service = MakeService,
                                                .describe = Describe,
                                                .subcommands = kSubcommands,
-                                               .judge_group = cli::JudgeLibraries};
+                                               .judge_group = JudgeLibraries};
 
 }  // namespace metastore::migration

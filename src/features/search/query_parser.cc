@@ -8,6 +8,7 @@
 
 #include "base/memory_budget.h"
 #include "features/search/query_scanner.h"
+#include "features/search/shared_values.h"
 #include "types/geo.h"
 
 namespace metastore::search {
@@ -417,7 +418,8 @@ QueryOptions QueryOptions::For(const engine::View& view) {
   const commands::RuleSet rule_set = commands::RuleSetOf(view, &settings);
   const bool is_exact =
       view.machine_version() >= engine::kExactAggregates && RulesOf(rule_set).has_all_types;
-  return {.dialect = is_exact ? static_cast<uint64_t>(settings.search_default_dialect) : 1,
+  return {.dialect =
+              is_exact ? static_cast<uint64_t>(settings.Shared<SharedValues>().default_dialect) : 1,
           .rule_set = rule_set,
           .is_exact = is_exact,
           .in_apply = view.in_apply()};

@@ -17,16 +17,16 @@ namespace metastore::sharding {
 namespace {
 
 void AddState(replica::FeatureSet* features) {
-  features->Add<shards::Moves>(30);  // before those that see the slot states change
-  features->Add<shards::Directory>(40);
-  features->Add<shards::LinkSecret>(45);
-  features->Add<shared_state::SharedState>(110);
-  features->Add<shared_state::Relay>(120);
-  features->Add<shard_recovery::ShardRecovery>(150);
-  features->Add<slot_copy::SlotCopy>(170);  // last, because it closes the record of an entry
+  features->Add<Moves>(30);  // before those that see the slot states change
+  features->Add<Directory>(40);
+  features->Add<LinkSecret>(45);
+  features->Add<SharedState>(110);
+  features->Add<Relay>(120);
+  features->Add<ShardRecovery>(150);
+  features->Add<SlotCopy>(170);  // last, because it closes the record of an entry
 }
 
-constexpr const cli::Subcommand* kSubcommands[] = {&cli::kShard, &cli::kRotateWithLinks};
+constexpr const cli::Subcommand* kSubcommands[] = {&kShard, &kRotateWithLinks};
 
 }  // namespace
 
@@ -36,9 +36,9 @@ extern constinit const FeatureSpec kFeature = {.add_state = AddState,
                                                .make_service = MakeService,
                                                .describe = Describe,
                                                .info_section = "Shards",
-                                               .make_http = net::MakeShardedHttp,
+                                               .make_http = MakeShardedHttp,
                                                .subcommands = kSubcommands,
-                                               .survey = doctor::SurveyShards,
-                                               .judge_groups = doctor::JudgeShards};
+                                               .survey = SurveyShards,
+                                               .judge_groups = JudgeShards};
 
 }  // namespace metastore::sharding

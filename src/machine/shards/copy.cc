@@ -9,11 +9,11 @@
 #include "machine/shards/shard_map.h"
 #include "types/script_store.h"
 
-namespace metastore::shared_state {
+namespace metastore::shards {
 namespace {
 
 using engine::Family;
-using Users = decltype(Copy::users);
+using Users = decltype(SharedCopy::users);
 
 Users StoredUsers(const engine::View& view) {
   const std::string_view prefix = engine::kUserPrefix;
@@ -25,8 +25,8 @@ Users StoredUsers(const engine::View& view) {
   return users;
 }
 
-std::string EncodeContent(const Copy& copy) {
-  std::string out = shards::EncodeFields(engine::EncodeSettingValues(copy.options));
+std::string EncodeContent(const SharedCopy& copy) {
+  std::string out = EncodeFields(engine::EncodeSettingValues(copy.options));
   for (const auto& [name, user] : copy.users) PutFields(&out, name, user);
   return out;
 }
@@ -34,27 +34,27 @@ std::string EncodeContent(const Copy& copy) {
 }  // namespace
 
 std::string Holdings::Encode() const {
-  return shards::EncodeFields(version.incarnation, version.changes, has_code);
+  return EncodeFields(version.incarnation, version.changes, has_code);
 }
 
 std::optional<Holdings> Holdings::Decode(std::string_view bytes) {
   Holdings result;
-  Version& version = result.version;
+  CopyVersion& version = result.version;
   if (!TakeFields(&bytes, version.incarnation, version.changes, result.has_code)) return {};
   return result;
 }
 
-Copy Copy::Of(const engine::View& view) {
+SharedCopy SharedCopy::Of(const engine::View& view) {
   return {ReadHoldings(view).version, engine::ReadSettingValues(view, engine::kClusterSettingsKey),
           StoredUsers(view)};
 }
 
-std::string Copy::Encode() const {
-  return shards::EncodeFields(version.incarnation, version.changes) + EncodeContent(*this);
+std::string SharedCopy::Encode() const {
+  return EncodeFields(version.incarnation, version.changes) + EncodeContent(*this);
 }
 
-std::optional<Copy> Copy::Decode(std::string_view bytes, commands::CommandFinder find) {
-  Copy copy;
+std::optional<SharedCopy> SharedCopy::Decode(std::string_view bytes, commands::CommandFinder find) {
+  SharedCopy copy;
   std::string_view encoded;
   if (!TakeFields(&bytes, copy.version.incarnation, copy.version.changes, encoded)) return {};
   std::optional<engine::SettingValues> options = engine::DecodeSettingValues(encoded);
@@ -66,13 +66,15 @@ std::optional<Copy> Copy::Decode(std::string_view bytes, commands::CommandFinder
   return copy;
 }
 
-std::string Copy::Digest() const { return types::ToHex(types::ScriptIdOf(EncodeContent(*this))); }
+std::string SharedCopy::Digest() const {
+  return types::ToHex(types::ScriptIdOf(EncodeContent(*this)));
+}
 
-Role RoleOf(const engine::View& view) {
-  if (engine::SlotStatesOf(view) == nullptr) return Role::kUnsharded;
-  const std::optional<shards::ShardMap> map = shards::ReadShardMap(view);
-  if (!map) return Role::kUnsharded;
-  return map->own == shards::kFirstShard ? Role::kOriginal : Role::kCopy;
+CopyRole CopyRoleOf(const engine::View& view) {
+  if (engine::SlotStatesOf(view) == nullptr) return CopyRole::kUnsharded;
+  const std::optional<ShardMap> map = ReadShardMap(view);
+  if (!map) return CopyRole::kUnsharded;
+  return map->own == kFirstShard ? CopyRole::kOriginal : CopyRole::kCopy;
 }
 
 Holdings ReadHoldings(const engine::View& view) {
@@ -82,9 +84,9 @@ Holdings ReadHoldings(const engine::View& view) {
     CHECK_MSG(stored.has_value(), "the version of the shared users and options is damaged");
     holdings = *stored;
   }
-  const std::optional<shards::ShardMap> map = shards::ReadShardMap(view);
-  if (!map || map->own != shards::kFirstShard) return holdings;
-  const shards::Shard* const own = map->Find(map->own);
+  const std::optional<ShardMap> map = ReadShardMap(view);
+  if (!map || map->own != kFirstShard) return holdings;
+  const Shard* const own = map->Find(map->own);
   return {{own == nullptr ? 0 : own->incarnation, std::max<uint64_t>(1, holdings.version.changes)},
           /*has_code=*/true};
 }
@@ -94,13 +96,13 @@ void WriteHoldings(engine::Txn& txn, const Holdings& holdings) {
 }
 
 void CountChange(engine::Txn& txn) {
-  if (RoleOf(txn) != Role::kOriginal) return;
+  if (CopyRoleOf(txn) != CopyRole::kOriginal) return;
   Holdings holdings = ReadHoldings(txn);
   ++holdings.version.changes;
   WriteHoldings(txn, holdings);
 }
 
-void ReplaceUsers(engine::Txn& txn, const Copy& copy) {
+void ReplaceUsers(engine::Txn& txn, const SharedCopy& copy) {
   const Users before = StoredUsers(txn);
   for (const auto& [name, user] : before) {
     if (!copy.users.contains(name)) commands::DeleteUser(txn, name);
@@ -118,4 +120,4 @@ Status NotTheOriginal() {
           "command; send it again, or to shard 0"};
 }
 
-}  // namespace metastore::shared_state
+}  // namespace metastore::shards

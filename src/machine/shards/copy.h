@@ -17,15 +17,15 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/txn.h"
 
-namespace metastore::shared_state {
+namespace metastore::shards {
 
 inline constexpr std::string_view kSharedStateKey = "+shared:";
 
 // A shard without a copy has the lowest one.
-struct Version {
+struct CopyVersion {
   uint64_t incarnation = 0;  // of shard 0, whose counter goes back when it is restored
   uint64_t changes = 0;
-  friend auto operator<=>(const Version&, const Version&) = default;
+  friend auto operator<=>(const CopyVersion&, const CopyVersion&) = default;
 };
 
 // What a shard has.
@@ -33,33 +33,33 @@ struct Holdings {
   std::string Encode() const;
   static std::optional<Holdings> Decode(std::string_view bytes);
 
-  Version version;
+  CopyVersion version;
   bool has_code = false;  // the functions and scripts that shard 0 had when this shard was added
 };
 
-struct Copy {
-  static Copy Of(const engine::View& view);
+struct SharedCopy {
+  static SharedCopy Of(const engine::View& view);
   std::string Encode() const;
-  static std::optional<Copy> Decode(std::string_view bytes, commands::CommandFinder find);
+  static std::optional<SharedCopy> Decode(std::string_view bytes, commands::CommandFinder find);
   // Of the users and options alone.
   std::string Digest() const;
 
-  Version version;
+  CopyVersion version;
   engine::SettingValues options;
   std::map<std::string, std::string, std::less<>> users;  // as they are stored, by name
 };
 
-enum class Role : uint8_t { kUnsharded, kOriginal, kCopy };
-Role RoleOf(const engine::View& view);
+enum class CopyRole : uint8_t { kUnsharded, kOriginal, kCopy };
+CopyRole CopyRoleOf(const engine::View& view);
 
 Holdings ReadHoldings(const engine::View& view);
 void WriteHoldings(engine::Txn& txn, const Holdings& holdings);
 // Call it with each change of the users or options. It does nothing except on shard 0.
 void CountChange(engine::Txn& txn);
 // Leaves unchanged users alone, so that their clients notice nothing.
-void ReplaceUsers(engine::Txn& txn, const Copy& copy);
+void ReplaceUsers(engine::Txn& txn, const SharedCopy& copy);
 
 // For a change that has reached the log of a shard with Role::kCopy.
 Status NotTheOriginal();
 
-}  // namespace metastore::shared_state
+}  // namespace metastore::shards

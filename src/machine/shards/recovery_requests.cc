@@ -2,11 +2,11 @@
 
 #include <utility>
 
-namespace metastore::shard_recovery {
+namespace metastore::shards {
 
 std::string Attachment::Encode() const {
-  std::string out = shards::EncodeFields(map.Encode(), activates, source_revision, raised_revision);
-  for (const shards::ShardId id : returning) PutFields(&out, id);
+  std::string out = EncodeFields(map.Encode(), activates, source_revision, raised_revision);
+  for (const ShardId id : returning) PutFields(&out, id);
   return out;
 }
 
@@ -19,13 +19,13 @@ std::optional<Attachment> Attachment::Decode(std::string_view bytes) {
     return std::nullopt;
   }
   while (!bytes.empty()) {
-    if (result.returning.size() == shards::kMaxShards) return std::nullopt;
+    if (result.returning.size() == kMaxShards) return std::nullopt;
     if (!TakeFields(&bytes, result.returning.emplace_back())) return std::nullopt;
   }
-  std::optional<shards::ShardMap> map = shards::ShardMap::Decode(encoded);
+  std::optional<ShardMap> map = ShardMap::Decode(encoded);
   if (!map || map->detached || map->Find(map->own) == nullptr) return std::nullopt;
   result.map = std::move(*map);
   return result;
 }
 
-}  // namespace metastore::shard_recovery
+}  // namespace metastore::shards

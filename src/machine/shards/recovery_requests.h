@@ -24,14 +24,20 @@
 #include "machine/shards/move_requests.h"
 #include "machine/shards/shard_map.h"
 
-namespace metastore::shard_recovery {
+namespace metastore::shards {
 
 // Constants of the state machine.
 inline constexpr int64_t kMaxHoldMs = 60'000;
 inline constexpr uint64_t kMaxRevision = uint64_t{1} << 52;  // as for RAISEREV
 
 // Stored in the log: never renumber.
-enum class Request : uint8_t { kDetach = 0, kHold = 1, kStage = 2, kCommit = 3, kAdmit = 4 };
+enum class RecoveryRequest : uint8_t {
+  kDetach = 0,
+  kHold = 1,
+  kStage = 2,
+  kCommit = 3,
+  kAdmit = 4
+};
 
 // One shard's part in the return of restored shards.
 struct Attachment {
@@ -39,11 +45,11 @@ struct Attachment {
   static std::optional<Attachment> Decode(std::string_view bytes);
 
   // It names the final owner of each slot. Without a secret, the shard keeps its own.
-  shards::ShardMap map;
+  ShardMap map;
   uint64_t activates = 0;        // the ID of the incoming move, if that counts as released
   uint64_t source_revision = 0;  // at least the highest revision that this move brings
   uint64_t raised_revision = 0;  // as for RAISEREV
-  std::vector<shards::ShardId> returning;
+  std::vector<ShardId> returning;
 };
 
-}  // namespace metastore::shard_recovery
+}  // namespace metastore::shards

@@ -3,16 +3,16 @@
 
 #include "machine/shards/shard_map.h"
 
-namespace metastore::shared_state {
+namespace metastore::shards {
 
-inline bool IsRemoved(const shards::ShardMap& map, shards::ShardId shard) {
-  const shards::Shard* const found = map.Find(shard);
-  return found != nullptr && found->status == shards::ShardStatus::kRemoved;
+inline bool IsRemoved(const ShardMap& map, ShardId shard) {
+  const Shard* const found = map.Find(shard);
+  return found != nullptr && found->status == ShardStatus::kRemoved;
 }
 
 // Whether no published message passes between the map's own shard and the others. It may be null.
-inline bool IsCutOff(const shards::ShardMap* map) {
+inline bool IsCutOff(const ShardMap* map) {
   return map != nullptr && (map->detached || IsRemoved(*map, map->own));
 }
 
-}  // namespace metastore::shared_state
+}  // namespace metastore::shards

@@ -95,8 +95,8 @@ bool IsInForce(const User& user, std::string_view rule) {
 }
 
 Status AclSetUser(WriteContext& ctx, Args args, Writer& reply) {
-  const shared_state::Role role = shared_state::RoleOf(ctx.txn());
-  if (role == shared_state::Role::kCopy) return shared_state::NotTheOriginal();
+  const shards::CopyRole role = shards::CopyRoleOf(ctx.txn());
+  if (role == shards::CopyRole::kCopy) return shards::NotTheOriginal();
   std::optional<User> user = FindUser(ctx.txn(), args[2], FindCommandSpec);
   if (!user) user.emplace(std::string(args[2]), ctx.txn().NewVersion());
   std::vector<std::string> earlier = user->password_hashes();
@@ -106,14 +106,14 @@ Status AclSetUser(WriteContext& ctx, Args args, Writer& reply) {
       return NeedsUpgrade(rule, needed);
     }
     // Cluster clients send the command to every master, and each of them forwards it.
-    if (role == shared_state::Role::kOriginal && IsInForce(*user, rule)) continue;
+    if (role == shards::CopyRole::kOriginal && IsInForce(*user, rule)) continue;
     if (const Status set = user->SetRule(rule, FindCommandSpec); !set.ok()) {
       return BadRule(rule, set);
     }
   }
   RETURN_IF_ERROR(StoreUser(ctx.txn(), *user));
   commands::Revocations::Update(ctx.txn(), user->name(), earlier, user->password_hashes());
-  shared_state::CountChange(ctx.txn());
+  shards::CountChange(ctx.txn());
   reply.Ok();
   return Status::Ok();
 }
@@ -123,8 +123,8 @@ Status AclDelUser(WriteContext& ctx, Args args, Writer& reply) {
   if (std::find(names.begin(), names.end(), kDefaultUser) != names.end()) {
     return Error("ERR The 'default' user cannot be removed");
   }
-  if (shared_state::RoleOf(ctx.txn()) == shared_state::Role::kCopy) {
-    return shared_state::NotTheOriginal();
+  if (shards::CopyRoleOf(ctx.txn()) == shards::CopyRole::kCopy) {
+    return shards::NotTheOriginal();
   }
   int64_t deleted = 0;
   for (std::string_view name : names) {
@@ -135,7 +135,7 @@ Status AclDelUser(WriteContext& ctx, Args args, Writer& reply) {
     }
     deleted += DeleteUser(ctx.txn(), name) ? 1 : 0;
   }
-  if (deleted > 0) shared_state::CountChange(ctx.txn());
+  if (deleted > 0) shards::CountChange(ctx.txn());
   reply.Integer(deleted);
   return Status::Ok();
 }

@@ -286,7 +286,7 @@ size_t Permissions::Handle(const engine::Event& event) {
     CloseWhoLost();
   } else if (event.kind == engine::EventKind::kSlotStates) {
     // They would wait for messages that never come.
-    if (!shared_state::IsCutOff(shards::PublishedOf(*interest_).map().get())) return 0;
+    if (!shards::IsCutOff(shards::PublishedOf(*interest_).map().get())) return 0;
     const auto no_channel = [](const Session&, ChannelKind, std::string_view) { return false; };
     for (Session* session : pubsub_->SubscribersWithout(no_channel)) Close(session);
   } else if (event.kind == engine::EventKind::kDenied) {

@@ -65,7 +65,7 @@ const Waiter* Waits::Begin(Session* session, const Command* command,
       AlignTimeout(waiter, timeout_ms);
     }
   }
-  if (blocking.lock != nullptr) waiter->args.emplace_back("QUEUE");
+  if (blocking.lock != nullptr) waiter->args.emplace_back(blocking.lock->keep_place);
   waiter->keys = commands::KeysWaitedFor(blocking, *command->spec, args);
   // Each argument is a string of its own, and each key the name of a queue, too.
   constexpr uint64_t kStringBytes = 64;
@@ -252,11 +252,12 @@ void Waits::Answer(Session* session, std::string_view reply) {
 }
 
 void Waits::LeaveLockQueue(const Waiter& waiter) {
-  const std::string_view args[] = {"LOCK", "CANCEL", waiter.keys[0], waiter.lock_owner()};
+  const auto& [command, subcommand] = waiter.blocking->lock->leave;
+  const std::string_view args[] = {command, subcommand, waiter.keys[0], waiter.lock_owner()};
   Session* session = waiter.session;
   session->argument_bytes = ArgumentBytes(args);
   batches_->Add(args, {session, session->AddSlot(/*drop=*/true),
-                       waiter.command->parent->FindSubcommand(args[1]), std::size(args)});
+                       waiter.command->parent->FindSubcommand(subcommand), std::size(args)});
 }
 
 void Waits::Stop(Waiter* waiter, Waiter::End end) {

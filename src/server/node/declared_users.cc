@@ -219,7 +219,7 @@ bool DeclaredUsers::Store(replica::Replica* replica, int64_t now_ns) {
   at_start_->DropRevoked(commands::Revocations(*view));
   const std::vector<User> stored = commands::AllUsers(*view, FindCommandSpec);
   at_start_->DropSeen(stored);
-  if (shared_state::RoleOf(*view) == shared_state::Role::kCopy) {
+  if (shards::CopyRoleOf(*view) == shards::CopyRole::kCopy) {
     if (!at_start_->AreIn(stored)) {
       log::warn("the declared users have no effect, because this shard copies those of shard 0");
     }

@@ -40,7 +40,7 @@ Status CheckDatabases(const Command& command, Args args) {
 Status CheckMessaging(Server& server, const Command& command) {
   if ((command.spec->flags & commands::kPubsub) == 0 || command.spec->arity == -1 ||
       command.parent != nullptr ||
-      !shared_state::IsCutOff(shards::PublishedOf(server.replica().interest()).map().get())) {
+      !shards::IsCutOff(shards::PublishedOf(server.replica().interest()).map().get())) {
     return Status::Ok();
   }
   return commands::errors::Custom(

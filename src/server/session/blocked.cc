@@ -18,9 +18,9 @@ struct Content {
 };
 
 Content Look(const engine::View& view, int db, std::string_view key,
-             commands::Blocking::NextOwner for_lock) {
+             const commands::LockWait* for_lock) {
   Content content;
-  if (for_lock != nullptr) content.next_owner = for_lock(view, db, key);
+  if (for_lock != nullptr) content.next_owner = for_lock->next_owner(view, db, key);
   const std::optional<types::Record> record = types::Find(view, db, key);
   if (!record) return content;
   content.type = record->header().type;
@@ -32,7 +32,7 @@ Content Look(const engine::View& view, int db, std::string_view key,
 
 // Nothing: the key is being loaded.
 std::optional<Content> LookOrLoad(const engine::View& view, int db, const std::string& key,
-                                  commands::Blocking::NextOwner for_lock, DiskTask* loader,
+                                  const commands::LockWait* for_lock, DiskTask* loader,
                                   const DiskThreads& disk) {
   if (loader->running()) return std::nullopt;
   Content content;

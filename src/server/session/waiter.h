@@ -76,7 +76,7 @@ struct Waiter {
     return Is<waiting::Leaving>() ? std::get<waiting::Leaving>(state).id : 0;
   }
   bool for_lock() const { return blocking != nullptr && blocking->lock != nullptr; }
-  std::string_view lock_owner() const { return args[3]; }
+  std::string_view lock_owner() const { return args[blocking->lock->owner_at]; }
 
   waiting::State state;
   End end = End::kNone;  // takes effect once the command certainly has none

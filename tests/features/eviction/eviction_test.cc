@@ -22,7 +22,7 @@
 #include "types/string_value.h"
 #include "types/tree/whole_trees.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 namespace {
 
 using replica::SettingsAction;
@@ -374,4 +374,4 @@ TEST(FailoverTest, WaitsForItsTargetUntilTheTimeout) {
 }
 
 }  // namespace
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

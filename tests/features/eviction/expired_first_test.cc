@@ -78,7 +78,7 @@ TEST_F(ExpiredFirstTest, NoLiveKeyIsEvictedWhileExpiredOnesRemain) {
   now_ms_ += 50;
   LimitTo(2, "allkeys-random");
   Tick(0);
-  EXPECT_EQ(machine_->expired_keys(), evict::kMaxExpiredPerEntry);
+  EXPECT_EQ(machine_->expired_keys(), eviction::kMaxExpiredPerEntry);
   Ticks(5, 1);
   EXPECT_FALSE(eviction_.must_shrink);
   EXPECT_EQ(eviction_.evicted_keys, 0U);
@@ -89,7 +89,7 @@ TEST_F(ExpiredFirstTest, AWriteIsAcceptedWhenItsEntryCannotDeleteEnough) {
   LimitTo(2);
   now_ms_ += 50;
   EXPECT_FALSE(IsRefused());
-  EXPECT_EQ(machine_->expired_keys(), evict::kMaxExpiredPerEntry);
+  EXPECT_EQ(machine_->expired_keys(), eviction::kMaxExpiredPerEntry);
 }
 
 }  // namespace

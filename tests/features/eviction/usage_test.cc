@@ -8,11 +8,12 @@
 #include <vector>
 
 #include "engine/core/machine_version.h"
+#include "features/eviction/shared_values.h"
 #include "features/eviction/usage_exchange.h"
 #include "features/eviction/usage_file.h"
 #include "tests/support/scratch.h"
 
-namespace metastore::evict {
+namespace metastore::eviction {
 namespace {
 
 using types::Use;
@@ -43,8 +44,8 @@ class UsageTest : public testing::Test {
   static void Configure(UsageTable& table) {
     engine::ClusterSettings settings;
     settings.maxmemory_policy = "allkeys-lfu";
-    settings.lfu_log_factor = 0;
-    settings.lfu_decay_minutes = 0;
+    settings.shared_of_features.Edit<SharedValues>().lfu_log_factor = 0;
+    settings.shared_of_features.Edit<SharedValues>().lfu_decay_minutes = 0;
     table.Configure(settings);
   }
   std::vector<uint64_t> NewIds(size_t count) {
@@ -178,4 +179,4 @@ TEST_F(UsageTest, PeriodicSavesKeepToTheirBandwidth) {
 }
 
 }  // namespace
-}  // namespace metastore::evict
+}  // namespace metastore::eviction

@@ -3,7 +3,7 @@
 
 #include <gtest/gtest.h>
 
-namespace metastore::compare {
+namespace metastore::migration {
 namespace {
 
 TEST(ComparedDocuments, HarmlessDifferencesAreIgnored) {
@@ -46,4 +46,4 @@ TEST(ComparedDocuments, OtherDifferencesAreSeen) {
 }
 
 }  // namespace
-}  // namespace metastore::compare
+}  // namespace metastore::migration

@@ -12,7 +12,7 @@
 #include "types/core/keyspace.h"
 #include "types/core/loads.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 using replica::ItemKind;
@@ -69,13 +69,13 @@ class ImportTest : public ::testing::Test {
     return Apply(ItemKind::kRead, {"GET", key}, db);
   }
   Import Current() const { return ReadImport(*engine_.NewView(0)).value(); }
-  Progress Position() const { return Current().progress[0]; }
+  ImportProgress Position() const { return Current().progress[0]; }
   void Attach() {
-    Propose(EncodeRequest(Request::kAttach, Current().plan.generation, 0, ++token_));
+    Propose(EncodeRequest(ImportRequest::kAttach, Current().plan.generation, 0, ++token_));
   }
 
   std::string StepsRequest(const Steps& steps, uint64_t first) const {
-    std::string request = EncodeRequest(Request::kSteps, 0, token_, first);
+    std::string request = EncodeRequest(ImportRequest::kSteps, 0, token_, first);
     for (const std::string& step : steps) request += step;
     return request;
   }
@@ -98,7 +98,7 @@ class ImportTest : public ::testing::Test {
     Plan plan;
     plan.flush = true;
     plan.sources = std::move(sources);
-    ASSERT_EQ(Propose(EncodeRequest(Request::kStart, plan.Encode())), "+OK\r\n");
+    ASSERT_EQ(Propose(EncodeRequest(ImportRequest::kStart, plan.Encode())), "+OK\r\n");
     LoadEmptySnapshot();
   }
   void ExpireDueKeys() {
@@ -125,7 +125,7 @@ TEST_F(ImportTest, LostRepeatedAndLateRequestsOfManyLinksApplyEachCommandOnce) {
     std::vector<std::string> network;
     while (Position().offset < stream.size()) {
       Attach();
-      const Progress start = Position();
+      const ImportProgress start = Position();
       const Steps steps =
           *DecodeStream(stream.substr(start.offset, random.Uniform(150)), {start.offset, start.db},
                         /*piece_bytes=*/1 + random.Uniform(9));
@@ -153,7 +153,7 @@ TEST_F(ImportTest, OnlyTheSourceExpiresKeysUntilTheCutover) {
   EXPECT_EQ(Get("n"), "$1\r\n6\r\n");
   EXPECT_EQ(Apply(ItemKind::kRead, {"HGET", "h", "f"}), "$1\r\n6\r\n");
   EXPECT_EQ(Apply(ItemKind::kRead, {"DBSIZE"}), ":4\r\n");
-  Propose(EncodeRequest(Request::kStop, Current().plan.generation, false));
+  Propose(EncodeRequest(ImportRequest::kStop, Current().plan.generation, false));
   ExpireDueKeys();
   EXPECT_EQ(Apply(ItemKind::kRead, {"DBSIZE"}), ":3\r\n");
 }
@@ -161,7 +161,7 @@ TEST_F(ImportTest, OnlyTheSourceExpiresKeysUntilTheCutover) {
 TEST_F(ImportTest, NoStepIsAppliedAfterTheCutover) {
   Start();
   const std::string late = StepsRequest(*DecodeStream("INCR n\n"), Position().steps);
-  Propose(EncodeRequest(Request::kStop, Current().plan.generation, false));
+  Propose(EncodeRequest(ImportRequest::kStop, Current().plan.generation, false));
   Propose(late);
   EXPECT_EQ(Apply(ItemKind::kWrite, {"INCR", "n"}), ":1\r\n");
 }
@@ -223,20 +223,20 @@ TEST_F(ImportTest, AnOldSampleIsNotReportedAsTheLag) {
   Step{Kind::kResume, "id"}.AppendTo(&steps[0]);
   Step{Kind::kLag, {}, 7, 7}.AppendTo(&steps[1]);
   Send({steps[0]});
-  now_ms_ += 2 * server::kMaxLagSampleAgeMs;
+  now_ms_ += 2 * kMaxLagSampleAgeMs;
   Propose(StepsRequest(steps, 0));
   const auto lag_after = [this](int64_t ms) {
-    return server::ReadImportForReport(*engine_.NewView(now_ms_ + ms))->progress[0].lag_bytes;
+    return ReadImportForReport(*engine_.NewView(now_ms_ + ms))->progress[0].lag_bytes;
   };
-  EXPECT_EQ(lag_after(server::kMaxLagSampleAgeMs), 7);
-  EXPECT_EQ(lag_after(server::kMaxLagSampleAgeMs + 1), -1);
+  EXPECT_EQ(lag_after(kMaxLagSampleAgeMs), 7);
+  EXPECT_EQ(lag_after(kMaxLagSampleAgeMs + 1), -1);
 }
 
 TEST_F(ImportTest, DamagedRequestsGetAReplyAndLeaveReadableRecords) {
   Random random(1);
   for (int i = 0; i < 100; ++i) {
     Start();
-    std::string request = i % 2 == 0 ? EncodeRequest(Request::kStart, Current().plan.Encode())
+    std::string request = i % 2 == 0 ? EncodeRequest(ImportRequest::kStart, Current().plan.Encode())
                                      : StepsRequest(*DecodeStream("SET a 1\n"), Position().steps);
     request[random.Uniform(request.size())] = static_cast<char>(random.Uniform(i < 50 ? 12 : 256));
     EXPECT_NE(Propose(request), "");
@@ -247,10 +247,10 @@ TEST_F(ImportTest, DamagedRequestsGetAReplyAndLeaveReadableRecords) {
 TEST(ImportRecordsTest, KeepTheirEncoding) {
   EXPECT_EQ((Plan{1, "x", "u", "p", true, "s", true, {{"h", 2, ""}}}.Encode()),
             std::string("\1\1x\1u\1p\1\1s\1\1\1h\2") + '\0');
-  EXPECT_EQ(
-      (Progress{1, 2, Copy::kComplete, "r", 3, 4, 5, 6, LinkState::kUp, "x", 7, 1, 2, 3, 4, 5, 6}
-           .Encode()),
-      "\1\2\2\1r\3\4\5\6\1\1x\7\1\2\3\4\5\6");
+  EXPECT_EQ((ImportProgress{1, 2, Copy::kComplete, "r", 3, 4, 5, 6, LinkState::kUp, "x", 7, 1, 2, 3,
+                            4, 5, 6}
+                 .Encode()),
+            "\1\2\2\1r\3\4\5\6\1\1x\7\1\2\3\4\5\6");
 }
 
 TEST(StreamDecoderTest, RefusesWhatCannotBeImported) {
@@ -287,4 +287,4 @@ TEST(SourceAddressTest, ComesFromAUrl) {
 }
 
 }  // namespace
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -14,7 +14,7 @@ class AttachPlanTest : public ::testing::Test {
 
   AttachPlanTest() {
     for (shards::ShardId id = 0; id < 3; ++id) {
-      shard_recovery::Survey& survey = surveys_[id];
+      backup::Survey& survey = surveys_[id];
       survey.map.cluster = "production";
       survey.map.own = id;
       survey.map.shards.resize(3);
@@ -37,23 +37,23 @@ class AttachPlanTest : public ::testing::Test {
   void Detach(std::initializer_list<shards::ShardId> ids) {
     for (const shards::ShardId id : ids) surveys_[id].map.detached = true;
   }
-  AttachPlan Plan() const {
-    const Result<AttachPlan> plan = PlanAttach(surveys_, /*raised_revision=*/500);
+  backup::AttachPlan Plan() const {
+    const Result<backup::AttachPlan> plan = backup::PlanAttach(surveys_, /*raised_revision=*/500);
     EXPECT_TRUE(plan.ok()) << plan.status().message();
-    return plan.ok() ? *plan : AttachPlan();
+    return plan.ok() ? *plan : backup::AttachPlan();
   }
-  static std::string SlotsOf(const AttachPlan& plan, shards::ShardId id) {
+  static std::string SlotsOf(const backup::AttachPlan& plan, shards::ShardId id) {
     return plan.attachments.at(id).map.SlotsOf(id).ToString();
   }
 
   const SlotSet moving_{0, 99};
-  Surveys surveys_;
+  backup::Surveys surveys_;
 };
 
 TEST_F(AttachPlanTest, ARunningTargetKeepsWhatItPreparedForALostSource) {
   Prepare();
   Detach({0});
-  const AttachPlan plan = Plan();
+  const backup::AttachPlan plan = Plan();
   EXPECT_TRUE(plan.losses.empty());
   EXPECT_EQ(plan.attachments.at(1).activates, kMove);
   EXPECT_EQ(plan.attachments.at(1).source_revision, 500U);
@@ -67,7 +67,7 @@ TEST_F(AttachPlanTest, APreparedCopyIsDiscardedIfTheLostSourceGaveTheSlotsToAnot
   surveys_[2].held = moving_;
   surveys_[2].map.Assign(moving_, {2, 1});
   Detach({0});
-  const AttachPlan plan = Plan();
+  const backup::AttachPlan plan = Plan();
   EXPECT_EQ(plan.attachments.at(1).activates, 0U);
   EXPECT_EQ(SlotsOf(plan, 2), "0-99");
 }
@@ -90,7 +90,7 @@ TEST_F(AttachPlanTest, ACopyWhoseMoveTheLostSourceAbortedIsDiscarded) {
   Prepare();
   surveys_[0].decisions[1].aborted = kMove;
   Detach({0});
-  const AttachPlan plan = Plan();
+  const backup::AttachPlan plan = Plan();
   EXPECT_EQ(plan.attachments.at(1).activates, 0U);
   EXPECT_EQ(SlotsOf(plan, 0), "0-16383");
 }
@@ -98,9 +98,9 @@ TEST_F(AttachPlanTest, ACopyWhoseMoveTheLostSourceAbortedIsDiscarded) {
 TEST_F(AttachPlanTest, ThePreparedCopyOfAnEarlierAttemptIsNotTakenForTheReleasedOne) {
   Prepare();
   Release(kMove + 1);
-  EXPECT_FALSE(CheckOneOwner(surveys_).ok());
+  EXPECT_FALSE(backup::CheckOneOwner(surveys_).ok());
   Release(kMove);
-  EXPECT_TRUE(CheckOneOwner(surveys_).ok());
+  EXPECT_TRUE(backup::CheckOneOwner(surveys_).ok());
 }
 
 TEST_F(AttachPlanTest, ARestoredTargetKeepsOnlyThePartThatHasNotMovedOn) {
@@ -109,7 +109,7 @@ TEST_F(AttachPlanTest, ARestoredTargetKeepsOnlyThePartThatHasNotMovedOn) {
   surveys_[2].held = SlotSet(50, 99);
   surveys_[2].map.Assign(surveys_[2].held, {2, 2});
   Detach({1});
-  const AttachPlan plan = Plan();
+  const backup::AttachPlan plan = Plan();
   EXPECT_TRUE(plan.losses.empty());
   EXPECT_EQ(plan.attachments.at(1).activates, kMove);
   EXPECT_EQ(SlotsOf(plan, 1), "0-49");
@@ -121,7 +121,7 @@ TEST_F(AttachPlanTest, NewsOfALaterReleaseAtAThirdShardDoesNotMoveSlots) {
   Prepare();
   surveys_[2].map.Assign(moving_, {1, 1});
   Detach({0, 1, 2});
-  const AttachPlan plan = Plan();
+  const backup::AttachPlan plan = Plan();
   EXPECT_TRUE(plan.losses.empty());
   EXPECT_EQ(plan.attachments.at(2).map.OwnerOf(0), (shards::Owner{0, 2}));
 }
@@ -144,11 +144,11 @@ TEST_F(AttachPlanTest, ANewClusterForgetsOrdersAndTheAddressesOfMissingShards) {
 TEST_F(AttachPlanTest, ShardsOfAnotherClusterAndRemovedOnesAreRefused) {
   Detach({1});
   surveys_[0].map.Find(1)->status = shards::ShardStatus::kRemoved;
-  EXPECT_FALSE(PlanAttach(surveys_, 0).ok());
+  EXPECT_FALSE(backup::PlanAttach(surveys_, 0).ok());
   surveys_[0].map.Find(1)->status = shards::ShardStatus::kActive;
-  EXPECT_TRUE(PlanAttach(surveys_, 0).ok());
+  EXPECT_TRUE(backup::PlanAttach(surveys_, 0).ok());
   surveys_[1].map.cluster = "staging";
-  EXPECT_FALSE(PlanAttach(surveys_, 0).ok());
+  EXPECT_FALSE(backup::PlanAttach(surveys_, 0).ok());
 }
 
 }  // namespace

@@ -22,7 +22,9 @@ using shards::ShardMap;
 using shards::ShardStatus;
 using SlotBytes = std::vector<uint64_t>;
 
-void AddActiveShard(ShardMap* map) { CHECK_OK(ActivateShard(*AddShard({}, map), map)); }
+void AddActiveShard(ShardMap* map) {
+  CHECK_OK(sharding::ActivateShard(*sharding::AddShard({}, map), map));
+}
 
 ShardMap MapOfShards(size_t count) {
   ShardMap map;
@@ -93,7 +95,7 @@ TEST(PlannerTest, DrainingMovesOnlyTheSlotsOfTheLeavingShard) {
   const SlotBytes bytes(kSlots, 10);
   ShardMap map = MapOfShards(3);
   map.Assign({0, 99}, {2, 1});
-  ASSERT_TRUE(LetShardLeave(2, &map).ok());
+  ASSERT_TRUE(sharding::LetShardLeave(2, &map).ok());
   const std::vector<Transfer> plan = PlanAndMove(&map, bytes, PlanGoal::kDrain);
   ASSERT_EQ(plan.size(), 1U);
   EXPECT_EQ(map.SlotsOf(1), SlotSet(0, 99));
@@ -101,51 +103,51 @@ TEST(PlannerTest, DrainingMovesOnlyTheSlotsOfTheLeavingShard) {
 
 TEST(DirectoryTest, ANewerOrderTakesItsSlotsFromOlderOnes) {
   ShardMap map = MapOfShards(3);
-  ASSERT_TRUE(AdmitOrder({0, 99}, 1, &map).ok());
-  ASSERT_TRUE(AdmitOrder({50, 199}, 2, &map).ok());
-  ASSERT_TRUE(AdmitOrder({190, 199}, 0, &map).ok());
+  ASSERT_TRUE(sharding::AdmitOrder({0, 99}, 1, &map).ok());
+  ASSERT_TRUE(sharding::AdmitOrder({50, 199}, 2, &map).ok());
+  ASSERT_TRUE(sharding::AdmitOrder({190, 199}, 0, &map).ok());
   ASSERT_EQ(map.orders.size(), 2U);
   EXPECT_EQ(map.orders[0].slots, SlotSet(0, 49));
   EXPECT_EQ(map.orders[1].slots, SlotSet(50, 189));
 
   map.Assign({0, 60}, {1, 1});
-  PruneOrders(&map);
+  sharding::PruneOrders(&map);
   ASSERT_EQ(map.orders.size(), 1U);
   EXPECT_EQ(map.Pending(map.orders[0]), SlotSet(61, 189));
 }
 
 TEST(DirectoryTest, OnlyActiveShardsAreGivenSlots) {
   ShardMap map = MapOfShards(2);
-  const ShardId joining = *AddShard({}, &map);
-  ASSERT_TRUE(AdmitOrder({0, 9}, 1, &map).ok());
-  ASSERT_TRUE(LetShardLeave(1, &map).ok());
+  const ShardId joining = *sharding::AddShard({}, &map);
+  ASSERT_TRUE(sharding::AdmitOrder({0, 9}, 1, &map).ok());
+  ASSERT_TRUE(sharding::LetShardLeave(1, &map).ok());
   EXPECT_TRUE(map.orders.empty());
   const ShardMap before = map;
   for (const ShardId to : {ShardId{1}, joining, joining + 1}) {
-    EXPECT_EQ(AdmitOrder({0, 9}, to, &map).code(), Code::kReply);
+    EXPECT_EQ(sharding::AdmitOrder({0, 9}, to, &map).code(), Code::kReply);
   }
-  EXPECT_EQ(LetShardLeave(0, &map).code(), Code::kReply);
-  EXPECT_EQ(AbandonShard(1, &map).code(), Code::kReply);
+  EXPECT_EQ(sharding::LetShardLeave(0, &map).code(), Code::kReply);
+  EXPECT_EQ(sharding::AbandonShard(1, &map).code(), Code::kReply);
   EXPECT_EQ(map, before);
 }
 
 TEST(DirectoryTest, AConfirmationFromBeforeTheShardWasActiveAgainDoesNotRemoveIt) {
   ShardMap map = MapOfShards(2);
-  ASSERT_TRUE(LetShardLeave(1, &map).ok());
+  ASSERT_TRUE(sharding::LetShardLeave(1, &map).ok());
   const uint64_t confirmed = map.directory_version;
-  ASSERT_TRUE(CancelOrders(shards::kAllOrders, &map).ok());
-  ASSERT_TRUE(LetShardLeave(1, &map).ok());
-  EXPECT_EQ(RemoveShard(1, confirmed, &map).code(), Code::kBusy);
-  EXPECT_TRUE(RemoveShard(1, map.directory_version, &map).ok());
+  ASSERT_TRUE(sharding::CancelOrders(sharding::kAllOrders, &map).ok());
+  ASSERT_TRUE(sharding::LetShardLeave(1, &map).ok());
+  EXPECT_EQ(sharding::RemoveShard(1, confirmed, &map).code(), Code::kBusy);
+  EXPECT_TRUE(sharding::RemoveShard(1, map.directory_version, &map).ok());
   EXPECT_EQ(map.Find(1)->status, ShardStatus::kRemoved);
-  EXPECT_EQ(*AddShard({}, &map), 2U);
+  EXPECT_EQ(*sharding::AddShard({}, &map), 2U);
 }
 
 TEST(DirectoryTest, ShardsAndOrdersAreBounded) {
   ShardMap map = MapOfShards(shards::kMaxShards);
-  EXPECT_EQ(AddShard({}, &map).code(), Code::kReply);
+  EXPECT_EQ(sharding::AddShard({}, &map).code(), Code::kReply);
   map.orders.resize(shards::kMaxOrders);
-  EXPECT_EQ(AdmitOrder({0, 0}, 1, &map).code(), Code::kReply);
+  EXPECT_EQ(sharding::AdmitOrder({0, 0}, 1, &map).code(), Code::kReply);
 }
 
 }  // namespace

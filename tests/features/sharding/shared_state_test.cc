@@ -56,13 +56,13 @@ TEST(WatchPositionTest, APositionOfOneSlotFollowsOnlyItsMoves) {
 
 TEST(OutboxTest, OldMessagesAreDroppedAndBatchesAreBounded) {
   commands::PublishedMessages published;
-  published.messages.assign(3, {"channel", std::string(shared_state::kRelayBatchBytes / 2, 'x')});
-  shared_state::Outbox outbox;
+  published.messages.assign(3, {"channel", std::string(kRelayBatchBytes / 2, 'x')});
+  Outbox outbox;
   outbox.Append(/*index=*/1, /*wall_ms=*/0, published);
   outbox.Append(/*index=*/2, /*wall_ms=*/1, published);
 
-  EXPECT_EQ(outbox.Read(0, shared_state::kMaxRelayDelayMs).end, 2U);
-  const shared_state::Outbox::Batch late = outbox.Read(0, shared_state::kMaxRelayDelayMs + 1);
+  EXPECT_EQ(outbox.Read(0, kMaxRelayDelayMs).end, 2U);
+  const Outbox::Batch late = outbox.Read(0, kMaxRelayDelayMs + 1);
   EXPECT_EQ(late.begin, 3U);
   EXPECT_EQ(late.end, 5U);
   EXPECT_TRUE(outbox.Read(outbox.end(), 0).messages.empty());

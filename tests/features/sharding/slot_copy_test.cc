@@ -289,8 +289,8 @@ class SlotCopyTest : public testing::Test {
     const std::unique_ptr<engine::View> view = shard->Peek();
     std::map<std::string, std::string> contents;
     for (std::optional<std::string> from = ""; from;) {
-      const slot_copy::SlotKeys batch = slot_copy::ReadSlotKeys(*view, MovingSlots(), *from);
-      for (const slot_copy::SlotKey& each : batch.keys) {
+      const sharding::SlotKeys batch = sharding::ReadSlotKeys(*view, MovingSlots(), *from);
+      for (const sharding::SlotKey& each : batch.keys) {
         const std::string key(each.name());
         contents[key] = std::to_string(types::RevisionOf(*view, 0, key));
         // The dump of a listed Bloom filter has hundreds of megabytes.
@@ -414,7 +414,7 @@ TEST_F(SlotCopyTest, TheTargetRefusesToExceedMaxmemoryAndDiscardsAHalfLoadedKey)
   Begin();
   bool was_staged = false;
   source_.meanwhile = [&] {
-    was_staged |= slot_copy::StagedValue::Read(*target_.Peek()).has_value();
+    was_staged |= sharding::StagedValue::Read(*target_.Peek()).has_value();
     EXPECT_EQ(target_.Damage(), "");
   };
   EXPECT_THAT(sender_->Copy().message(), HasSubstr("maxmemory"));
@@ -480,7 +480,7 @@ TEST_F(SlotCopyTest, TheCopyKeepsToTheRateOrYieldsToClients) {
 }
 
 TEST_F(SlotCopyTest, MalformedStepsEndTheMoveWithoutHarm) {
-  using Kind = slot_copy::Step::Kind;
+  using Kind = sharding::Step::Kind;
   const std::string record = types::Record::Encode({}, "v");
   const auto command = [](const auto&... args) {
     return EncodeFields(2, false, 0, std::string(), std::string(), std::string(args)...);
@@ -500,8 +500,8 @@ TEST_F(SlotCopyTest, MalformedStepsEndTheMoveWithoutHarm) {
   for (const auto& [kind, body] : steps) {
     Begin();
     std::string request =
-        EncodeFields(0, move_.id, engine::kMachineVersion, slot_copy::ReplaySettings({}), 0);
-    slot_copy::Step{kind, 0, 1, body}.AppendTo(&request);
+        EncodeFields(0, move_.id, engine::kMachineVersion, sharding::ReplaySettings({}), 0);
+    sharding::Step{kind, 0, 1, body}.AppendTo(&request);
     EXPECT_EQ(target_.Propose(shards::kStepsItem, request).code(), Code::kReply);
     EXPECT_FALSE(shards::ReadIncoming(*target_.Peek()));
     EXPECT_EQ(target_.Peek()->Counts(0).keys, 0);

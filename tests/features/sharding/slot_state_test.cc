@@ -130,7 +130,7 @@ TEST_F(HiddenSlotTest, AnEvictionItemSparesFrozenKeys) {
   const std::string frozen = types::MetaKey(0, lower_[0]), owned = types::MetaKey(0, upper_[0]);
   const std::string any_version(sizeof(uint64_t), '\0');
   const std::vector<std::string_view> victims = {frozen, any_version, owned, any_version};
-  EXPECT_EQ(evict::ApplyEvictItem(txn_, victims), 1U);
+  EXPECT_EQ(eviction::ApplyEvictItem(txn_, victims), 1U);
   EXPECT_TRUE(types::Exists(txn_, 0, lower_[0]));
 }
 

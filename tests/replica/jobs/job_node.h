@@ -27,7 +27,7 @@ class JobNodeTest : public ::testing::Test {
  protected:
   static constexpr uint64_t kUnit = 10;
 
-  JobNodeTest() { machine_->feature<evict::Eviction>().ShareWith(interest_); }
+  JobNodeTest() { machine_->feature<eviction::Eviction>().ShareWith(interest_); }
 
   // Applies and commits one entry, and returns its replies.
   std::string Apply(std::string body, uint32_t count) {
@@ -113,7 +113,7 @@ class JobNodeTest : public ::testing::Test {
   std::unique_ptr<engine::Engine> engine_ =
       std::move(*engine::Engine::Open({.directory = scratch_.path()}));
   engine::Interest interest_;
-  evict::NodeState& eviction_ = interest_.Shared<evict::NodeState>();
+  eviction::NodeState& eviction_ = interest_.Shared<eviction::NodeState>();
   std::unique_ptr<StateMachine> machine_ =
       std::make_unique<StateMachine>(engine_.get(), 1, 1, FindDataCommand);
   std::vector<std::pair<size_t, Step>> steps_;

@@ -24,11 +24,11 @@ constexpr replica::Lane kTestLane = 2;
 class Steps final : public replica::Feature {
  public:
   static constexpr replica::ItemKind kItem{100};
-  static inline std::function<void(engine::Txn&, shards::MoveSource&)> next;
+  static inline std::function<void(engine::Txn&, sharding::MoveSource&)> next;
 
   std::vector<replica::ItemType> ItemTypes() const override { return {{kItem}}; }
   void Apply(const replica::Item& /*item*/, bool /*own*/, std::string* /*reply*/) override {
-    shards::MoveSource source(txn(), host().features);
+    sharding::MoveSource source(txn(), host().features);
     next(txn(), source);
   }
 };
@@ -55,7 +55,7 @@ class SlotRouterTest : public LoopTest {
     }
     replica_.SetLane(kTestLane, &last_);
     EXPECT_EQ(Configure("cluster-strict", "yes"), kOk);
-    Step([](engine::Txn& txn, shards::MoveSource& /*source*/) {
+    Step([](engine::Txn& txn, sharding::MoveSource& /*source*/) {
       shards::ShardMap map;
       map.shards.resize(2);
       map.shards[1].id = 1;
@@ -85,7 +85,7 @@ class SlotRouterTest : public LoopTest {
   }
 
   void Freeze() {
-    Step([this](engine::Txn& txn, shards::MoveSource& source) {
+    Step([this](engine::Txn& txn, sharding::MoveSource& source) {
       const std::string slots = SlotSet(kSlot, kSlot).Encode();
       ASSERT_TRUE(source.Begin(shards::EncodeFields(1, slots, 0, 0), /*own=*/false).ok());
       move_id_ = shards::ReadOutgoing(txn)->id;
@@ -93,13 +93,13 @@ class SlotRouterTest : public LoopTest {
     });
   }
   void Abort() {
-    Step([this](engine::Txn& /*txn*/, shards::MoveSource& source) {
+    Step([this](engine::Txn& /*txn*/, sharding::MoveSource& source) {
       source.AbortCurrent("a test");
       ASSERT_TRUE(source.Forget(shards::EncodeFields(move_id_)).ok());
     });
   }
   void Release() {
-    Step([this](engine::Txn& txn, shards::MoveSource& source) {
+    Step([this](engine::Txn& txn, sharding::MoveSource& source) {
       const std::string prepared = shards::Prepared{txn.now_ms(), {}}.Encode();
       ASSERT_TRUE(source.Release(shards::EncodeFields(move_id_, prepared)).ok());
       ASSERT_TRUE(source.Forget(shards::EncodeFields(move_id_)).ok());
@@ -107,7 +107,7 @@ class SlotRouterTest : public LoopTest {
   }
   // No job drops the keys here, so the slot comes back with them unchanged.
   void SetState(SlotState state) {
-    Step([state](engine::Txn& txn, shards::MoveSource& /*source*/) {
+    Step([state](engine::Txn& txn, sharding::MoveSource& /*source*/) {
       shards::SetSlotStates(txn, SlotSet(kSlot, kSlot), state);
     });
   }

@@ -63,17 +63,17 @@ Status OfShard(shards::ShardId id, const Status& error) {
 
 // kBusy: the checkpoints do not fit together.
 Status JudgeCheckpoints(ShardDownloads* downloads) {
-  sharding::Surveys surveys;
+  Surveys surveys;
   for (auto& [id, download] : *downloads) {
     const Result<Manifest> manifest = download.AwaitCheckpoint();
     if (!manifest.ok()) return OfShard(id, manifest.status());
-    const auto survey = shard_recovery::Survey::Decode(manifest->shard);
+    const auto survey = Survey::Decode(manifest->shard);
     if (!survey || survey->id() != id) return {Code::kBusy, "a node has changed its shard"};
     surveys.emplace(id, *survey);
   }
-  const Status fit = sharding::CheckOneOwner(surveys);
+  const Status fit = CheckOneOwner(surveys);
   if (!fit.ok()) return {Code::kBusy, fit.message()};
-  for (const shards::ShardId id : sharding::ShardsWithData(sharding::MergedMap(surveys))) {
+  for (const shards::ShardId id : ShardsWithData(MergedMap(surveys))) {
     if (!surveys.contains(id)) return {Code::kBusy, "a shard was added during the backup"};
   }
   return Status::Ok();
@@ -146,7 +146,7 @@ Status ClaimDirectory(const std::string& directory) {
 }  // namespace
 
 bool IsOfAttachedShard(const Manifest& manifest) {
-  const auto survey = shard_recovery::Survey::Decode(manifest.shard);
+  const auto survey = Survey::Decode(manifest.shard);
   return survey && !survey->map.detached;
 }
 

@@ -54,18 +54,18 @@ Result<std::string> RestoreNeeded(const ShardSources& sources, RestoreSource sou
 }
 
 Status CheckOwnersInSet(const ShardSet& set) {
-  sharding::Surveys surveys;
+  Surveys surveys;
   for (const auto& [id, name] : set.archives) {
     const Result<Catalog> catalog = Catalog::Open({set.PathOf(id)});
     if (!catalog.ok()) return catalog.status();
-    const auto survey = shard_recovery::Survey::Decode(
-        catalog->named_backup ? catalog->named_backup->manifest.shard : std::string());
+    const auto survey = Survey::Decode(catalog->named_backup ? catalog->named_backup->manifest.shard
+                                                             : std::string());
     if (!survey || survey->id() != id) {
       return Status::Corruption(fmt::format("{} is not a backup of shard {}", name, id));
     }
     surveys.emplace(id, *survey);
   }
-  return sharding::CheckOneOwner(surveys);
+  return CheckOneOwner(surveys);
 }
 
 }  // namespace
@@ -92,7 +92,7 @@ Status RebuildEachShard(const ShardSources& sources, RestoreSource source,
     if (!*map) break;
     done.insert(id);
     known.Merge(**map);
-    needed = sharding::ShardsWithData(known);
+    needed = ShardsWithData(known);
     std::erase_if(needed, [&done](ShardId each) { return done.contains(each); });
   }
   return Status::Ok();

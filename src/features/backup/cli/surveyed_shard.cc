@@ -43,7 +43,7 @@ Status SurveyedShard::Refresh() {
   if (!reply.ok()) return reply.status();
   const std::string name = client->endpoint().Name();
   if (reply->text.empty()) return {Code::kNotFound, name + " is not a member of a shard"};
-  std::optional<shard_recovery::Survey> decoded = shard_recovery::Survey::Decode(reply->text);
+  std::optional<Survey> decoded = Survey::Decode(reply->text);
   if (!decoded) return Status::InvalidArgument(name + " runs another version; use its binary");
   survey = std::move(*decoded);
   return Status::Ok();
@@ -75,15 +75,14 @@ Result<SurveyedShard> SurveyedShard::Reach(const shards::ShardMap& map, shards::
   return Status(Code::kUnavailable, fmt::format("no member of shard {} answers:{}", id, causes));
 }
 
-Status ReachOthers(const client::Endpoint& like, SurveyedShards* reached,
-                   const sharding::LeftOut& except) {
+Status ReachOthers(const client::Endpoint& like, SurveyedShards* reached, const LeftOut& except) {
   for (size_t before = 0; before != reached->size();) {
     before = reached->size();
-    sharding::Surveys attached = SurveysOf(*reached);
+    Surveys attached = SurveysOf(*reached);
     std::erase_if(attached, [](const auto& shard) { return shard.second.map.detached; });
     if (attached.empty()) break;
-    const shards::ShardMap map = sharding::MergedMap(attached);
-    for (const shards::ShardId id : sharding::ShardsWithData(map)) {
+    const shards::ShardMap map = MergedMap(attached);
+    for (const shards::ShardId id : ShardsWithData(map)) {
       if (reached->contains(id) || except.contains(id)) continue;
       Result<SurveyedShard> shard = SurveyedShard::Reach(map, id, like);
       if (!shard.ok()) return shard.status();
@@ -93,8 +92,8 @@ Status ReachOthers(const client::Endpoint& like, SurveyedShards* reached,
   return Status::Ok();
 }
 
-sharding::Surveys SurveysOf(const SurveyedShards& reached) {
-  sharding::Surveys surveys;
+Surveys SurveysOf(const SurveyedShards& reached) {
+  Surveys surveys;
   for (const auto& [id, shard] : reached) surveys.emplace(id, shard.survey);
   return surveys;
 }

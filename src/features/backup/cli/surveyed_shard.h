@@ -27,15 +27,15 @@ struct SurveyedShard {
   Result<resp::Value> Call(client::Client::ArgList args) const;
 
   std::unique_ptr<client::Client> client;
-  shard_recovery::Survey survey = {};
+  Survey survey = {};
 };
 
 using SurveyedShards = std::map<shards::ShardId, SurveyedShard>;
 
 // Adds each shard with data that the attached ones among them know of.
 Status ReachOthers(const client::Endpoint& like, SurveyedShards* reached,
-                   const sharding::LeftOut& except = {});
-sharding::Surveys SurveysOf(const SurveyedShards& reached);
+                   const LeftOut& except = {});
+Surveys SurveysOf(const SurveyedShards& reached);
 
 // Keeps the attached shards from releasing slots until its end, or for half a minute.
 class MoveHold {

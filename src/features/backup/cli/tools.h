@@ -6,10 +6,10 @@
 #include "cli/doctor/checks.h"
 #include "cli/subcommands/table.h"
 
-namespace metastore::cli {
-extern const Subcommand kCheckWithBackups, kBackup, kRestore, kLog;
-}
-
 namespace metastore::backup {
+
+extern const cli::Subcommand kCheckWithBackups, kBackup, kRestore, kLog;
+
 void JudgeBackups(const std::vector<doctor::Node>& nodes, std::vector<doctor::Verdict>* verdicts);
-}
+
+}  // namespace metastore::backup

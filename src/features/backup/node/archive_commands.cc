@@ -14,18 +14,16 @@
 #include "server/dispatch/local_spec.h"
 #include "server/node/node_service.h"
 
-namespace metastore::server {
+namespace metastore::backup {
 namespace {
 
 using namespace commands;  // NOLINT(google-build-using-namespace)
 
-replica::BackupControl* BackupsOf(LocalContext& ctx) {
-  return ctx.server().Find<replica::BackupControl>();
-}
+BackupControl* BackupsOf(server::LocalContext& ctx) { return ctx.server().Find<BackupControl>(); }
 
 // Acknowledged writes are synced on a majority at any time. What these write is a backup:
 // features/backup/node/backup.h.
-Status Save(LocalContext& ctx, Args, resp::Writer&) {
+Status Save(server::LocalContext& ctx, commands::Args, resp::Writer&) {
   ctx.AnswerLater(
       [backups = BackupsOf(ctx)](replica::Replica&, replica::Lane lane, uint64_t ticket) {
         backups->SubmitSave(lane, ticket);
@@ -33,7 +31,7 @@ Status Save(LocalContext& ctx, Args, resp::Writer&) {
   return Status::Ok();
 }
 
-Status BgSave(LocalContext& ctx, Args args, resp::Writer& reply) {
+Status BgSave(server::LocalContext& ctx, commands::Args args, resp::Writer& reply) {
   if (args.size() == 2 && EqualsIgnoreCase(args[1], "CANCEL")) {
     if (!BackupsOf(ctx)->CancelSave()) {
       return commands::errors::Custom(
@@ -50,16 +48,16 @@ Status BgSave(LocalContext& ctx, Args args, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status LastSave(LocalContext& ctx, Args, resp::Writer& reply) {
+Status LastSave(server::LocalContext& ctx, commands::Args, resp::Writer& reply) {
   reply.Integer(BackupsOf(ctx)->Summary().last_ms / 1000);
   return Status::Ok();
 }
 
 // The arguments name no key, but the reply holds all of them.
-Status CheckMayReadAllKeys(LocalContext& ctx, Args args) {
+Status CheckMayReadAllKeys(server::LocalContext& ctx, commands::Args args) {
   const commands::User* user = ctx.session().restricted_user();
   if (user == nullptr) return Status::Ok();
-  const CommandSpec* container = FindCommandSpec("archive");
+  const CommandSpec* container = server::FindCommandSpec("archive");
   const commands::NamedCommand command{commands::FindSubcommand(container, args), container};
   const auto allows = [&](const commands::Selector& selector) {
     return selector.AllowsWithAnyKey(command, args);
@@ -69,7 +67,7 @@ Status CheckMayReadAllKeys(LocalContext& ctx, Args args) {
   return commands::errors::Custom("NOPERM a backup needs read access to all keys (%R~*)");
 }
 
-Status ArchiveBegin(LocalContext& ctx, Args args, resp::Writer&) {
+Status ArchiveBegin(server::LocalContext& ctx, commands::Args args, resp::Writer&) {
   RETURN_IF_ERROR(CheckMayReadAllKeys(ctx, args));
   // This also ends the client's previous download.
   const auto owner = ctx.session().download = std::make_shared<char>();
@@ -80,7 +78,7 @@ Status ArchiveBegin(LocalContext& ctx, Args args, resp::Writer&) {
   return Status::Ok();
 }
 
-Status ArchiveNext(LocalContext& ctx, Args args, resp::Writer&) {
+Status ArchiveNext(server::LocalContext& ctx, commands::Args args, resp::Writer&) {
   RETURN_IF_ERROR(CheckMayReadAllKeys(ctx, args));
   ctx.AnswerLater([owner = ctx.session().download, backups = BackupsOf(ctx)](
                       replica::Replica&, replica::Lane lane, uint64_t ticket) {
@@ -94,12 +92,12 @@ constexpr uint32_t kFlags =
     commands::kAdmin | commands::kNoscript | commands::kNoMulti | commands::kAfterReplies;
 
 constexpr CommandSpec kSubcommands[] = {
-    LocalSpec("begin", 2, kFlags, 0, ArchiveBegin, "server", "0.1.0", "O(1)",
-              "Takes a backup and returns the first chunk of its archive.")
+    server::LocalSpec("begin", 2, kFlags, 0, ArchiveBegin, "server", "0.1.0", "O(1)",
+                      "Takes a backup and returns the first chunk of its archive.")
         .Since(engine::kMigration),
-    HelpSpec("server", "0.1.0").Since(engine::kMigration),
-    LocalSpec("next", 2, kFlags, 0, ArchiveNext, "server", "0.1.0", "O(1)",
-              "Returns the next chunk of the archive, or an empty string at the end.")
+    server::HelpSpec("server", "0.1.0").Since(engine::kMigration),
+    server::LocalSpec("next", 2, kFlags, 0, ArchiveNext, "server", "0.1.0", "O(1)",
+                      "Returns the next chunk of the archive, or an empty string at the end.")
         .Since(engine::kMigration),
 };
 
@@ -107,18 +105,20 @@ constexpr CommandSpec kSubcommands[] = {
 constexpr uint32_t kSaveFlags = kAdmin | kNoscript | kNoAsyncLoading | kAfterReplies;
 
 constexpr CommandSpec kSpecs[] = {
-    LocalSpec("lastsave", 1, kLoading | kStale | kFast, kAclAdmin | kAclDangerous, LastSave,
-              "server", "1.0.0", "O(1)", "Returns the Unix time of the most recent backup.")
+    server::LocalSpec("lastsave", 1, kLoading | kStale | kFast, kAclAdmin | kAclDangerous, LastSave,
+                      "server", "1.0.0", "O(1)", "Returns the Unix time of the most recent backup.")
         .Tips("nondeterministic_output"),
-    LocalSpec("save", 1, kSaveFlags | kNoMulti, 0, Save, "server", "1.0.0", "O(1)",
-              "Writes a backup to the data directory and replies when it is complete."),
-    LocalSpec("bgsave [operation(SCHEDULE@3.2.2|CANCEL)]", -1, kSaveFlags, 0, BgSave, "server",
-              "1.0.0", "O(1)", "Starts writing a backup to the data directory in the background."),
-    ContainerSpec("archive", "server", "0.1.0", "Downloads a backup.", kSubcommands)
+    server::LocalSpec("save", 1, kSaveFlags | kNoMulti, 0, Save, "server", "1.0.0", "O(1)",
+                      "Writes a backup to the data directory and replies when it is complete."),
+    server::LocalSpec("bgsave [operation(SCHEDULE@3.2.2|CANCEL)]", -1, kSaveFlags, 0, BgSave,
+                      "server", "1.0.0", "O(1)",
+                      "Starts writing a backup to the data directory in the background."),
+    server::ContainerSpec("archive", "server", "0.1.0", "Downloads a backup.", kSubcommands)
         .Since(engine::kMigration),
 };
 
 }  // namespace
-}  // namespace metastore::server
 
-void metastore::backup::AddCommands(server::CommandGroups* groups) { groups->Add(server::kSpecs); }
+void AddCommands(server::CommandGroups* groups) { groups->Add(kSpecs); }
+
+}  // namespace metastore::backup

@@ -75,9 +75,9 @@ void Backups::Write(bool may_read) {
   });
 }
 
-BackupInfo Backups::info() const {
+backup::BackupInfo Backups::info() const {
   MutexLock lock(mutex_);
-  BackupInfo info = info_;
+  backup::BackupInfo info = info_;
   info.changes_since = changes_() - saved_changes_;
   return info;
 }

@@ -40,7 +40,7 @@ class Backups {
   void Tidy();
   // The one being made will not replace the last one. False: there is none, or it is too late.
   bool Cancel();
-  BackupInfo info() const;
+  backup::BackupInfo info() const;
   // The directory of the last backup's engine files.
   std::string checkpoint() const;
 
@@ -57,7 +57,7 @@ class Backups {
   const std::function<uint64_t()> changes_;
   mutable Mutex mutex_;
   uint64_t saved_changes_ GUARDED_BY(mutex_) = 0;
-  BackupInfo info_ GUARDED_BY(mutex_);
+  backup::BackupInfo info_ GUARDED_BY(mutex_);
   bool may_cancel_ GUARDED_BY(mutex_) = false;
   Done done_ GUARDED_BY(mutex_);  // of the one being made
 };

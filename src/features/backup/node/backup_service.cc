@@ -14,7 +14,7 @@
 #include "replica/roles/disk_room.h"
 #include "resp/writer.h"
 
-namespace metastore::replica {
+namespace metastore::backup {
 namespace {
 
 // The log's current and spare files.
@@ -47,13 +47,13 @@ BackupService::BackupService(BackupServiceOptions options, const Clock* clock)
             .headroom_bytes = HeadroomBytes(options_),
             .log_files_bytes = kLogFilesBytes,
             .lendable_bytes = options_.disk_reserve_bytes,
-            .free_bytes = FreeDiskBytes,
+            .free_bytes = replica::FreeDiskBytes,
             .read_barrier = options_.host.read_barrier},
       saves_(options_.directory, node_.engine, worker_, clock, options_.host.changes) {}
 
 void BackupService::Start() {
   saves_.Tidy();
-  WarnIfFailed(engine::RemoveTree(backup::StagingDirectory(options_.directory)));
+  WarnIfFailed(engine::RemoveTree(StagingDirectory(options_.directory)));
   download_job_.Start([this] { downloads_.Run(); });
   if (!options_.backup.directory.empty()) schedule_job_.Start([this] { scheduler_.Run(); });
   if (options_.backup.archives_log) archive_job_.Start([this] { archiver_.Run(); });
@@ -61,10 +61,10 @@ void BackupService::Start() {
 
 void BackupService::Stop() {
   const auto jobs = {&download_job_, &schedule_job_, &archive_job_};
-  for (backup::Job* job : jobs) job->Cancel();
+  for (Job* job : jobs) job->Cancel();
   downloads_.Close();
   const auto deadline = std::chrono::steady_clock::now() + kStopTimeout;
-  for (backup::Job* job : jobs) {
+  for (Job* job : jobs) {
     if (job->Join(deadline)) continue;
     EndProcess(EXIT_SUCCESS,
                "stopped without waiting for a backup or the log archive; no data is lost, and "
@@ -72,13 +72,13 @@ void BackupService::Stop() {
   }
 }
 
-bool BackupService::StartSave(Backups::Done done) {
+bool BackupService::StartSave(replica::Backups::Done done) {
   if (!saves_.Begin(std::move(done))) return false;
   options_.host.read_barrier([this](bool granted) { saves_.Write(granted); });
   return true;
 }
 
-void BackupService::SubmitSave(Lane lane, uint64_t ticket) {
+void BackupService::SubmitSave(replica::Lane lane, uint64_t ticket) {
   const auto answer = [this, lane, ticket](const Status& status) {
     std::string encoded;
     resp::Writer reply(&encoded, 2);
@@ -88,15 +88,15 @@ void BackupService::SubmitSave(Lane lane, uint64_t ticket) {
   if (!StartSave(answer)) answer(commands::errors::SaveInProgress());
 }
 
-void BackupService::BeginDownload(Lane lane, uint64_t ticket, backup::Downloads::Owner owner) {
+void BackupService::BeginDownload(replica::Lane lane, uint64_t ticket, Downloads::Owner owner) {
   downloads_.Begin(owner, ReplyWithPiece(lane, ticket));
 }
 
-void BackupService::ContinueDownload(Lane lane, uint64_t ticket, backup::Downloads::Owner owner) {
+void BackupService::ContinueDownload(replica::Lane lane, uint64_t ticket, Downloads::Owner owner) {
   downloads_.Continue(owner, ReplyWithPiece(lane, ticket));
 }
 
-backup::Downloads::Done BackupService::ReplyWithPiece(Lane lane, uint64_t ticket) {
+Downloads::Done BackupService::ReplyWithPiece(replica::Lane lane, uint64_t ticket) {
   return [this, lane, ticket](const Result<std::string>& piece) {
     std::string encoded;
     resp::Writer reply(&encoded, 2);
@@ -126,16 +126,16 @@ raft::Index BackupService::KeepLogAfter() {
   uint64_t limit = options_.backup.max_backlog_bytes;
   if (is_short_of_space_) limit = std::min(limit, kMaxHeldWhenShortBytes);
   // A long interval alone must not cause a gap.
-  if (backlog >= std::min(limit / 4, backup::kSegmentBytes)) archiver_.Hurry();
+  if (backlog >= std::min(limit / 4, kSegmentBytes)) archiver_.Hurry();
   return backlog > limit ? UINT64_MAX : archived;
 }
 
 void BackupService::WatchDisk() {
   is_short_of_space_ = node_.IsShortOfSpace();
   if (worker_->disk_nearly_full()) {
-    WarnIfFailed(backup::DropStagedCheckpoints(options_.directory, kMaxHeldWhenShortBytes));
+    WarnIfFailed(DropStagedCheckpoints(options_.directory, kMaxHeldWhenShortBytes));
   }
-  held_bytes_ = backup::HeldBytes(saves_.checkpoint(), options_.directory);
+  held_bytes_ = HeldBytes(saves_.checkpoint(), options_.directory);
   const bool fills = SaveFillsDisk();
   if (fills && !warned_of_held_space_) log::warn("{}", HeldSpaceMessage());
   warned_of_held_space_ = fills;
@@ -176,4 +176,4 @@ BackupInfo BackupService::Summary() const {
   return info;
 }
 
-}  // namespace metastore::replica
+}  // namespace metastore::backup

@@ -18,18 +18,18 @@
 #include "replica/replica.h"
 #include "replica/roles/worker.h"
 
-namespace metastore::replica {
+namespace metastore::backup {
 
 struct BackupServiceOptions {
-  backup::Options backup;
+  Options backup;
   std::string directory;  // the node's data directory
   uint64_t disk_reserve_bytes = 0;
   uint64_t log_flush_bytes = 0;
-  PartHost host;
-  Replica* replica = nullptr;
+  replica::PartHost host;
+  replica::Replica* replica = nullptr;
 };
 
-class BackupService : public BackupControl, public Part {
+class BackupService : public BackupControl, public replica::Part {
  public:
   BackupService(BackupServiceOptions options, const Clock* clock);
 
@@ -41,10 +41,10 @@ class BackupService : public BackupControl, public Part {
   bool StartSave() override {
     return StartSave([](const Status&) {});
   }
-  void SubmitSave(Lane lane, uint64_t ticket) override;
+  void SubmitSave(replica::Lane lane, uint64_t ticket) override;
   bool CancelSave() override { return saves_.Cancel(); }
-  void BeginDownload(Lane lane, uint64_t ticket, backup::Downloads::Owner owner) override;
-  void ContinueDownload(Lane lane, uint64_t ticket, backup::Downloads::Owner owner) override;
+  void BeginDownload(replica::Lane lane, uint64_t ticket, Downloads::Owner owner) override;
+  void ContinueDownload(replica::Lane lane, uint64_t ticket, Downloads::Owner owner) override;
   BackupInfo Summary() const override;
 
   // An archive that is too far behind loses its claim on the log.
@@ -54,22 +54,22 @@ class BackupService : public BackupControl, public Part {
   void WatchDisk() override;
 
  private:
-  bool StartSave(Backups::Done done);
-  backup::Downloads::Done ReplyWithPiece(Lane lane, uint64_t ticket);
+  bool StartSave(replica::Backups::Done done);
+  Downloads::Done ReplyWithPiece(replica::Lane lane, uint64_t ticket);
   raft::Index KeepLogAfter();
   bool SaveFillsDisk() const { return held_bytes_ > 0 && worker_->disk_nearly_full(); }
   std::string HeldSpaceMessage() const;
 
   const BackupServiceOptions options_;
-  Worker* const worker_;
-  const backup::Node node_;
-  Backups saves_;
-  backup::Job download_job_{"backup download", node_.clock};
-  backup::Job archive_job_{"log archive", node_.clock};
-  backup::Job schedule_job_{"backup schedule", node_.clock};
-  backup::Downloads downloads_{&node_, &download_job_};
-  backup::LogArchiver archiver_{&node_, &archive_job_};
-  backup::Scheduler scheduler_{&node_, &archiver_, &schedule_job_};
+  replica::Worker* const worker_;
+  const Node node_;
+  replica::Backups saves_;
+  Job download_job_{"backup download", node_.clock};
+  Job archive_job_{"log archive", node_.clock};
+  Job schedule_job_{"backup schedule", node_.clock};
+  Downloads downloads_{&node_, &download_job_};
+  LogArchiver archiver_{&node_, &archive_job_};
+  Scheduler scheduler_{&node_, &archiver_, &schedule_job_};
 
   std::atomic<uint64_t> held_bytes_{0};
   std::atomic<bool> is_short_of_space_{false};
@@ -81,4 +81,4 @@ class BackupService : public BackupControl, public Part {
   int64_t polled_ns_ = 0;
 };
 
-}  // namespace metastore::replica
+}  // namespace metastore::backup

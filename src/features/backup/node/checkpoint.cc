@@ -52,7 +52,7 @@ Result<Manifest> Describe(const std::string& checkpoint, const engine::Identity&
   manifest.index = applied->index;
   manifest.taken_ms = manifest.entry_ms = applied->now_ms - settings.expiry_offset_ms;
   if (settings.machine_version < engine::kSharding) return manifest;
-  if (const auto survey = shard_recovery::Survey::Of(record)) manifest.shard = survey->Encode();
+  if (const auto survey = Survey::Of(record)) manifest.shard = survey->Encode();
   return manifest;
 }
 

@@ -7,7 +7,7 @@
 
 #include "replica/replica.h"
 
-namespace metastore::replica {
+namespace metastore::backup {
 
 // Of BackupControl::StartSave, in wall clock time.
 struct BackupInfo {
@@ -23,14 +23,14 @@ struct BackupInfo {
   uint64_t downloads = 0;    // in progress
   int64_t scheduled_ms = 0;  // when the newest backup in backup-dir was taken; 0: there is none
   uint64_t scheduled_copied_bytes = 0;  // since the start
-  size_t scheduled_ownership = 0;       // backup::OwnershipOf the newest one
+  size_t scheduled_ownership = 0;       // OwnershipOf the newest one
   bool is_on_data_disk = false;
   int64_t uploaded_s = 0;  // when backup-dir was last copied elsewhere; 0: never
   bool scheduled_failed = false;
   bool archives_log = false;
   bool archive_failed = false;
   raft::Index archived_index = 0;
-  std::vector<Alarm> alarms;
+  std::vector<replica::Alarm> alarms;
 };
 
 // The backups of a node. Any thread. A request with a lane is answered as a batch of one command.
@@ -41,13 +41,15 @@ class BackupControl {
   // node. False: one is being made.
   virtual bool StartSave() = 0;
   // The same, answered when the copy is ready.
-  virtual void SubmitSave(Lane lane, uint64_t ticket) = 0;
+  virtual void SubmitSave(replica::Lane lane, uint64_t ticket) = 0;
   // BGSAVE CANCEL. False: there is nothing to cancel.
   virtual bool CancelSave() = 0;
   // ARCHIVE BEGIN and ARCHIVE NEXT. The download ends when `owner` expires.
-  virtual void BeginDownload(Lane lane, uint64_t ticket, std::weak_ptr<const void> owner) = 0;
-  virtual void ContinueDownload(Lane lane, uint64_t ticket, std::weak_ptr<const void> owner) = 0;
+  virtual void BeginDownload(replica::Lane lane, uint64_t ticket,
+                             std::weak_ptr<const void> owner) = 0;
+  virtual void ContinueDownload(replica::Lane lane, uint64_t ticket,
+                                std::weak_ptr<const void> owner) = 0;
   virtual BackupInfo Summary() const = 0;
 };
 
-}  // namespace metastore::replica
+}  // namespace metastore::backup

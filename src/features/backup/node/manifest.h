@@ -51,7 +51,7 @@ struct Manifest {
   int64_t entry_ms = 0;   // its wall-clock time
   int64_t taken_ms = 0;   // all writes acknowledged before this time are included
   std::vector<File> files;
-  std::string shard = {};  // an encoded shard_recovery::Survey; empty unless the node is in a shard
+  std::string shard = {};  // an encoded Survey; empty unless the node is in a shard
 };
 
 }  // namespace metastore::backup

@@ -34,15 +34,15 @@ class Service final : public server::NodeService {
                   .replica = &parts.replica},
                  &parts.server.clock()) {
     parts.replica.AddPart(&backups_);
-    parts.server.Provide<replica::BackupControl>(&backups_);
+    parts.server.Provide<BackupControl>(&backups_);
     parts.server.saved_copy_bytes = [this] { return backups_.Summary().held_bytes; };
   }
 
  private:
-  replica::BackupService backups_;
+  BackupService backups_;
 };
 
-void AddFields(const replica::BackupInfo& info, int64_t now_ms, server::Report* out) {
+void AddFields(const BackupInfo& info, int64_t now_ms, server::Report* out) {
   out->Field("rdb_changes_since_last_save", info.changes_since);
   out->Field("rdb_bgsave_in_progress", info.started_ms != 0 ? 1 : 0);
   out->Field("rdb_last_save_time", info.last_ms / 1000);
@@ -68,9 +68,9 @@ std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts)
 }
 
 void Describe(server::Server& server, server::Report* report) {
-  const replica::BackupControl* backups = server.Find<replica::BackupControl>();
+  const BackupControl* backups = server.Find<BackupControl>();
   if (backups == nullptr) return;
-  const replica::BackupInfo info = backups->Summary();
+  const BackupInfo info = backups->Summary();
   const int64_t now_ms = server.clock().WallMs();
   if (report->Begin("persistence")) AddFields(info, now_ms, report);
   if (!report->Begin("diagnosis")) return;

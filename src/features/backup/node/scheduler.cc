@@ -27,7 +27,7 @@ constexpr int64_t kUnavailableGraceNs = 30'000'000'000;
 constexpr int64_t kMinMoveBackupGapMs = 5000;
 
 std::optional<shards::ShardMap> ShardMapOf(const Manifest& manifest) {
-  const auto survey = shard_recovery::Survey::Decode(manifest.shard);
+  const auto survey = Survey::Decode(manifest.shard);
   return survey ? std::optional(survey->map) : std::nullopt;
 }
 

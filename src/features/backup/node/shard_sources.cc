@@ -14,7 +14,7 @@ void SortRepositories(const std::vector<Repository>& repositories, ShardSources*
   std::map<uint64_t, shards::ShardId> shard_of_history;
   const auto learn = [&](const Manifest& manifest) {
     history_of_key[manifest.cluster_key()] = manifest.history_id;
-    if (const auto survey = shard_recovery::Survey::Decode(manifest.shard)) {
+    if (const auto survey = Survey::Decode(manifest.shard)) {
       shard_of_history[manifest.history_id] = survey->id();
     }
   };

@@ -5,11 +5,10 @@
 #include <algorithm>
 #include <utility>
 
-namespace metastore::sharding {
+namespace metastore::backup {
 namespace {
 
-using shard_recovery::Attachment;
-using shard_recovery::Survey;
+using shards::Attachment;
 using shards::ShardId;
 using shards::ShardMap;
 using shards::ShardStatus;
@@ -99,8 +98,7 @@ class AttachPlanner {
     const auto source = surveys_.find(move.from);
     if (!move.prepared || source == surveys_.end()) return false;
     const auto found = source->second.decisions.find(target.id());
-    const shard_recovery::Decisions last =
-        found == source->second.decisions.end() ? shard_recovery::Decisions() : found->second;
+    const Decisions last = found == source->second.decisions.end() ? Decisions() : found->second;
     if (last.released == move.id) return true;
     // Only the part of the source's log that was lost could tell. Either outcome is safe, since the
     // source gives way, and the running target has the newer data.
@@ -286,4 +284,4 @@ Status CheckOneOwner(Surveys surveys) {
       fmt::format("the states of the shards do not fit. {}", fmt::join(plan->losses, " ")));
 }
 
-}  // namespace metastore::sharding
+}  // namespace metastore::backup

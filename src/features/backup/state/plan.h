@@ -16,16 +16,16 @@
 #include "features/backup/state/survey.h"
 #include "machine/shards/recovery_requests.h"
 
-namespace metastore::sharding {
+namespace metastore::backup {
 
-using Surveys = std::map<shards::ShardId, shard_recovery::Survey>;
+using Surveys = std::map<shards::ShardId, Survey>;
 
 // Lost shards that a plan leaves as they are. They keep their slots until they are given up.
 using LeftOut = std::set<shards::ShardId>;
 
 struct AttachPlan {
   // Of each surveyed shard. The maps have the old cluster's name, and no secret.
-  std::map<shards::ShardId, shard_recovery::Attachment> attachments;
+  std::map<shards::ShardId, shards::Attachment> attachments;
   // Sentences for the operator: what will be done, and what needs consent.
   std::vector<std::string> notes;
   std::vector<std::string> losses;
@@ -47,4 +47,4 @@ Result<AttachPlan> PlanGiveUp(const Surveys& surveys, shards::ShardId lost,
 // Whether these states, restored together, would give each slot one owner that has its data.
 Status CheckOneOwner(Surveys surveys);
 
-}  // namespace metastore::sharding
+}  // namespace metastore::backup

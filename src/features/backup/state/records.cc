@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "machine/fields.h"
 
-namespace metastore::shard_recovery {
+namespace metastore::backup {
 
 void PutDecisions(std::string* out, const DecisionsByTarget& decisions) {
   PutFields(out, decisions.size());
@@ -59,4 +59,4 @@ void WriteRecovery(engine::Txn& txn, const RecoveryRecord& record) {
   txn.Put(engine::Family::kSystem, kRecoveryKey, record.Encode());
 }
 
-}  // namespace metastore::shard_recovery
+}  // namespace metastore::backup

@@ -14,7 +14,7 @@
 #include "machine/shards/shard_map.h"
 #include "raft/types.h"
 
-namespace metastore::shard_recovery {
+namespace metastore::backup {
 
 using shards::ShardId;
 
@@ -47,4 +47,4 @@ struct RecoveryRecord {
 RecoveryRecord ReadRecovery(const engine::View& view);
 void WriteRecovery(engine::Txn& txn, const RecoveryRecord& record);
 
-}  // namespace metastore::shard_recovery
+}  // namespace metastore::backup

@@ -7,7 +7,7 @@
 #include "machine/fields.h"
 #include "machine/shards/recovery_requests.h"
 
-namespace metastore::shard_recovery {
+namespace metastore::backup {
 
 std::optional<Survey> Survey::Of(const GetRecord& get) {
   std::optional<shards::ShardMap> map = shards::ShardMap::Decode(get(shards::kShardMapKey));
@@ -28,7 +28,7 @@ std::optional<Survey> Survey::Of(const GetRecord& get) {
   if (revision.size() == sizeof(uint64_t)) survey.revision = ReadBig64(revision.data());
 
   RecoveryRecord record = RecoveryRecord::Decode(get(kRecoveryKey)).value_or(RecoveryRecord());
-  if (const auto staged = Attachment::Decode(record.staged)) {
+  if (const auto staged = shards::Attachment::Decode(record.staged)) {
     survey.staged_cluster = staged->map.cluster;
   }
   // A new leader reports itself together with its address.
@@ -76,4 +76,4 @@ std::optional<Survey> Survey::Decode(std::string_view bytes) {
   return survey;
 }
 
-}  // namespace metastore::shard_recovery
+}  // namespace metastore::backup

@@ -15,7 +15,7 @@
 #include "features/backup/state/records.h"
 #include "machine/shards/move_records.h"
 
-namespace metastore::shard_recovery {
+namespace metastore::backup {
 
 struct Survey {
   // Returns a system record, or an empty string if it is absent.
@@ -43,4 +43,4 @@ struct Survey {
   std::vector<shards::Outgoing> unacknowledged;
 };
 
-}  // namespace metastore::shard_recovery
+}  // namespace metastore::backup

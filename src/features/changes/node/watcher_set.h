@@ -12,18 +12,18 @@
 #include "net/http_extension.h"
 #include "server/node/server.h"
 
-namespace metastore::net {
+namespace metastore::changes {
 
 // Keeps proxies from closing an idle watch, and its Last-Event-ID within retention.
 inline constexpr int64_t kWatchHeartbeatMs = 5000;
 
 // `Place` is what the subclass keeps for each watcher.
 template <class Place>
-class WatcherSet : public HttpExtension {
+class WatcherSet : public net::HttpExtension {
  public:
   explicit WatcherSet(server::Server* server) : server_(server) {}
 
-  void AddWatcher(uint64_t id, WatchConnection* connection, WatchRequest&& request,
+  void AddWatcher(uint64_t id, net::WatchConnection* connection, net::WatchRequest&& request,
                   std::unique_ptr<server::Session> client) final {
     server_->clients().Add(client.get(), nullptr);
     Watcher& watcher = watchers_[id];
@@ -50,8 +50,8 @@ class WatcherSet : public HttpExtension {
  protected:
   struct Watcher : Place {
     uint64_t id = 0;
-    WatchConnection* connection = nullptr;
-    WatchRequest request;
+    net::WatchConnection* connection = nullptr;
+    net::WatchRequest request;
     std::unique_ptr<server::Session> client;
     server::UserRef user;
     std::string output;
@@ -69,13 +69,13 @@ class WatcherSet : public HttpExtension {
     if (watcher->output.empty()) return;
     watcher->sent_ms = NowMs();
     // A connection outlives its watcher, and is not backed up once it is closed.
-    WatchConnection* const connection = watcher->connection;
+    net::WatchConnection* const connection = watcher->connection;
     connection->SendEvents(std::exchange(watcher->output, {}));
     if (connection->IsBackedUp()) OnBackedUp(watcher);
   }
   void End(Watcher* watcher, std::string_view error, std::string_view why) {
     const std::string events = watcher->output + FormatError(error, why);
-    WatchConnection* const connection = watcher->connection;
+    net::WatchConnection* const connection = watcher->connection;
     RemoveWatcher(watcher->id);
     connection->EndEvents(events);
   }
@@ -122,4 +122,4 @@ class WatcherSet : public HttpExtension {
   std::pair<uint64_t, uint64_t> access_versions_;  // of the users and the options
 };
 
-}  // namespace metastore::net
+}  // namespace metastore::changes

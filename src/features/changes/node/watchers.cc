@@ -10,12 +10,9 @@
 #include "net/io_loop.h"
 #include "net/keys/listing.h"
 
-namespace metastore::net {
+namespace metastore::changes {
 namespace {
 
-using changes::Change;
-using changes::ReadChanges;
-using changes::ReadEnd;
 using types::StreamId;
 
 // What a permission check counts towards kMaxWatchOutputBytes.
@@ -24,7 +21,7 @@ constexpr size_t kCheckBytes = 64;
 constexpr size_t kLoadedBytes = 128 << 10;
 
 void LoadChanges(StreamId after, const engine::View& view) {
-  const std::optional<types::Stream> stream = changes::FindStream(view);
+  const std::optional<types::Stream> stream = FindStream(view);
   if (!stream) return;
   size_t bytes = 0;
   ReadChanges(*stream, &after, [&bytes](StreamId, const Change& change) {
@@ -35,7 +32,7 @@ void LoadChanges(StreamId after, const engine::View& view) {
 
 }  // namespace
 
-Watchers::Watchers(IoLoop* loop, HttpServer* http)
+Watchers::Watchers(net::IoLoop* loop, net::HttpServer* http)
     : WatcherSet(&loop->server()), http_(http), disk_(loop->dispatcher().disk_threads()) {
   loop->dispatcher().AddListener(this);
 }
@@ -86,12 +83,10 @@ void Watchers::Run() {
   CheckAccess();
   std::optional<types::Stream> stream;
   if (!stream_loader_.Try([&] {
-        if (auto found = changes::FindStream(*view, &stream_key_))
-          stream.emplace(std::move(*found));
+        if (auto found = FindStream(*view, &stream_key_)) stream.emplace(std::move(*found));
       })) {
     stream_changed_ = true;
-    return stream_loader_.Load(disk_,
-                               [](const engine::View& later) { changes::FindStream(later); });
+    return stream_loader_.Load(disk_, [](const engine::View& later) { FindStream(later); });
   }
   if (!stream)
     return ForEach([this](Watcher* watcher) { End(watcher, "gone", kMissedChangesError); });
@@ -128,7 +123,7 @@ ReadEnd Watchers::Serve(const types::Stream& stream, Group* group) {
     std::string event;
     for (Watcher* watcher : change.is_of_database() ? group->Find() : group->Find(change.key)) {
       bytes += kCheckBytes;
-      if (!change.is_of_database() && !MaySee(*watcher->user, change.key)) continue;
+      if (!change.is_of_database() && !net::MaySee(*watcher->user, change.key)) continue;
       if (bytes >= 2 * kMaxWatchOutputBytes && !event.empty()) {
         Wait(watcher);
         continue;
@@ -198,7 +193,7 @@ void Watchers::Wait(Watcher* watcher) {
 }
 
 void Watchers::Detach(Watcher* watcher) {
-  WatchRequest& request = watcher->request;
+  net::WatchRequest& request = watcher->request;
   waiting_.erase({request.after.seq, watcher->id});
   if (watcher->group == LocalPlace::kNone) return;
   Group* const group = watcher->group == LocalPlace::kLive ? &live_ : &sweep_;
@@ -231,4 +226,4 @@ void Watchers::Tick() {
   Maintain();
 }
 
-}  // namespace metastore::net
+}  // namespace metastore::changes

@@ -22,7 +22,7 @@
 #include "server/offload/disk_task.h"
 #include "server/session/event_listener.h"
 
-namespace metastore::net {
+namespace metastore::changes {
 
 // Work per event-loop iteration and group.
 inline constexpr size_t kMaxWatchedChanges = 4096;
@@ -39,9 +39,9 @@ struct LocalPlace {
 
 class Watchers final : public WatcherSet<LocalPlace>, private server::EventListener {
  public:
-  Watchers(IoLoop* loop, HttpServer* http);
+  Watchers(net::IoLoop* loop, net::HttpServer* http);
 
-  bool Serves(const WatchRequest& request) const override { return request.position.empty(); }
+  bool Serves(const net::WatchRequest& request) const override { return request.position.empty(); }
   void OnWatcherDrained(uint64_t id) override;
   bool HasRunnable() const override;
   void Run() override;
@@ -67,10 +67,10 @@ class Watchers final : public WatcherSet<LocalPlace>, private server::EventListe
   void OnBackedUp(Watcher* watcher) override { Detach(watcher); }
   std::string EventIdOf(const Watcher& watcher) const override;
 
-  // Like changes::ReadChanges, but stops at a change that is not in memory and starts to load it.
-  changes::ReadEnd Read(const types::Stream& stream, Group* group,
-                        const std::function<bool(types::StreamId, const changes::Change&)>& visit);
-  changes::ReadEnd Serve(const types::Stream& stream, Group* group);
+  // Like ReadChanges, but stops at a change that is not in memory and starts to load it.
+  ReadEnd Read(const types::Stream& stream, Group* group,
+               const std::function<bool(types::StreamId, const Change&)>& visit);
+  ReadEnd Serve(const types::Stream& stream, Group* group);
   void Sweep(const types::Stream& stream);
   // Adds the watchers that wait at the group's position.
   void PickUp(Group* group);
@@ -78,7 +78,7 @@ class Watchers final : public WatcherSet<LocalPlace>, private server::EventListe
   void Detach(Watcher* watcher);
   bool NodeIsCurrent();
 
-  HttpServer* const http_;
+  net::HttpServer* const http_;
   const server::DiskThreads disk_;
   Group live_ = {LocalPlace::kLive};
   Group sweep_ = {LocalPlace::kSweep};
@@ -91,4 +91,4 @@ class Watchers final : public WatcherSet<LocalPlace>, private server::EventListe
   uint64_t applied_index_ = 0;
 };
 
-}  // namespace metastore::net
+}  // namespace metastore::changes

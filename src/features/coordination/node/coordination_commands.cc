@@ -1,5 +1,7 @@
 // ONCE, revisions, conditions and locks. The handler of a prefix only tests its condition; the
 // state machine runs the command after it (machine/prefixed_commands.cc).
+#include "features/coordination/node/coordination_commands.h"
+
 #include <algorithm>
 #include <optional>
 #include <string>
@@ -19,7 +21,7 @@
 #include "types/core/revision.h"
 #include "types/hash.h"
 
-namespace metastore::server {
+namespace metastore::coordination {
 namespace {
 
 using commands::Args;
@@ -30,9 +32,6 @@ using commands::KeyUse;
 using commands::ReadContext;
 using commands::WriteContext;
 using commands::errors::Custom;
-using coordination::Claim;
-using coordination::Lock;
-using coordination::WritableLock;
 using resp::Writer;
 
 // Leaves half of a double's exact integers for the writes after it.
@@ -105,7 +104,7 @@ Status IfLock(WriteContext& ctx, Args args, Writer& reply) {
 }
 
 Result<int64_t> ParseTtl(std::string_view text) {
-  return ParseBetween("the TTL in milliseconds", text, 1, coordination::kMaxLockTtlMs);
+  return ParseBetween("the TTL in milliseconds", text, 1, kMaxLockTtlMs);
 }
 
 void WriteToken(uint64_t token, Writer& reply) {
@@ -114,13 +113,12 @@ void WriteToken(uint64_t token, Writer& reply) {
 
 // WAIT has no effect here. For a client that waits, the node adds QUEUE and repeats the command.
 Status LockAcquire(WriteContext& ctx, Args args, Writer& reply) {
-  if (args[2].size() > coordination::kMaxLockNameBytes) {
-    return Custom("ERR a lock's name may have at most " +
-                  std::to_string(coordination::kMaxLockNameBytes) + " bytes");
+  if (args[2].size() > kMaxLockNameBytes) {
+    return Custom("ERR a lock's name may have at most " + std::to_string(kMaxLockNameBytes) +
+                  " bytes");
   }
-  if (args[3].empty() || args[3].size() > coordination::kMaxOwnerBytes) {
-    return Custom("ERR a lock's owner must have 1 to " +
-                  std::to_string(coordination::kMaxOwnerBytes) + " bytes");
+  if (args[3].empty() || args[3].size() > kMaxOwnerBytes) {
+    return Custom("ERR a lock's owner must have 1 to " + std::to_string(kMaxOwnerBytes) + " bytes");
   }
   const Result<int64_t> ttl_ms = ParseTtl(args[4]);
   if (!ttl_ms.ok()) return ttl_ms.status();
@@ -166,14 +164,14 @@ Status LockInfo(ReadContext& ctx, Args args, Writer& reply) {
   WriteToken(holder ? holder->number : 0, reply);
   reply.Bulk("ttl");
   holder ? reply.Integer(std::max<int64_t>(0, holder->deadline_ms - ctx.now_ms())) : reply.Null();
-  WriteField("waiters", static_cast<int64_t>(lock.CountWaiters()), reply);
+  server::WriteField("waiters", static_cast<int64_t>(lock.CountWaiters()), reply);
   return Status::Ok();
 }
 
 // The keys of the conditions and of the final command.
 std::vector<KeyUse> KeysAfterPrefix(Args args) {
-  const CommandSpec* spec = FindCommandSpec(args[0]);
-  if (!replica::CheckPrefix(*spec, args, FindCommandSpec).ok()) return {};
+  const CommandSpec* spec = server::FindCommandSpec(args[0]);
+  if (!replica::CheckPrefix(*spec, args, server::FindCommandSpec).ok()) return {};
   std::vector<KeyUse> keys;
   int offset = 0;
   while (replica::IsPrefix(*spec)) {
@@ -181,7 +179,7 @@ std::vector<KeyUse> KeysAfterPrefix(Args args) {
     offset += spec->inner_at;
     args = replica::InnerArgs(*spec, args);
     if (args.empty()) return keys;
-    spec = commands::FindSubcommand(FindCommandSpec(args[0]), args);
+    spec = commands::FindSubcommand(server::FindCommandSpec(args[0]), args);
   }
   for (const KeyUse& key : commands::FindKeys(*spec, args)) {
     keys.push_back({offset + key.position, key.access, key.effects});
@@ -205,7 +203,20 @@ std::string NextOwner(const engine::View& view, int db, std::string_view name) {
   return claim ? claim->owner : "";
 }
 
-constexpr commands::Blocking kWaitsForLock{.timeout_at = 6, .takes = false, .lock = NextOwner};
+// LOCK ACQUIRE name owner ttl WAIT timeout
+constexpr size_t kOwnerAt = 3;
+constexpr size_t kTimeoutAt = 6;
+
+std::optional<int64_t> WaitMs(Args args) {
+  int64_t ms = 0;
+  const bool waits = kTimeoutAt < args.size() && EqualsIgnoreCase(args[kTimeoutAt - 1], "WAIT") &&
+                     ParseInt64(args[kTimeoutAt], &ms);
+  return waits && ms >= 0 ? std::optional(ms) : std::nullopt;
+}
+
+constexpr commands::LockWait kLockWait{kOwnerAt, "QUEUE", {"LOCK", "CANCEL"}, WaitMs, NextOwner};
+constexpr commands::Blocking kWaitsForLock{
+    .timeout_at = kTimeoutAt, .takes = false, .lock = &kLockWait};
 
 constexpr CommandSpec Row(commands::Signature signature, int arity, uint32_t flags,
                           commands::KeyRange keys, commands::Handler handler,
@@ -251,7 +262,8 @@ constexpr CommandSpec kLockSpecs[] = {
         .Blocks(&kWaitsForLock),
     LockRow("cancel name:key owner", 4, kFastWrite, LockCancel,
             "Removes the owner from a lock's wait queue."),
-    Row("help", 2, kAnyTime, {}, WriteHelp, "Lists the subcommands with their syntax."),
+    Row("help", 2, server::kAnyTime, {}, server::WriteHelp,
+        "Lists the subcommands with their syntax."),
     LockRow("info name:key", 3, kFastRead, LockInfo,
             "Returns a lock's owner, token, TTL and number of waiters."),
     LockRow("release name:key owner", 4, kFastWrite, LockRelease,
@@ -267,7 +279,7 @@ constexpr CommandSpec kSpecs[] = {
     ConditionRow("ifrev key revision:integer [call(command [arg...])]", IfRevision,
                  "Runs a write only if a key has the given revision.")
         .Sends(commands::StandbyForm::kElements),
-    ContainerSpec("lock", kGroup, kSince, "Fair locks with fencing tokens.", kLockSpecs)
+    server::ContainerSpec("lock", kGroup, kSince, "Fair locks with fencing tokens.", kLockSpecs)
         .Since(engine::kCoordination)
         .With(commands::Trait::kBrief),
     PrefixRow("once token [call(command [arg...])]", 2, Once,
@@ -286,4 +298,4 @@ constexpr CommandSpec kSpecs[] = {
 
 std::span<const CommandSpec> CoordinationCommands() { return kSpecs; }
 
-}  // namespace metastore::server
+}  // namespace metastore::coordination

@@ -25,6 +25,7 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/txn.h"
 #include "engine/core/view.h"
+#include "features/coordination/state/shared_values.h"
 #include "features/coordination/state/token_index.h"
 #include "machine/prefix.h"
 
@@ -44,8 +45,9 @@ struct TokenLimits {
   uint64_t max_bytes = 0;
 
   static TokenLimits Of(const engine::ClusterSettings& settings) {
-    return {std::min(settings.once_retention_seconds, INT64_MAX / 1000) * 1000,
-            static_cast<uint64_t>(settings.once_max_bytes)};
+    const auto& own = settings.Shared<SharedValues>();
+    return {std::min(own.retention_seconds, INT64_MAX / 1000) * 1000,
+            static_cast<uint64_t>(own.max_bytes)};
   }
 };
 

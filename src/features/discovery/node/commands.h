@@ -7,12 +7,14 @@
 #include "server/dispatch/local_spec.h"
 
 namespace metastore::server {
-
 std::span<const commands::CommandSpec> ClusterCommands();
 std::span<const commands::CommandSpec> SentinelCommands();
+}  // namespace metastore::server
+
+namespace metastore::discovery {
 
 // slot_commands.cc
-Status ClusterSlotStats(LocalContext& ctx, commands::Args args, resp::Writer& reply);
+Status ClusterSlotStats(server::LocalContext& ctx, commands::Args args, resp::Writer& reply);
 Status ClusterFlushSlot(commands::WriteContext& ctx, commands::Args args, resp::Writer& reply);
 Status ClusterScan(commands::ReadContext& ctx, commands::Args args, resp::Writer& reply);
 
@@ -26,10 +28,10 @@ constexpr commands::CommandSpec CurrentRow(commands::Signature signature, int ar
                                            std::string_view complexity = "O(1)",
                                            uint32_t categories = 0) {
   commands::CommandSpec spec =
-      LocalSpec(signature, arity, flags | commands::kNeedsCluster, categories, nullptr, "cluster",
-                since, complexity, summary);
+      server::LocalSpec(signature, arity, flags | commands::kNeedsCluster, categories, nullptr,
+                        "cluster", since, complexity, summary);
   spec.handler = handler;
   return spec.Since(engine::kCurrentRedis);
 }
 
-}  // namespace metastore::server
+}  // namespace metastore::discovery

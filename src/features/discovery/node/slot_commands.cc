@@ -24,7 +24,7 @@
 #include "types/core/keyspace_rows.h"
 #include "types/core/logical_size.h"
 
-namespace metastore::server {
+namespace metastore::discovery {
 
 using commands::Args;
 using commands::errors::Custom;
@@ -42,7 +42,7 @@ constexpr int kKeysPerStep = 10'000;
 constexpr int kMaxSurveys = 16;
 
 struct StatsQuery {
-  SlotRange range{0, kSlots - 1};
+  server::SlotRange range{0, kSlots - 1};
   size_t metrics = 1;
   std::optional<size_t> order_by;
   bool ascending = false;
@@ -76,7 +76,7 @@ Status ParseQuery(Args args, StatsQuery* query) {
   if (!EqualsIgnoreCase(args[2], "SLOTSRANGE") || args.size() != 5) {
     return commands::errors::BadSubcommand("CLUSTER", args[1]);
   }
-  const Result<int> first = ParseSlot(args[3]), last = ParseSlot(args[4]);
+  const Result<int> first = server::ParseSlot(args[3]), last = server::ParseSlot(args[4]);
   RETURN_IF_ERROR(first.status());
   RETURN_IF_ERROR(last.status());
   query->range = {*first, *last};
@@ -87,13 +87,14 @@ Status ParseQuery(Args args, StatsQuery* query) {
 
 // Clients add up the answers of all shards, so a node reports only the slots of its own.
 // With `cluster-strict`, the survey's View decides which those are.
-SlotRange OwnSlots(LocalContext& ctx) {
+server::SlotRange OwnSlots(server::LocalContext& ctx) {
   if (shards::PublishedOf(ctx.replica().interest()).states() != nullptr) return {0, kSlots - 1};
   const replica::ReplicaInfo info = ctx.replica().Info();
-  const ClusterView view = ViewCluster(info, SlotsModeOf(*ctx.config().settings()), false);
-  const NodeView* node = view.Find(info.id);
+  const server::ClusterView view =
+      server::ViewCluster(info, server::SlotsModeOf(*ctx.config().settings()), false);
+  const server::NodeView* node = view.Find(info.id);
   if (node != nullptr && node->replica) node = view.Find(view.leader);
-  return node != nullptr && !node->slots.empty() ? node->slots.front() : SlotRange{0, -1};
+  return node != nullptr && !node->slots.empty() ? node->slots.front() : server::SlotRange{0, -1};
 }
 
 bool IsServed(const engine::View& view, int slot) {
@@ -111,12 +112,13 @@ int EndOfServedSlots(const engine::View& view, int slot) {
 // Counts the keys of a range of slots in bounded steps.
 class Survey {
  public:
-  Survey(Server* server, const StatsQuery& query, int protocol)
+  Survey(server::Server* server, const StatsQuery& query, int protocol)
       : server_(server), query_(query), protocol_(protocol) {
     ++running_;
-    const std::vector<SlotCost> costs = server->key_profile().slots();
+    const std::vector<server::SlotCost> costs = server->key_profile().slots();
     for (int slot = query.range.first; slot <= query.range.last; ++slot) {
-      const SlotCost cost = costs.empty() ? SlotCost() : costs[static_cast<size_t>(slot)];
+      const server::SlotCost cost =
+          costs.empty() ? server::SlotCost() : costs[static_cast<size_t>(slot)];
       rows_.push_back({slot, {0, 0, cost.ns / 1000, cost.bytes_in, cost.bytes_out}});
     }
   }
@@ -182,7 +184,7 @@ class Survey {
   }
 
   static inline std::atomic<int> running_{0};
-  Server* const server_;
+  server::Server* const server_;
   const StatsQuery query_;
   const int protocol_;
   std::vector<Row> rows_;
@@ -233,7 +235,7 @@ Result<commands::ScanOptions> ParseClusterScan(Args args, std::optional<int>* sl
       continue;
     }
     if (*slot) return Custom("ERR SLOT option can only be specified once");
-    const Result<int> number = ParseSlot(args[i + 1]);
+    const Result<int> number = server::ParseSlot(args[i + 1]);
     RETURN_IF_ERROR(number.status());
     *slot = *number;
   }
@@ -242,18 +244,18 @@ Result<commands::ScanOptions> ParseClusterScan(Args args, std::optional<int>* sl
 
 }  // namespace
 
-Status ClusterSlotStats(LocalContext& ctx, Args args, Writer& reply) {
+Status ClusterSlotStats(server::LocalContext& ctx, Args args, Writer& reply) {
   StatsQuery query;
   if (ctx.server().limits().slot_stats) query.metrics = kMetrics.size();
   RETURN_IF_ERROR(ParseQuery(args, &query));
   if (Survey::running() >= kMaxSurveys)
     return Custom("ERR too many CLUSTER SLOT-STATS are running; try again later");
-  const SlotRange own = OwnSlots(ctx);
+  const server::SlotRange own = OwnSlots(ctx);
   query.range = {std::max(query.range.first, own.first), std::min(query.range.last, own.last)};
   // Shared because std::function copies it.
   const auto survey = std::make_shared<Survey>(&ctx.server(), query, reply.protocol());
   if (ctx.in_transaction()) {
-    ctx.AnswerLater(AskDiskReader(ctx.server(), [survey, replica = &ctx.replica()] {
+    ctx.AnswerLater(server::AskDiskReader(ctx.server(), [survey, replica = &ctx.replica()] {
       replica->AwaitShown();
       std::string bytes;
       while (bytes.empty()) bytes = survey->Step();
@@ -264,12 +266,12 @@ Status ClusterSlotStats(LocalContext& ctx, Args args, Writer& reply) {
   ctx.AnswerLater([survey](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
     replica.SubmitWhenCurrent(lane, ticket, [survey] { return survey->Step(); });
   });
-  ctx.session().waits_for = Session::WaitsFor::kLog;
+  ctx.session().waits_for = server::Session::WaitsFor::kLog;
   return Status::Ok();
 }
 
 Status ClusterFlushSlot(commands::WriteContext& ctx, Args args, Writer& reply) {
-  const Result<int> slot = ParseSlot(args[2]);
+  const Result<int> slot = server::ParseSlot(args[2]);
   RETURN_IF_ERROR(slot.status());
   if (args.size() > 4 || (args.size() == 4 && !EqualsIgnoreCase(args[3], "SYNC") &&
                           !EqualsIgnoreCase(args[3], "ASYNC"))) {
@@ -316,4 +318,4 @@ Status ClusterScan(commands::ReadContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-}  // namespace metastore::server
+}  // namespace metastore::discovery

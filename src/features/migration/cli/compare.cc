@@ -10,7 +10,7 @@
 #include "features/migration/cli/compare/comparison.h"
 #include "features/migration/cli/tools.h"
 
-namespace metastore::cli {
+namespace metastore::migration {
 namespace {
 
 constexpr char kUsage[] =
@@ -25,38 +25,40 @@ constexpr int kExitDifferent = 1;
 constexpr int kExitNotCompared = 2;
 
 struct Side {
-  Side(CommandLine* line, const std::string& name) : flags(line, client::Protocol::kResp, name) {
-    line->Add("--" + name + "-cluster", Into(&is_cluster), "read all masters of its Redis Cluster");
+  Side(cli::CommandLine* line, const std::string& name)
+      : flags(line, client::Protocol::kResp, name) {
+    line->Add("--" + name + "-cluster", cli::Into(&is_cluster),
+              "read all masters of its Redis Cluster");
   }
 
-  ServerFlags flags;
+  cli::ServerFlags flags;
   bool is_cluster = false;
-  compare::Dataset dataset;
+  Dataset dataset;
 };
 
 void ShowProgress(const std::string& text) {
   if (::isatty(STDERR_FILENO) != 0) std::fprintf(stderr, "\r\033[K%s", text.c_str());
 }
 
-Result<compare::Totals> CompareSides(Side* source, Side* target, const compare::Options& options) {
+Result<Totals> CompareSides(Side* source, Side* target, const CompareOptions& options) {
   const Result<client::Endpoint> from = source->flags.Resolve();
   RETURN_IF_ERROR(from.status());
   const Result<client::Endpoint> to = target->flags.Resolve();
   RETURN_IF_ERROR(to.status());
   RETURN_IF_ERROR(source->dataset.Connect(*from, source->is_cluster));
   RETURN_IF_ERROR(target->dataset.Connect(*to, target->is_cluster));
-  return compare::Compare(&source->dataset, &target->dataset, options);
+  return Compare(&source->dataset, &target->dataset, options);
 }
 
-int RunCompare(CommandLine* line) {
-  compare::Options options;
+int RunCompare(cli::CommandLine* line) {
+  CompareOptions options;
   int64_t findings = 100;
-  line->Add("--match PATTERN", Into(&options.pattern),
+  line->Add("--match PATTERN", cli::Into(&options.pattern),
             "compare only the keys that match this glob (*)")
       .may_be_empty = true;
-  line->Add("--ttl-tolerance MS", Into(&options.ttl_tolerance_ms),
+  line->Add("--ttl-tolerance MS", cli::Into(&options.ttl_tolerance_ms),
             "the accepted difference between a key's expiry times (1000)");
-  line->Add("--findings N", Into(&findings), "print at most N differences (100)");
+  line->Add("--findings N", cli::Into(&findings), "print at most N differences (100)");
   Side source(line, "source");
   Side target(line, "target");
   line->AddOperand(&source.flags.url);
@@ -68,21 +70,22 @@ int RunCompare(CommandLine* line) {
   options.on_difference = [&findings](const std::string& difference) {
     if (findings-- <= 0) return;
     ShowProgress("");
-    PrintLine(difference);
+    cli::PrintLine(difference);
   };
-  options.on_progress = [](const compare::Totals& totals) {
+  options.on_progress = [](const Totals& totals) {
     ShowProgress(fmt::format("{} keys", totals.keys));
   };
-  const Result<compare::Totals> totals = CompareSides(&source, &target, options);
+  const Result<Totals> totals = CompareSides(&source, &target, options);
   ShowProgress("");
   if (!totals.ok()) return line->Finish(totals.status(), kExitNotCompared);
-  PrintLine(fmt::format("keys: {}, libraries: {}, differences: {}", totals->keys, totals->libraries,
-                        totals->differences));
+  cli::PrintLine(fmt::format("keys: {}, libraries: {}, differences: {}", totals->keys,
+                             totals->libraries, totals->differences));
   return totals->differences == 0 ? 0 : kExitDifferent;
 }
 
 }  // namespace
 
-const Subcommand kCompare = {"compare", "compares the data of two servers", kUsage, RunCompare};
+const cli::Subcommand kCompare = {"compare", "compares the data of two servers", kUsage,
+                                  RunCompare};
 
-}  // namespace metastore::cli
+}  // namespace metastore::migration

@@ -6,7 +6,7 @@
 #include "features/migration/state/portable_libraries.h"
 #include "rdb/rdb_format.h"
 
-namespace metastore::cli {
+namespace metastore::migration {
 
 // Not a finding, because such a library works here. A standby that lacks one raises an alarm.
 void JudgeLibraries(const std::vector<doctor::Node>& nodes,
@@ -17,9 +17,9 @@ void JudgeLibraries(const std::vector<doctor::Node>& nodes,
   if (!libraries.ok()) return;
   std::vector<std::string> names;
   for (const resp::Value& library : libraries->children) {
-    const std::string& code = compare::FieldOf(library, "library_code").text;
-    if (Loads(transfer::Loader::kAll, code)) continue;
-    names.push_back(rdb::QuoteName(transfer::LibraryName(code)));
+    const std::string& code = FieldOf(library, "library_code").text;
+    if (Loads(Loader::kAll, code)) continue;
+    names.push_back(rdb::QuoteName(LibraryName(code)));
   }
   if (names.empty()) return;
   verdicts->push_back(
@@ -28,4 +28,4 @@ void JudgeLibraries(const std::vector<doctor::Node>& nodes,
                                 fmt::join(names, ", "))});
 }
 
-}  // namespace metastore::cli
+}  // namespace metastore::migration

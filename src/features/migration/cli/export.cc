@@ -14,7 +14,7 @@
 #include "features/migration/cli/transfer/server_copy.h"
 #include "rdb/rdb_format.h"
 
-namespace metastore::cli {
+namespace metastore::migration {
 namespace {
 
 constexpr char kUsage[] =
@@ -25,9 +25,9 @@ constexpr char kUsage[] =
     "With --into-url it loads the cluster's data into a running Redis or Valkey instead.\n"
     "Exit code 0: exported. 1: failed. 2: bad options.\n";
 
-int RunExport(CommandLine* line) {
+int RunExport(cli::CommandLine* line) {
   std::string output;
-  std::string temp_dir = DefaultTempDirectory();
+  std::string temp_dir = backup::DefaultTempDirectory();
   backup::RestoreSource source{.from = {}, .find_command = server::FindCommandSpec};
   rdb::FileOptions file;
   const auto take_target = [&file](const std::string& target) {
@@ -36,28 +36,29 @@ int RunExport(CommandLine* line) {
     if (file.version != 0) return Status::Ok();
     return Status::InvalidArgument("use redis-VERSION or valkey-VERSION, from 7.0 on");
   };
-  line->Add("--output FILE", Into(&output),
+  line->Add("--output FILE", cli::Into(&output),
             "appears only when it is complete; - is standard output");
   bool may_replace = false;
-  line->Add("--replace", Into(&may_replace), "delete the keys and functions that the server has")
+  line->Add("--replace", cli::Into(&may_replace),
+            "delete the keys and functions that the server has")
       .needs = "--into-url";
   line->Add("--target SERVER", take_target,
             "the server that will load it, such as redis-7.0, redis-8.8 or valkey-9.1\n"
             "(the oldest Redis that can hold the data)");
-  line->Add("--allow-loss", Into(&file.allow_loss),
+  line->Add("--allow-loss", cli::Into(&file.allow_loss),
             "leave out what the target cannot hold, such as TTLs of hash fields");
-  line->Add("--from PATH", Into(&source.from),
+  line->Add("--from PATH", cli::Into(&source.from),
             "read this backup instead of a node, as metaStore restore does");
-  line->Add("--until POINT", Into(&source.until),
+  line->Add("--until POINT", backup::Into(&source.until),
             "with --from: stop just before this point of the archived log")
       .needs = "--from";
-  line->Add("--shard N", Into(&source.shard), "with --from: export only this shard").needs =
+  line->Add("--shard N", backup::Into(&source.shard), "with --from: export only this shard").needs =
       "--from";
-  line->Add("--temp-dir DIR", Into(&temp_dir),
+  line->Add("--temp-dir DIR", cli::Into(&temp_dir),
             "holds an unpacked backup, or the keys of shards ($TMPDIR, or /var/tmp)");
-  ServerFlags server(line);
-  const ServerFlags into(line, client::Protocol::kResp, "into");
-  if (const auto exit_code = line->Parse(kPointHelp)) return *exit_code;
+  cli::ServerFlags server(line);
+  const cli::ServerFlags into(line, client::Protocol::kResp, "into");
+  if (const auto exit_code = line->Parse(backup::kPointHelp)) return *exit_code;
   if (output.empty() == into.url.empty()) return line->Refuse("give either --output or --into-url");
   if (output.empty() && (!source.from.empty() || file.version != 0)) {
     return line->Refuse("--into-url reads a running cluster and asks the server for its version");
@@ -71,24 +72,24 @@ int RunExport(CommandLine* line) {
     return line->Refuse("standard output is a terminal");
   }
   std::signal(SIGPIPE, SIG_IGN);
-  PrepareForReplay();
+  backup::PrepareForReplay();
   if (output.empty()) {
     const Result<client::Endpoint> receiver = into.Resolve();
     if (!receiver.ok()) return line->Refuse(receiver.status().message());
-    const transfer::ServerCopy copy = {*endpoint, *receiver, temp_dir, may_replace,
-                                       file.allow_loss};
+    const ServerCopy copy = {*endpoint, *receiver, temp_dir, may_replace, file.allow_loss};
     const Status copied = copy.Run();
     return line->Finish(copied.ok() ? copy.Save() : copied);
   }
-  file = transfer::WithLibraryWarnings(file);
+  file = WithLibraryWarnings(file);
   if (source.from.empty()) {
-    return line->Finish(transfer::ExportNode(*endpoint, file, output, temp_dir));
+    return line->Finish(ExportNode(*endpoint, file, output, temp_dir));
   }
-  return line->Finish(backup::ExportBackup(source, file, output, temp_dir));
+  return line->Finish(ExportBackup(source, file, output, temp_dir));
 }
 
 }  // namespace
 
-const Subcommand kExport = {"export", "writes an RDB file for Redis or Valkey", kUsage, RunExport};
+const cli::Subcommand kExport = {"export", "writes an RDB file for Redis or Valkey", kUsage,
+                                 RunExport};
 
-}  // namespace metastore::cli
+}  // namespace metastore::migration

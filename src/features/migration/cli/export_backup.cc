@@ -13,10 +13,10 @@
 #include "features/backup/state/plan.h"
 #include "features/migration/cli/transfer/export.h"
 
-namespace metastore::backup {
+namespace metastore::migration {
 namespace {
 
-using OpenedShards = std::map<shards::ShardId, std::unique_ptr<OpenedBackup>>;
+using OpenedShards = std::map<shards::ShardId, std::unique_ptr<backup::OpenedBackup>>;
 
 // Shows exactly these slots, even those that the target of a released move still hides.
 class ViewOfSlots final : public engine::View {
@@ -46,13 +46,13 @@ class ViewOfSlots final : public engine::View {
   engine::DatabaseMap databases_;
 };
 
-Status ExportShards(const OpenedShards& opened, sharding::Surveys surveys,
+Status ExportShards(const OpenedShards& opened, backup::Surveys surveys,
                     const rdb::FileOptions& options, const std::string& path) {
-  if (const Status fit = sharding::CheckOneOwner(surveys); !fit.ok()) {
+  if (const Status fit = backup::CheckOneOwner(surveys); !fit.ok()) {
     return {fit.code(), fit.message() + " Give --until a time that all their logs reach."};
   }
   for (auto& [id, survey] : surveys) survey.map.detached = true;
-  const Result<sharding::AttachPlan> plan = sharding::PlanAttach(surveys, /*raised_revision=*/0);
+  const Result<backup::AttachPlan> plan = backup::PlanAttach(surveys, /*raised_revision=*/0);
   RETURN_IF_ERROR(plan.status());
   std::deque<ViewOfSlots> parts;
   std::vector<const engine::View*> views;
@@ -60,34 +60,37 @@ Status ExportShards(const OpenedShards& opened, sharding::Surveys surveys,
     const SlotSet slots = plan->attachments.at(id).map.SlotsOf(id);
     views.push_back(&parts.emplace_back(shard->engine().NewView(0), slots));
   }
-  return transfer::ExportShardViews(views, options, path);
+  return ExportShardViews(views, options, path);
 }
 
 }  // namespace
 
-Status ExportBackup(RestoreSource source, const rdb::FileOptions& options, const std::string& path,
-                    const std::string& temp_dir) {
-  const Result<ShardSources> sources = ShardSources::Find(source.from, source.shard);
+Status ExportBackup(backup::RestoreSource source, const rdb::FileOptions& options,
+                    const std::string& path, const std::string& temp_dir) {
+  const Result<backup::ShardSources> sources =
+      backup::ShardSources::Find(source.from, source.shard);
   RETURN_IF_ERROR(sources.status());
   if (!sources->ignored.empty()) PrintNotice(sources->ignored);
   source.from = sources->paths;
 
   OpenedShards opened;
-  sharding::Surveys surveys;
-  const auto open = [&](const RestoreSource& one) -> Result<std::optional<shards::ShardMap>> {
-    Result<std::unique_ptr<OpenedBackup>> backup = OpenedBackup::Open(one, temp_dir);
+  backup::Surveys surveys;
+  const auto open =
+      [&](const backup::RestoreSource& one) -> Result<std::optional<shards::ShardMap>> {
+    Result<std::unique_ptr<backup::OpenedBackup>> backup =
+        backup::OpenedBackup::Open(one, temp_dir);
     RETURN_IF_ERROR(backup.status());
     const shards::ShardId id = one.shard.value_or(shards::kFirstShard);
-    const auto survey = shard_recovery::Survey::Of(*(*backup)->engine().NewView(0));
+    const auto survey = backup::Survey::Of(*(*backup)->engine().NewView(0));
     opened.emplace(id, std::move(*backup));
     if (!survey) return std::optional<shards::ShardMap>();
     surveys.emplace(id, *survey);
     return std::optional(survey->map);
   };
-  RETURN_IF_ERROR(sources->has_several() ? RebuildEachShard(*sources, source, open)
+  RETURN_IF_ERROR(sources->has_several() ? backup::RebuildEachShard(*sources, source, open)
                                          : open(source).status());
   if (opened.size() > 1) return ExportShards(opened, std::move(surveys), options, path);
-  return transfer::ExportView(*opened.begin()->second->engine().NewView(0), options, path);
+  return ExportView(*opened.begin()->second->engine().NewView(0), options, path);
 }
 
-}  // namespace metastore::backup
+}  // namespace metastore::migration

@@ -6,11 +6,11 @@
 #include "features/backup/cli/restore.h"
 #include "rdb/file_writer.h"
 
-namespace metastore::backup {
+namespace metastore::migration {
 
 // Each slot comes from the shard that `metaStore shard attach` would give it to. `temp_dir` holds
 // all shards at once.
-Status ExportBackup(RestoreSource source, const rdb::FileOptions& options, const std::string& path,
-                    const std::string& temp_dir);
+Status ExportBackup(backup::RestoreSource source, const rdb::FileOptions& options,
+                    const std::string& path, const std::string& temp_dir);
 
-}  // namespace metastore::backup
+}  // namespace metastore::migration

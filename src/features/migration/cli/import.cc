@@ -10,7 +10,7 @@
 #include "features/backup/cli/subcommands/stored_data.h"
 #include "features/migration/cli/tools.h"
 
-namespace metastore::cli {
+namespace metastore::migration {
 namespace {
 
 constexpr char kUsage[] =
@@ -26,32 +26,33 @@ constexpr std::pair<std::string_view, commands::RuleSet> kRuleNames[] = {
     {"redis-stack", commands::RuleSet::kRedisStack},
     {"valkey", commands::RuleSet::kValkey}};
 
-int RunImport(CommandLine* line) {
-  transfer::ImportOptions options;
-  options.temp_dir = DefaultTempDirectory();
+int RunImport(cli::CommandLine* line) {
+  ImportOptions options;
+  options.temp_dir = backup::DefaultTempDirectory();
   options.find_command = server::FindCommandSpec;
   line->AddPathOperand(&options.path);
-  line->Add("--dry-run", Into(&options.dry_run), "only validate and count; needs no server");
-  line->Add("--replace", Into(&options.replace), "overwrite keys and function libraries that exist")
+  line->Add("--dry-run", cli::Into(&options.dry_run), "only validate and count; needs no server");
+  line->Add("--replace", cli::Into(&options.replace),
+            "overwrite keys and function libraries that exist")
       .excludes = "--keep-existing";
-  line->Add("--keep-existing", Into(&options.keep_existing),
+  line->Add("--keep-existing", cli::Into(&options.keep_existing),
             "keep them, as by default, but do not count that as a failure");
-  line->Add("--skip-unsupported", Into(&options.skip_unsupported),
+  line->Add("--skip-unsupported", cli::Into(&options.skip_unsupported),
             "leave out keys and libraries that metaStore cannot store");
-  line->Add("--allow-truncated", Into(&options.allow_truncated),
+  line->Add("--allow-truncated", cli::Into(&options.allow_truncated),
             "drop an incomplete command or transaction at the end of an AOF");
-  line->Add("--drop-unreadable-tail", Into(&options.drop_unreadable_tail),
+  line->Add("--drop-unreadable-tail", cli::Into(&options.drop_unreadable_tail),
             "drop all that follows damage in an AOF or an unknown RDB type");
-  line->Add("--skip-failed-commands", Into(&options.skip_failed_commands),
+  line->Add("--skip-failed-commands", cli::Into(&options.skip_failed_commands),
             "leave out the commands of an AOF that fail or are unknown");
-  line->Add("--ignore-checksum", Into(&options.ignore_checksum),
+  line->Add("--ignore-checksum", cli::Into(&options.ignore_checksum),
             "load an RDB file whose checksum is wrong; values may be damaged");
   std::string rules;
-  line->Add("--source-rules NAME", Into(&rules),
+  line->Add("--source-rules NAME", cli::Into(&rules),
             "for JSON in an AOF: redis-8.8, redis-8.0, redis-stack or valkey");
-  line->Add("--temp-dir DIR", Into(&options.temp_dir),
+  line->Add("--temp-dir DIR", cli::Into(&options.temp_dir),
             "holds a copy of the data meanwhile ($TMPDIR, or /var/tmp)");
-  ServerFlags server(line);
+  cli::ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;
   if (options.path.empty()) return line->Refuse("PATH is required");
   for (const auto& [name, set] : kRuleNames) {
@@ -64,12 +65,13 @@ int RunImport(CommandLine* line) {
   if (!endpoint.ok()) return line->Refuse(endpoint.status().message());
   options.endpoint = *endpoint;
   std::signal(SIGPIPE, SIG_IGN);
-  PrepareForReplay();
-  return line->Finish(transfer::Import(options));
+  backup::PrepareForReplay();
+  return line->Finish(ImportFiles(options));
 }
 
 }  // namespace
 
-const Subcommand kImport = {"import", "loads an RDB file or AOF into a cluster", kUsage, RunImport};
+const cli::Subcommand kImport = {"import", "loads an RDB file or AOF into a cluster", kUsage,
+                                 RunImport};
 
-}  // namespace metastore::cli
+}  // namespace metastore::migration

@@ -16,7 +16,7 @@
 #include "features/migration/cli/cutover/procedure.h"
 #include "features/migration/cli/tools.h"
 
-namespace metastore::cli {
+namespace metastore::migration {
 namespace {
 
 constexpr char kUsage[] =
@@ -31,7 +31,7 @@ constexpr char kUsage[] =
 constexpr uint64_t kMaxPauseS = 3600;
 
 void PrintStep(const std::string& line) {
-  PrintLine(line);
+  cli::PrintLine(line);
   std::fflush(stdout);
 }
 
@@ -42,7 +42,7 @@ bool AskToCutOver() {
   return answer == "y" || answer == "Y" || answer == "yes";
 }
 
-TakeValue IntoFirstLineOfFile(std::string* text) {
+cli::TakeValue IntoFirstLineOfFile(std::string* text) {
   return [text](const std::string& path) {
     std::ifstream file(path);
     if (!std::getline(file, *text)) {
@@ -75,7 +75,7 @@ std::string ShellWord(const std::string& word) {
   return quoted + "'";
 }
 
-std::string PrintableCommand(const CommandLine& line, const std::string& source_url,
+std::string PrintableCommand(const cli::CommandLine& line, const std::string& source_url,
                              const std::string& target_url) {
   std::string command = "metaStore migrate";
   for (const std::string& arg : line.args()) {
@@ -85,16 +85,16 @@ std::string PrintableCommand(const CommandLine& line, const std::string& source_
   return command;
 }
 
-void PrintOutcome(cutover::Outcome outcome, const std::string& command, const std::string& target) {
-  if (outcome == cutover::Outcome::kImporting) {
-    PrintLine(fmt::format(
+void PrintOutcome(CutoverOutcome outcome, const std::string& command, const std::string& target) {
+  if (outcome == CutoverOutcome::kImporting) {
+    cli::PrintLine(fmt::format(
         "The target follows the source, which still takes writes.\n"
         "To cut over, run the command again without --no-cutover. To cancel the import:\n"
         "  {} --rollback",
         command));
     return;
   }
-  PrintLine(
+  cli::PrintLine(
       fmt::format("The migration is complete. Point the applications at {}.\n"
                   "The source refuses writes. To go back:\n"
                   "  {} --rollback\n"
@@ -104,46 +104,47 @@ void PrintOutcome(cutover::Outcome outcome, const std::string& command, const st
                   target, command));
 }
 
-int RunMigrate(CommandLine* line) {
-  cutover::Options options;
+int RunMigrate(cli::CommandLine* line) {
+  CutoverOptions options;
   bool rolls_back = false;
   bool is_confirmed = false;
   uint64_t max_pause_s = 10;
-  line->Add("--flush", Into(&options.flush), "discard the data of a failed or different import");
-  line->Add("--no-cutover", Into(&options.no_cutover),
+  line->Add("--flush", cli::Into(&options.flush),
+            "discard the data of a failed or different import");
+  line->Add("--no-cutover", cli::Into(&options.no_cutover),
             "stop after the comparison, and leave the import running");
-  line->Add("--no-compare", Into(&options.no_compare), "cut over without comparing the data");
-  line->Add("--yes", Into(&is_confirmed), "on a terminal, do not ask before the cutover");
-  line->Add("--max-pause SECONDS", Into(&max_pause_s),
+  line->Add("--no-compare", cli::Into(&options.no_compare), "cut over without comparing the data");
+  line->Add("--yes", cli::Into(&is_confirmed), "on a terminal, do not ask before the cutover");
+  line->Add("--max-pause SECONDS", cli::Into(&max_pause_s),
             "cancel a cutover, or a rollback to a standby, before writes pause this long (10)");
-  line->Add("--skip-unreachable", Into(&options.skip_unreachable),
+  line->Add("--skip-unreachable", cli::Into(&options.skip_unreachable),
             "continue although a replica of the source does not answer");
-  line->Add("--use-masterauth", Into(&options.use_masterauth),
+  line->Add("--use-masterauth", cli::Into(&options.use_masterauth),
             "keep the source's password out of the Raft log; the nodes use masterauth");
-  line->Add("--rollback", Into(&rolls_back),
+  line->Add("--rollback", cli::Into(&rolls_back),
             "go back to the source with the cluster's writes, or end the import");
-  line->Add("--accept-loss", Into(&options.accept_loss),
+  line->Add("--accept-loss", cli::Into(&options.accept_loss),
             "go back at once, without the cluster's writes")
       .needs = "--rollback";
-  line->Add("--allow-loss", Into(&options.allow_loss),
+  line->Add("--allow-loss", cli::Into(&options.allow_loss),
             "copy back without what the source cannot hold, such as TTLs of hash fields")
       .needs = "--rollback";
-  line->Add("--overwrite-source", Into(&options.overwrite_source),
+  line->Add("--overwrite-source", cli::Into(&options.overwrite_source),
             "with --rollback or --standby: replace data that may be newer than the cluster's");
-  line->Add("--standby", Into(&options.standby),
+  line->Add("--standby", cli::Into(&options.standby),
             "after the cutover, let the source follow the cluster");
-  options.temp_dir = DefaultTempDirectory();
-  line->Add("--temp-dir DIR", Into(&options.temp_dir),
+  options.temp_dir = backup::DefaultTempDirectory();
+  line->Add("--temp-dir DIR", cli::Into(&options.temp_dir),
             "holds the data while it is copied back ($TMPDIR, or /var/tmp)");
   line->BeginGroup("Options for Sentinel");
-  line->Add("--master-name NAME", Into(&options.source.master_name),
+  line->Add("--master-name NAME", cli::Into(&options.source.master_name),
             "the master, if the Sentinel monitors several");
-  line->Add("--sentinel-user NAME", Into(&options.source.sentinel_user), "Sentinel's ACL user")
+  line->Add("--sentinel-user NAME", cli::Into(&options.source.sentinel_user), "Sentinel's ACL user")
       .needs = "--sentinel-password-file";
   line->Add("--sentinel-password-file FILE", IntoFirstLineOfFile(&options.source.sentinel_password),
             "Sentinel's password (that of the source, or none)");
-  ServerFlags source(line, client::Protocol::kResp, "source");
-  ServerFlags target(line, client::Protocol::kResp, "target");
+  cli::ServerFlags source(line, client::Protocol::kResp, "source");
+  cli::ServerFlags target(line, client::Protocol::kResp, "target");
   line->AddOperand(&source.url);
   line->AddOperand(&target.url);
   if (const auto exit_code = line->Parse()) return *exit_code;
@@ -163,8 +164,8 @@ int RunMigrate(CommandLine* line) {
   options.print = PrintStep;
   options.confirm = [&] { return is_confirmed || ::isatty(STDIN_FILENO) == 0 || AskToCutOver(); };
   std::signal(SIGPIPE, SIG_IGN);
-  if (rolls_back) return line->Finish(cutover::RollBack(options));
-  const Result<cutover::Outcome> outcome = cutover::Migrate(options);
+  if (rolls_back) return line->Finish(RollBack(options));
+  const Result<CutoverOutcome> outcome = RunCutover(options);
   if (outcome.ok())
     PrintOutcome(*outcome, PrintableCommand(*line, source.url, target.url), to->Name());
   return line->Finish(outcome.status());
@@ -172,7 +173,7 @@ int RunMigrate(CommandLine* line) {
 
 }  // namespace
 
-const Subcommand kMigrate = {"migrate", "moves a running Redis or Valkey into a cluster", kUsage,
-                             RunMigrate};
+const cli::Subcommand kMigrate = {"migrate", "moves a running Redis or Valkey into a cluster",
+                                  kUsage, RunMigrate};
 
-}  // namespace metastore::cli
+}  // namespace metastore::migration

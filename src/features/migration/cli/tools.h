@@ -4,8 +4,8 @@
 #include "cli/doctor/checks.h"
 #include "cli/subcommands/table.h"
 
-namespace metastore::cli {
-extern const Subcommand kMigrate, kImport, kExport, kCompare;
+namespace metastore::migration {
+extern const cli::Subcommand kMigrate, kImport, kExport, kCompare;
 
 void JudgeLibraries(const std::vector<doctor::Node>& nodes, std::vector<doctor::Verdict>* verdicts);
-}  // namespace metastore::cli
+}  // namespace metastore::migration

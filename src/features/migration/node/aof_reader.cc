@@ -6,7 +6,7 @@
 #include "base/parse.h"
 #include "resp/parser.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 constexpr size_t kMaxAofLineBytes = 1024;
@@ -88,4 +88,4 @@ Result<std::vector<std::string>> ParseAofManifest(std::string_view text) {
   return files;
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

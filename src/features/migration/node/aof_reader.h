@@ -11,7 +11,7 @@
 #include "base/status.h"
 #include "rdb/input.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 // Reads the next command or annotation; the latter leaves *args empty. kCorruption has the cause,
 // and `in.exhausted()` tells a truncated file from a damaged one.
@@ -20,4 +20,4 @@ Status ReadAofCommand(rdb::Input& in, std::vector<std::string>* args);
 // The names of the base file and the incremental files, in the order of loading.
 Result<std::vector<std::string>> ParseAofManifest(std::string_view text);
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

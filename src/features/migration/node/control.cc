@@ -13,7 +13,7 @@
 #include "features/migration/state/slot_rules.h"
 #include "features/migration/state/steps.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 using commands::errors::Custom;
@@ -38,7 +38,7 @@ bool IsHostName(std::string_view host) {
 
 // Any node may come to lead, but CONFIG SET has changed only this one. Credentials from the
 // configuration file stay out of the log.
-void AdoptNodeOptions(const Node& node, Plan* plan) {
+void AdoptNodeOptions(const ImportNode& node, Plan* plan) {
   const client::Endpoint now = node.defaults();
   const bool changed =
       now.user != node.defaults_at_start.user || now.password != node.defaults_at_start.password;
@@ -54,7 +54,7 @@ void KeepOverlapping(const SlotSet& slots, std::vector<client::Master>* masters)
   if (masters->empty()) masters->push_back(first);
 }
 
-Status Discover(const Node& node, const std::optional<SlotSet>& kept, Plan* plan) {
+Status Discover(const ImportNode& node, const std::optional<SlotSet>& kept, Plan* plan) {
   client::Endpoint endpoint = node.EndpointOf(*plan, 0);
   endpoint.timeout_ms = kDiscoveryTimeoutMs;
   const auto source = node.Connect(endpoint);
@@ -98,7 +98,7 @@ Result<std::optional<Import>> ReadCurrent(replica::LogAccess* log) {
   return ReadImport(**view);
 }
 
-Result<Position> AskEnd(const Node& node, const Plan& plan, size_t source) {
+Result<Position> AskEnd(const ImportNode& node, const Plan& plan, size_t source) {
   client::Endpoint endpoint = node.EndpointOf(plan, source);
   endpoint.timeout_ms = kCutoverProbeTimeoutMs;
   const auto connection = node.Connect(endpoint);
@@ -114,7 +114,7 @@ Status Refusal(std::string_view prefix, const std::string& source, const std::st
 
 // Succeeds when the import has reached the end of the source's stream, or the source is gone. An
 // idle link proves neither: a large command or a slow commit also keeps the offset still.
-Status CatchUp(const Node& node, const Import& started, size_t source) {
+Status CatchUp(const ImportNode& node, const Import& started, size_t source) {
   const std::string name = started.SourceName(source);
   const Result<Position> end = AskEnd(node, started.plan, source);
   if (end.code() == Code::kCorruption) return Refusal("ERR", name, end.status().message());
@@ -131,7 +131,7 @@ Status CatchUp(const Node& node, const Import& started, size_t source) {
     // Apply decides what a concurrent REPLICAOF means.
     if (!current || current->plan.generation != started.plan.generation) return Status::Ok();
     RETURN_IF_ERROR(CheckCutover(*current));
-    const Progress& progress = current->progress[source];
+    const ImportProgress& progress = current->progress[source];
     // A link reports its error after all commands that it has decoded. Without an error, a link
     // that is down has yet to be tried by a new leader.
     const bool is_broken = progress.link == LinkState::kDown && !progress.error.empty();
@@ -152,7 +152,8 @@ Status CatchUp(const Node& node, const Import& started, size_t source) {
 
 }  // namespace
 
-Result<std::string> StartImport(const Node& node, Plan plan, bool whole_cluster, bool plaintext) {
+Result<std::string> StartImport(const ImportNode& node, Plan plan, bool whole_cluster,
+                                bool plaintext) {
   RETURN_IF_ERROR(RequireMachineVersion(node.log));
   plan.uses_tls |= !plaintext && node.UsesTls();
   AdoptNodeOptions(node, &plan);
@@ -169,12 +170,12 @@ Result<std::string> StartImport(const Node& node, Plan plan, bool whole_cluster,
     if (!IsHostName(source.host)) return Custom("ERR Invalid master host");
   }
   plan.cluster = node.cluster;
-  std::string request = EncodeRequest(Request::kStart, plan.Encode());
+  std::string request = EncodeRequest(ImportRequest::kStart, plan.Encode());
   if (kept) PutFields(&request, kept->Encode());
   return Propose(node.log, request);
 }
 
-Result<std::string> CutOver(const Node& node, bool force) {
+Result<std::string> CutOver(const ImportNode& node, bool force) {
   const auto read = ReadCurrent(node.log);
   RETURN_IF_ERROR(read.status());
   const std::optional<Import>& current = *read;
@@ -186,10 +187,10 @@ Result<std::string> CutOver(const Node& node, bool force) {
     }
   }
   Result<std::string> reply =
-      Propose(node.log, EncodeRequest(Request::kStop, current->plan.generation, force));
+      Propose(node.log, EncodeRequest(ImportRequest::kStop, current->plan.generation, force));
   if (!reply.ok()) return reply;
   log::info("the live import has ended{}; accepting writes", force ? " by FORCE" : "");
   return reply;
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -6,13 +6,14 @@
 
 #include "features/migration/node/sources.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // `plan` has one source. With `whole_cluster`, the masters of its Redis Cluster replace it,
 // as far as they have slots of this shard. `plaintext` overrides the node's outbound-tls.
-Result<std::string> StartImport(const Node& node, Plan plan, bool whole_cluster, bool plaintext);
+Result<std::string> StartImport(const ImportNode& node, Plan plan, bool whole_cluster,
+                                bool plaintext);
 
 // Unless forced, first waits for everything that the sources had written at the time of the call.
-Result<std::string> CutOver(const Node& node, bool force);
+Result<std::string> CutOver(const ImportNode& node, bool force);
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

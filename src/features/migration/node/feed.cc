@@ -7,7 +7,7 @@
 
 #include "base/window.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 Status Ended() { return Status(Code::kUnavailable); }
@@ -19,13 +19,13 @@ void Pause() { std::this_thread::sleep_for(std::chrono::milliseconds(client::kCa
 Feed::Feed(replica::LogAccess* log, size_t source, client::Cancelled cancelled)
     : log_(log), source_(source), cancelled_(std::move(cancelled)) {}
 
-Result<Progress> Feed::Attach(uint64_t generation) {
+Result<ImportProgress> Feed::Attach(uint64_t generation) {
   std::random_device random;
   token_ = std::uniform_int_distribution<uint64_t>(1, UINT64_MAX)(random);
   const Result<resp::Value> reply = log_->Await(
-      log_->Submit(EncodeRequest(Request::kAttach, generation, source_, token_)), cancelled_);
+      log_->Submit(EncodeRequest(ImportRequest::kAttach, generation, source_, token_)), cancelled_);
   if (!reply.ok()) return Ended();
-  Progress progress = Progress::Decode(reply->text).value();
+  ImportProgress progress = ImportProgress::Decode(reply->text).value();
   open_offset_ = progress.offset;
   committed_offset_ = progress.SettledOffset();
   has_stale_keys_ = !progress.stale.offsets.empty();
@@ -34,7 +34,7 @@ Result<Progress> Feed::Attach(uint64_t generation) {
 
 Status Feed::Add(const Step& step) {
   if (open_.bytes.empty()) {
-    open_.bytes = EncodeRequest(Request::kSteps, source_, token_, open_.end);
+    open_.bytes = EncodeRequest(ImportRequest::kSteps, source_, token_, open_.end);
   }
   step.AppendTo(&open_.bytes);
   ++open_.end;
@@ -92,4 +92,4 @@ Status Feed::Recover(const Status& failure, bool /*has_advanced*/, bool /*was_st
   return Status::Ok();
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -11,7 +11,7 @@
 #include "features/migration/state/steps.h"
 #include "replica/log_access.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // A batch ends with the step that reaches this size.
 inline constexpr size_t kFeedBatchBytes = 64 << 10;
@@ -24,7 +24,7 @@ class Feed final : private ResendWindow {
   Feed(replica::LogAccess* log, size_t source, client::Cancelled cancelled);
 
   // Call it first. Fences all earlier links and returns where they stopped.
-  Result<Progress> Attach(uint64_t generation);
+  Result<ImportProgress> Attach(uint64_t generation);
 
   Status Add(const Step& step);
   // Submits what was added, then waits for the oldest batch.
@@ -55,4 +55,4 @@ class Feed final : private ResendWindow {
   bool has_stale_keys_ = false;
 };
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -10,15 +10,12 @@
 #include "features/migration/state/records.h"
 #include "server/node/server.h"
 
-namespace metastore::server {
+namespace metastore::migration {
 
-using follow::LinkState;
-using follow::Progress;
-
-std::optional<follow::Import> ReadImportForReport(const engine::View& view) {
-  std::optional<follow::Import> current = follow::ReadImport(view);
+std::optional<Import> ReadImportForReport(const engine::View& view) {
+  std::optional<Import> current = ReadImport(view);
   if (!current) return current;
-  for (Progress& progress : current->progress) {
+  for (ImportProgress& progress : current->progress) {
     if (view.wall_ms() - progress.updated_ms > kMaxLagSampleAgeMs) progress.lag_bytes = -1;
   }
   return current;
@@ -27,12 +24,12 @@ std::optional<follow::Import> ReadImportForReport(const engine::View& view) {
 namespace {
 
 // Redis's fields for a replica, totalled over the sources, and then the details of each source.
-std::vector<std::string> ImportInfoLines(const follow::Import& current, int64_t now_ms) {
+std::vector<std::string> ImportInfoLines(const Import& current, int64_t now_ms) {
   bool up = true;
   bool loading = false;
   uint64_t offset = 0;
   int64_t updated_ms = now_ms;
-  for (const Progress& progress : current.progress) {
+  for (const ImportProgress& progress : current.progress) {
     up &= progress.Phase() == "streaming";
     loading |= progress.Phase() == "loading";
     offset += progress.SettledOffset();
@@ -55,7 +52,7 @@ std::vector<std::string> ImportInfoLines(const follow::Import& current, int64_t 
       fmt::format("import_sources:{}", current.progress.size()),
   };
   for (size_t i = 0; i < current.progress.size(); ++i) {
-    const Progress& progress = current.progress[i];
+    const ImportProgress& progress = current.progress[i];
     lines.push_back(fmt::format(
         "import_source{}:host={},port={},state={},offset={},lag_bytes={},snapshots={},"
         "snapshot_keys={},snapshot_read_bytes={},snapshot_total_bytes={},"
@@ -76,11 +73,11 @@ std::vector<std::string> ImportInfoLines(const follow::Import& current, int64_t 
   return lines;
 }
 
-void AddImportAlarms(const follow::Import& current, std::vector<replica::Alarm>* alarms) {
+void AddImportAlarms(const Import& current, std::vector<replica::Alarm>* alarms) {
   // Alarm names are metric labels, so each appears once, for the first source that it applies to.
   const auto add = [&](LinkState state, const char* name, const char* what, const char* remedy) {
     for (size_t i = 0; i < current.progress.size(); ++i) {
-      const Progress& progress = current.progress[i];
+      const ImportProgress& progress = current.progress[i];
       if (progress.link != state || progress.error.empty()) continue;
       alarms->push_back({name, fmt::format("The import from {} {}: {}. {}", current.SourceName(i),
                                            what, progress.error, remedy)});
@@ -93,67 +90,70 @@ void AddImportAlarms(const follow::Import& current, std::vector<replica::Alarm>*
       "Check the source, the credentials and the TLS options.");
 }
 
-void ImportMetrics(const follow::Import& current, Metrics& text) {
+void ImportMetrics(const Import& current, server::Metrics& text) {
   const auto gauge = [&](std::string_view name, std::string_view help, auto value_of) {
     text.Type(name, "gauge", help);
     for (size_t i = 0; i < current.progress.size(); ++i) {
-      text.Sample(name, Label("source", current.SourceName(i)),
+      text.Sample(name, server::Label("source", current.SourceName(i)),
                   static_cast<double>(value_of(current.progress[i])));
     }
   };
   gauge("import_streaming", "1 while the command stream of a REPLICAOF source is applied.",
-        [](const follow::Progress& progress) { return progress.Phase() == "streaming"; });
+        [](const migration::ImportProgress& progress) { return progress.Phase() == "streaming"; });
   gauge("import_offset_bytes", "Replication offset applied from the source.",
-        [](const follow::Progress& progress) { return progress.SettledOffset(); });
+        [](const migration::ImportProgress& progress) { return progress.SettledOffset(); });
   gauge("import_lag_bytes", "Bytes that the source is ahead; -1: unknown.",
-        [](const follow::Progress& progress) { return progress.lag_bytes; });
+        [](const migration::ImportProgress& progress) { return progress.lag_bytes; });
   gauge("import_snapshot_keys", "Keys loaded from the source's latest snapshot.",
-        [](const follow::Progress& progress) { return progress.snapshot_keys; });
+        [](const migration::ImportProgress& progress) { return progress.snapshot_keys; });
 }
 
-Table LiveImport(const std::optional<follow::Import>& current) {
-  Table table = {
+server::Table LiveImport(const std::optional<Import>& current) {
+  server::Table table = {
       "import", "Live import", {"Source", "State", "Snapshot", "Keys loaded", "Offset", "Lag"}};
   for (size_t i = 0; current && i < current->progress.size(); ++i) {
-    const follow::Progress& progress = current->progress[i];
-    const bool is_complete = progress.copy == follow::Copy::kComplete;
-    Cell snapshot = {is_complete ? "complete" : Bytes(progress.snapshot_read_bytes)};
+    const migration::ImportProgress& progress = current->progress[i];
+    const bool is_complete = progress.copy == Copy::kComplete;
+    server::Cell snapshot = {is_complete ? "complete"
+                                         : server::Bytes(progress.snapshot_read_bytes)};
     if (!is_complete && progress.snapshot_total_bytes != 0) {
-      snapshot = Usage(progress.snapshot_read_bytes, progress.snapshot_total_bytes);
+      snapshot = server::Usage(progress.snapshot_read_bytes, progress.snapshot_total_bytes);
     }
     table.rows.push_back({
         {current->SourceName(i)},
         {std::string(progress.Phase()), progress.error.empty() ? "accent" : "bad"},
         snapshot,
-        {Count(progress.snapshot_keys)},
-        {Count(progress.SettledOffset())},
-        {progress.lag_bytes < 0 ? "unknown" : Bytes(static_cast<uint64_t>(progress.lag_bytes))},
+        {server::Count(progress.snapshot_keys)},
+        {server::Count(progress.SettledOffset())},
+        {progress.lag_bytes < 0 ? "unknown"
+                                : server::Bytes(static_cast<uint64_t>(progress.lag_bytes))},
     });
   }
   return table;
 }
 
 }  // namespace
-}  // namespace metastore::server
 
-void metastore::migration::Describe(server::Server& server, server::Report* report) {
-  const auto* const standbys = server.Find<standby::Service>();
+void Describe(server::Server& server, server::Report* report) {
+  const auto* const standbys = server.Find<StandbyService>();
   if (standbys != nullptr && report->Begin("diagnosis")) standbys->Diagnose(report);
   if (!report->Begin("replication")) return;
   if (standbys != nullptr) standbys->Describe(report);
   server.replica().AwaitShown();
   const std::unique_ptr<engine::View> view = server.replica().NewView();
-  const std::optional<follow::Import> current = server::ReadImportForReport(*view);
-  report->tables.push_back(server::LiveImport(current));
+  const std::optional<Import> current = migration::ReadImportForReport(*view);
+  report->tables.push_back(LiveImport(current));
   if (engine::ReadClusterSettings(*view).read_only) {
     report->alarms.push_back({"read_only",
                               "The cluster refuses all writes, as after a rollback. If no other "
                               "server has taken over, run CONFIG SET read-only no."});
   }
   if (!current) return;
-  for (const std::string& line : server::ImportInfoLines(*current, view->wall_ms())) {
+  for (const std::string& line : ImportInfoLines(*current, view->wall_ms())) {
     report->Line(line);
   }
-  server::AddImportAlarms(*current, &report->alarms);
-  server::ImportMetrics(*current, report->metrics);
+  AddImportAlarms(*current, &report->alarms);
+  ImportMetrics(*current, report->metrics);
 }
+
+}  // namespace metastore::migration

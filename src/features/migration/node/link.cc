@@ -16,7 +16,7 @@
 #include "features/migration/state/slot_rules.h"
 #include "features/migration/state/standby/roster.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 using std::chrono::milliseconds;
@@ -42,7 +42,8 @@ uint64_t IneligibleOffset(uint64_t committed) { return committed == 0 ? 1 : comm
 // One connection, from attaching to the log until the first error.
 class Attempt {
  public:
-  Attempt(const Node& node, const Plan& plan, size_t source, const client::Cancelled& cancelled)
+  Attempt(const ImportNode& node, const Plan& plan, size_t source,
+          const client::Cancelled& cancelled)
       : node_(node),
         plan_(plan),
         source_index_(source),
@@ -60,7 +61,7 @@ class Attempt {
 
   // Returns false if the import has failed and needs an operator.
   bool Run() {
-    const Result<Progress> attached = feed_.Attach(plan_.generation);
+    const Result<ImportProgress> attached = feed_.Attach(plan_.generation);
     if (!attached.ok()) return true;
     progress_ = *attached;
     if (progress_.link == LinkState::kFailed) {
@@ -134,7 +135,7 @@ class Attempt {
     RETURN_IF_ERROR(source_->Receive().status());  // Redis replies with an error
     if (MachineVersion() >= engine::kRuleSets) RETURN_IF_ERROR(Identify());
     if (is_metastore_) {
-      source_->Send({"REPLCONF", "ip-address", standby::NameOfCluster(node_.cluster)});
+      source_->Send({"REPLCONF", "ip-address", NameOfCluster(node_.cluster)});
       RETURN_IF_ERROR(source_->Receive().status());
     }
     if (progress_.copy == Copy::kComplete) {
@@ -152,7 +153,7 @@ class Attempt {
     if (info.code() == Code::kReply)
       return Status::IoError("the source refused INFO: " + info.status().message());
     RETURN_IF_ERROR(info.status());
-    rules_ = transfer::RulesOfSource(info->text);
+    rules_ = RulesOfSource(info->text);
     is_metastore_ = !client::InfoField(info->text, "metastore_version").empty();
     is_cluster_ = client::InfoField(info->text, "cluster_enabled") == "1";
     return Status::Ok();
@@ -234,7 +235,7 @@ class Attempt {
   Status Recopy() {
     RETURN_IF_ERROR(feed_.Drain());
     const auto view = node_.log->replica().NewView();
-    const std::optional<Progress> current = ReadProgress(*view, source_index_);
+    const std::optional<ImportProgress> current = ReadProgress(*view, source_index_);
     if (!feed_.has_stale_keys() || !current || current->stale.offsets.empty()) return Status::Ok();
     if (steady_clock::now() >= warn_at_) {
       warn_at_ = steady_clock::now() + kRecopyWarningInterval;
@@ -319,9 +320,9 @@ class Attempt {
     if (steady_clock::now() < check_filters_at_) return filter_defaults_;
     Status asked = ConnectProbe();
     if (asked.ok()) {
-      const Result<resp::Value> reply = probe_->Call({"CONFIG", "GET", transfer::kFilterOptions});
+      const Result<resp::Value> reply = probe_->Call({"CONFIG", "GET", kFilterOptions});
       check_filters_at_ = steady_clock::now() + kProbeInterval;
-      if (reply.ok()) return filter_defaults_ = transfer::CheckFilterDefaults(*reply);
+      if (reply.ok()) return filter_defaults_ = migration::CheckFilterDefaults(*reply);
       asked = reply.status();
     }
     probe_.reset();
@@ -329,11 +330,11 @@ class Attempt {
     filter_defaults_ = rules_ ? asked : Status::Ok();
     if (rules_) return asked;
     log::warn("assuming that {} has the default {} options, which it did not report: {}",
-              endpoint_.Name(), transfer::kFilterOptions, Printable(asked.message()));
+              endpoint_.Name(), kFilterOptions, Printable(asked.message()));
     return Status::Ok();
   }
 
-  const Node& node_;
+  const ImportNode& node_;
   const Plan& plan_;
   const size_t source_index_;
   const std::string_view slots_;  // of the source
@@ -343,7 +344,7 @@ class Attempt {
   Feed feed_;
   const EmitStep emit_;
   Recopier recopier_;
-  Progress progress_;                       // its position is that of the last step emitted
+  ImportProgress progress_;                 // its position is that of the last step emitted
   std::optional<commands::RuleSet> rules_;  // none before engine::kRuleSets
   bool is_metastore_ = false;
   bool is_cluster_ = false;
@@ -366,7 +367,7 @@ class Attempt {
 
 }  // namespace
 
-void RunLink(const Node& node, const Plan& plan, size_t source,
+void RunLink(const ImportNode& node, const Plan& plan, size_t source,
              const client::Cancelled& cancelled) {
   for (milliseconds delay = kFirstRetryDelay; !cancelled();) {
     Attempt attempt(node, plan, source, cancelled);
@@ -378,4 +379,4 @@ void RunLink(const Node& node, const Plan& plan, size_t source,
   }
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

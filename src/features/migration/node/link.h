@@ -6,9 +6,10 @@
 
 #include "features/migration/node/sources.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // Follows the source, and reconnects, until it is cancelled or the import has failed.
-void RunLink(const Node& node, const Plan& plan, size_t source, const client::Cancelled& cancelled);
+void RunLink(const ImportNode& node, const Plan& plan, size_t source,
+             const client::Cancelled& cancelled);
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

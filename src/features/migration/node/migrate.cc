@@ -17,7 +17,7 @@
 #include "types/core/keyspace.h"
 #include "types/core/watch.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 using commands::errors::Custom;
@@ -44,7 +44,8 @@ uint16_t RdbVersionOf(std::string_view info) {
 
 class Transfer {
  public:
-  Transfer(const Node& node, const Migration& migration) : node_(node), migration_(migration) {}
+  Transfer(const ImportNode& node, const KeyMigration& migration)
+      : node_(node), migration_(migration) {}
 
   Result<std::string> Run() {
     std::set<std::string_view> seen;
@@ -215,8 +216,8 @@ class Transfer {
     if (first_error_.ok()) first_error_ = error;
   }
 
-  const Node& node_;
-  const Migration& migration_;
+  const ImportNode& node_;
+  const KeyMigration& migration_;
   std::unique_ptr<client::Client> target_;
   uint16_t rdb_version_ = 0;
   int attempt_ = 0;
@@ -230,8 +231,8 @@ class Transfer {
 
 }  // namespace
 
-Result<std::string> Migrate(const Node& node, const Migration& migration) {
+Result<std::string> MigrateKeys(const ImportNode& node, const KeyMigration& migration) {
   return Transfer(node, migration).Run();
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -7,12 +7,12 @@
 
 #include "features/migration/node/sources.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // How often a key that keeps changing is sent.
 inline constexpr int kMaxMigrateAttempts = 8;
 
-struct Migration {
+struct KeyMigration {
   std::string host;
   uint16_t port = 0;
   std::string user;
@@ -26,6 +26,6 @@ struct Migration {
 };
 
 // Blocks. Returns "OK" or "NOKEY", or a status whose message is the error line.
-Result<std::string> Migrate(const Node& node, const Migration& migration);
+Result<std::string> MigrateKeys(const ImportNode& node, const KeyMigration& migration);
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

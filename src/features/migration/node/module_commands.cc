@@ -10,7 +10,7 @@
 #include "client/server_info.h"
 #include "rdb/rdb_format.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 using commands::Args;
@@ -144,4 +144,4 @@ Status CheckFilterDefaults(const resp::Value& options) {
   return Status::Ok();
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -13,7 +13,7 @@
 #include "commands/core/rule_set.h"
 #include "resp/value.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 enum class ModuleCommand : uint8_t {
   kNone,             // not of a module
@@ -59,4 +59,4 @@ inline constexpr std::string_view kFilterOptions = "bf-*";
 // Takes the source's reply to CONFIG GET kFilterOptions. The error names a differing option.
 Status CheckFilterDefaults(const resp::Value& options);
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

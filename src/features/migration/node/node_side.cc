@@ -28,8 +28,8 @@ class Service final : public server::NodeService {
   void Start() override {
     outbound_.Start();
     if (!has_new_directory_) return;
-    transfer::WarnAboutRedisFiles(server_.config().settings()->data_dir, server_.redis_port,
-                                  server_.tls_port);
+    WarnAboutRedisFiles(server_.config().settings()->data_dir, server_.redis_port,
+                        server_.tls_port);
   }
   void Stop() override {
     standbys_.Stop();
@@ -42,16 +42,16 @@ class Service final : public server::NodeService {
 
   server::Server& server_;
   const bool has_new_directory_;
-  follow::Service outbound_;
-  standby::Service standbys_;
+  ImportService outbound_;
+  StandbyService standbys_;
 };
 
 }  // namespace
 
 void AddCommands(server::CommandGroups* groups) {
-  groups->Add(server::TransferCommands());
-  groups->Add(server::OutboundCommands());
-  groups->Add(standby::RosterCommands());
+  groups->Add(TransferCommands());
+  groups->Add(OutboundCommands());
+  groups->Add(RosterCommands());
 }
 
 std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts) {

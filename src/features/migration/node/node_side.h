@@ -8,17 +8,15 @@
 #include "server/node/node_service.h"
 #include "server/report/report.h"
 
-namespace metastore::server {
+namespace metastore::migration {
+
 std::span<const commands::CommandSpec> TransferCommands();
 std::span<const commands::CommandSpec> OutboundCommands();
 
 // The lag is sampled through the log, so a sample grows old while the import is paused or the node
 // is cut off from the leader. The lag is then unknown.
 inline constexpr int64_t kMaxLagSampleAgeMs = 10'000;
-std::optional<follow::Import> ReadImportForReport(const engine::View& view);
-}  // namespace metastore::server
-
-namespace metastore::migration {
+std::optional<Import> ReadImportForReport(const engine::View& view);
 
 void AddCommands(server::CommandGroups* groups);
 std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts);

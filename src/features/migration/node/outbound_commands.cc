@@ -1,4 +1,4 @@
-// REPLICAOF and MIGRATE. They wait for other servers, so they run on threads of follow::Service.
+// REPLICAOF and MIGRATE. They wait for other servers, so they run on threads of ImportService.
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "features/migration/node/control.h"
@@ -8,27 +8,27 @@
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 
-namespace metastore::server {
+namespace metastore::migration {
 namespace {
 
 using namespace commands;  // NOLINT: the names of flags and categories fill the table
 using errors::Custom;
-using follow::Service;
 
 constexpr size_t kMaxReplicaOfArgumentBytes = 16 << 10;
 constexpr int64_t kDefaultMigrateTimeoutMs = 1000;
 constexpr size_t kMigrateKey = 3;
 constexpr size_t kFirstMigrateOption = 6;
 
-Status RunOutbound(LocalContext& ctx, Service::Queue queue, Service::Command command) {
-  Service* service = ctx.server().Find<Service>();
+Status RunOutbound(server::LocalContext& ctx, ImportService::Queue queue,
+                   ImportService::Command command) {
+  ImportService* service = ctx.server().Find<ImportService>();
   if (service == nullptr) return Custom("ERR this node cannot connect to other servers");
   ctx.AnswerLater([service, queue, command = std::move(command)](
                       replica::Replica&, replica::Lane lane, uint64_t ticket) {
     service->Run(queue, command, lane, ticket);
   });
   // Pipelined commands must see the effect.
-  ctx.session().waits_for = Session::WaitsFor::kLog;
+  ctx.session().waits_for = server::Session::WaitsFor::kLog;
   return Status::Ok();
 }
 
@@ -40,7 +40,7 @@ bool ParseRemotePort(std::string_view text, uint16_t* port) {
 }
 
 // Takes AUTH or AUTH2 at args[*i], and leaves *i at the password.
-bool TakeCredentials(Args args, size_t* i, std::string* user, std::string* password) {
+bool TakeCredentials(commands::Args args, size_t* i, std::string* user, std::string* password) {
   const bool has_user = EqualsIgnoreCase(args[*i], "AUTH2");
   if (!has_user && !EqualsIgnoreCase(args[*i], "AUTH")) return false;
   if (*i + (has_user ? 2 : 1) >= args.size()) return false;
@@ -49,21 +49,21 @@ bool TakeCredentials(Args args, size_t* i, std::string* user, std::string* passw
   return true;
 }
 
-Status ReplicaOfNoOne(LocalContext& ctx, Args args) {
+Status ReplicaOfNoOne(server::LocalContext& ctx, commands::Args args) {
   const bool force = args.size() == 4 && EqualsIgnoreCase(args[3], "FORCE");
   if (args.size() > 3 && !force) return Status(Code::kSyntax);
-  return RunOutbound(ctx, Service::Queue::kControl,
-                     [force](const follow::Node& node) { return follow::CutOver(node, force); });
+  return RunOutbound(ctx, ImportService::Queue::kControl,
+                     [force](const ImportNode& node) { return CutOver(node, force); });
 }
 
-Status ReplicaOf(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+Status ReplicaOf(server::LocalContext& ctx, commands::Args args, resp::Writer& /*reply*/) {
   if (EqualsIgnoreCase(args[1], "NO") && EqualsIgnoreCase(args[2], "ONE")) {
     return ReplicaOfNoOne(ctx, args);
   }
   for (const std::string_view arg : args) {
     if (arg.size() > kMaxReplicaOfArgumentBytes) return Custom("ERR an argument exceeds 16 KB");
   }
-  follow::Plan plan;
+  Plan plan;
   client::Master& source = plan.sources.emplace_back();
   source.host = args[1];
   if (!ParseRemotePort(args[2], &source.port)) return Custom("ERR Invalid master port");
@@ -86,14 +86,14 @@ Status ReplicaOf(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
     }
   }
   if (plaintext && plan.uses_tls) return Status(Code::kSyntax);
-  return RunOutbound(ctx, Service::Queue::kControl,
+  return RunOutbound(ctx, ImportService::Queue::kControl,
                      [plan, whole_cluster, plaintext](const auto& node) {
-                       return follow::StartImport(node, plan, whole_cluster, plaintext);
+                       return StartImport(node, plan, whole_cluster, plaintext);
                      });
 }
 
 // Returns the arguments that are keys. The handler and the ACL check must agree on them.
-Result<Args> ParseMigrateOptions(Args args, follow::Migration* migration) {
+Result<commands::Args> ParseMigrateOptions(commands::Args args, KeyMigration* migration) {
   for (size_t i = kFirstMigrateOption; i < args.size(); ++i) {
     if (EqualsIgnoreCase(args[i], "COPY")) {
       migration->copy = true;
@@ -110,9 +110,9 @@ Result<Args> ParseMigrateOptions(Args args, follow::Migration* migration) {
   return args.subspan(kMigrateKey, 1);
 }
 
-std::vector<KeyUse> MigrateKeys(Args args) {
-  follow::Migration unused;
-  const Result<Args> keys = ParseMigrateOptions(args, &unused);
+std::vector<KeyUse> MigrateKeys(commands::Args args) {
+  KeyMigration unused;
+  const Result<commands::Args> keys = ParseMigrateOptions(args, &unused);
   std::vector<KeyUse> uses;
   if (!keys.ok()) return uses;
   for (const std::string_view& key : *keys) {
@@ -121,9 +121,9 @@ std::vector<KeyUse> MigrateKeys(Args args) {
   return uses;
 }
 
-Status Migrate(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
-  follow::Migration migration;
-  const Result<Args> keys = ParseMigrateOptions(args, &migration);
+Status Migrate(server::LocalContext& ctx, commands::Args args, resp::Writer& /*reply*/) {
+  KeyMigration migration;
+  const Result<commands::Args> keys = ParseMigrateOptions(args, &migration);
   RETURN_IF_ERROR(keys.status());
   if (!ParseRemotePort(args[2], &migration.port) || !ParseInt64(args[4], &migration.target_db) ||
       !ParseInt64(args[5], &migration.timeout_ms)) {
@@ -133,30 +133,31 @@ Status Migrate(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
   migration.host = args[1];
   migration.db = ctx.db();
   migration.keys.assign(keys->begin(), keys->end());
-  return RunOutbound(ctx, Service::Queue::kMigrate,
-                     [migration = std::move(migration)](const follow::Node& node) {
-                       return follow::Migrate(node, migration);
+  return RunOutbound(ctx, ImportService::Queue::kMigrate,
+                     [migration = std::move(migration)](const ImportNode& node) {
+                       return migration::MigrateKeys(node, migration);
                      });
 }
 
 constexpr uint32_t kRunsAlone = kNoscript | kNoMulti | kAfterReplies;
 
-bool IsRemoteSecret(Args args, size_t i) {
+bool IsRemoteSecret(commands::Args args, size_t i) {
   return i > 3 &&
          (EqualsIgnoreCase(args[i - 1], "AUTH") || EqualsIgnoreCase(args[i - 1], "AUTH2") ||
           EqualsIgnoreCase(args[i - 2], "AUTH2"));
 }
 
 constexpr CommandSpec ReplicaOfRow(Signature signature, std::string_view since) {
-  return LocalSpec(signature, -3, kAdmin | kStale | kNoAsyncLoading | kRunsAlone, 0, ReplicaOf,
-                   "server", since, "O(1)",
-                   "Makes the cluster replicate from a Redis server; NO ONE stops that and allows "
-                   "writes.")
+  return server::LocalSpec(
+             signature, -3, kAdmin | kStale | kNoAsyncLoading | kRunsAlone, 0, ReplicaOf, "server",
+             since, "O(1)",
+             "Makes the cluster replicate from a Redis server; NO ONE stops that and allows "
+             "writes.")
       .With(Trait::kReachesData, Trait::kAudited);
 }
 
 constexpr CommandSpec MigrateRow() {
-  CommandSpec spec = LocalSpec(
+  CommandSpec spec = server::LocalSpec(
       "migrate host port:integer key destination-db:integer timeout:integer [COPY@3.0.0] "
       "[REPLACE@3.0.0] [authentication(AUTH password|AUTH2 (username password))] [KEYS key#1...]",
       -6, kWrite | kMovableKeys | kRunsAlone, kAclKeyspace | kAclDangerous, Migrate, "generic",
@@ -186,4 +187,4 @@ constexpr CommandSpec kTable[] = {
 
 std::span<const commands::CommandSpec> OutboundCommands() { return kTable; }
 
-}  // namespace metastore::server
+}  // namespace metastore::migration

@@ -11,7 +11,7 @@
 #include "rdb/rdb_format.h"
 #include "rdb/value_reader.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 using std::chrono::steady_clock;
@@ -131,4 +131,4 @@ Status Recopier::Emit(const Copy& copy) const {
   return emit_({Step::Kind::kEndCopies, copied});
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

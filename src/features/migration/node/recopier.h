@@ -14,7 +14,7 @@
 #include "features/migration/node/stream_decoder.h"
 #include "features/migration/state/stale_keys.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // Of the keys that one round adds, and of those that it repeats from earlier rounds.
 inline constexpr size_t kMaxKeysPerRound = 1024;
@@ -48,4 +48,4 @@ class Recopier {
   std::chrono::steady_clock::time_point ready_at_;
 };
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -5,7 +5,7 @@
 #include "disk/stream_files.h"
 #include "features/migration/node/aof_reader.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 constexpr std::string_view kManifestSuffix = ".manifest";
@@ -69,4 +69,4 @@ void WarnAboutRedisFiles(const std::string& directory, int port, int tls_port) {
   }
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

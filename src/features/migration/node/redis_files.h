@@ -6,7 +6,7 @@
 
 #include "base/status.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 // The files to read for an RDB file, an AOF, a manifest or an appendonlydir, in order.
 Result<std::vector<std::string>> InputFilesOf(const std::string& path);
@@ -17,4 +17,4 @@ std::vector<std::string> FindRedisFiles(const std::string& directory);
 // Logs how to import the files that a new node's directory holds.
 void WarnAboutRedisFiles(const std::string& directory, int port, int tls_port);
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

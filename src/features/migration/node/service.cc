@@ -7,25 +7,25 @@
 #include "features/migration/node/link.h"
 #include "resp/writer.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 constexpr std::chrono::milliseconds kSuperviseInterval(100);
 
 }  // namespace
 
-Service::Service(replica::Replica* replica, replica::Lane lane, Node node)
+ImportService::ImportService(replica::Replica* replica, replica::Lane lane, ImportNode node)
     : log_(replica, lane), node_(std::move(node)) {
   node_.log = &log_;
 }
 
-Service::~Service() { CHECK(!supervisor_.joinable()); }
+ImportService::~ImportService() { CHECK(!supervisor_.joinable()); }
 
-void Service::Start() {
+void ImportService::Start() {
   supervisor_ = std::thread([this, stopped = stopped_.get_future()] { Supervise(stopped); });
 }
 
-void Service::Stop() {
+void ImportService::Stop() {
   log_.Stop();
   stopped_.set_value();
   supervisor_.join();
@@ -33,7 +33,7 @@ void Service::Stop() {
   migrations_.Stop();
 }
 
-void Service::Run(Queue queue, Command command, replica::Lane lane, uint64_t ticket) {
+void ImportService::Run(Queue queue, Command command, replica::Lane lane, uint64_t ticket) {
   const auto answer = [this, lane, ticket](const Result<std::string>& result) {
     std::string reply;
     resp::Writer writer(&reply, 2);
@@ -47,7 +47,7 @@ void Service::Run(Queue queue, Command command, replica::Lane lane, uint64_t tic
 }
 
 // Acting on stale information is safe: apply fences every link but the latest.
-void Service::Supervise(const std::future<void>& stopped) {
+void ImportService::Supervise(const std::future<void>& stopped) {
   prctl(PR_SET_NAME, "follow");
   replica::Replica& replica = log_.replica();
   uint64_t running = 0;
@@ -62,7 +62,7 @@ void Service::Supervise(const std::future<void>& stopped) {
   StopLinks();
 }
 
-void Service::StartLinks(const Plan& plan) {
+void ImportService::StartLinks(const Plan& plan) {
   links_cancelled_ = false;
   links_plan_ = plan;
   for (size_t source = 0; source < plan.sources.size(); ++source) {
@@ -73,10 +73,10 @@ void Service::StartLinks(const Plan& plan) {
   }
 }
 
-void Service::StopLinks() {
+void ImportService::StopLinks() {
   links_cancelled_ = true;
   for (std::thread& link : links_) link.join();
   links_.clear();
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -12,20 +12,20 @@
 #include "features/migration/node/sources.h"
 #include "replica/log_access.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 inline constexpr size_t kMaxConcurrentMigrations = 4;
 
-class Service {
+class ImportService {
  public:
   // Separate queues keep slow migrations from delaying a cutover.
   enum class Queue : uint8_t { kControl, kMigrate };
   // Returns the text of a simple-string reply, or a status whose message is the error line.
-  using Command = std::function<Result<std::string>(const Node&)>;
+  using Command = std::function<Result<std::string>(const ImportNode&)>;
 
   // Main thread, before the replica starts. `lane` follows those of the I/O loops. Sets node.log.
-  Service(replica::Replica* replica, replica::Lane lane, Node node);
-  ~Service();
+  ImportService(replica::Replica* replica, replica::Lane lane, ImportNode node);
+  ~ImportService();
 
   // Main thread, while the replica runs.
   void Start();
@@ -40,7 +40,7 @@ class Service {
   void StopLinks();
 
   replica::LogAccess log_;
-  Node node_;
+  ImportNode node_;
   TaskPool control_{"replicaof", 1};
   TaskPool migrations_{"migrate", kMaxConcurrentMigrations};
   std::promise<void> stopped_;
@@ -50,4 +50,4 @@ class Service {
   std::atomic<bool> links_cancelled_{false};
 };
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

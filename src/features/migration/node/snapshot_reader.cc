@@ -11,7 +11,7 @@
 #include "rdb/piece.h"
 #include "types/script_store.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 constexpr std::string_view kMarkPrefix = "$EOF:";
@@ -48,7 +48,7 @@ class SnapshotVisitor final : public rdb::FileVisitor {
   }
   Status OnModuleData(std::string_view module) override {
     const bool is_read_otherwise = module == "ft_index0" && machine_version_ >= engine::kRuleSets;
-    if (!is_read_otherwise) OnWarning(transfer::SkippedModuleDataWarning(module));
+    if (!is_read_otherwise) OnWarning(SkippedModuleDataWarning(module));
     return Status::Ok();
   }
   void OnWarning(std::string_view message) override { log::warn("live import: {}", message); }
@@ -146,4 +146,4 @@ Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replicati
   return visitor.stream_db();
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -11,7 +11,7 @@
 #include "client/client.h"
 #include "features/migration/node/stream_decoder.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // Skips the empty lines that a source sends while it prepares a snapshot.
 Result<std::string> ReadNonEmptyLine(client::Client* source);
@@ -26,4 +26,4 @@ Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replicati
                               const std::optional<SlotSet>& kept_slots = std::nullopt,
                               bool is_shadowed = false);
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

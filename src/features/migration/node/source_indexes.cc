@@ -7,11 +7,10 @@
 #include "features/migration/state/records.h"
 #include "features/migration/state/steps.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 using resp::Value;
-using transfer::IsAnyOf;
 using Words = std::vector<std::string>;
 
 // The members of index_definition, their options, and the value that Redis shows without one.
@@ -120,4 +119,4 @@ Result<std::string> ReadIndexDefinitions(client::Client* source) {
   return commands;
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -5,10 +5,10 @@
 
 #include "client/client.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // Returns the body of a kCommands step that creates them. What the source refuses to show is
 // logged and left out.
 Result<std::string> ReadIndexDefinitions(client::Client* source);
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

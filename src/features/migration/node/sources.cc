@@ -4,9 +4,9 @@
 
 #include "base/parse.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
-client::Endpoint Node::EndpointOf(const std::string& host, uint16_t port) const {
+client::Endpoint ImportNode::EndpointOf(const std::string& host, uint16_t port) const {
   client::Endpoint endpoint = defaults();
   endpoint.host = host;
   endpoint.port = port;
@@ -15,7 +15,7 @@ client::Endpoint Node::EndpointOf(const std::string& host, uint16_t port) const 
   return endpoint;
 }
 
-client::Endpoint Node::EndpointOf(const Plan& plan, size_t source) const {
+client::Endpoint ImportNode::EndpointOf(const Plan& plan, size_t source) const {
   client::Endpoint endpoint = EndpointOf(plan.sources[source].host, plan.sources[source].port);
   endpoint.uses_tls = plan.uses_tls;
   endpoint.tls.server_name = plan.server_name;
@@ -26,7 +26,8 @@ client::Endpoint Node::EndpointOf(const Plan& plan, size_t source) const {
   return endpoint;
 }
 
-Result<std::unique_ptr<client::Client>> Node::Connect(const client::Endpoint& endpoint) const {
+Result<std::unique_ptr<client::Client>> ImportNode::Connect(
+    const client::Endpoint& endpoint) const {
   return client::Client::Connect(
       endpoint, [this] { return log->stopping(); }, kMaxControlReplyBytes);
 }
@@ -68,4 +69,4 @@ Result<Position> ProbeSource(client::Client* source, std::string_view slots) {
   return position;
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -11,10 +11,10 @@
 #include "features/migration/state/records.h"
 #include "replica/log_access.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // What the threads of REPLICAOF and MIGRATE use of their node. Any thread.
-struct Node {
+struct ImportNode {
   bool UsesTls() const { return defaults().uses_tls; }
   // With the TLS options of this node, and without credentials.
   client::Endpoint EndpointOf(const std::string& host, uint16_t port) const;
@@ -44,4 +44,4 @@ Result<Position> ProbeSource(client::Client* source, std::string_view slots);
 
 Result<client::ClusterNodes> AskClusterNodes(client::Client* source);
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -12,7 +12,7 @@
 #include "features/migration/state/records.h"
 #include "features/migration/state/slot_rules.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 constexpr size_t kMaxIdleCommandBytes = 1 << 20;
@@ -69,22 +69,20 @@ Status StreamDecoder::OnCommand() {
 }
 
 Status StreamDecoder::AddCommand() {
-  using transfer::ModuleCommand;
-  const ModuleCommand kind = transfer::ClassifyModuleCommand(args_);
+  const ModuleCommand kind = ClassifyModuleCommand(args_);
   const bool recopies = options_.ask_keys != nullptr;
   if (kind == ModuleCommand::kIndexDefinition && recopies) {
-    transfer::NormalizeIndexCommand(&args_);
+    NormalizeIndexCommand(&args_);
     args_.insert(args_.begin(), kIndexCommand);
     AppendCommand(db_, args_, &commands_);
     return Status::Ok();
   }
   if (kind == ModuleCommand::kIndexDefinition) {
-    log::warn("live import: {}", transfer::SkippedIndexWarning(args_));
+    log::warn("live import: {}", SkippedIndexWarning(args_));
     return Status::Ok();
   }
   if (kind == ModuleCommand::kValkeyFilter) {
-    return Invalid(
-        fmt::format("the key '{}' is {}", Printable(args_[1], 64), transfer::kValkeyFilter));
+    return Invalid(fmt::format("the key '{}' is {}", Printable(args_[1], 64), kValkeyFilter));
   }
   if (kind != ModuleCommand::kNone && options_.machine_version() < engine::kBoundedWork) {
     return Invalid(fmt::format("'{}' needs state-machine version {}: upgrade all members first",
@@ -93,10 +91,10 @@ Status StreamDecoder::AddCommand() {
   if (kind == ModuleCommand::kFilterWrite) {
     const Status checked = options_.check_filter_defaults();
     if (!checked.ok() && !recopies) return Invalid(checked.message());
-    if (!checked.ok() && !transfer::ForbidNewFilter(&args_)) {
+    if (!checked.ok() && !ForbidNewFilter(&args_)) {
       return AddStaleKeys({resp::Value::Bulk(std::string(args_[1]))});
     }
-    transfer::TolerateFullFilter(&args_);
+    TolerateFullFilter(&args_);
   }
   if (recopies &&
       !commands::FindSourceCommand(options_.find_command, args_, options_.machine_version()).ok()) {
@@ -113,8 +111,7 @@ Status StreamDecoder::AddUnknownCommand() {
   const commands::CommandSpec* spec = FindSpec();
   Result<resp::Value> keys = Status(Code::kReply, "it may write keys that it does not name");
   if ((spec == nullptr || (spec->flags & commands::kRunsScript) == 0) &&
-      (!transfer::NamesIndex(args_[0]) ||
-       transfer::ClassifyModuleCommand(args_) == transfer::ModuleCommand::kSuggestionWrite)) {
+      (!NamesIndex(args_[0]) || ClassifyModuleCommand(args_) == ModuleCommand::kSuggestionWrite)) {
     keys = options_.ask_keys(args_);
   }
   if (keys.ok() && !keys->children.empty()) return AddStaleKeys(keys->children);
@@ -183,4 +180,4 @@ Status StreamDecoder::Invalid(std::string_view cause) const {
       fmt::format("cannot import the replication stream at offset {}: {}", offset_, cause));
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

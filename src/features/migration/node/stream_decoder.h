@@ -16,7 +16,7 @@
 #include "resp/parser.h"
 #include "resp/value.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // The limit for one command or transaction. It admits the longest string.
 inline constexpr size_t kMaxStepBytes = size_t{576} << 20;
@@ -70,4 +70,4 @@ class StreamDecoder {
   std::string commands_;
 };
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

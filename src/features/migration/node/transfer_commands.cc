@@ -14,7 +14,7 @@
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/sync_arguments.h"
 
-namespace metastore::server {
+namespace metastore::migration {
 namespace {
 
 using commands::Args;
@@ -28,15 +28,13 @@ constexpr size_t kMaxImports = 1024;
 constexpr size_t kMaxImportIdBytes = 64;
 
 // The prefix keeps clients away from the loads of REPLICAOF.
-std::string ClientLoadId(Args args) {
-  return std::string(follow::kClientLoadPrefix).append(args[2]);
-}
+std::string ClientLoadId(Args args) { return std::string(kClientLoadPrefix).append(args[2]); }
 
 Status ImportBegin(WriteContext& ctx, Args args, Writer& reply) {
   if (args[2].size() > kMaxImportIdBytes) return Custom("ERR an import's ID has at most 64 bytes");
   // A delayed retry must not restart the import.
   if (!types::FindLoad(ctx.txn(), ClientLoadId(args))) {
-    RETURN_IF_ERROR(follow::CheckImportMayBegin(ctx.txn()));
+    RETURN_IF_ERROR(CheckImportMayBegin(ctx.txn()));
     if (types::CountLoads(ctx.txn()) >= kMaxImports) {
       return Custom("ERR too many imports; an abandoned one ends after 10 minutes");
     }
@@ -51,7 +49,7 @@ Status ImportChunk(WriteContext& ctx, Args args, Writer& reply) {
   if (!ParseUint64(args[3], &number)) return Status(Code::kNotInteger);
   const bool replace = EqualsIgnoreCase(args[4], "REPLACE");
   if (!replace && !EqualsIgnoreCase(args[4], "KEEP")) return Status(Code::kSyntax);
-  RETURN_IF_ERROR(follow::CheckChunk(ctx.txn(), args[5]));
+  RETURN_IF_ERROR(CheckChunk(ctx.txn(), args[5]));
   const Result<types::Load> load =
       commands::LoadChunk(ctx, ClientLoadId(args), number, args[5],
                           replace ? commands::Existing::kReplace : commands::Existing::kKeep);
@@ -69,7 +67,7 @@ Status ImportEnd(WriteContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-Status SetSyncOption(std::string_view name, std::string_view value, SyncOptions* options) {
+Status SetSyncOption(std::string_view name, std::string_view value, server::SyncOptions* options) {
   const auto is = [name](std::string_view option) { return EqualsIgnoreCase(name, option); };
   if (is("rdb-only") || is("rdb-allow-loss")) {
     if (value != "0" && value != "1") return Status(Code::kNotInteger);
@@ -98,19 +96,19 @@ Status SetSyncOption(std::string_view name, std::string_view value, SyncOptions*
   return Status::Ok();
 }
 
-Status ReplConf(LocalContext& ctx, Args args, Writer& reply) {
+Status ReplConf(server::LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() % 2 == 0) return Status(Code::kSyntax);
   if (uint64_t offset = 0;
       args.size() > 1 && EqualsIgnoreCase(args[1], "ACK") && !ctx.in_transaction()) {
-    auto* const standbys = ctx.server().Find<standby::Service>();
+    auto* const standbys = ctx.server().Find<StandbyService>();
     if (standbys != nullptr && ParseUint64(args[2], &offset))
       standbys->Acknowledge(ctx.session().id(), offset);
     return Status::Ok();  // A reply would become part of the stream.
   }
-  SyncOptions options = ctx.session().sync;
+  server::SyncOptions options = ctx.session().sync;
   for (size_t i = 1; i < args.size(); i += 2) {
     RETURN_IF_ERROR(SetSyncOption(args[i], args[i + 1], &options));
-    if (EqualsIgnoreCase(args[i], "ip-address") && standby::IsStandbyName(args[i + 1])) {
+    if (EqualsIgnoreCase(args[i], "ip-address") && IsStandbyName(args[i + 1])) {
       ctx.session().announced_host = args[i + 1];
     }
   }
@@ -120,14 +118,14 @@ Status ReplConf(LocalContext& ctx, Args args, Writer& reply) {
 }
 
 // Also SYNC, unless it is a download.
-Status PSync(LocalContext& ctx, Args args, Writer& /*reply*/) {
-  auto* const standbys = ctx.server().Find<standby::Service>();
+Status PSync(server::LocalContext& ctx, Args args, Writer& /*reply*/) {
+  auto* const standbys = ctx.server().Find<StandbyService>();
   if (standbys == nullptr) return Custom("ERR this node cannot serve a standby");
   if (args.size() == 1) return standbys->Serve(ctx.session(), std::nullopt);
   int64_t next = 0;
   if (!ParseInt64(args[2], &next)) return Status(Code::kNotInteger);
-  return standbys->Serve(ctx.session(), standby::Source::Position{std::string(args[1]),
-                                                                  static_cast<uint64_t>(next) - 1});
+  return standbys->Serve(ctx.session(), StandbySource::Position{std::string(args[1]),
+                                                                static_cast<uint64_t>(next) - 1});
 }
 
 std::string NewEndMark(Random random) {
@@ -138,7 +136,7 @@ std::string NewEndMark(Random random) {
 
 // reply := "$EOF:" mark CRLF file mark | "$" size CRLF file
 Status Sync(commands::ReadContext& ctx, Args args, Writer& reply) {
-  const SyncOptions sync = SyncOptionsOf(args);
+  const server::SyncOptions sync = server::SyncOptionsOf(args);
   if (!sync.rdb_only) return Custom("ERR a standby needs a connection of its own");
   const auto write_file = [&](const auto& take) {
     const auto sink = [&](std::string_view bytes) {
@@ -147,8 +145,8 @@ Status Sync(commands::ReadContext& ctx, Args args, Writer& reply) {
     };
     const bool is_valkey = sync.has_version || sync.rdb_version == rdb::kValkey9Version;
     const rdb::FileOptions options =
-        transfer::ForLoader(is_valkey ? transfer::Loader::kValkey : transfer::Loader::kRedis,
-                            {sync.rdb_version, sync.allow_loss, sync.functions_only});
+        ForLoader(is_valkey ? Loader::kValkey : Loader::kRedis,
+                  {sync.rdb_version, sync.allow_loss, sync.functions_only});
     const Status status = rdb::WriteFile(ctx.view(), options, sink);
     return status.ok() ? status : Custom("LOSSY " + status.message());
   };
@@ -177,7 +175,7 @@ constexpr CommandSpec TransferRow(commands::Signature signature, int arity, uint
                                   commands::Handler handler, std::string_view since,
                                   std::string_view complexity, std::string_view summary) {
   CommandSpec spec =
-      LocalSpec(signature, arity, flags, 0, nullptr, "server", since, complexity, summary);
+      server::LocalSpec(signature, arity, flags, 0, nullptr, "server", since, complexity, summary);
   spec.handler = handler;
   return spec.Since(engine::kMigration);
 }
@@ -195,13 +193,13 @@ constexpr CommandSpec kImportSubcommands[] = {
         .Sends(commands::StandbyForm::kLibraries),
     TransferRow("end id:string", 3, kImports, ImportEnd, "7.0.0", "O(1)",
                 "Ends an import and discards its incomplete key, if any."),
-    TransferRow("help", 2, kAnyTime, WriteHelp, "7.0.0", "O(1)",
+    TransferRow("help", 2, server::kAnyTime, server::WriteHelp, "7.0.0", "O(1)",
                 "Lists the subcommands with their syntax."),
 };
 
 constexpr CommandSpec kTransferTable[] = {
-    ContainerSpec("import", "server", "7.0.0", "Receives the data that metaStore import sends.",
-                  kImportSubcommands)
+    server::ContainerSpec("import", "server", "7.0.0",
+                          "Receives the data that metaStore import sends.", kImportSubcommands)
         .Since(engine::kMigration)
         .With(commands::Trait::kImportsKeys, commands::Trait::kChangesAllSlots),
     TransferRow("psync replicationid:string offset:integer", -3,
@@ -210,8 +208,9 @@ constexpr CommandSpec kTransferTable[] = {
                 "Sends the data and all later writes to a standby.")
         .With(commands::Trait::kSendsSnapshot),
     TransferRow("replconf", -1,
-                commands::kAdmin | commands::kNoscript | kAnyTime | commands::kAllowBusy, ReplConf,
-                "3.0.0", "O(1)", "Sets the options of SYNC and PSYNC, or acknowledges an offset."),
+                commands::kAdmin | commands::kNoscript | server::kAnyTime | commands::kAllowBusy,
+                ReplConf, "3.0.0", "O(1)",
+                "Sets the options of SYNC and PSYNC, or acknowledges an offset."),
     TransferRow("sync", 1, kTransfer | commands::kNoAsyncLoading | commands::kLargeReply,
                 SyncHandler(), "1.0.0", "O(N) in the size of the data.",
                 "Sends an RDB file and, without REPLCONF rdb-only 1, all later writes.")
@@ -222,4 +221,4 @@ constexpr CommandSpec kTransferTable[] = {
 
 std::span<const CommandSpec> TransferCommands() { return kTransferTable; }
 
-}  // namespace metastore::server
+}  // namespace metastore::migration

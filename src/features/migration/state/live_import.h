@@ -11,7 +11,7 @@
 #include "machine/feature.h"
 #include "machine/shards/participant.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 class LiveImport final : public replica::Feature, public shards::Participant {
  public:
@@ -56,4 +56,4 @@ class LiveImport final : public replica::Feature, public shards::Participant {
   }
 };
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -11,7 +11,7 @@
 #include "script/vm.h"
 #include "types/script_store.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 constexpr size_t kMaxCachedLibraries = 10'000;
@@ -98,4 +98,4 @@ std::string DescribeRefusal(std::string_view code) {
          " would not load on that server; outside its functions, use only redis.register_function";
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -8,7 +8,7 @@
 
 #include "rdb/file_writer.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 // A set of kinds of server. metaStore, which loads everything, is in each.
 enum class Loader : uint8_t { kMetaStore = 0, kRedis = 1, kValkey = 2, kAll = 3 };
@@ -26,4 +26,4 @@ std::string LibraryName(std::string_view code);
 // A clause with the quoted name and the remedy.
 std::string DescribeRefusal(std::string_view code);
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

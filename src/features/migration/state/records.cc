@@ -10,7 +10,7 @@
 #include "types/core/loads.h"
 #include "types/core/shadow_databases.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 using engine::Family;
@@ -73,19 +73,19 @@ std::optional<Plan> Plan::Decode(std::string_view value) {
   return plan;
 }
 
-std::string_view Progress::Phase() const {
+std::string_view ImportProgress::Phase() const {
   if (link == LinkState::kFailed) return "failed";
   if (link == LinkState::kDown) return "connecting";
   return copy == Copy::kComplete ? "streaming" : "loading";
 }
 
-uint64_t Progress::SettledOffset() const {
+uint64_t ImportProgress::SettledOffset() const {
   uint64_t settled = offset;
   for (const auto& [key, since] : stale.offsets) settled = std::min(settled, since);
   return settled;
 }
 
-std::string Progress::Encode() const {
+std::string ImportProgress::Encode() const {
   std::string value;
   const auto put = [&value](const auto&... fields) { PutFields(&value, fields...); };
   VisitProgress(*this, put);
@@ -94,8 +94,8 @@ std::string Progress::Encode() const {
   return value;
 }
 
-std::optional<Progress> Progress::Decode(std::string_view value) {
-  Progress progress;
+std::optional<ImportProgress> ImportProgress::Decode(std::string_view value) {
+  ImportProgress progress;
   const auto take = [&value](auto&... fields) { return TakeFields(&value, fields...); };
   if (!VisitProgress(progress, take) || progress.copy > Copy::kOutdated ||
       progress.link > LinkState::kFailed || progress.unpurged_dbs > engine::kDatabases) {
@@ -115,7 +115,7 @@ std::optional<Progress> Progress::Decode(std::string_view value) {
 
 bool Import::IsUntouched() const {
   return std::all_of(progress.begin(), progress.end(),
-                     [](const Progress& source) { return source.copy == Copy::kNone; });
+                     [](const ImportProgress& source) { return source.copy == Copy::kNone; });
 }
 
 std::string Import::SourceName(size_t source) const {
@@ -131,9 +131,9 @@ std::optional<Plan> ReadPlan(const engine::View& view) {
   return ReadRecord<Plan>(view, kFollowPrefix);
 }
 
-std::optional<Progress> ReadProgress(const engine::View& view, size_t source) {
+std::optional<ImportProgress> ReadProgress(const engine::View& view, size_t source) {
   if (source >= kMaxSources) return std::nullopt;
-  return ReadRecord<Progress>(view, ProgressKey(source));
+  return ReadRecord<ImportProgress>(view, ProgressKey(source));
 }
 
 std::optional<Import> ReadImport(const engine::View& view) {
@@ -141,7 +141,7 @@ std::optional<Import> ReadImport(const engine::View& view) {
   if (!plan) return std::nullopt;
   Import current = {std::move(*plan), {}};
   for (size_t source = 0; source < current.plan.sources.size(); ++source) {
-    std::optional<Progress> progress = ReadProgress(view, source);
+    std::optional<ImportProgress> progress = ReadProgress(view, source);
     CHECK_MSG(progress.has_value(), "a stored record of the live import is missing");
     current.progress.push_back(std::move(*progress));
   }
@@ -152,7 +152,7 @@ void WritePlan(engine::Txn& txn, const Plan& plan) {
   txn.Put(Family::kSystem, kFollowPrefix, plan.Encode());
 }
 
-void WriteProgress(engine::Txn& txn, size_t source, const Progress& progress) {
+void WriteProgress(engine::Txn& txn, size_t source, const ImportProgress& progress) {
   txn.Put(Family::kSystem, ProgressKey(source), progress.Encode());
 }
 
@@ -169,11 +169,11 @@ std::string LoadId(size_t source) { return fmt::format("source{}", source); }
 
 bool IsImportRecord(std::string_view key, std::string_view value) {
   if (key == kFollowPrefix) return Plan::Decode(value).has_value();
-  return key.size() == kFollowPrefix.size() + 1 && Progress::Decode(value).has_value();
+  return key.size() == kFollowPrefix.size() + 1 && ImportProgress::Decode(value).has_value();
 }
 
 std::string Printable(std::string_view text, size_t max_bytes) {
   return PrintableAscii(text, max_bytes);
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -1,10 +1,11 @@
 // The replicated state of a live import. It exists from REPLICAOF host port until REPLICAOF NO ONE.
 //
 //   'j'            value := Plan
-//   'j' source:u8  value := Progress
+//   'j' source:u8  value := ImportProgress
 //
 // Fields are stored in the order of their declaration: numbers as varints, strings with a varint
-// length, and the sources after their count. Progress ends before `rules` unless they are set.
+// length, and the sources after their count. ImportProgress ends before `rules` unless they are
+// set.
 #pragma once
 
 #include <cstdint>
@@ -18,7 +19,7 @@
 #include "engine/core/txn.h"
 #include "features/migration/state/stale_keys.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // The leader runs one thread for each source.
 inline constexpr size_t kMaxSources = 128;
@@ -49,14 +50,14 @@ struct Plan {
 enum class Copy : uint8_t { kNone = 0, kPartial = 1, kComplete = 2, kOutdated = 3 };
 enum class LinkState : uint8_t { kDown = 0, kUp = 1, kFailed = 2 };
 
-struct Progress {
+struct ImportProgress {
   // "connecting", "loading", "streaming" or "failed".
   std::string_view Phase() const;
   // The offset up to which no write is missing.
   uint64_t SettledOffset() const;
   bool has_rules() const { return rules != commands::RuleSet::kVersion10; }
   std::string Encode() const;
-  static std::optional<Progress> Decode(std::string_view value);
+  static std::optional<ImportProgress> Decode(std::string_view value);
 
   // The link whose steps are accepted, and how many of them were applied.
   uint64_t token = 0;
@@ -99,16 +100,16 @@ struct Import {
   std::string SourceName(size_t source) const;
 
   Plan plan;
-  std::vector<Progress> progress;  // one for each source
+  std::vector<ImportProgress> progress;  // one for each source
 };
 
 bool IsFollowing(const engine::View& view);
 std::optional<Plan> ReadPlan(const engine::View& view);
-std::optional<Progress> ReadProgress(const engine::View& view, size_t source);
+std::optional<ImportProgress> ReadProgress(const engine::View& view, size_t source);
 std::optional<Import> ReadImport(const engine::View& view);
 
 void WritePlan(engine::Txn& txn, const Plan& plan);
-void WriteProgress(engine::Txn& txn, size_t source, const Progress& progress);
+void WriteProgress(engine::Txn& txn, size_t source, const ImportProgress& progress);
 // Also discards half-loaded keys and snapshots.
 void EraseImport(engine::Txn& txn, const Plan& plan);
 
@@ -121,4 +122,4 @@ bool IsImportRecord(std::string_view key, std::string_view value);
 // Truncates and escapes text from a source, so that it is safe in INFO, replies and logs.
 std::string Printable(std::string_view text, size_t max_bytes = 512);
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -13,7 +13,7 @@
 #include "types/core/keyspace.h"
 #include "types/script_store.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 using commands::errors::Custom;
@@ -38,10 +38,10 @@ bool IsInForce(Plan plan, const Import& current) {
   plan.generation = current.plan.generation;
   return plan == current.plan &&
          std::all_of(current.progress.begin(), current.progress.end(),
-                     [](const Progress& progress) { return progress.error.empty(); });
+                     [](const ImportProgress& progress) { return progress.error.empty(); });
 }
 
-void Fence(uint64_t token, Progress* progress) {
+void Fence(uint64_t token, ImportProgress* progress) {
   progress->token = token;
   progress->steps = 0;
   progress->link = LinkState::kDown;
@@ -76,7 +76,7 @@ Status Start(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
   plan->generation = txn.NewVersion();
   WritePlan(txn, *plan);
   for (size_t source = 0; source < plan->sources.size(); ++source) {
-    Progress progress = resumes ? current->progress[source] : Progress();
+    ImportProgress progress = resumes ? current->progress[source] : ImportProgress();
     Fence(/*token=*/0, &progress);
     progress.error.clear();
     WriteProgress(txn, source, progress);
@@ -93,7 +93,7 @@ Status Stop(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
   if (const std::optional<Import> current = ReadImport(txn)) {
     if (current->plan.generation != generation) return Superseded();
     if (!force) RETURN_IF_ERROR(CheckCutover(*current));
-    for (const Progress& progress : current->progress) {
+    for (const ImportProgress& progress : current->progress) {
       if (force || progress.stale.offsets.empty()) continue;
       return Custom("TRYAGAIN the import is still copying keys whose commands could not run here");
     }
@@ -109,7 +109,7 @@ Status Attach(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
   size_t source = 0;
   uint64_t token = 0;
   if (!TakeFields(&in, generation, source, token)) return Malformed();
-  std::optional<Progress> progress = ReadProgress(txn, source);
+  std::optional<ImportProgress> progress = ReadProgress(txn, source);
   if (!progress || ReadPlan(txn).value().generation != generation) return Superseded();
   if (progress->link != LinkState::kFailed) {
     Fence(token, &*progress);
@@ -124,7 +124,7 @@ Status ApplySteps(const ApplyContext& context, std::string_view in, resp::Writer
   uint64_t token = 0;
   uint64_t first = 0;
   if (!TakeFields(&in, source, token, first)) return Malformed();
-  std::optional<Progress> progress = ReadProgress(context.txn, source);
+  std::optional<ImportProgress> progress = ReadProgress(context.txn, source);
   if (!progress || progress->token != token) return Superseded();
   if (progress->link != LinkState::kFailed && first <= progress->steps) {
     RunSteps(context, source, first, in, &*progress);
@@ -139,16 +139,16 @@ Status ApplySteps(const ApplyContext& context, std::string_view in, resp::Writer
 }
 
 Status Dispatch(const ApplyContext& context, std::string_view in, resp::Writer& reply) {
-  Request request = Request::kStart;
+  ImportRequest request = ImportRequest::kStart;
   if (!TakeFields(&in, request)) return Malformed();
   switch (request) {
-    case Request::kStart:
+    case ImportRequest::kStart:
       return Start(context.txn, in, reply);
-    case Request::kStop:
+    case ImportRequest::kStop:
       return Stop(context.txn, in, reply);
-    case Request::kAttach:
+    case ImportRequest::kAttach:
       return Attach(context.txn, in, reply);
-    case Request::kSteps:
+    case ImportRequest::kSteps:
       return ApplySteps(context, in, reply);
   }
   return Malformed();
@@ -166,7 +166,7 @@ void ApplyRequest(const ApplyContext& context, commands::Args args, std::string*
 Status CheckCutover(const Import& current) {
   if (current.IsUntouched()) return Status::Ok();
   for (size_t source = 0; source < current.progress.size(); ++source) {
-    const Progress& progress = current.progress[source];
+    const ImportProgress& progress = current.progress[source];
     const bool failed = progress.link == LinkState::kFailed;
     if (!failed && progress.copy == Copy::kComplete) continue;
     return Custom(fmt::format(
@@ -178,4 +178,4 @@ Status CheckCutover(const Import& current) {
   return Status::Ok();
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

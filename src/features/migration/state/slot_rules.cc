@@ -15,7 +15,7 @@
 #include "rdb/chunk.h"
 #include "types/core/loads.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 using commands::Args;
@@ -117,4 +117,4 @@ Reach ReachOf(const CommandSpec& spec, Args args, const SlotSet& slots) {
   return outside ? Reach::kBoth : Reach::kInside;
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -12,7 +12,7 @@
 #include "commands/core/command_spec.h"
 #include "engine/core/view.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // The IDs in types/core/loads.h of the imports that clients send start with this.
 inline constexpr std::string_view kClientLoadPrefix = "client:";
@@ -35,4 +35,4 @@ std::optional<SlotSet> KeptSlots(const engine::View& view);
 enum class Reach : uint8_t { kNoKeys, kInside, kOutside, kBoth };
 Reach ReachOf(const commands::CommandSpec& spec, commands::Args args, const SlotSet& slots);
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -4,7 +4,7 @@
 #include "commands/slots/strict_rules.h"
 #include "engine/core/view.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 using commands::Args;
@@ -57,4 +57,4 @@ bool StaleKeys::IsFull() const {
   return bytes > kMaxStaleBytes;
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

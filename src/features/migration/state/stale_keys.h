@@ -10,7 +10,7 @@
 
 #include "commands/core/command_spec.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // Beyond this, the import takes a new snapshot. A constant of the state machine.
 inline constexpr size_t kMaxStaleBytes = 1 << 20;
@@ -32,4 +32,4 @@ struct StaleKeys {
   uint64_t spreads = 0;
 };
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -17,7 +17,7 @@
 #include "types/core/shadow_databases.h"
 #include "types/script_store.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 namespace {
 
 using commands::Args;
@@ -36,14 +36,14 @@ Status LoadNextChunk(commands::WriteContext& ctx, Args args, resp::Writer& /*rep
   return commands::LoadChunk(ctx, args[0], number, args[1], commands::Existing::kReplace).status();
 }
 
-void Invalidate(const engine::Txn& txn, Progress* progress) {
+void Invalidate(const engine::Txn& txn, ImportProgress* progress) {
   const bool stays = txn.machine_version() >= engine::kWayBack && progress->copy >= Copy::kComplete;
   progress->copy = stays ? Copy::kOutdated : Copy::kPartial;
 }
 
 class StepRunner {
  public:
-  StepRunner(const ApplyContext& context, size_t source, Progress* progress)
+  StepRunner(const ApplyContext& context, size_t source, ImportProgress* progress)
       : context_(context), txn_(context.txn), source_(source), progress_(*progress) {
     txn_.SuspendExpiry(true);
   }
@@ -367,7 +367,7 @@ class StepRunner {
   const ApplyContext& context_;
   engine::Txn& txn_;
   const size_t source_;
-  Progress& progress_;
+  ImportProgress& progress_;
   bool has_whole_budget_ = false;  // at the start of the current step
   commands::ReadAhead ahead_;
   std::vector<std::string_view> args_;
@@ -377,7 +377,7 @@ class StepRunner {
 }  // namespace
 
 void RunSteps(const ApplyContext& context, size_t source, uint64_t first, std::string_view steps,
-              Progress* progress) {
+              ImportProgress* progress) {
   const Status status = StepRunner(context, source, progress).Run(first, steps);
   if (!status.ok() && status.code() != Code::kBusy) {
     progress->link = LinkState::kFailed;
@@ -394,4 +394,4 @@ void RunSteps(const ApplyContext& context, size_t source, uint64_t first, std::s
   if (progress->link != LinkState::kUp) progress->lag_bytes = -1;
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

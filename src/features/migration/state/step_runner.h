@@ -9,7 +9,7 @@
 #include "commands/core/command_spec.h"
 #include "features/migration/state/records.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // Keys that one run of a kPurge step examines. A constant of the state machine.
 inline constexpr uint64_t kKeysPerPurge = 4096;
@@ -25,6 +25,6 @@ struct ApplyContext {
 // `first` is the number of the first step in `steps`; those already applied are skipped. Stops
 // early if the log entry has no capacity left, and the link then sends the rest again.
 void RunSteps(const ApplyContext& context, size_t source, uint64_t first, std::string_view steps,
-              Progress* progress);
+              ImportProgress* progress);
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

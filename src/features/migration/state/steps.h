@@ -2,7 +2,7 @@
 //
 //   request := kStart plan:bytes [slots:bytes]   replies +OK
 //            | kStop generation force            replies +OK
-//            | kAttach generation source token   replies with the encoded Progress
+//            | kAttach generation source token   replies with the encoded ImportProgress
 //            | kSteps source token first step*   replies with the number of steps applied so far;
 //                                                while keys are stale, with that and SettledOffset
 //   step    := kind number extra body:bytes      (all numbers are varints)
@@ -21,13 +21,13 @@
 
 #include "machine/fields.h"
 
-namespace metastore::follow {
+namespace metastore::migration {
 
 // Stored in the log: never renumber.
-enum class Request : uint8_t { kStart = 0, kStop = 1, kAttach = 2, kSteps = 3 };
+enum class ImportRequest : uint8_t { kStart = 0, kStop = 1, kAttach = 2, kSteps = 3 };
 
 template <class... Fields>
-std::string EncodeRequest(Request request, const Fields&... fields) {
+std::string EncodeRequest(ImportRequest request, const Fields&... fields) {
   std::string out;
   PutFields(&out, request, fields...);
   return out;
@@ -87,4 +87,4 @@ inline bool TakeCommand(std::string_view* in, uint64_t* db, std::vector<std::str
   return true;
 }
 
-}  // namespace metastore::follow
+}  // namespace metastore::migration

@@ -4,6 +4,7 @@
 
 #include "config/memory_total.h"
 #include "features/search/query_parser.h"
+#include "features/search/shared_values.h"
 
 namespace metastore::search {
 namespace {
@@ -33,13 +34,19 @@ constexpr server::OptionSpec kOptionRows[] = {
      "auto", server::Range(0, INT64_MAX, "bytes"), server::OptionChange::kAtRunTime,
      "Memory for word postings and vectors; queries read the documents that do not fit.", "",
      AutoBytes},
-    {"search-default-dialect", server::OptionType::kInteger, &Settings::search_default_dialect, "1",
-     server::Range(1, kLastDialect), server::OptionChange::kClusterWide,
-     "The dialect of a query without DIALECT."},
+    {"search-default-dialect", server::OptionType::kInteger,
+     server::kShared<&SharedValues::default_dialect>, "1", server::Range(1, kLastDialect),
+     server::OptionChange::kClusterWide, "The dialect of a query without DIALECT."},
+};
+
+constexpr engine::StoredOption kStored[] = {
+    {"search-default-dialect", engine::kExactAggregates,
+     engine::StoreIn<&SharedValues::default_dialect>},
 };
 
 }  // namespace
 
-constinit const server::OptionGroup kOptionGroup = {"Search", kOptionRows, nullptr, MemoryBytes};
+constinit const server::OptionGroup kOptionGroup = {"Search", kOptionRows, nullptr, MemoryBytes,
+                                                    kStored};
 
 }  // namespace metastore::search

@@ -10,31 +10,31 @@
 #include "cli/subcommands/table.h"
 #include "features/sharding/cli/cluster_links.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 
-extern const Subcommand kShard;
+extern const cli::Subcommand kShard;
 // Adds `link-secret` to `metaStore rotate`.
-extern const Subcommand kRotateWithLinks;
+extern const cli::Subcommand kRotateWithLinks;
 
-int RunShardAdd(CommandLine* line);
-int RunShardConvert(CommandLine* line);
-int RunShardRebalance(CommandLine* line);
-int RunShardRemove(CommandLine* line);
-int RunShardMove(CommandLine* line);
-int RunShardCancel(CommandLine* line);
-int RunShardStatus(CommandLine* line);
-int RunShardAttach(CommandLine* line);
+int RunShardAdd(cli::CommandLine* line);
+int RunShardConvert(cli::CommandLine* line);
+int RunShardRebalance(cli::CommandLine* line);
+int RunShardRemove(cli::CommandLine* line);
+int RunShardMove(cli::CommandLine* line);
+int RunShardCancel(cli::CommandLine* line);
+int RunShardStatus(cli::CommandLine* line);
+int RunShardAttach(cli::CommandLine* line);
 
 // The parts that other actions use too.
-Status AddShard(ClusterLinks* links, const client::Endpoint& group, bool is_dry_run);
+Status AddGroupAsShard(ClusterLinks* links, const client::Endpoint& group, bool is_dry_run);
 Status Rebalance(ClusterLinks* links, bool is_dry_run);
 // The other shards take its slots, with the data that they have of them.
 Status GiveUpLostShard(const ClusterLinks& links, shards::ShardId lost,
                        std::set<shards::ShardId> left_out, bool is_dry_run);
-void AddWithoutFlag(CommandLine* line, std::set<shards::ShardId>* left_out);
+void AddWithoutFlag(cli::CommandLine* line, std::set<shards::ShardId>* left_out);
 
 // After CommandLine::Parse: connects to the cluster, runs the action and reports its error.
-int RunOnCluster(const CommandLine& line, const ServerFlags& server,
+int RunOnCluster(const cli::CommandLine& line, const cli::ServerFlags& server,
                  const std::function<Status(ClusterLinks*)>& action);
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

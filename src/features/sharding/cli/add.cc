@@ -14,7 +14,7 @@
 #include "features/sharding/cli/requests.h"
 #include "server/routing/members.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 namespace {
 
 using shards::ShardId;
@@ -92,7 +92,7 @@ class Addition {
     RETURN_IF_ERROR(CheckMembers(members));
     RETURN_IF_ERROR(CheckAnnouncedAddresses(candidate->text));
     if (is_dry_run) {
-      PrintLine(fmt::format("{} is empty, and would become a shard.", group_.Name()));
+      cli::PrintLine(fmt::format("{} is empty, and would become a shard.", group_.Name()));
       return Status::Ok();
     }
     const Result<resp::Value> invitation =
@@ -200,11 +200,11 @@ class Addition {
       if (!is_dry_run && map.own != links_->map().own) {
         RETURN_IF_ERROR(Introduce({links_->endpoint(), shard_endpoint}));
       }
-      PrintLine(fmt::format("{} is already shard {}.", name, map.own));
+      cli::PrintLine(fmt::format("{} is already shard {}.", name, map.own));
       return Status::Ok();
     }
     if (!is_dry_run) return Activate(map.own);
-    PrintLine(fmt::format("{} would finish joining as shard {}.", name, map.own));
+    cli::PrintLine(fmt::format("{} would finish joining as shard {}.", name, map.own));
     return Status::Ok();
   }
 
@@ -216,8 +216,8 @@ class Addition {
               fmt::format("{}. Run this command again, or give up with metaStore shard remove {}",
                           status.message(), id)};
     }
-    PrintLine(fmt::format("Added {} as shard {}. Give it slots with metaStore shard rebalance.",
-                          group_.Name(), id));
+    cli::PrintLine(fmt::format(
+        "Added {} as shard {}. Give it slots with metaStore shard rebalance.", group_.Name(), id));
     return Status::Ok();
   }
 
@@ -228,16 +228,16 @@ class Addition {
 
 }  // namespace
 
-Status AddShard(ClusterLinks* links, const client::Endpoint& group, bool is_dry_run) {
+Status AddGroupAsShard(ClusterLinks* links, const client::Endpoint& group, bool is_dry_run) {
   return Addition(links, group).Run(is_dry_run);
 }
 
-int RunShardAdd(CommandLine* line) {
+int RunShardAdd(cli::CommandLine* line) {
   bool is_dry_run = false;
   std::string address;
-  line->Add("--dry-run", Into(&is_dry_run), "only check both sides");
-  const ServerFlags cluster(line);
-  ServerFlags group(line, client::Protocol::kResp, "new");
+  line->Add("--dry-run", cli::Into(&is_dry_run), "only check both sides");
+  const cli::ServerFlags cluster(line);
+  cli::ServerFlags group(line, client::Protocol::kResp, "new");
   line->AddOperand(&address);
   if (const auto exit_code = line->Parse(
           "Without --new-* options or a password in its URL, the new group gets the cluster's\n"
@@ -257,8 +257,9 @@ int RunShardAdd(CommandLine* line) {
     endpoint->user.clear();
     endpoint->password.clear();
   }
-  return RunOnCluster(*line, cluster,
-                      [&](ClusterLinks* links) { return AddShard(links, *endpoint, is_dry_run); });
+  return RunOnCluster(*line, cluster, [&](ClusterLinks* links) {
+    return AddGroupAsShard(links, *endpoint, is_dry_run);
+  });
 }
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

@@ -15,7 +15,7 @@
 #include "machine/fields.h"
 #include "server/routing/members.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 namespace {
 
 using backup::SurveyedShard;
@@ -35,14 +35,14 @@ struct AttachOptions {
   bool dry_run = false;
   bool accept_loss = false;
   std::optional<uint64_t> revision;
-  sharding::LeftOut left_out;
+  backup::LeftOut left_out;
 };
 
 bool IsDetached(const SurveyedShards::value_type& shard) {
   return shard.second.survey.map.detached;
 }
 
-Result<SurveyedShards> OpenGiven(const Arguments& addresses, const client::Endpoint& like) {
+Result<SurveyedShards> OpenGiven(const cli::Arguments& addresses, const client::Endpoint& like) {
   SurveyedShards given;
   for (const std::string& address : addresses) {
     client::Endpoint endpoint = like;
@@ -58,30 +58,30 @@ Result<SurveyedShards> OpenGiven(const Arguments& addresses, const client::Endpo
 }
 
 // Prints the plan, and fails if it loses data without consent.
-Status Present(const sharding::AttachPlan& plan, const SurveyedShards& all,
+Status Present(const backup::AttachPlan& plan, const SurveyedShards& all,
                const AttachOptions& options, std::string_view remedy) {
-  for (const std::string& note : plan.notes) PrintLine(note);
+  for (const std::string& note : plan.notes) cli::PrintLine(note);
   if (!plan.losses.empty() && !options.accept_loss) {
     return Status::InvalidArgument(fmt::format(
         "the restored states do not fit, so nothing was changed.\n  {}\n{} With --accept-loss, the "
         "newer of two copies is kept, and slots without data start empty.",
         fmt::join(plan.losses, "\n  "), remedy));
   }
-  for (const std::string& loss : plan.losses) PrintLine("Accepted: " + loss);
+  for (const std::string& loss : plan.losses) cli::PrintLine("Accepted: " + loss);
   for (const auto& shard : all) {
     if (!IsDetached(shard)) continue;
     const SlotSet slots = plan.attachments.at(shard.first).map.SlotsOf(shard.first);
-    PrintLine(fmt::format("Shard {} at {} gets {}.", shard.first,
-                          shard.second.client->endpoint().Name(),
-                          slots.empty() ? "no slots" : "slots " + slots.ToString()));
+    cli::PrintLine(fmt::format("Shard {} at {} gets {}.", shard.first,
+                               shard.second.client->endpoint().Name(),
+                               slots.empty() ? "no slots" : "slots " + slots.ToString()));
   }
   if (const uint64_t raised = plan.attachments.begin()->second.raised_revision; raised > 0) {
-    PrintLine(fmt::format(
+    cli::PrintLine(fmt::format(
         "Revisions and fencing tokens of the restored shards continue above {}, and their locks "
         "are released.",
         raised));
   }
-  if (options.dry_run) PrintLine("This was a dry run; nothing was changed.");
+  if (options.dry_run) cli::PrintLine("This was a dry run; nothing was changed.");
   return Status::Ok();
 }
 
@@ -114,7 +114,7 @@ Status CommitAll(const SurveyedShards& all, const std::string& cluster) {
   for (const auto& shard : all) {
     if (!IsDetached(shard)) continue;
     RETURN_IF_ERROR(shard.second.Call({"SHARD", "RECOVER", "COMMIT", cluster, *copy}).status());
-    PrintLine(fmt::format("Shard {} is attached.", shard.first));
+    cli::PrintLine(fmt::format("Shard {} is attached.", shard.first));
   }
   return Status::Ok();
 }
@@ -124,14 +124,14 @@ Status Reconnect(const SurveyedShards& all, const AttachOptions& options) {
   std::vector<client::Endpoint> endpoints;
   for (const auto& [id, shard] : all) endpoints.push_back(shard.client->endpoint());
   if (!options.dry_run) RETURN_IF_ERROR(Introduce(endpoints));
-  PrintLine(options.dry_run || all.size() == 1
-                ? "These shards are attached already."
-                : "These shards are attached already, and reach each other.");
+  cli::PrintLine(options.dry_run || all.size() == 1
+                     ? "These shards are attached already."
+                     : "These shards are attached already, and reach each other.");
   return Status::Ok();
 }
 
 // No shard serves before all have accepted their part.
-Status CarryOut(const sharding::AttachPlan& plan, const SurveyedShards& all) {
+Status CarryOut(const backup::AttachPlan& plan, const SurveyedShards& all) {
   for (const bool detached : {true, false}) {
     for (const auto& shard : all) {
       if (IsDetached(shard) != detached) continue;
@@ -159,17 +159,17 @@ Status FinishFounding(const SurveyedShards& given, const AttachOptions& options)
         id, attached.client->endpoint().Name(), other));
   }
   if (std::ranges::none_of(given, IsDetached)) return Reconnect(given, options);
-  PrintLine("An earlier run was interrupted; its plan still holds.");
+  cli::PrintLine("An earlier run was interrupted; its plan still holds.");
   return options.dry_run ? Status::Ok() : CommitAll(given, cluster);
 }
 
 Status FoundCluster(const SurveyedShards& given, const AttachOptions& options) {
   if (!std::ranges::all_of(given, IsDetached)) return FinishFounding(given, options);
-  Result<sharding::AttachPlan> plan =
-      sharding::PlanAttach(backup::SurveysOf(given), options.revision.value_or(0));
+  Result<backup::AttachPlan> plan =
+      backup::PlanAttach(backup::SurveysOf(given), options.revision.value_or(0));
   if (!plan.ok()) return plan.status();
-  const shards::ShardMap known = sharding::MergedMap(backup::SurveysOf(given));
-  for (const ShardId id : sharding::ShardsWithData(known)) {
+  const shards::ShardMap known = backup::MergedMap(backup::SurveysOf(given));
+  for (const ShardId id : backup::ShardsWithData(known)) {
     if (given.contains(id) || !known.SlotsOf(id).empty()) continue;
     plan->losses.push_back(
         fmt::format("Shard {} is missing, and may have gained slots since.", id));
@@ -205,9 +205,9 @@ Status StillRunning(const client::Endpoint& endpoint, ShardId id) {
 
 Status CheckOldMembersAreGone(const SurveyedShards& all, client::Endpoint like) {
   like.timeout_ms = kOldMemberTimeoutMs;
-  sharding::Surveys running = backup::SurveysOf(all);
+  backup::Surveys running = backup::SurveysOf(all);
   std::erase_if(running, [](const auto& shard) { return shard.second.map.detached; });
-  const shards::ShardMap map = sharding::MergedMap(running);
+  const shards::ShardMap map = backup::MergedMap(running);
   for (const shards::Shard& shard : map.shards) {
     if (!all.contains(shard.id) || running.contains(shard.id)) continue;
     for (const client::Endpoint& member : server::MembersLike(shard.topology, like)) {
@@ -217,25 +217,25 @@ Status CheckOldMembersAreGone(const SurveyedShards& all, client::Endpoint like) 
   return Status::Ok();
 }
 
-uint64_t RevisionAboveAllIssued(const sharding::Surveys& surveys) {
+uint64_t RevisionAboveAllIssued(const backup::Surveys& surveys) {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto now_ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
   uint64_t revision = static_cast<uint64_t>(now_ms) * kRevisionsPerMs;
   for (const auto& [id, survey] : surveys) {
     revision = std::max(revision, survey.revision + kMinRevisionGap);
   }
-  return std::min(revision, shard_recovery::kMaxRevision);
+  return std::min(revision, shards::kMaxRevision);
 }
 
 // A shard that is merely down may have slots that no other knows of, so the operator must name it.
-Status ReachAllBut(const sharding::LeftOut& lost, client::Endpoint like, SurveyedShards* all) {
+Status ReachAllBut(const backup::LeftOut& lost, client::Endpoint like, SurveyedShards* all) {
   if (const Status reached = backup::ReachOthers(like, all, lost); !reached.ok()) {
     return {reached.code(),
             reached.message() +
                 "\nIf that shard is lost too, name it with --without, and give it up afterwards"};
   }
   like.timeout_ms = kOldMemberTimeoutMs;
-  const shards::ShardMap map = sharding::MergedMap(backup::SurveysOf(*all));
+  const shards::ShardMap map = backup::MergedMap(backup::SurveysOf(*all));
   for (const ShardId id : lost) {
     if (map.Find(id) == nullptr || all->contains(id)) {
       return Status::InvalidArgument(fmt::format("{} is not the number of a lost shard", id));
@@ -275,21 +275,21 @@ Status AddRunningShards(const AttachOptions& options, SurveyedShards* all) {
 }
 
 // A slot that moved between two surveys would seem to have no owner.
-Status SurveyAtRest(backup::MoveHold* hold, SurveyedShards* all, const sharding::LeftOut& lost) {
+Status SurveyAtRest(backup::MoveHold* hold, SurveyedShards* all, const backup::LeftOut& lost) {
   const auto began = std::chrono::steady_clock::now();
   RETURN_IF_ERROR(hold->Begin());
   for (auto& [id, shard] : *all) RETURN_IF_ERROR(shard.Refresh());
   const auto is_surveyed = [&](ShardId id) { return all->contains(id) || lost.contains(id); };
-  const shards::ShardMap map = sharding::MergedMap(backup::SurveysOf(*all));
+  const shards::ShardMap map = backup::MergedMap(backup::SurveysOf(*all));
   if (std::chrono::steady_clock::now() - began > kMaxSurveyTime ||
-      !std::ranges::all_of(sharding::ShardsWithData(map), is_surveyed)) {
+      !std::ranges::all_of(backup::ShardsWithData(map), is_surveyed)) {
     return {Code::kUnavailable, "the cluster changed while it was examined; run the command again"};
   }
   return Status::Ok();
 }
 
 // The link secret may have been rotated since the backup. Only a restored shard takes this one.
-Status AddLinkSecret(const SurveyedShards& all, sharding::AttachPlan* plan) {
+Status AddLinkSecret(const SurveyedShards& all, backup::AttachPlan* plan) {
   const auto running = std::ranges::find_if_not(all, IsDetached);
   // An older version cannot have taken part in a rotation.
   if (running == all.end() || !running->second.survey.repairs) return Status::Ok();
@@ -308,8 +308,8 @@ Status ReturnToCluster(SurveyedShards all, const AttachOptions& options) {
 
   backup::MoveHold hold(&all);
   RETURN_IF_ERROR(SurveyAtRest(&hold, &all, options.left_out));
-  const sharding::Surveys surveys = backup::SurveysOf(all);
-  Result<sharding::AttachPlan> plan = sharding::PlanAttach(
+  const backup::Surveys surveys = backup::SurveysOf(all);
+  Result<backup::AttachPlan> plan = backup::PlanAttach(
       surveys, options.revision.value_or(RevisionAboveAllIssued(surveys)), options.left_out);
   if (!plan.ok()) return plan.status();
   RETURN_IF_ERROR(AddLinkSecret(all, &*plan));
@@ -317,17 +317,17 @@ Status ReturnToCluster(SurveyedShards all, const AttachOptions& options) {
   return options.dry_run ? Status::Ok() : CarryOut(*plan, all);
 }
 
-TakeValue IntoRevision(std::optional<uint64_t>* revision) {
+cli::TakeValue IntoRevision(std::optional<uint64_t>* revision) {
   return [revision](const std::string& value) {
-    RETURN_IF_ERROR(Into(&revision->emplace())(value));
-    if (**revision <= shard_recovery::kMaxRevision) return Status::Ok();
+    RETURN_IF_ERROR(cli::Into(&revision->emplace())(value));
+    if (**revision <= shards::kMaxRevision) return Status::Ok();
     return Status::InvalidArgument("a revision is at most 2^52");
   };
 }
 
 }  // namespace
 
-void AddWithoutFlag(CommandLine* line, std::set<ShardId>* left_out) {
+void AddWithoutFlag(cli::CommandLine* line, std::set<ShardId>* left_out) {
   const auto take = [left_out](const std::string& value) {
     uint64_t id = 0;
     if (!ParseUint64(value, &id) || id >= shards::kMaxShards) {
@@ -363,12 +363,12 @@ Status GiveUpLostShard(const ClusterLinks& links, ShardId lost, std::set<ShardId
   backup::MoveHold hold(&all);
   RETURN_IF_ERROR(SurveyAtRest(&hold, &all, left_out));
   left_out.erase(lost);
-  const sharding::Surveys surveys = backup::SurveysOf(all);
-  const Result<sharding::AttachPlan> plan =
-      sharding::PlanGiveUp(surveys, lost, RevisionAboveAllIssued(surveys), left_out);
+  const backup::Surveys surveys = backup::SurveysOf(all);
+  const Result<backup::AttachPlan> plan =
+      backup::PlanGiveUp(surveys, lost, RevisionAboveAllIssued(surveys), left_out);
   RETURN_IF_ERROR(plan.status());
-  for (const std::string& note : plan->notes) PrintLine(note);
-  for (const std::string& loss : plan->losses) PrintLine(loss + " They start empty.");
+  for (const std::string& note : plan->notes) cli::PrintLine(note);
+  for (const std::string& loss : plan->losses) cli::PrintLine(loss + " They start empty.");
   if (!is_dry_run) {
     RETURN_IF_ERROR(directory.Call({"SHARD", "GIVEUP", std::to_string(lost)}).status());
     for (const auto& [id, shard] : all) {
@@ -376,22 +376,22 @@ Status GiveUpLostShard(const ClusterLinks& links, ShardId lost, std::set<ShardId
       RETURN_IF_ERROR(shard.Call({"SHARD", "RECOVER", "ADMIT", part}).status());
     }
   }
-  PrintLine(fmt::format("Shard {} {} given up.", lost, is_dry_run ? "would be" : "was"));
+  cli::PrintLine(fmt::format("Shard {} {} given up.", lost, is_dry_run ? "would be" : "was"));
   return Status::Ok();
 }
 
-int RunShardAttach(CommandLine* line) {
+int RunShardAttach(cli::CommandLine* line) {
   AttachOptions options;
-  Arguments addresses(shards::kMaxShards);
+  cli::Arguments addresses(shards::kMaxShards);
   for (std::string& address : addresses) line->AddOperand(&address);
-  line->Add("--dry-run", Into(&options.dry_run), "only show what would be done");
-  line->Add("--accept-loss", Into(&options.accept_loss),
+  line->Add("--dry-run", cli::Into(&options.dry_run), "only show what would be done");
+  line->Add("--accept-loss", cli::Into(&options.accept_loss),
             "go on although slots have no data, or two copies");
   line->Add("--raise-revision N", IntoRevision(&options.revision),
             "as RAISEREV N on the restored shards (with --url, a number derived from\n"
             "the clock; otherwise 0, which changes nothing)");
   AddWithoutFlag(line, &options.left_out);
-  ServerFlags server(line);
+  cli::ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;
   std::erase(addresses, "");
   if (addresses.empty()) return line->Refuse("give the client address of each restored shard");
@@ -408,4 +408,4 @@ int RunShardAttach(CommandLine* line) {
                                   : FoundCluster(*given, options));
 }
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

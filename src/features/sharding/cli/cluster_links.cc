@@ -6,7 +6,7 @@
 
 #include "server/routing/members.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 namespace {
 
 bool IsInClusterMode(client::Client* server) {
@@ -126,4 +126,4 @@ Result<resp::Value> ClusterLinks::Call(shards::ShardId shard, client::Client::Ar
   }
 }
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

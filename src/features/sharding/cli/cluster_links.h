@@ -15,7 +15,7 @@
 #include "machine/shards/shard_map.h"
 #include "resp/value.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 
 class ClusterLinks {
  public:
@@ -63,4 +63,4 @@ class ClusterLinks {
 // SHARD MAP. Nullopt: the server has none.
 Result<std::optional<shards::ShardMap>> FetchShardMap(client::Client* server);
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

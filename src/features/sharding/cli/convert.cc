@@ -8,7 +8,7 @@
 #include "features/sharding/cli/actions.h"
 #include "features/sharding/cli/requests.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 namespace {
 
 using Members = std::vector<doctor::Node>;
@@ -45,7 +45,7 @@ Status AssignSlots(const Members& members) {
         CallOnce(member.endpoint, {"CONFIG", "SET", "cluster-slots", "assigned"}).status());
     const Status saved = CallOnce(member.endpoint, {"CONFIG", "REWRITE"}).status();
     if (saved.ok()) continue;
-    PrintNote(
+    cli::PrintNote(
         fmt::format("Add cluster-enabled yes and cluster-slots assigned to the options of {}, "
                     "which could not save them: {}",
                     member.address, saved.message()));
@@ -67,7 +67,7 @@ Status Convert(ClusterLinks* links, const std::vector<client::Endpoint>& groups,
     RETURN_IF_ERROR(Ask(links, shards::kFirstShard, {"CONFIG", "SET", option, "yes"}).status());
   }
   for (const client::Endpoint& group : groups) {
-    const Status added = AddShard(links, group, /*is_dry_run=*/false);
+    const Status added = AddGroupAsShard(links, group, /*is_dry_run=*/false);
     if (added.ok()) continue;
     if (members->front().Option("cluster-strict") == "no") {
       // The cluster refuses this if a shard has been added meanwhile.
@@ -82,14 +82,15 @@ Status Convert(ClusterLinks* links, const std::vector<client::Endpoint>& groups,
 
 }  // namespace
 
-int RunShardConvert(CommandLine* line) {
+int RunShardConvert(cli::CommandLine* line) {
   bool is_forced = false;
-  Arguments addresses(shards::kMaxShards);
+  cli::Arguments addresses(shards::kMaxShards);
   for (std::string& address : addresses) line->AddOperand(&address);
-  line->Add("--force", Into(&is_forced), "do not check that the applications are ready for shards");
+  line->Add("--force", cli::Into(&is_forced),
+            "do not check that the applications are ready for shards");
   std::string bundle;
-  line->Add("--bundle DIR", Into(&bundle), "also update the directory that init wrote");
-  const ServerFlags server(line);
+  line->Add("--bundle DIR", cli::Into(&bundle), "also update the directory that init wrote");
+  const cli::ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;
   std::erase(addresses, "");
   if (addresses.empty()) return line->Refuse("give one HOST:PORT of each new group");
@@ -103,4 +104,4 @@ int RunShardConvert(CommandLine* line) {
   });
 }
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

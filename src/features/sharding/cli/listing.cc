@@ -12,7 +12,7 @@
 #include "features/sharding/cli/requests.h"
 #include "features/sharding/node/report.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 namespace {
 
 using shards::ShardId;
@@ -25,19 +25,19 @@ void PrintShard(const ClusterLinks& links, ShardId id, const Result<ShardState>&
   const std::vector<client::Endpoint> members = links.EndpointsOf(id);
   const std::string up = fmt::format(
       "{}/{}", std::ranges::count(nodes, false, &replica::TopologyNode::down), nodes.size());
-  PrintLine(fmt::format(
-      kShardColumns, id, sharding::NameOf(shard.status), links.map().SlotsOf(id).size(),
+  cli::PrintLine(fmt::format(
+      kShardColumns, id, NameOf(shard.status), links.map().SlotsOf(id).size(),
       state.ok() ? std::to_string(state->keys) : "?", state.ok() ? FormatSize(state->bytes) : "?",
       state.ok() && !nodes.empty() ? up : "?", members.empty() ? "?" : members.front().Name()));
 }
 
 void PrintMoves(ShardId id, const ShardState& state) {
   if (const auto& move = state.outgoing) {
-    PrintLine(fmt::format("Shard {} is moving slots {} ({}) to shard {}.", id, move->slots,
-                          FormatSize(move->bytes), move->other_shard));
+    cli::PrintLine(fmt::format("Shard {} is moving slots {} ({}) to shard {}.", id, move->slots,
+                               FormatSize(move->bytes), move->other_shard));
   }
   if (!state.last_error.empty()) {
-    PrintLine(fmt::format("The last move from shard {} failed: {}", id, state.last_error));
+    cli::PrintLine(fmt::format("The last move from shard {} failed: {}", id, state.last_error));
   }
 }
 
@@ -47,7 +47,8 @@ Status ListShards(ClusterLinks* links) {
     const Status refreshed = links->Refresh(id);
     states.emplace(id, refreshed.ok() ? FetchState(links, id) : refreshed);
   }
-  PrintLine(fmt::format(kShardColumns, "SHARD", "STATUS", "SLOTS", "KEYS", "DATA", "UP", "LEADER"));
+  cli::PrintLine(
+      fmt::format(kShardColumns, "SHARD", "STATUS", "SLOTS", "KEYS", "DATA", "UP", "LEADER"));
   for (const auto& [id, state] : states) PrintShard(*links, id, state);
   Status failure;
   for (const auto& [id, state] : states) {
@@ -55,17 +56,17 @@ Status ListShards(ClusterLinks* links) {
     if (failure.ok()) failure = state.status();
   }
   const size_t pending = PendingSlots(links->map()).size();
-  if (pending > 0) PrintLine(fmt::format("{} slots have yet to move.", pending));
-  if (links->map().detached) PrintLine("This shard is detached; run metaStore shard attach.");
+  if (pending > 0) cli::PrintLine(fmt::format("{} slots have yet to move.", pending));
+  if (links->map().detached) cli::PrintLine("This shard is detached; run metaStore shard attach.");
   return failure.ok() ? CheckNoOpenGiveUp(links->map()) : failure;
 }
 
 }  // namespace
 
-int RunShardStatus(CommandLine* line) {
-  const ServerFlags server(line);
+int RunShardStatus(cli::CommandLine* line) {
+  const cli::ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;
   return RunOnCluster(*line, server, ListShards);
 }
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

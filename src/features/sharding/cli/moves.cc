@@ -16,11 +16,9 @@
 #include "features/sharding/node/planner.h"
 #include "features/sharding/state/directory_edits.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 namespace {
 
-using sharding::PlanGoal;
-using sharding::Transfer;
 using shards::kFirstShard;
 using shards::ShardId;
 
@@ -70,8 +68,9 @@ void PrintPlan(const std::vector<Transfer>& plan) {
     if (slots.size() > kMaxPrintedSlotsBytes) {
       slots = slots.substr(0, slots.rfind(',', kMaxPrintedSlotsBytes)) + ",...";
     }
-    PrintLine(fmt::format("shard {} -> shard {}: {} slots, {} ({})", transfer.from, transfer.to,
-                          transfer.slots.size(), FormatSize(transfer.bytes), slots));
+    cli::PrintLine(fmt::format("shard {} -> shard {}: {} slots, {} ({})", transfer.from,
+                               transfer.to, transfer.slots.size(), FormatSize(transfer.bytes),
+                               slots));
   }
 }
 
@@ -152,8 +151,8 @@ Status CheckArrived(const shards::ShardMap& map, const std::vector<Transfer>& pl
 
 Status LoadDirectory(ClusterLinks* links) {
   RETURN_IF_ERROR(RefreshDirectory(links));
-  if (!links->is_sharded()) return shards::NotSharded();
-  return links->map().detached ? shards::Detached() : Status::Ok();
+  if (!links->is_sharded()) return NotSharded();
+  return links->map().detached ? Detached() : Status::Ok();
 }
 
 // A plan needs slots that stand still.
@@ -161,8 +160,8 @@ Status AwaitEarlierOrders(ClusterLinks* links, bool is_dry_run,
                           const SlotSet& slots = SlotSet::All()) {
   const SlotSet pending = PendingSlots(links->map(), slots);
   if (pending.empty()) return Status::Ok();
-  PrintLine(fmt::format("Earlier moves have {} slots left; {}.", pending.size(),
-                        is_dry_run ? "this plan does not include them" : "waiting for them"));
+  cli::PrintLine(fmt::format("Earlier moves have {} slots left; {}.", pending.size(),
+                             is_dry_run ? "this plan does not include them" : "waiting for them"));
   if (is_dry_run) return Status::Ok();
   const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, pending);
   RETURN_IF_ERROR(bytes.status());
@@ -176,7 +175,7 @@ Status Drain(ClusterLinks* links, ShardId id, bool is_dry_run) {
     const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, SlotSet::All());
     RETURN_IF_ERROR(bytes.status());
     shards::ShardMap map = links->map();
-    RETURN_IF_ERROR(shards::LetShardLeave(id, &map));
+    RETURN_IF_ERROR(LetShardLeave(id, &map));
     if (links->map().Find(id)->status != shards::ShardStatus::kLeaving && !is_dry_run) {
       return Status::InvalidArgument("the removal was cancelled");
     }
@@ -202,7 +201,7 @@ Status Remove(ClusterLinks* links, const std::string& name, bool is_dry_run, boo
     if (!is_dry_run) {
       // A refusal must not leave the shard leaving.
       shards::ShardMap trial = links->map();
-      RETURN_IF_ERROR(shards::LetShardLeave(*id, &trial));
+      RETURN_IF_ERROR(LetShardLeave(*id, &trial));
       const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, SlotSet::All());
       RETURN_IF_ERROR(bytes.status());
       RETURN_IF_ERROR(CheckRoom(links, PlanTransfers(trial, *bytes, PlanGoal::kDrain)));
@@ -212,15 +211,15 @@ Status Remove(ClusterLinks* links, const std::string& name, bool is_dry_run, boo
     RETURN_IF_ERROR(Drain(links, *id, is_dry_run));
   }
   if (*id == kFirstShard) {
-    PrintLine(
+    cli::PrintLine(
         fmt::format("Shard 0 {} no slots. It must keep running, because it holds the users "
                     "and the list of shards.",
                     is_dry_run ? "would have" : "has"));
   } else if (is_dry_run) {
-    PrintLine(fmt::format("Shard {} would be removed.", *id));
+    cli::PrintLine(fmt::format("Shard {} would be removed.", *id));
   } else {
     RETURN_IF_ERROR(Ask(links, kFirstShard, {"SHARD", "REMOVE", number}).status());
-    PrintLine(
+    cli::PrintLine(
         fmt::format("Removed shard {}. Its nodes redirect clients until you stop them.", *id));
   }
   return Status::Ok();
@@ -232,7 +231,7 @@ Status MoveSlots(ClusterLinks* links, const SlotSet& slots, const std::string& t
   const Result<ShardId> to = FindShard(links->map(), target);
   RETURN_IF_ERROR(to.status());
   shards::ShardMap trial = links->map();
-  RETURN_IF_ERROR(shards::AdmitOrder(slots, *to, &trial));
+  RETURN_IF_ERROR(AdmitOrder(slots, *to, &trial));
   RETURN_IF_ERROR(CheckNoOpenGiveUp(trial));
   RETURN_IF_ERROR(AwaitEarlierOrders(links, is_dry_run, slots));
   const Result<std::vector<uint64_t>> bytes = FetchSlotBytes(links, slots);
@@ -248,7 +247,7 @@ Status MoveSlots(ClusterLinks* links, const SlotSet& slots, const std::string& t
   RETURN_IF_ERROR(CarryOut(links, plan, *bytes, is_dry_run, slots));
   if (is_dry_run && !plan.empty()) return Status::Ok();
   RETURN_IF_ERROR(CheckArrived(links->map(), plan));
-  PrintLine(fmt::format("Shard {} has these slots.", *to));
+  cli::PrintLine(fmt::format("Shard {} has these slots.", *to));
   return Status::Ok();
 }
 
@@ -256,8 +255,8 @@ Status Cancel(ClusterLinks* links, bool is_dry_run) {
   RETURN_IF_ERROR(LoadDirectory(links));
   const size_t pending = PendingSlots(links->map()).size();
   if (!is_dry_run) RETURN_IF_ERROR(Ask(links, kFirstShard, {"SHARD", "CANCEL"}).status());
-  PrintLine(fmt::format("{} the moves of {} slots. Slots that have moved stay where they are.",
-                        is_dry_run ? "Would cancel" : "Cancelled", pending));
+  cli::PrintLine(fmt::format("{} the moves of {} slots. Slots that have moved stay where they are.",
+                             is_dry_run ? "Would cancel" : "Cancelled", pending));
   return Status::Ok();
 }
 
@@ -273,28 +272,28 @@ Status Rebalance(ClusterLinks* links, bool is_dry_run) {
   RETURN_IF_ERROR(CarryOut(links, plan, *bytes, is_dry_run));
   if (is_dry_run && !plan.empty()) return Status::Ok();
   RETURN_IF_ERROR(CheckArrived(links->map(), plan));
-  PrintLine("The shards are balanced.");
+  cli::PrintLine("The shards are balanced.");
   return Status::Ok();
 }
 
-int RunShardRebalance(CommandLine* line) {
+int RunShardRebalance(cli::CommandLine* line) {
   bool is_dry_run = false;
-  line->Add("--dry-run", Into(&is_dry_run), kDryRunHelp);
-  const ServerFlags server(line);
+  line->Add("--dry-run", cli::Into(&is_dry_run), kDryRunHelp);
+  const cli::ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;
   return RunOnCluster(*line, server,
                       [&](ClusterLinks* links) { return Rebalance(links, is_dry_run); });
 }
 
-int RunShardRemove(CommandLine* line) {
+int RunShardRemove(cli::CommandLine* line) {
   bool is_dry_run = false;
   bool is_lost = false;
   std::string shard;
-  line->Add("--dry-run", Into(&is_dry_run), kDryRunHelp);
-  line->Add("--accept-loss", Into(&is_lost), "give up a shard that is lost, and its data");
+  line->Add("--dry-run", cli::Into(&is_dry_run), kDryRunHelp);
+  line->Add("--accept-loss", cli::Into(&is_lost), "give up a shard that is lost, and its data");
   std::set<ShardId> left_out;
   AddWithoutFlag(line, &left_out);
-  const ServerFlags server(line);
+  const cli::ServerFlags server(line);
   line->AddOperand(&shard);
   if (const auto exit_code = line->Parse()) return *exit_code;
   if (!is_lost && !left_out.empty()) return line->Refuse("--without needs --accept-loss");
@@ -304,14 +303,14 @@ int RunShardRemove(CommandLine* line) {
   });
 }
 
-int RunShardMove(CommandLine* line) {
+int RunShardMove(cli::CommandLine* line) {
   bool is_dry_run = false;
   std::string list;
   std::string target;
-  line->Add("--to SHARD", Into(&target), "the target's number, or a member's HOST:PORT").required =
-      true;
-  line->Add("--dry-run", Into(&is_dry_run), kDryRunHelp);
-  const ServerFlags server(line);
+  line->Add("--to SHARD", cli::Into(&target), "the target's number, or a member's HOST:PORT")
+      .required = true;
+  line->Add("--dry-run", cli::Into(&is_dry_run), kDryRunHelp);
+  const cli::ServerFlags server(line);
   line->AddOperand(&list);
   if (const auto exit_code = line->Parse()) return *exit_code;
   const Result<SlotSet> slots = ParseSlotList(list);
@@ -321,13 +320,13 @@ int RunShardMove(CommandLine* line) {
   });
 }
 
-int RunShardCancel(CommandLine* line) {
+int RunShardCancel(cli::CommandLine* line) {
   bool is_dry_run = false;
-  line->Add("--dry-run", Into(&is_dry_run), "only count the slots that have yet to move");
-  const ServerFlags server(line);
+  line->Add("--dry-run", cli::Into(&is_dry_run), "only count the slots that have yet to move");
+  const cli::ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;
   return RunOnCluster(*line, server,
                       [&](ClusterLinks* links) { return Cancel(links, is_dry_run); });
 }
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

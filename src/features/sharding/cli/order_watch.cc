@@ -13,7 +13,7 @@
 #include "cli/subcommands/progress.h"
 #include "features/sharding/cli/requests.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 namespace {
 
 using shards::ShardId;
@@ -154,4 +154,4 @@ Status WatchOrders(ClusterLinks* links, const std::vector<uint64_t>& bytes, cons
   return OrderWatch(links, bytes, slots).Run();
 }
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

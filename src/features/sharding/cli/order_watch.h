@@ -7,7 +7,7 @@
 
 #include "features/sharding/cli/cluster_links.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 
 // The watch fails after this many aborted moves without a successful one.
 inline constexpr uint64_t kMaxAbortsInARow = 10;
@@ -22,4 +22,4 @@ Status CheckNoOpenGiveUp(const shards::ShardMap& map);
 // `bytes` has the size of each slot, for the progress bar.
 Status WatchOrders(ClusterLinks* links, const std::vector<uint64_t>& bytes, const SlotSet& slots);
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

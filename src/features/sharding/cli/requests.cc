@@ -11,7 +11,7 @@
 #include "features/json/parser.h"
 #include "features/json/value.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 namespace {
 
 constexpr std::chrono::milliseconds kAttemptPause(50);
@@ -159,4 +159,4 @@ Result<std::vector<uint64_t>> FetchSlotBytes(ClusterLinks* links, const SlotSet&
   return bytes;
 }
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

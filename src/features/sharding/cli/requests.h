@@ -10,7 +10,7 @@
 
 #include "features/sharding/cli/cluster_links.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 
 using Attempt = std::function<Result<resp::Value>()>;
 
@@ -59,4 +59,4 @@ Result<ShardState> FetchState(ClusterLinks* links, shards::ShardId shard);
 // The bytes of each slot. Only the owners of `slots` are asked.
 Result<std::vector<uint64_t>> FetchSlotBytes(ClusterLinks* links, const SlotSet& slots);
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

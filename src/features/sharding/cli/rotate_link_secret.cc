@@ -12,7 +12,7 @@
 #include "features/sharding/cli/actions.h"
 #include "features/sharding/cli/requests.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 namespace {
 
 constexpr char kLinkSecretUsage[] =
@@ -62,13 +62,14 @@ Status SwitchLinkSecret(const doctor::Node& first, const std::string& secret, ui
   RETURN_IF_ERROR(nodes.status());
   RETURN_IF_ERROR(TakeSecretStep(*nodes, "accept", secret));
   RETURN_IF_ERROR(TakeSecretStep(*nodes, "send", secret));
-  PrintLine(fmt::format("All shards send the new secret. The old one ends in {} s.", overlap_s));
+  cli::PrintLine(
+      fmt::format("All shards send the new secret. The old one ends in {} s.", overlap_s));
   std::fflush(stdout);
   std::this_thread::sleep_for(std::chrono::seconds(overlap_s));
   // Shard 0 is last, because its state tells the next run that this one is unfinished.
   std::ranges::reverse(*nodes);
   RETURN_IF_ERROR(TakeSecretStep(*nodes, "drop", secret));
-  PrintLine(fmt::format("All {} nodes accept only the new link secret.", nodes->size()));
+  cli::PrintLine(fmt::format("All {} nodes accept only the new link secret.", nodes->size()));
   return Status::Ok();
 }
 
@@ -82,28 +83,28 @@ Status RotateLinkSecret(const client::Endpoint& endpoint, uint64_t overlap_s) {
     RETURN_IF_ERROR(begun.status());
     if (begun->text == fresh) return SwitchLinkSecret(nodes->front(), fresh, overlap_s);
     // Its secret may be old by now, so a fresh one follows.
-    PrintLine("An earlier rotation is unfinished, and is completed first.");
+    cli::PrintLine("An earlier rotation is unfinished, and is completed first.");
     RETURN_IF_ERROR(SwitchLinkSecret(nodes->front(), begun->text, overlap_s));
   }
 }
 
-int RunRotateWithLinks(CommandLine* all) {
-  Arguments args = all->args();
+int RunRotateWithLinks(cli::CommandLine* all) {
+  cli::Arguments args = all->args();
   const auto kind = std::ranges::find_if(args, [](const std::string& arg) {
     return arg == "link-secret" || arg == "password" || arg == "cluster-secret";
   });
   if (kind == args.end() || *kind != "link-secret") {
     constexpr char kHint[] =
         "For the secret between shards, see metaStore rotate link-secret --help.\n";
-    CommandLine line(kRotate.name, std::string(kRotate.usage) + kHint, args);
-    return kRotate.run(&line);
+    cli::CommandLine line(cli::kRotate.name, std::string(cli::kRotate.usage) + kHint, args);
+    return cli::kRotate.run(&line);
   }
   args.erase(kind);
-  CommandLine line("rotate link-secret", kLinkSecretUsage, args);
+  cli::CommandLine line("rotate link-secret", kLinkSecretUsage, args);
   uint64_t overlap_s = 10;
-  line.Add("--overlap SECONDS", Into(&overlap_s),
+  line.Add("--overlap SECONDS", cli::Into(&overlap_s),
            "how long the old secret still works, for messages in flight (10)");
-  const ServerFlags server(&line);
+  const cli::ServerFlags server(&line);
   if (const auto exit_code = line.Parse()) return *exit_code;
   if (overlap_s > kMaxLinkOverlapS) return line.Refuse("--overlap is at most 86400 seconds");
   const Result<client::Endpoint> endpoint = server.ResolveOrLocal();
@@ -113,8 +114,8 @@ int RunRotateWithLinks(CommandLine* all) {
 
 }  // namespace
 
-const Subcommand kRotateWithLinks = {
+const cli::Subcommand kRotateWithLinks = {
     "rotate", "replaces a password, the cluster secret or the link secret without downtime", "",
     RunRotateWithLinks};
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

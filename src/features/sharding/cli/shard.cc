@@ -7,10 +7,10 @@
 #include "cli/subcommands/table.h"
 #include "features/sharding/cli/actions.h"
 
-namespace metastore::cli {
+namespace metastore::sharding {
 namespace {
 
-constexpr Subcommand kShardActions[] = {
+constexpr cli::Subcommand kShardActions[] = {
     {"add", "makes an empty group a shard without slots",
      "Usage: metaStore shard add NEW_HOST:PORT --url HOST:PORT [options]\n\n"
      "Makes the empty group of NEW_HOST:PORT a shard. Its users are replaced by the cluster's.\n",
@@ -54,19 +54,20 @@ constexpr Subcommand kShardActions[] = {
 
 std::string ListOfShardActions() {
   std::string text = "Actions:\n";
-  for (const Subcommand& action : kShardActions) {
+  for (const cli::Subcommand& action : kShardActions) {
     text += fmt::format("  {:11}{}\n", action.name, action.summary);
   }
   return text + "\nmetaStore shard ACTION --help lists an action's options.\n";
 }
 
-int RunShard(CommandLine* line) {
-  const Arguments& args = line->args();
-  for (const Subcommand& action : kShardActions) {
+int RunShard(cli::CommandLine* line) {
+  const cli::Arguments& args = line->args();
+  for (const cli::Subcommand& action : kShardActions) {
     if (args.empty() || args[0] != action.name) continue;
     // The output is followed live, also through a pipe.
     std::setvbuf(stdout, nullptr, _IOLBF, 0);
-    CommandLine rest("shard " + args[0], action.usage, Arguments(args.begin() + 1, args.end()));
+    cli::CommandLine rest("shard " + args[0], action.usage,
+                          cli::Arguments(args.begin() + 1, args.end()));
     return action.run(&rest);
   }
   if (const auto exit_code = line->Parse(ListOfShardActions())) return *exit_code;
@@ -75,7 +76,7 @@ int RunShard(CommandLine* line) {
 
 }  // namespace
 
-int RunOnCluster(const CommandLine& line, const ServerFlags& server,
+int RunOnCluster(const cli::CommandLine& line, const cli::ServerFlags& server,
                  const std::function<Status(ClusterLinks*)>& action) {
   const Result<client::Endpoint> endpoint = server.ResolveOrLocal();
   if (!endpoint.ok()) return line.Refuse(endpoint.status().message());
@@ -83,7 +84,7 @@ int RunOnCluster(const CommandLine& line, const ServerFlags& server,
   return line.Finish(links.ok() ? action(&*links) : links.status());
 }
 
-const Subcommand kShard = {"shard", "adds, rebalances and removes shards",
-                           "Usage: metaStore shard ACTION [options]\n", RunShard};
+const cli::Subcommand kShard = {"shard", "adds, rebalances and removes shards",
+                                "Usage: metaStore shard ACTION [options]\n", RunShard};
 
-}  // namespace metastore::cli
+}  // namespace metastore::sharding

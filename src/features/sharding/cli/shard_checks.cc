@@ -8,7 +8,7 @@
 
 #include "base/algorithms/crc16.h"
 
-namespace metastore::doctor {
+namespace metastore::sharding {
 namespace {
 
 // A shard is too large if it exceeds the mean by both of these.
@@ -16,12 +16,12 @@ constexpr int64_t kMaxExcessPercent = 50;
 constexpr int64_t kMaxExcessBytes = 64 << 20;
 
 // The examined node with the newest map speaks for its shard. Null: none was examined.
-using Speakers = std::map<int64_t, const Node*>;
+using Speakers = std::map<int64_t, const doctor::Node*>;
 
-Speakers ChooseSpeakers(const std::vector<Node>& members) {
+Speakers ChooseSpeakers(const std::vector<doctor::Node>& members) {
   Speakers speakers;
-  for (const Node& node : members) {
-    const Node*& speaker = speakers[node.shard.value_or(0)];
+  for (const doctor::Node& node : members) {
+    const doctor::Node*& speaker = speakers[node.shard.value_or(0)];
     if (!node.error.empty()) continue;
     if (speaker == nullptr || node.Number(kMapProgress) > speaker->Number(kMapProgress)) {
       speaker = &node;
@@ -32,16 +32,16 @@ Speakers ChooseSpeakers(const std::vector<Node>& members) {
 
 // Whether all shards have the same map and nothing moves, so that their figures add up.
 bool IsAtRest(const Speakers& speakers) {
-  const Node* first = speakers.begin()->second;
+  const doctor::Node* first = speakers.begin()->second;
   return std::ranges::all_of(speakers, [first](const auto& entry) {
-    const Node* node = entry.second;
+    const doctor::Node* node = entry.second;
     return node != nullptr && node->Number("shard_is_moving") == 0 &&
            node->Number(kMapProgress) == first->Number(kMapProgress);
   });
 }
 
-Verdict CheckShards(const Speakers& speakers) {
-  Verdict verdict = {"shards", fmt::format("{0} of {0} answer", speakers.size())};
+doctor::Verdict CheckShards(const Speakers& speakers) {
+  doctor::Verdict verdict = {"shards", fmt::format("{0} of {0} answer", speakers.size())};
   for (const auto& [shard, node] : speakers) {
     if (node == nullptr) {
       verdict.findings.push_back(
@@ -58,8 +58,8 @@ Verdict CheckShards(const Speakers& speakers) {
   return verdict;
 }
 
-Verdict CheckMap(const Speakers& speakers) {
-  Verdict verdict = {"slot map", "all shards that answer agree"};
+doctor::Verdict CheckMap(const Speakers& speakers) {
+  doctor::Verdict verdict = {"slot map", "all shards that answer agree"};
   int64_t owned = 0;
   int64_t pending = 0;
   for (const auto& [shard, node] : speakers) {
@@ -80,7 +80,7 @@ Verdict CheckMap(const Speakers& speakers) {
   return verdict;
 }
 
-Verdict CheckBalance(const Speakers& speakers) {
+doctor::Verdict CheckBalance(const Speakers& speakers) {
   if (!IsAtRest(speakers)) return {"balance", "not judged while slots move or a shard is missing"};
   Speakers active = speakers;
   std::erase_if(active,
@@ -88,7 +88,8 @@ Verdict CheckBalance(const Speakers& speakers) {
   int64_t total_bytes = 0;
   for (const auto& [shard, node] : active) total_bytes += node->Number("shard_bytes");
   const int64_t mean_bytes = total_bytes / std::max<int64_t>(1, std::ssize(active));
-  Verdict verdict = {"balance", fmt::format("{} MiB per shard on average", mean_bytes >> 20)};
+  doctor::Verdict verdict = {"balance",
+                             fmt::format("{} MiB per shard on average", mean_bytes >> 20)};
   for (const auto& [shard, node] : active) {
     const int64_t bytes = node->Number("shard_bytes");
     if (node->Number("shard_slots") == 0) {
@@ -107,10 +108,10 @@ Verdict CheckBalance(const Speakers& speakers) {
 
 }  // namespace
 
-void JudgeShards(const std::vector<Node>& members, std::vector<Verdict>* verdicts) {
+void JudgeShards(const std::vector<doctor::Node>& members, std::vector<doctor::Verdict>* verdicts) {
   const Speakers speakers = ChooseSpeakers(members);
   verdicts->insert(verdicts->end(),
                    {CheckShards(speakers), CheckMap(speakers), CheckBalance(speakers)});
 }
 
-}  // namespace metastore::doctor
+}  // namespace metastore::sharding

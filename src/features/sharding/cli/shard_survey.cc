@@ -6,7 +6,7 @@
 #include "base/parse.h"
 #include "features/sharding/cli/shard_checks.h"
 
-namespace metastore::doctor {
+namespace metastore::sharding {
 namespace {
 
 constexpr std::string_view kShardMemberPrefix = "shard_member_";
@@ -14,28 +14,28 @@ constexpr auto kMapPatience = std::chrono::seconds(5);
 constexpr auto kMapPollInterval = std::chrono::milliseconds(100);
 
 // field := kShardMemberPrefix shard '_' id
-void AddOtherShards(const Node& asked, std::vector<Node>* nodes) {
+void AddOtherShards(const doctor::Node& asked, std::vector<doctor::Node>* nodes) {
   for (const auto& [field, announced] : asked.fields) {
     if (!field.starts_with(kShardMemberPrefix)) continue;
     const std::vector<std::string> ids = SplitAtAny(field.substr(kShardMemberPrefix.size()), "_");
     int64_t shard = 0;
     if (ids.size() != 2 || !ParseInt64(ids[0], &shard)) continue;
-    Result<Node> member = ExamineMember(ids[1], announced, asked.endpoint);
+    Result<doctor::Node> member = doctor::ExamineMember(ids[1], announced, asked.endpoint);
     if (member.ok() && member->shard != shard) {
       member = Status::IoError("the node at " + member->address + " does not belong to this shard");
     }
-    nodes->push_back(Listed(member, ids[1], shard));
+    nodes->push_back(doctor::Listed(member, ids[1], shard));
   }
 }
 
 // Maps differ briefly after every move, so a node gets some time to reach the newest that was seen.
-void FindStaleMaps(std::vector<Node>* nodes) {
+void FindStaleMaps(std::vector<doctor::Node>* nodes) {
   int64_t newest = 0;
-  for (const Node& node : *nodes) newest = std::max(newest, node.Number(kMapProgress));
+  for (const doctor::Node& node : *nodes) newest = std::max(newest, node.Number(kMapProgress));
   const auto deadline = std::chrono::steady_clock::now() + kMapPatience;
-  for (Node& node : *nodes) {
+  for (doctor::Node& node : *nodes) {
     if (!node.error.empty() || node.Number(kMapProgress) == newest) continue;
-    while (!node.has_stale_map && Rediagnose(node).Number(kMapProgress) < newest) {
+    while (!node.has_stale_map && doctor::Rediagnose(node).Number(kMapProgress) < newest) {
       node.has_stale_map = std::chrono::steady_clock::now() > deadline;
       std::this_thread::sleep_for(kMapPollInterval);
     }
@@ -44,9 +44,9 @@ void FindStaleMaps(std::vector<Node>* nodes) {
 
 }  // namespace
 
-void SurveyShards(const Node& asked, std::vector<Node>* nodes) {
+void SurveyShards(const doctor::Node& asked, std::vector<doctor::Node>* nodes) {
   AddOtherShards(asked, nodes);
   FindStaleMaps(nodes);
 }
 
-}  // namespace metastore::doctor
+}  // namespace metastore::sharding

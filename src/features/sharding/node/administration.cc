@@ -28,8 +28,6 @@
 namespace metastore::sharding {
 namespace {
 
-using shards::DirectoryRequest;
-
 // As long as the IDs of Redis Cluster.
 std::string RandomName() {
   std::array<unsigned char, replica::kNodeNameSize / 2> bytes{};
@@ -41,7 +39,7 @@ template <class... Fields>
 Result<std::string> AskDirectory(Port& port, ShardId shard, DirectoryRequest request,
                                  const Fields&... fields) {
   const std::shared_ptr<const shards::ShardMap> map = shards::PublishedOf(port.interest()).map();
-  if (map != nullptr && map->detached) return shards::Detached();
+  if (map != nullptr && map->detached) return Detached();
   return port.Call(shard,
                    MessageFor(shards::kDirectoryItem, shards::EncodeFields(request, fields...)));
 }
@@ -63,8 +61,8 @@ Result<shards::ShardMap> ReadDirectory(Port& port) {
   const Result<std::unique_ptr<engine::View>> view = port.Read();
   RETURN_IF_ERROR(view.status());
   const std::optional<shards::ShardMap> map = shards::ReadShardMap(**view);
-  if (!map) return shards::NotSharded();
-  if (map->detached) return shards::Detached();
+  if (!map) return NotSharded();
+  if (map->detached) return Detached();
   if (map->own != shards::kFirstShard) return shards::Refusal("send this command to shard 0");
   return *map;
 }
@@ -81,7 +79,7 @@ Result<shards::ShardStatus> StatusIn(const Result<shards::ShardMap>& map, ShardI
 Result<std::string> DescribeCandidate(Port& port) {
   const Result<std::unique_ptr<engine::View>> view = port.Read();
   RETURN_IF_ERROR(view.status());
-  RETURN_IF_ERROR(shards::CheckMayJoin(**view));
+  RETURN_IF_ERROR(CheckMayJoin(**view));
   std::string record;
   (*view)->Get(engine::Family::kSystem, engine::kTopologyKey, &record);
   const std::optional<replica::Topology> topology = replica::DecodeTopology(record);
@@ -93,15 +91,15 @@ Result<std::string> DescribeCandidate(Port& port) {
 
 Result<std::string> RegisterShard(Port& port, std::string_view candidate) {
   return AskDirectory(port, shards::kFirstShard, DirectoryRequest::kRegister,
-                      shards::NewClusterName(*port.Peek(), RandomName()), RandomName(),
-                      RandomName(), RandomName(), candidate);
+                      NewClusterName(*port.Peek(), RandomName()), RandomName(), RandomName(),
+                      RandomName(), candidate);
 }
 
 void RecallCluster(Port& port, std::string_view name) {
-  if (!shards::HasForgottenCluster(*port.Peek(), name)) return;
+  if (!HasForgottenCluster(*port.Peek(), name)) return;
   const Result<std::string> detached =
       port.Propose(shards::kDirectoryItem, shards::EncodeFields(DirectoryRequest::kRecall, name));
-  if (detached.code() == Code::kReply && !shards::HasForgottenCluster(*port.Peek(), name)) return;
+  if (detached.code() == Code::kReply && !HasForgottenCluster(*port.Peek(), name)) return;
   log::error("this group was rolled back to before its first shard add, and {}",
              detached.ok() ? "is now detached; run metaStore shard attach"
                            : "must be stopped: " + detached.status().message());
@@ -134,7 +132,7 @@ Result<std::string> AnswerCheckJoined(Port& port, std::string_view requirements)
   }
   const Result<std::unique_ptr<engine::View>> view = port.Read();
   RETURN_IF_ERROR(view.status());
-  if (!shared_state::ReadHoldings(**view).has_code) {
+  if (!shards::ReadHoldings(**view).has_code) {
     return shards::NotYet("the new shard is still copying users, functions and scripts");
   }
   const std::vector<shards::Participant*> participants =
@@ -190,7 +188,7 @@ Status RemoveShard(Port& port, ShardId id) {
     return ChangeDirectory(port, DirectoryRequest::kAbandon, id).status();
   }
   const Result<std::string> confirmed =
-      AskDirectory(port, id, DirectoryRequest::kConfirmEmpty, shards::EncodeWithoutSecret(*map));
+      AskDirectory(port, id, DirectoryRequest::kConfirmEmpty, EncodeWithoutSecret(*map));
   RETURN_IF_ERROR(confirmed.status());
   RETURN_IF_ERROR(ChangeDirectory(port, DirectoryRequest::kRemove, *confirmed).status());
   // It would also learn of its removal by itself.
@@ -204,16 +202,16 @@ Result<std::string> ReadLinkSecret(Port& port) {
   if (is_old()) std::ignore = port.Propose(shards::kDirectoryItem, "");
   const Result<std::unique_ptr<engine::View>> view = port.Read();
   RETURN_IF_ERROR(view.status());
-  if (is_old()) return shards::LinkSecretNeedsUpgrade();
+  if (is_old()) return LinkSecretNeedsUpgrade();
   const std::optional<shards::ShardMap> map = shards::ReadShardMap(**view);
-  if (!map) return shards::NotSharded();
-  if (map->detached) return shards::Detached();
+  if (!map) return NotSharded();
+  if (map->detached) return Detached();
   return map->secret;
 }
 
 Result<std::string> ChangeLinkSecret(Port& port, std::string_view request) {
   RETURN_IF_ERROR(ReadLinkSecret(port).status());
-  return port.Propose(shards::kLinkSecretItem, request);
+  return port.Propose(kLinkSecretItem, request);
 }
 
 }  // namespace metastore::sharding

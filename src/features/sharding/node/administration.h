@@ -27,7 +27,7 @@ Result<std::string> AnswerCheckJoined(Port& port, std::string_view requirements)
 
 // Returns the ID of the order.
 Result<uint64_t> OrderMove(Port& port, const SlotSet& slots, ShardId to);
-// Takes the ID of an order, or shards::kAllOrders.
+// Takes the ID of an order, or kAllOrders.
 Status CancelOrders(Port& port, uint64_t id);
 
 // From now on the shard accepts no slots.

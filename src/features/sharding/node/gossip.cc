@@ -42,8 +42,8 @@ std::string StoredTopology(Port& port) {
 // The newest map of this node, without the secret.
 Result<ShardMap> CurrentMap(Port& port) {
   const std::shared_ptr<const ShardMap> published = shards::PublishedOf(port.interest()).map();
-  if (published == nullptr) return shards::NotSharded();
-  if (published->detached) return shards::Detached();
+  if (published == nullptr) return NotSharded();
+  if (published->detached) return Detached();
   ShardMap map = *published;
   map.secret.clear();
   Shard* const own = map.Find(map.own);
@@ -80,8 +80,7 @@ std::optional<ShardMap> NewsFor(const ShardMap& known, const ShardMap& other) {
   ShardMap merged = blank;
   merged.owners = known.owners;
   merged.Merge(other);
-  if (merged.owners != known.owners || shard_recovery::Contests(other, known))
-    news.owners = other.owners;
+  if (merged.owners != known.owners || Contests(other, known)) news.owners = other.owners;
   const bool has_directory = other.directory_version > known.directory_version;
   if (has_directory) {
     news.directory_version = other.directory_version;
@@ -109,7 +108,7 @@ bool IsComplete(const ShardMap& news, const ShardMap& known) {
 }
 
 Status Merge(Port& port, const ShardMap& news) {
-  const std::string request = shards::EncodeFields(shards::DirectoryRequest::kMerge, news.Encode());
+  const std::string request = shards::EncodeFields(DirectoryRequest::kMerge, news.Encode());
   return port.Propose(shards::kDirectoryItem, request).status();
 }
 
@@ -201,7 +200,7 @@ void CompareMaps(Port& port) {
     // An older version may have stored a map that contradicts the slot states. Apply decides.
     if (!has_checked && port.interest().machine_version() >= engine::kShardRepairs) {
       const auto states = shards::PublishedOf(port.interest()).states();
-      has_checked = states != nullptr && !shard_recovery::Contradicts(*map, *states);
+      has_checked = states != nullptr && !Contradicts(*map, *states);
       needs_merge |= !has_checked;
     }
     if (needs_merge) {

@@ -55,15 +55,15 @@ class NodeSide final : public server::NodeService {
 
  private:
   Service service_;
-  server::ForwardingToShard0 forwarding_;
+  ForwardingToShard0 forwarding_;
 };
 
 }  // namespace
 
 void AddCommands(server::CommandGroups* groups) {
-  groups->Add(server::ShardCommands());
-  groups->AddSubcommands("archive", server::ArchiveSubcommands());
-  groups->AddSubcommands("cluster", server::ClusterSubcommands());
+  groups->Add(ShardCommands());
+  groups->AddSubcommands("archive", ArchiveSubcommands());
+  groups->AddSubcommands("cluster", ClusterSubcommands());
 }
 
 std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts) {

@@ -17,8 +17,12 @@ constexpr server::OptionSpec kRows[] = {
      "Bandwidth of each shard for copying slots to another; 0 adapts it to the clients' load."},
 };
 
+constexpr engine::StoredOption kStored[] = {{"shard-move-batch", engine::kBoundedWork},
+                                            {"shard-move-rate", engine::kBoundedWork}};
+
 }  // namespace
 
-constinit const server::OptionGroup kOptionGroup = {"Moving slots between shards", kRows};
+constinit const server::OptionGroup kOptionGroup = {
+    .title = "Moving slots between shards", .options = kRows, .stored = kStored};
 
 }  // namespace metastore::sharding

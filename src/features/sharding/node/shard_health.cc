@@ -13,10 +13,8 @@
 #include "features/sharding/state/shared_state/outbox.h"
 #include "server/options/shard_forwarding.h"
 
-namespace metastore::server {
+namespace metastore::sharding {
 namespace {
-
-using sharding::ShardReport;
 
 // A healthy move spends milliseconds between its freeze and its end.
 constexpr int64_t kStuckMoveMs = 10'000;
@@ -35,7 +33,7 @@ bool HasSlotsToGive(const engine::View& view) {
 }
 
 // Empty unless a move has waited too long for the other shard.
-std::string DescribeStuckMove(const engine::View& view, const sharding::Report& report) {
+std::string DescribeStuckMove(const engine::View& view, const Report& report) {
   const int64_t now_ms = view.now_ms();
   if (const auto& move = report.incoming;
       move && move->prepared && now_ms - move->touched_ms > kStuckMoveMs) {
@@ -52,7 +50,7 @@ std::string DescribeStuckMove(const engine::View& view, const sharding::Report& 
     return fmt::format(
         "Shard {} has not acknowledged that move {} was {}. Start or reconnect a majority of that "
         "shard.",
-        move.to, move.id, sharding::NameOf(move.phase));
+        move.to, move.id, NameOf(move.phase));
   }
   return "";
 }
@@ -67,12 +65,12 @@ uint64_t ProgressOf(const shards::ShardMap& map) {
   return sum;
 }
 
-const ShardReport* OwnShard(const sharding::Report& report) {
+const ShardReport* OwnShard(const Report& report) {
   const auto own = std::ranges::find(report.shards, report.own, &ShardReport::id);
   return own != report.shards.end() ? &*own : nullptr;
 }
 
-size_t CountShards(const sharding::Report& report) {
+size_t CountShards(const Report& report) {
   return report.shards.size() -
          static_cast<size_t>(std::ranges::count_if(report.shards, IsRemoved));
 }
@@ -82,7 +80,7 @@ std::string LeaderAddress(const ShardReport& shard, bool by_tls) {
   return leader == nullptr ? "-" : fmt::format("{}:{}", leader->host, leader->PortFor(by_tls));
 }
 
-void AddShardAlarms(const engine::View& view, const sharding::Report& report,
+void AddShardAlarms(const engine::View& view, const Report& report,
                     std::vector<replica::Alarm>* alarms) {
   if (!report.has_map) return;
   if (std::string stuck = DescribeStuckMove(view, report); !stuck.empty()) {
@@ -97,7 +95,7 @@ void AddShardAlarms(const engine::View& view, const sharding::Report& report,
   }
 }
 
-void AddFigures(const sharding::Report& report, Report* out) {
+void AddFigures(const Report& report, server::Report* out) {
   const ShardReport* own = OwnShard(report);
   const shards::MoveHistory& moves = report.moves;
   out->Field("shard_id", report.own);
@@ -105,7 +103,7 @@ void AddFigures(const sharding::Report& report, Report* out) {
   out->Field("shard_detached", report.detached ? 1 : 0);
   out->Field("shard_pending_slots", report.pending_slots)
       .Gauge("Slots of all shards that are waiting to move.");
-  out->labels = Label("shard", report.own);
+  out->labels = server::Label("shard", report.own);
   out->Field("shard_slots", own != nullptr ? own->slots.size() : 0)
       .Gauge("Slots of this node's shard.");
   out->Field("shard_keys", report.keys);
@@ -131,16 +129,15 @@ void AddFigures(const sharding::Report& report, Report* out) {
         static_cast<double>(moves.last_freeze_ms) / 1e3);
 }
 
-void AddDetails(const sharding::Report& report, Report* out) {
+void AddDetails(const Report& report, server::Report* out) {
   const auto add = [out](std::string_view name, const auto& value) { out->Field(name, value); };
   // Parsers of INFO split a value that contains both of these characters.
   std::string error = PrintableAscii(report.moves.last_error);
   std::ranges::replace(error, '=', ' ');
   add("shard_last_move_error", error);
   if (const auto& move = report.outgoing) {
-    add("shard_outgoing",
-        fmt::format("id={},to={},phase={},slots={},bytes={}", move->id, move->to,
-                    sharding::NameOf(move->phase), move->slots.size(), move->bytes));
+    add("shard_outgoing", fmt::format("id={},to={},phase={},slots={},bytes={}", move->id, move->to,
+                                      NameOf(move->phase), move->slots.size(), move->bytes));
   }
   if (const auto& move = report.incoming) {
     add("shard_incoming", fmt::format("id={},from={},prepared={},slots={},keys={},bytes={}",
@@ -151,22 +148,21 @@ void AddDetails(const sharding::Report& report, Report* out) {
     if (IsRemoved(shard)) continue;
     const auto& nodes = shard.topology.nodes;
     add(fmt::format("shard{}", shard.id),
-        fmt::format("status={},slots={},leader={},nodes={},down={}", sharding::NameOf(shard.status),
+        fmt::format("status={},slots={},leader={},nodes={},down={}", NameOf(shard.status),
                     shard.slots.size(), LeaderAddress(shard, out->by_tls()), nodes.size(),
                     std::ranges::count(nodes, true, &replica::TopologyNode::down)));
   }
 }
 
 // What `metaStore doctor` needs to find and compare the shards.
-std::vector<std::string> ShardDiagnosisLines(const engine::View& view,
-                                             const sharding::Report& report) {
+std::vector<std::string> ShardDiagnosisLines(const engine::View& view, const Report& report) {
   const std::optional<shards::ShardMap> map = shards::ReadShardMap(view);
   if (!map) return {};
   const shards::Shard* own = map->Find(map->own);
   const bool is_moving = report.pending_slots > 0 || report.outgoing || report.incoming;
   std::vector<std::string> lines = {
       fmt::format("shard_id:{}", map->own),
-      fmt::format("shard_status:{}", own != nullptr ? sharding::NameOf(own->status) : ""),
+      fmt::format("shard_status:{}", own != nullptr ? NameOf(own->status) : ""),
       fmt::format("shard_slots:{}", map->SlotsOf(map->own).size()),
       fmt::format("shard_bytes:{}", report.bytes),
       fmt::format("shard_is_moving:{}", is_moving ? 1 : 0),
@@ -185,8 +181,9 @@ std::vector<std::string> ShardDiagnosisLines(const engine::View& view,
 }
 
 // A shard's members are as its leader last reported them, also if the whole shard has failed since.
-Table Shards(const sharding::Report& report) {
-  Table table = {"shards", "Shards", {"Shard", "Status", "Leader", "Members", "Slots", "Ranges"}};
+server::Table Shards(const Report& report) {
+  server::Table table = {
+      "shards", "Shards", {"Shard", "Status", "Leader", "Members", "Slots", "Ranges"}};
   for (const sharding::ShardReport& shard : report.shards) {
     const bool is_own = shard.id == report.own;
     if (shard.status == shards::ShardStatus::kRemoved && !is_own) continue;
@@ -194,66 +191,69 @@ Table Shards(const sharding::Report& report) {
     const auto down = std::ranges::count(nodes, true, &replica::TopologyNode::down);
     table.rows.push_back({
         {std::to_string(shard.id) + (is_own ? " (this shard)" : "")},
-        {std::string(sharding::NameOf(shard.status)),
+        {std::string(NameOf(shard.status)),
          shard.status == shards::ShardStatus::kActive ? "plain" : "accent"},
         {LeaderAddress(shard, /*by_tls=*/false)},
-        down == 0 ? Cell{Count(nodes.size())}
-                  : Cell{fmt::format("{}, {} down", nodes.size(), down), "bad"},
-        {Count(shard.slots.size()), "", Fraction(shard.slots.size(), kSlots)},
-        {shard.slots.empty() ? "-" : Truncated(shard.slots.ToString(), kMaxSlotListBytes), "code"},
+        down == 0 ? server::Cell{server::Count(nodes.size())}
+                  : server::Cell{fmt::format("{}, {} down", nodes.size(), down), "bad"},
+        {server::Count(shard.slots.size()), "", server::Fraction(shard.slots.size(), kSlots)},
+        {shard.slots.empty() ? "-" : server::Truncated(shard.slots.ToString(), kMaxSlotListBytes),
+         "code"},
     });
   }
   return table;
 }
 
-Table SlotMoves(const sharding::Report& report) {
-  Table table = {"moves", "Slot moves"};
+server::Table SlotMoves(const Report& report) {
+  server::Table table = {"moves", "Slot moves"};
   const auto add = [&table](std::string name, std::string text) {
-    table.rows.push_back(Row{{std::move(name)}, {std::move(text)}});
+    table.rows.push_back(server::Row{{std::move(name)}, {std::move(text)}});
   };
   if (report.pending_slots > 0)
-    add("Waiting in all shards", Count(report.pending_slots) + " slots");
+    add("Waiting in all shards", server::Count(report.pending_slots) + " slots");
   if (const auto& move = report.outgoing) {
     add(fmt::format("To shard {}", move->to),
-        fmt::format("{} slots, {}, {}", Count(move->slots.size()), Bytes(move->bytes),
-                    sharding::NameOf(move->phase)));
+        fmt::format("{} slots, {}, {}", server::Count(move->slots.size()),
+                    server::Bytes(move->bytes), NameOf(move->phase)));
   }
   if (const auto& move = report.incoming) {
     add(fmt::format("From shard {}", move->from),
-        fmt::format("{} slots, {} received, {}", Count(move->slots.size()),
-                    Bytes(static_cast<uint64_t>(move->counts.bytes)),
+        fmt::format("{} slots, {} received, {}", server::Count(move->slots.size()),
+                    server::Bytes(static_cast<uint64_t>(move->counts.bytes)),
                     move->prepared ? "prepared" : "copying"));
   }
   const shards::MoveHistory& past = report.moves;
   if (past.released > 0) {
-    add("Given away", fmt::format("{} slots, {}; moves: {}", Count(past.released_slots),
-                                  Bytes(past.released_bytes), Count(past.released)));
+    add("Given away",
+        fmt::format("{} slots, {}; moves: {}", server::Count(past.released_slots),
+                    server::Bytes(past.released_bytes), server::Count(past.released)));
     add("Last freeze", fmt::format("{} ms", past.last_freeze_ms));
   }
-  if (past.aborted > 0) add("Aborted moves", Count(past.aborted));
-  if (!past.last_error.empty()) add("Last error", Truncated(past.last_error, kMaxErrorBytes));
+  if (past.aborted > 0) add("Aborted moves", server::Count(past.aborted));
+  if (!past.last_error.empty())
+    add("Last error", server::Truncated(past.last_error, kMaxErrorBytes));
   return table;
 }
 
 }  // namespace
-}  // namespace metastore::server
 
-void metastore::sharding::Describe(server::Server& server, server::Report* report) {
+void Describe(server::Server& server, server::Report* report) {
   if (report->Begin("stats") && server::ShardForwarding::Of(server) != nullptr) {
-    report->Field("shard_messages_dropped",
-                  server.replica().interest().Shared<shared_state::Outbox>().dropped());
+    report->Field("shard_messages_dropped", server.replica().interest().Shared<Outbox>().dropped());
   }
   if (!report->Begin("diagnosis") && !report->Begin("shards")) return;
   server.replica().AwaitShown();
   const std::unique_ptr<engine::View> view = server.replica().NewView();
   const Report shard = Report::Of(*view);
   if (report->Begin("shards")) {
-    server::AddFigures(shard, report);
-    server::AddDetails(shard, report);
+    AddFigures(shard, report);
+    AddDetails(shard, report);
   }
   if (!report->Begin("diagnosis") || !shard.has_map) return;
-  for (const std::string& line : server::ShardDiagnosisLines(*view, shard)) report->Line(line);
-  server::AddShardAlarms(*view, shard, &report->alarms);
-  report->tables.insert(report->tables.begin(), {server::Shards(shard), server::SlotMoves(shard)});
+  for (const std::string& line : ShardDiagnosisLines(*view, shard)) report->Line(line);
+  AddShardAlarms(*view, shard, &report->alarms);
+  report->tables.insert(report->tables.begin(), {Shards(shard), SlotMoves(shard)});
   report->place = fmt::format(" of shard {}", shard.own);
 }
+
+}  // namespace metastore::sharding

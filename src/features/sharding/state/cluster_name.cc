@@ -8,7 +8,7 @@
 #include "machine/shards/shard_map.h"
 #include "types/script_store.h"
 
-namespace metastore::shards {
+namespace metastore::sharding {
 namespace {
 
 constexpr size_t kNonceDigits = 20;
@@ -23,7 +23,7 @@ std::vector<std::string> NamesFor(const engine::View& view, std::string_view ran
   std::vector<std::string> names;
   for (it->Seek(prefix); it->Valid(); it->Next()) {
     const uint64_t disk = ReadBig64(it->value().data()) >> kRunBits;
-    const types::ScriptId proof = types::ScriptIdOf(EncodeFields(nonce, history_id, disk));
+    const types::ScriptId proof = types::ScriptIdOf(shards::EncodeFields(nonce, history_id, disk));
     names.push_back(nonce + types::ToHex(proof).substr(kNonceDigits));
   }
   return names;
@@ -38,8 +38,9 @@ std::string NewClusterName(const engine::View& view, std::string_view random) {
 
 bool HasForgottenCluster(const engine::View& view, std::string_view name) {
   std::string unused;
-  return !ReadShardMap(view) && !view.Get(engine::Family::kSystem, kWasShardedKey, &unused) &&
+  return !shards::ReadShardMap(view) &&
+         !view.Get(engine::Family::kSystem, kWasShardedKey, &unused) &&
          std::ranges::count(NamesFor(view, name), name) > 0;
 }
 
-}  // namespace metastore::shards
+}  // namespace metastore::sharding

@@ -13,7 +13,7 @@
 
 #include "engine/core/view.h"
 
-namespace metastore::shards {
+namespace metastore::sharding {
 
 // An empty record. The cluster has had shards and has erased its map on purpose.
 inline constexpr std::string_view kWasShardedKey = "+was-sharded:";
@@ -23,4 +23,4 @@ std::string NewClusterName(const engine::View& view, std::string_view random);
 // Whether this group has founded that cluster in a time that it has forgotten.
 bool HasForgottenCluster(const engine::View& view, std::string_view name);
 
-}  // namespace metastore::shards
+}  // namespace metastore::sharding

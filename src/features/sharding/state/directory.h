@@ -10,7 +10,7 @@
 #include "features/sharding/state/directory_requests.h"
 #include "machine/feature.h"
 
-namespace metastore::shards {
+namespace metastore::sharding {
 
 class Directory final : public replica::Feature {
  public:
@@ -27,7 +27,7 @@ class Directory final : public replica::Feature {
   std::string TurnOn(const char* option);
   Status RequireStrictMode();
   // With the own topology as of this item, which is the same on all replicas.
-  std::optional<ShardMap> ReadMap() const;
+  std::optional<shards::ShardMap> ReadMap() const;
   const replica::Topology& OwnTopology() const;
 };
 
@@ -35,6 +35,6 @@ class Directory final : public replica::Feature {
 Status CheckMayJoin(const engine::View& view);
 
 // Merges what another shard knows, except about this shard's own members.
-void MergeOther(const ShardMap& other, ShardMap* map);
+void MergeOther(const shards::ShardMap& other, shards::ShardMap* map);
 
-}  // namespace metastore::shards
+}  // namespace metastore::sharding

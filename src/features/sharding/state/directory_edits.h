@@ -9,27 +9,27 @@
 #include "base/status.h"
 #include "machine/shards/shard_map.h"
 
-namespace metastore::shards {
+namespace metastore::sharding {
 
 Status NotSharded();
 Status Detached();
 
 // Gives the shard an ID, and lists it as joining.
-Result<ShardId> AddShard(Shard shard, ShardMap* map);
-Status ActivateShard(ShardId id, ShardMap* map);
-Status AbandonShard(ShardId id, ShardMap* map);
+Result<shards::ShardId> AddShard(shards::Shard shard, shards::ShardMap* map);
+Status ActivateShard(shards::ShardId id, shards::ShardMap* map);
+Status AbandonShard(shards::ShardId id, shards::ShardMap* map);
 // A member that comes back sees a higher incarnation of its shard, and detaches.
-Status GiveUpShard(ShardId id, ShardMap* map);
+Status GiveUpShard(shards::ShardId id, shards::ShardMap* map);
 // Also withdraws the orders that would bring it slots.
-Status LetShardLeave(ShardId id, ShardMap* map);
+Status LetShardLeave(shards::ShardId id, shards::ShardMap* map);
 // The shard's own log has shown it to be empty while it knew this version of the directory.
-Status RemoveShard(ShardId id, uint64_t confirmed_version, ShardMap* map);
+Status RemoveShard(shards::ShardId id, uint64_t confirmed_version, shards::ShardMap* map);
 
 // The order replaces earlier ones for its slots.
-Status AdmitOrder(const SlotSet& slots, ShardId to, ShardMap* map);
+Status AdmitOrder(const SlotSet& slots, shards::ShardId to, shards::ShardMap* map);
 // Takes the ID of an order, or kAllOrders.
-Status CancelOrders(uint64_t id, ShardMap* map);
+Status CancelOrders(uint64_t id, shards::ShardMap* map);
 // Deletes the orders that have nothing left to move.
-void PruneOrders(ShardMap* map);
+void PruneOrders(shards::ShardMap* map);
 
-}  // namespace metastore::shards
+}  // namespace metastore::sharding

@@ -26,7 +26,7 @@
 #include "machine/shards/move_requests.h"
 #include "machine/shards/shard_map.h"
 
-namespace metastore::shards {
+namespace metastore::sharding {
 
 // Stored in the log: never renumber.
 enum class DirectoryRequest : uint8_t {
@@ -47,9 +47,9 @@ enum class DirectoryRequest : uint8_t {
 inline constexpr uint64_t kAllOrders = 0;
 
 // The form in which a map leaves its shard.
-inline std::string EncodeWithoutSecret(ShardMap map) {
+inline std::string EncodeWithoutSecret(shards::ShardMap map) {
   map.secret.clear();
   return map.Encode();
 }
 
-}  // namespace metastore::shards
+}  // namespace metastore::sharding

@@ -9,25 +9,26 @@
 #include "machine/shards/items.h"
 #include "machine/shards/shard_map.h"
 
-namespace metastore::shards {
+namespace metastore::sharding {
 namespace {
 
 // A constant of the state machine.
 constexpr size_t kLinkSecretDigits = 64;
 
-Result<std::string> SecretAfter(std::string_view step, std::string_view next, const ShardMap& map) {
+Result<std::string> SecretAfter(std::string_view step, std::string_view next,
+                                const shards::ShardMap& map) {
   const LinkSecrets now(map.secret);
   if (step == "accept") {
-    const bool must_finish = map.own == kFirstShard && now.is_rotating();
+    const bool must_finish = map.own == shards::kFirstShard && now.is_rotating();
     if (must_finish || next == now.sent || next == now.other) return map.secret;
     return fmt::format("{} +{}", now.sent, next);
   }
-  if (step != "send" && step != "drop") return Malformed();
+  if (step != "send" && step != "drop") return shards::Malformed();
   if (next == now.sent) {
     return step == "drop" && !now.is_other_new ? std::string(next) : map.secret;
   }
   if (step == "send" && next == now.newest()) return fmt::format("{} -{}", next, now.sent);
-  return Refusal("another rotation or a restore has interfered; run the command again");
+  return shards::Refusal("another rotation or a restore has interfered; run the command again");
 }
 
 }  // namespace
@@ -39,15 +40,16 @@ LinkSecrets::LinkSecrets(std::string_view stored) : sent(stored.substr(0, stored
 }
 
 Status LinkSecretNeedsUpgrade() {
-  return Refusal("rotating the link secret needs state machine 11; upgrade all members first");
+  return shards::Refusal(
+      "rotating the link secret needs state machine 11; upgrade all members first");
 }
 
 std::vector<replica::ItemType> LinkSecret::ItemTypes() const {
-  return {{kLinkSecretItem, replica::Touches::kNoKeys, CheckOneArgument}};
+  return {{kLinkSecretItem, replica::Touches::kNoKeys, shards::CheckOneArgument}};
 }
 
 void LinkSecret::Apply(const replica::Item& item, bool /*own*/, std::string* reply) {
-  WriteItemReply(Run(item.args[0]), reply);
+  shards::WriteItemReply(Run(item.args[0]), reply);
 }
 
 Result<std::string> LinkSecret::Run(std::string_view request) {
@@ -55,20 +57,20 @@ Result<std::string> LinkSecret::Run(std::string_view request) {
   const std::string_view step = request.substr(0, request.find(' '));
   const std::string_view next = request.substr(request.find(' ') + 1);
   if (next.size() != kLinkSecretDigits || next.find_first_not_of("0123456789abcdef") != next.npos) {
-    return Refusal("a link secret has 64 hexadecimal digits in lower case");
+    return shards::Refusal("a link secret has 64 hexadecimal digits in lower case");
   }
-  std::optional<ShardMap> map = ReadShardMap(txn());
+  std::optional<shards::ShardMap> map = shards::ReadShardMap(txn());
   if (!map) return NotSharded();
   if (map->detached) return Detached();
   const Result<std::string> secret = SecretAfter(step, next, *map);
   RETURN_IF_ERROR(secret.status());
   if (*secret != map->secret) {
     map->secret = *secret;
-    WriteShardMap(txn(), *map);
+    shards::WriteShardMap(txn(), *map);
     // This flushes the state, so that a node that crashes does not start with an earlier secret.
     txn().events().TouchUsers();
   }
   return std::string(LinkSecrets(*secret).newest());
 }
 
-}  // namespace metastore::shards
+}  // namespace metastore::sharding

@@ -14,7 +14,7 @@
 #include "base/status.h"
 #include "machine/feature.h"
 
-namespace metastore::shards {
+namespace metastore::sharding {
 
 // request := step ' ' secret    The reply is the secret that the rotation leads to. That of shard 0
 //                               to `accept` is another one if an earlier rotation is unfinished.
@@ -43,4 +43,4 @@ class LinkSecret final : public replica::Feature {
   Result<std::string> Run(std::string_view request);
 };
 
-}  // namespace metastore::shards
+}  // namespace metastore::sharding

@@ -9,11 +9,11 @@
 #include "machine/feature.h"
 #include "machine/shards/move_records.h"
 
-namespace metastore::shards {
+namespace metastore::sharding {
 
 // The moves of an incarnation have IDs above this, and those of earlier ones stay below it. Targets
 // can therefore refuse an old member that has not yet learned of its replacement.
-inline uint64_t MoveIdsBefore(const Shard& shard) { return shard.incarnation << 44; }
+inline uint64_t MoveIdsBefore(const shards::Shard& shard) { return shard.incarnation << 44; }
 
 // The public methods take the fields of a request (move_requests.h), and return its reply.
 class MoveSource {
@@ -33,14 +33,15 @@ class MoveSource {
   void AbortCurrent(std::string_view reason);
 
  private:
-  Result<Outgoing> TakeMove(std::string_view* in) const;
+  Result<shards::Outgoing> TakeMove(std::string_view* in) const;
   // Empty if the frozen move may be released, now or in a moment.
-  std::string ObstacleToRelease(const Outgoing& move, int64_t prepared_ms, int64_t extra_ms) const;
-  void AbortMove(Outgoing* move, std::string_view reason);
-  void Decide(Outgoing* move, Outgoing::Phase phase);
+  std::string ObstacleToRelease(const shards::Outgoing& move, int64_t prepared_ms,
+                                int64_t extra_ms) const;
+  void AbortMove(shards::Outgoing* move, std::string_view reason);
+  void Decide(shards::Outgoing* move, shards::Outgoing::Phase phase);
 
   engine::Txn& txn_;
   const replica::FeatureSet& features_;
 };
 
-}  // namespace metastore::shards
+}  // namespace metastore::sharding

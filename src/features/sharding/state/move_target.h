@@ -9,7 +9,7 @@
 #include "machine/feature.h"
 #include "machine/shards/move_records.h"
 
-namespace metastore::shards {
+namespace metastore::sharding {
 
 // The public methods take the fields of a request (move_requests.h), and return its reply.
 class MoveTarget {
@@ -26,11 +26,11 @@ class MoveTarget {
   void AbortCurrent();
 
  private:
-  Result<Incoming> TakeMove(std::string_view* in) const;
+  Result<shards::Incoming> TakeMove(std::string_view* in) const;
   Status CheckRequirements(std::string_view in) const;
-  std::string Report(const Incoming& move) const;
-  void Activate(const Incoming& move, const Outgoing& decision);
-  void Discard(const Incoming& move);
+  std::string Report(const shards::Incoming& move) const;
+  void Activate(const shards::Incoming& move, const shards::Outgoing& decision);
+  void Discard(const shards::Incoming& move);
 
   engine::Txn& txn_;
   const replica::FeatureSet& features_;
@@ -39,4 +39,4 @@ class MoveTarget {
 // The slots that this shard could start to receive now, or why it can receive none. Any thread.
 Result<SlotSet> AcceptableSlots(const engine::View& view, const replica::FeatureSet& features);
 
-}  // namespace metastore::shards
+}  // namespace metastore::sharding

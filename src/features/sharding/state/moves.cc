@@ -11,47 +11,48 @@
 #include "machine/shards/move_requests.h"
 #include "machine/shards/published.h"
 
-namespace metastore::shards {
+namespace metastore::sharding {
 namespace {
 
 Result<std::string> ApplyMoveRequest(engine::Txn& txn, const replica::FeatureSet& features,
                                      std::string_view in, bool own) {
-  MoveRequest request = MoveRequest::kBegin;
-  if (!TakeFields(&in, request) || txn.machine_version() < engine::kSharding) return Malformed();
+  shards::MoveRequest request = shards::MoveRequest::kBegin;
+  if (!TakeFields(&in, request) || txn.machine_version() < engine::kSharding)
+    return shards::Malformed();
   MoveSource source(txn, features);
   MoveTarget target(txn, features);
   switch (request) {
-    case MoveRequest::kBegin:
+    case shards::MoveRequest::kBegin:
       return source.Begin(in, own);
-    case MoveRequest::kFreeze:
+    case shards::MoveRequest::kFreeze:
       return source.Freeze(in);
-    case MoveRequest::kRelease:
+    case shards::MoveRequest::kRelease:
       return source.Release(in);
-    case MoveRequest::kAbort:
+    case shards::MoveRequest::kAbort:
       return source.Abort(in);
-    case MoveRequest::kForget:
+    case shards::MoveRequest::kForget:
       return source.Forget(in);
-    case MoveRequest::kPark:
-      return txn.machine_version() < engine::kShardRepairs ? Malformed() : source.Park(in);
-    case MoveRequest::kAccept:
+    case shards::MoveRequest::kPark:
+      return txn.machine_version() < engine::kShardRepairs ? shards::Malformed() : source.Park(in);
+    case shards::MoveRequest::kAccept:
       return target.Accept(in);
-    case MoveRequest::kPrepare:
+    case shards::MoveRequest::kPrepare:
       return target.Prepare(in);
-    case MoveRequest::kDecide:
+    case shards::MoveRequest::kDecide:
       return target.Decide(in);
-    case MoveRequest::kGiveUp:
+    case shards::MoveRequest::kGiveUp:
       return target.GiveUp(in);
   }
-  return Malformed();
+  return shards::Malformed();
 }
 
 // The slots that the records put into a state of an open move.
 SlotSet SlotsByRecords(const engine::View& view, engine::SlotState state) {
-  const std::optional<Outgoing> out = ReadOutgoing(view);
-  const std::optional<Incoming> in = ReadIncoming(view);
+  const std::optional<shards::Outgoing> out = shards::ReadOutgoing(view);
+  const std::optional<shards::Incoming> in = shards::ReadIncoming(view);
   if (out && !out->decided() &&
-      state == (out->phase == Outgoing::Phase::kFrozen ? engine::SlotState::kFrozen
-                                                       : engine::SlotState::kCopying)) {
+      state == (out->phase == shards::Outgoing::Phase::kFrozen ? engine::SlotState::kFrozen
+                                                               : engine::SlotState::kCopying)) {
     return out->slots;
   }
   if (in &&
@@ -70,19 +71,19 @@ void Moves::AbortOutgoing(std::string_view reason) {
 void Moves::AbortIncoming() { MoveTarget(txn(), host().features).AbortCurrent(); }
 
 std::vector<replica::ItemType> Moves::ItemTypes() const {
-  return {{kMoveItem, replica::Touches::kAllKeys, CheckOneArgument}};
+  return {{shards::kMoveItem, replica::Touches::kAllKeys, shards::CheckOneArgument}};
 }
 
 void Moves::Apply(const replica::Item& item, bool own, std::string* reply) {
-  WriteItemReply(ApplyMoveRequest(txn(), host().features, item.args[0], own), reply);
+  shards::WriteItemReply(ApplyMoveRequest(txn(), host().features, item.args[0], own), reply);
   WatchIfMoving();
   host().size_rebased = true;
 }
 
 void Moves::ShareWith(const engine::Interest& interest) {
-  auto& published = interest.Shared<Published>();
-  std::optional<ShardMap> map = ReadShardMap(txn());
-  published.SetMap(map ? std::make_shared<const ShardMap>(std::move(*map)) : nullptr);
+  auto& published = interest.Shared<shards::Published>();
+  std::optional<shards::ShardMap> map = shards::ReadShardMap(txn());
+  published.SetMap(map ? std::make_shared<const shards::ShardMap>(std::move(*map)) : nullptr);
   published_ = txn().databases().slots;
   published.SetStates(published_);
 }
@@ -140,7 +141,7 @@ bool Moves::AfterItem() {
   if ((disturbances & kFlushed) != 0) {
     AbortOutgoing("the source was flushed");
     AbortIncoming();
-    AddHiddenCounts(txn(), engine::KeyCounts(engine::SlotStatesOf(txn())->hidden()), -1);
+    shards::AddHiddenCounts(txn(), engine::KeyCounts(engine::SlotStatesOf(txn())->hidden()), -1);
   }
   if ((disturbances & kAllRevised) != 0) AbortOutgoing("RAISEREV ran on the source");
   if ((disturbances & kFrozenKeyChanged) != 0) AbortOutgoing("a frozen key was changed");
@@ -153,21 +154,22 @@ void Moves::AfterCommit() {
   const engine::Interest* const interest = txn().events().listeners();
   if (txn().databases().slots == published_ || interest == nullptr) return;
   published_ = txn().databases().slots;
-  interest->Shared<Published>().SetStates(published_);
+  interest->Shared<shards::Published>().SetStates(published_);
 }
 
 std::vector<replica::RecordType> Moves::RecordTypes() const {
   const auto is_valid = [](replica::SystemRecord record) {
-    return IsMoveRecord(record.name, record.value);
+    return shards::IsMoveRecord(record.name, record.value);
   };
-  return {{kShardMapKey, replica::IsSingle<ShardMap::Decode>, "the shard map does not decode"},
-          {kMovePrefix, is_valid, "a record of a slot move does not decode"}};
+  return {{shards::kShardMapKey, replica::IsSingle<shards::ShardMap::Decode>,
+           "the shard map does not decode"},
+          {shards::kMovePrefix, is_valid, "a record of a slot move does not decode"}};
 }
 
 std::vector<std::string> Moves::CheckAgainstKeys(const engine::View& view,
                                                  const engine::DatabaseMap& databases) const {
   using enum engine::SlotState;
-  const std::optional<ShardMap> map = ReadShardMap(view);
+  const std::optional<shards::ShardMap> map = shards::ReadShardMap(view);
   if (databases.slots == nullptr) return {};
   std::vector<std::string> problems;
   for (const engine::SlotState state : {kCopying, kFrozen, kImporting, kPrepared}) {
@@ -185,4 +187,4 @@ std::vector<std::string> Moves::CheckAgainstKeys(const engine::View& view,
   return problems;
 }
 
-}  // namespace metastore::shards
+}  // namespace metastore::sharding

@@ -12,7 +12,7 @@
 #include "machine/feature.h"
 #include "machine/shards/participant.h"
 
-namespace metastore::shards {
+namespace metastore::sharding {
 
 class Moves final : public replica::Feature, private engine::KeyObserver {
  public:
@@ -47,4 +47,4 @@ class Moves final : public replica::Feature, private engine::KeyObserver {
   std::shared_ptr<const engine::SlotStates> published_;
 };
 
-}  // namespace metastore::shards
+}  // namespace metastore::sharding

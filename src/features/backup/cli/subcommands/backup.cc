@@ -10,7 +10,7 @@
 #include "features/backup/cli/download_shards.h"
 #include "features/backup/cli/tools.h"
 
-namespace metastore::cli {
+namespace metastore::backup {
 namespace {
 
 constexpr char kUsage[] =
@@ -21,29 +21,29 @@ constexpr char kUsage[] =
     "With several shards, FILE becomes a directory with an archive of each and their manifest.\n";
 
 Status BackUp(const client::Endpoint& endpoint, const std::string& output, bool one_shard) {
-  bool is_sharded = !one_shard && IsDirectory(output) && backup::IsInShardedCluster(endpoint);
+  bool is_sharded = !one_shard && IsDirectory(output) && IsInShardedCluster(endpoint);
   if (!is_sharded) {
-    const auto inspect = [&](const backup::Manifest& manifest) {
-      is_sharded = !one_shard && backup::IsOfAttachedShard(manifest);
+    const auto inspect = [&](const Manifest& manifest) {
+      is_sharded = !one_shard && IsOfAttachedShard(manifest);
       return is_sharded ? Status::InvalidArgument("there are other shards") : Status::Ok();
     };
-    const Result<backup::Manifest> manifest = backup::Download(endpoint, output, inspect);
-    if (manifest.ok()) PrintNote("Backup complete: " + manifest->Describe());
+    const Result<Manifest> manifest = Download(endpoint, output, inspect);
+    if (manifest.ok()) cli::PrintNote("Backup complete: " + manifest->Describe());
     if (!is_sharded) return manifest.status();
   }
-  const Result<std::string> report = backup::DownloadShards(endpoint, output);
-  if (report.ok()) PrintNote(*report);
+  const Result<std::string> report = DownloadShards(endpoint, output);
+  if (report.ok()) cli::PrintNote(*report);
   return report.status();
 }
 
-int RunBackup(CommandLine* line) {
+int RunBackup(cli::CommandLine* line) {
   std::string output;
   line->Add("--output FILE", Into(&output),
             "appears only when it is complete; - is standard output")
       .required = true;
   bool one_shard = false;
   line->Add("--one-shard", Into(&one_shard), "with several shards, back up only that of --url");
-  ServerFlags server(line);
+  cli::ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;
   const Result<client::Endpoint> endpoint = server.ResolveOrLocal();
   if (!endpoint.ok()) return line->Refuse(endpoint.status().message());
@@ -57,6 +57,7 @@ int RunBackup(CommandLine* line) {
 
 }  // namespace
 
-const Subcommand kBackup = {"backup", "downloads a backup from a running node", kUsage, RunBackup};
+const cli::Subcommand kBackup = {"backup", "downloads a backup from a running node", kUsage,
+                                 RunBackup};
 
-}  // namespace metastore::cli
+}  // namespace metastore::backup

@@ -9,7 +9,7 @@
 #include "features/backup/cli/subcommands/stored_data.h"
 #include "features/backup/cli/tools.h"
 
-namespace metastore::cli {
+namespace metastore::backup {
 namespace {
 
 constexpr char kUsage[] =
@@ -21,9 +21,9 @@ constexpr char kUsage[] =
     "same state digest, even if one has applied additional empty entries.\n"
     "Exit code 0: clean. 1: damaged. 2: not checked.\n";
 
-int RunCheck(CommandLine* line) {
+int RunCheck(cli::CommandLine* line) {
   std::string data_dir;
-  backup::CheckBackupOptions options;
+  CheckBackupOptions options;
   options.source.find_command = server::FindCommandSpec;
   line->Add("--data-dir DIR", Into(&data_dir), "the directory of a stopped node").excludes =
       "--from";
@@ -39,22 +39,23 @@ int RunCheck(CommandLine* line) {
   if (const auto exit_code = line->Parse()) return *exit_code;
   if (!options.source.from.empty()) {
     PrepareForReplay();
-    return backup::CheckBackupsOfShards(options, PrintLine, PrintNote);
+    return CheckBackupsOfShards(options, cli::PrintLine, cli::PrintNote);
   }
   if (data_dir.empty()) return line->Refuse("--data-dir or --from is required");
   if (Exists(data_dir) && !IsDirectory(data_dir)) {
-    PrintLine("metaStore check: " + data_dir + " is not a directory; for an archive, use --from");
+    cli::PrintLine("metaStore check: " + data_dir +
+                   " is not a directory; for an archive, use --from");
     return replica::kCheckNotDone;
   }
   replica::CheckOptions node;
   node.data_dir = data_dir;
   node.findings_per_kind = options.findings_per_kind;
-  return replica::CheckDataDirectory(node, PrintLine, PrintNote);
+  return replica::CheckDataDirectory(node, cli::PrintLine, cli::PrintNote);
 }
 
 }  // namespace
 
-const Subcommand kCheckWithBackups = {"check", "verifies a stopped node's directory, or backups",
-                                      kUsage, RunCheck};
+const cli::Subcommand kCheckWithBackups = {
+    "check", "verifies a stopped node's directory, or backups", kUsage, RunCheck};
 
-}  // namespace metastore::cli
+}  // namespace metastore::backup

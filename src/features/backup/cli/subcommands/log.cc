@@ -6,7 +6,7 @@
 #include "features/backup/cli/tools.h"
 #include "features/backup/node/shard_sources.h"
 
-namespace metastore::cli {
+namespace metastore::backup {
 namespace {
 
 constexpr char kUsage[] =
@@ -15,9 +15,9 @@ constexpr char kUsage[] =
     "Lists the write commands in the log archive. The first column is the position to give to\n"
     "metaStore restore --until for the state just before that command.\n";
 
-int RunLog(CommandLine* line) {
-  Arguments from;
-  backup::LogFilter filter;
+int RunLog(cli::CommandLine* line) {
+  cli::Arguments from;
+  LogFilter filter;
   line->Add("--from DIR", Into(&from), "a backup-dir; repeat it to add those of other nodes")
       .required = true;
   line->Add("--since POINT", Into(&filter.since), "start at this point");
@@ -27,18 +27,19 @@ int RunLog(CommandLine* line) {
   std::optional<shards::ShardId> shard;
   line->Add("--shard N", Into(&shard), "whose log to list, if DIR holds several shards");
   if (const auto exit_code = line->Parse(kPointHelp)) return *exit_code;
-  const Result<backup::ShardSources> sources = backup::ShardSources::Find(from, shard);
+  const Result<ShardSources> sources = ShardSources::Find(from, shard);
   if (!sources.ok()) return line->Finish(sources.status());
   if (sources->has_several()) return line->Refuse("--from holds several shards; give --shard");
-  const Result<backup::Catalog> catalog =
-      backup::Catalog::Open(sources->paths, filter.since ? filter.since : filter.until);
+  const Result<Catalog> catalog =
+      Catalog::Open(sources->paths, filter.since ? filter.since : filter.until);
   if (!catalog.ok()) return line->Finish(catalog.status());
-  if (!catalog->choice.empty()) PrintNote(catalog->choice);
-  return line->Finish(ListLog(*catalog, filter, server::FindCommandSpec, PrintLine, PrintNote));
+  if (!catalog->choice.empty()) cli::PrintNote(catalog->choice);
+  return line->Finish(
+      ListLog(*catalog, filter, server::FindCommandSpec, cli::PrintLine, cli::PrintNote));
 }
 
 }  // namespace
 
-const Subcommand kLog = {"log", "lists the commands in the log archive", kUsage, RunLog};
+const cli::Subcommand kLog = {"log", "lists the commands in the log archive", kUsage, RunLog};
 
-}  // namespace metastore::cli
+}  // namespace metastore::backup

@@ -11,7 +11,7 @@
 #include "features/backup/cli/subcommands/stored_data.h"
 #include "features/backup/cli/tools.h"
 
-namespace metastore::cli {
+namespace metastore::backup {
 namespace {
 
 constexpr char kUsage[] =
@@ -23,7 +23,7 @@ constexpr char kUsage[] =
     "To restore onto several machines, start each node with --restore-from instead.\n"
     "Several shards are restored into DIR/shard-N. They serve after metaStore shard attach.\n";
 
-TakeValue IntoNodeId(raft::NodeId* id) {
+cli::TakeValue IntoNodeId(raft::NodeId* id) {
   return [id](const std::string& value) {
     if (ParseUint64(value, id) && *id >= 1 && *id <= server::kMaxMembers) return Status::Ok();
     return Status::InvalidArgument("an ID is a number from 1 to " +
@@ -31,31 +31,32 @@ TakeValue IntoNodeId(raft::NodeId* id) {
   };
 }
 
-TakeValue IntoPeerUrls(Arguments* urls) {
-  return [urls](const std::string& value) { return IntoPeerUrl(&urls->emplace_back())(value); };
+cli::TakeValue IntoPeerUrls(cli::Arguments* urls) {
+  return
+      [urls](const std::string& value) { return cli::IntoPeerUrl(&urls->emplace_back())(value); };
 }
 
-Status ListOne(const Arguments& paths, const std::optional<LogPoint>& until) {
-  const Result<backup::Catalog> catalog = backup::Catalog::Open(paths, until);
-  if (catalog.ok() && !catalog->choice.empty()) PrintNote(catalog->choice);
-  return catalog.ok() ? ListBackups(*catalog, PrintLine) : catalog.status();
+Status ListOne(const cli::Arguments& paths, const std::optional<LogPoint>& until) {
+  const Result<Catalog> catalog = Catalog::Open(paths, until);
+  if (catalog.ok() && !catalog->choice.empty()) cli::PrintNote(catalog->choice);
+  return catalog.ok() ? ListBackups(*catalog, cli::PrintLine) : catalog.status();
 }
 
-Status List(const backup::ShardSources& sources, const std::optional<LogPoint>& until) {
+Status List(const ShardSources& sources, const std::optional<LogPoint>& until) {
   if (!sources.has_several()) return ListOne(sources.paths, until);
   Status first_error;
   for (const auto& [id, paths] : sources.by_shard) {
-    PrintLine("shard   " + std::to_string(id));
+    cli::PrintLine("shard   " + std::to_string(id));
     const Status listed = ListOne(paths, until);
     if (first_error.ok()) first_error = listed;
   }
   return first_error;
 }
 
-int RunRestore(CommandLine* line) {
-  backup::RestoreSource source{.from = {}, .find_command = server::FindCommandSpec};
+int RunRestore(cli::CommandLine* line) {
+  RestoreSource source{.from = {}, .find_command = server::FindCommandSpec};
   replica::NewClusterOptions target;
-  Arguments peer_urls;
+  cli::Arguments peer_urls;
   bool lists = false;
   line->Add("--from PATH", Into(&source.from),
             "an archive (- is standard input), a backup-dir, a manifest in it, or the\n"
@@ -74,24 +75,23 @@ int RunRestore(CommandLine* line) {
   line->Add("--list", Into(&lists), "only show the backups and the ranges of the archived log");
   if (const auto exit_code = line->Parse(kPointHelp)) return *exit_code;
   if (lists != target.data_dir.empty()) return line->Refuse("give either --data-dir or --list");
-  const Result<backup::ShardSources> sources =
-      backup::ShardSources::Find(source.from, source.shard);
+  const Result<ShardSources> sources = ShardSources::Find(source.from, source.shard);
   if (!sources.ok()) return line->Finish(sources.status());
-  if (!sources->ignored.empty()) PrintNote(sources->ignored);
+  if (!sources->ignored.empty()) cli::PrintNote(sources->ignored);
   if (lists) return line->Finish(List(*sources, source.until));
   PrepareForReplay();
   source.from = sources->paths;
   if (!peer_urls.empty()) target.peer_url = peer_urls.back();
   const Result<std::string> report =
-      sources->has_several() ? backup::RestoreShards(*sources, source, target.data_dir, peer_urls)
-                             : backup::Restore(source, target);
-  if (report.ok()) PrintLine(*report);
+      sources->has_several() ? RestoreShards(*sources, source, target.data_dir, peer_urls)
+                             : Restore(source, target);
+  if (report.ok()) cli::PrintLine(*report);
   return line->Finish(report.status());
 }
 
 }  // namespace
 
-const Subcommand kRestore = {"restore", "restores a backup, or a point in time", kUsage,
-                             RunRestore};
+const cli::Subcommand kRestore = {"restore", "restores a backup, or a point in time", kUsage,
+                                  RunRestore};
 
-}  // namespace metastore::cli
+}  // namespace metastore::backup

@@ -9,9 +9,9 @@
 #include "base/parse.h"
 #include "disk/stream_files.h"
 
-namespace metastore::cli {
+namespace metastore::backup {
 
-TakeValue Into(std::optional<LogPoint>* point) {
+cli::TakeValue Into(std::optional<LogPoint>* point) {
   return [point](const std::string& value) {
     const Result<LogPoint> parsed = LogPoint::Parse(value);
     if (parsed.ok()) *point = *parsed;
@@ -19,7 +19,7 @@ TakeValue Into(std::optional<LogPoint>* point) {
   };
 }
 
-TakeValue Into(std::optional<shards::ShardId>* shard) {
+cli::TakeValue Into(std::optional<shards::ShardId>* shard) {
   return [shard](const std::string& value) {
     uint64_t id = 0;
     if (!ParseUint64(value, &id) || id > UINT32_MAX) {
@@ -44,4 +44,4 @@ void PrepareForReplay() {
   std::set_new_handler([] { CheckFailed(__FILE__, __LINE__, "out of memory"); });
 }
 
-}  // namespace metastore::cli
+}  // namespace metastore::backup

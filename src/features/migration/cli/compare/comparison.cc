@@ -8,7 +8,7 @@
 
 #include "base/clock.h"
 
-namespace metastore::compare {
+namespace metastore::migration {
 namespace {
 
 constexpr int kRechecks = 2;
@@ -24,7 +24,7 @@ std::string Quoted(const std::string& name) {
 
 class Comparison {
  public:
-  Comparison(Dataset* source, Dataset* target, const Options& options)
+  Comparison(Dataset* source, Dataset* target, const CompareOptions& options)
       : source_(source), target_(target), options_(options) {}
 
   Result<Totals> Run() {
@@ -153,7 +153,7 @@ class Comparison {
 
   Dataset* const source_;
   Dataset* const target_;
-  const Options& options_;
+  const CompareOptions& options_;
   uint64_t db_ = 0;
   std::map<std::string, std::string> suspects_;  // the latest difference of each key
   Totals totals_;
@@ -161,8 +161,8 @@ class Comparison {
 
 }  // namespace
 
-Result<Totals> Compare(Dataset* source, Dataset* target, const Options& options) {
+Result<Totals> Compare(Dataset* source, Dataset* target, const CompareOptions& options) {
   return Comparison(source, target, options).Run();
 }
 
-}  // namespace metastore::compare
+}  // namespace metastore::migration

@@ -9,7 +9,7 @@
 
 #include "features/migration/cli/compare/dataset.h"
 
-namespace metastore::compare {
+namespace metastore::migration {
 
 struct Totals {
   uint64_t keys = 0;
@@ -19,7 +19,7 @@ struct Totals {
 
 using KeysByDatabase = std::map<uint64_t, Dataset::Keys>;
 
-struct Options {
+struct CompareOptions {
   std::string pattern = "*";
   int64_t ttl_tolerance_ms = 1000;
   // Receives one printable line for each difference.
@@ -32,6 +32,6 @@ struct Options {
   std::function<Status()> check;
 };
 
-Result<Totals> Compare(Dataset* source, Dataset* target, const Options& options);
+Result<Totals> Compare(Dataset* source, Dataset* target, const CompareOptions& options);
 
-}  // namespace metastore::compare
+}  // namespace metastore::migration

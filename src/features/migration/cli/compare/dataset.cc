@@ -10,7 +10,7 @@
 #include "client/master_slots.h"
 #include "client/server_info.h"
 
-namespace metastore::compare {
+namespace metastore::migration {
 namespace {
 
 constexpr size_t kKeysPerScan = 256;  // from a nearby server
@@ -48,8 +48,7 @@ Status Dataset::ConnectToMasters() {
 }
 
 Status Dataset::ConnectToShards() {
-  Result<transfer::ShardLayout> layout =
-      transfer::ShardLayout::AskConfirmed(shards_[0].remote.client());
+  Result<ShardLayout> layout = ShardLayout::AskConfirmed(shards_[0].remote.client());
   RETURN_IF_ERROR(layout.status());
   // Without this permission, the stream is compared like any other key.
   const Result<resp::Value> option = shards_[0].remote.Call({"CONFIG", "GET", "change-stream"});
@@ -57,7 +56,7 @@ Status Dataset::ConnectToShards() {
   if (!layout->has_map()) return Status::Ok();
   layout_ = std::move(*layout);
   shards_.clear();
-  for (const transfer::ShardLayout::Group& group : layout_->groups()) {
+  for (const ShardLayout::Group& group : layout_->groups()) {
     RETURN_IF_ERROR(AddShard(client::Remote(group.members), group.slots));
   }
   return Status::Ok();
@@ -140,4 +139,4 @@ Result<std::vector<Fingerprint>> Dataset::Read(const Keys& keys, Depth depth) {
   return prints;
 }
 
-}  // namespace metastore::compare
+}  // namespace metastore::migration

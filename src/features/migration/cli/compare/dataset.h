@@ -15,7 +15,7 @@
 #include "features/migration/cli/compare/fingerprint.h"
 #include "features/migration/cli/transfer/shard_layout.h"
 
-namespace metastore::compare {
+namespace metastore::migration {
 
 class Dataset {
  public:
@@ -51,8 +51,8 @@ class Dataset {
   Status ConnectToShards();
 
   std::vector<Shard> shards_;
-  std::optional<transfer::ShardLayout> layout_;
+  std::optional<ShardLayout> layout_;
   std::string change_stream_;
 };
 
-}  // namespace metastore::compare
+}  // namespace metastore::migration

@@ -12,7 +12,7 @@
 #include "engine/core/table_hash.h"
 #include "features/json/number.h"
 
-namespace metastore::compare {
+namespace metastore::migration {
 namespace {
 
 // A scalar, or the start of a container.
@@ -135,4 +135,4 @@ bool AreSameDocument(std::string a, std::string b) {
          std::ranges::equal(left.tokens(), right.tokens(), AreSameToken);
 }
 
-}  // namespace metastore::compare
+}  // namespace metastore::migration

@@ -4,10 +4,10 @@
 
 #include <string>
 
-namespace metastore::compare {
+namespace metastore::migration {
 
 // Ignores the order of members, the spelling of strings and numbers, the last bit of a double, and
 // whether a short float in an array has its exact or its shortest digits. Integers must be exact.
 bool AreSameDocument(std::string a, std::string b);
 
-}  // namespace metastore::compare
+}  // namespace metastore::migration

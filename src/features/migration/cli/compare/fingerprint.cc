@@ -12,10 +12,10 @@
 #include "features/migration/cli/compare/documents.h"
 #include "features/migration/cli/compare/module_values.h"
 
-namespace metastore::compare {
+namespace metastore::migration {
 namespace {
 
-using compare::HashOf;
+using migration::HashOf;
 using resp::Value;
 using std::to_string;
 
@@ -309,4 +309,4 @@ std::string Difference(const Fingerprint& source, const Fingerprint& target, int
   return "";
 }
 
-}  // namespace metastore::compare
+}  // namespace metastore::migration

@@ -11,7 +11,7 @@
 
 #include "client/client.h"
 
-namespace metastore::compare {
+namespace metastore::migration {
 
 // The record of a cutover stores sums of these hashes, so they must not change between releases.
 inline uint64_t HashOf(std::string_view bytes, uint64_t seed = 0) {
@@ -53,4 +53,4 @@ std::string Difference(const Fingerprint& source, const Fingerprint& target, int
 // A field of a RESP2 map, or null.
 const resp::Value& FieldOf(const resp::Value& map, std::string_view name);
 
-}  // namespace metastore::compare
+}  // namespace metastore::migration

@@ -2,7 +2,7 @@
 
 #include "features/migration/cli/compare/fingerprint.h"
 
-namespace metastore::compare {
+namespace metastore::migration {
 namespace {
 
 // Servers compute a layer's bits per item with different libraries, so the last digit can differ.
@@ -35,4 +35,4 @@ void FilterHash::Add(std::string_view chunk) {
 
 uint64_t FilterHash::Finish() const { return HashOf(block_, hash_); }
 
-}  // namespace metastore::compare
+}  // namespace metastore::migration

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-namespace metastore::compare {
+namespace metastore::migration {
 
 // Hashes the chunks of BF.SCANDUMP, wherever the server splits the bitmaps.
 class FilterHash {
@@ -20,4 +20,4 @@ class FilterHash {
   std::string block_;  // not hashed yet
 };
 
-}  // namespace metastore::compare
+}  // namespace metastore::migration

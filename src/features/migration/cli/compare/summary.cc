@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "machine/fields.h"
 
-namespace metastore::compare {
+namespace metastore::migration {
 namespace {
 
 // How far the clock of a server may be ahead of this machine's.
@@ -94,4 +94,4 @@ Result<bool> IsUnwrittenSince(Dataset* dataset, std::string_view summary) {
   return buckets->empty();
 }
 
-}  // namespace metastore::compare
+}  // namespace metastore::migration

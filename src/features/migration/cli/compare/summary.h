@@ -9,10 +9,10 @@
 
 #include "features/migration/cli/compare/dataset.h"
 
-namespace metastore::compare {
+namespace metastore::migration {
 
 // summary := base_ms (bucket count sum)*
 Result<std::string> Summarize(Dataset* dataset);
 Result<bool> IsUnwrittenSince(Dataset* dataset, std::string_view summary);
 
-}  // namespace metastore::compare
+}  // namespace metastore::migration

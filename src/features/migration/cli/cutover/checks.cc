@@ -13,7 +13,7 @@
 #include "features/migration/node/module_commands.h"
 #include "features/migration/state/portable_libraries.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 using client::InfoField;
@@ -86,8 +86,8 @@ void FindMissingIndexes(Remote* master, Remote* target, std::set<std::string>* w
 }
 
 void CheckFilterDefaults(Remote* remote, std::set<std::string>* warnings) {
-  const Result<resp::Value> options = remote->Call({"CONFIG", "GET", transfer::kFilterOptions});
-  const Status same = options.ok() ? transfer::CheckFilterDefaults(*options) : Status::Ok();
+  const Result<resp::Value> options = remote->Call({"CONFIG", "GET", kFilterOptions});
+  const Status same = options.ok() ? migration::CheckFilterDefaults(*options) : Status::Ok();
   if (!same.ok()) warnings->insert(same.message() + " after the cutover");
 }
 
@@ -139,7 +139,7 @@ std::set<std::string> CheckIndexes(const Deployment& source, const TargetState& 
     Remote remote(master->endpoint);
     FindMissingIndexes(&remote, target, &warnings);
   }
-  for (const Link& link : state.links) {
+  for (const ImportLink& link : state.links) {
     if (link.index_refusals == 0) continue;
     warnings.insert(fmt::format(
         "the import has refused {} of the index commands from {}, so an index may be missing or "
@@ -163,12 +163,12 @@ Status CheckSourceCanHold(const Deployment& source, const client::Endpoint& clus
   const Result<resp::Value> libraries = Remote(cluster).Call({"FUNCTION", "LIST", "WITHCODE"});
   if (!libraries.ok()) return Status::Ok();  // The comparison has the last word.
   for (const resp::Value& library : libraries->children) {
-    const std::string& code = compare::FieldOf(library, "library_code").text;
-    if (Loads(is_valkey ? transfer::Loader::kValkey : transfer::Loader::kRedis, code)) continue;
-    return Status::InvalidArgument(transfer::DescribeRefusal(code) +
+    const std::string& code = FieldOf(library, "library_code").text;
+    if (Loads(is_valkey ? Loader::kValkey : Loader::kRedis, code)) continue;
+    return Status::InvalidArgument(DescribeRefusal(code) +
                                    ", or add --allow-loss --no-compare to go back without it");
   }
   return Status::Ok();
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

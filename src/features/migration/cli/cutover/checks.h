@@ -9,7 +9,7 @@
 #include "features/migration/cli/cutover/info_text.h"
 #include "features/migration/cli/cutover/target.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
 // Fails unless the server is a metaStore node.
 Status CheckTarget(Remote* target);
@@ -25,4 +25,4 @@ std::set<std::string> CheckIndexes(const Deployment& source, const TargetState& 
 // as it is a master.
 Status CheckSourceCanHold(const Deployment& source, const client::Endpoint& cluster);
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

@@ -9,11 +9,10 @@
 #include "features/migration/cli/compare/fingerprint.h"
 #include "features/migration/cli/cutover/fence.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 using client::InfoField;
-using compare::FieldOf;
 
 constexpr std::string_view kHelloChannel = "__sentinel__:hello";
 // A Sentinel announces itself every two seconds.
@@ -70,7 +69,7 @@ std::vector<const Server*> Deployment::Masters() const {
 
 uint64_t Deployment::Keys() const {
   uint64_t keys = 0;
-  for (const Server* master : Masters()) keys += CountKeys(master->info);
+  for (const Server* master : Masters()) keys += KeysInInfo(master->info);
   return keys;
 }
 
@@ -307,4 +306,4 @@ Status Explorer::Visit(Deployment* deployment) const {
   return Status::Ok();
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

@@ -12,7 +12,7 @@
 #include "features/migration/cli/cutover/info_text.h"
 #include "features/migration/cli/cutover/members.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
 inline constexpr size_t kMaxServers = 1024;
 
@@ -75,4 +75,4 @@ class Explorer {
   std::vector<client::Endpoint> seeds_;
 };
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

@@ -7,7 +7,7 @@
 #include "base/algorithms/crc16.h"
 #include "client/server_info.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 constexpr std::string_view kReplicasOption = "min-replicas-to-write";
@@ -138,4 +138,4 @@ Status SaveSettings(Remote* server) {
   return server->Call({"CONFIG", "REWRITE"}).status();
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

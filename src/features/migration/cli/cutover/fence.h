@@ -15,7 +15,7 @@
 
 #include "features/migration/cli/cutover/info_text.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
 // Identifies the cluster for which a fence was raised. A cluster that is founded again at the same
 // addresses has the same ID, but another history.
@@ -35,4 +35,4 @@ Result<bool> LiftFence(Remote* server);
 // Writes the settings to the configuration file. kNotFound: the server has none.
 Status SaveSettings(Remote* server);
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

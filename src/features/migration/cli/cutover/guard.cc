@@ -11,7 +11,7 @@
 #include <cstring>
 #include <string>
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 using std::chrono::steady_clock;
@@ -91,4 +91,4 @@ Guard::~Guard() {
   if (socket_ >= 0) ::close(socket_);
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

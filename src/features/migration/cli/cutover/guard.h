@@ -11,7 +11,7 @@
 
 #include "base/status.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
 class Guard {
  public:
@@ -37,4 +37,4 @@ class Guard {
   int socket_ = -1;
 };
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

@@ -5,7 +5,7 @@
 #include "base/parse.h"
 #include "client/server_info.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
 uint64_t NumberIn(std::string_view text) {
   uint64_t number = 0;
@@ -24,7 +24,7 @@ bool IsMetaStore(std::string_view info) {
   return !client::InfoField(info, "metastore_version").empty();
 }
 
-uint64_t CountKeys(std::string_view info) {
+uint64_t KeysInInfo(std::string_view info) {
   uint64_t keys = 0;
   for (const std::string& line : SplitAtAny(info, "\r\n")) {
     if (line.starts_with("db"))
@@ -33,4 +33,4 @@ uint64_t CountKeys(std::string_view info) {
   return keys;
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

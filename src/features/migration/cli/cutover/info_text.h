@@ -9,7 +9,7 @@
 
 #include "client/remote.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
 using client::Remote;
 
@@ -22,6 +22,6 @@ std::string ListField(std::string_view list, std::string_view name);
 bool IsMetaStore(std::string_view info);
 
 // The number of keys in all databases, from the text of INFO.
-uint64_t CountKeys(std::string_view info);
+uint64_t KeysInInfo(std::string_view info);
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

@@ -10,7 +10,7 @@
 #include "features/migration/cli/transfer/parallel.h"
 #include "features/migration/node/standby/source.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 constexpr int64_t kNodeTimeoutMs = 3000;
@@ -18,8 +18,8 @@ constexpr int kStallAttempts = 10;
 constexpr std::chrono::milliseconds kRetryDelay(100);
 
 std::string StreamPrefixIn(std::string_view info) {
-  return standby::StreamPrefix(client::InfoField(info, "raft_cluster_id"),
-                               client::InfoField(info, "history_id"));
+  return StreamPrefix(client::InfoField(info, "raft_cluster_id"),
+                      client::InfoField(info, "history_id"));
 }
 
 Status Probe(const client::Endpoint& node, const std::string& stream_prefix,
@@ -56,7 +56,7 @@ Result<Members> Members::Of(const client::Endpoint& node) {
 Status Members::OnAny(const std::function<Status(Remote*)>& action, Deadline deadline) const {
   std::atomic<bool> is_taken = false;
   std::vector<Status> probes(nodes.size());
-  const Status done = transfer::RunInParallel(nodes.size(), [&](size_t i, const auto& /*failed*/) {
+  const Status done = RunInParallel(nodes.size(), [&](size_t i, const auto& /*failed*/) {
     const client::TimeLimit limit(deadline, "--max-pause");
     probes[i] = Probe(nodes[i], stream_prefix, [&is_taken] { return is_taken.load(); });
     if (!probes[i].ok() || is_taken.exchange(true)) return Status::Ok();
@@ -78,4 +78,4 @@ bool Members::ClosesLate() const {
   return false;
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

@@ -9,7 +9,7 @@
 
 #include "features/migration/cli/cutover/info_text.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
 struct Members {
   using Deadline = std::chrono::steady_clock::time_point;
@@ -30,4 +30,4 @@ struct Members {
   std::string stream_prefix;  // of all the cluster's replication IDs, and of no other cluster's
 };
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

@@ -10,7 +10,7 @@
 #include "features/migration/cli/cutover/verification.h"
 #include "machine/fields.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 using client::InfoField;
@@ -23,7 +23,7 @@ std::string LineOf(const Server& master, const TargetState& cluster, std::string
                      InfoField(master.info, id_field));
 }
 
-Status Connect(const Deployment& source, compare::Dataset* dataset) {
+Status Connect(const Deployment& source, Dataset* dataset) {
   return dataset->Connect(source.Masters()[0]->endpoint, source.is_cluster);
 }
 
@@ -65,9 +65,9 @@ bool Origin::HasSameMasters(const Deployment& source, const TargetState& cluster
 }
 
 Status Origin::Summarize(const Deployment& source) {
-  compare::Dataset dataset;
+  Dataset dataset;
   RETURN_IF_ERROR(Connect(source, &dataset));
-  Result<std::string> made = compare::Summarize(&dataset);
+  Result<std::string> made = migration::Summarize(&dataset);
   if (made.ok()) summary = std::move(*made);
   return made.status();
 }
@@ -82,12 +82,12 @@ Result<bool> IsUnwritten(const Deployment& source, const TargetState& cluster,
   if (!origin) return false;
   // The data is the better proof, because an operator can open and close a server by hand.
   if (origin->summary.empty()) return origin->HasSameMasters(source, cluster);
-  compare::Dataset dataset;
+  Dataset dataset;
   RETURN_IF_ERROR(Connect(source, &dataset));
-  return compare::IsUnwrittenSince(&dataset, origin->summary);
+  return IsUnwrittenSince(&dataset, origin->summary);
 }
 
-Status CheckNothingIsLost(const Options& options, const Deployment& source) {
+Status CheckNothingIsLost(const CutoverOptions& options, const Deployment& source) {
   if (options.overwrite_source) return Status::Ok();
   const Result<std::vector<std::string>> losses = FindLosses(source, options.target);
   if (!losses.ok() || losses->empty()) return losses.status();
@@ -98,4 +98,4 @@ Status CheckNothingIsLost(const Options& options, const Deployment& source) {
       "--overwrite-source. If the source has, use --rollback --accept-loss");
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

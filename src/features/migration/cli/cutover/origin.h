@@ -10,7 +10,7 @@
 #include "features/migration/cli/cutover/procedure.h"
 #include "features/migration/cli/cutover/target.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
 struct Origin {
   // For the moment before the source is fenced.
@@ -40,6 +40,6 @@ Result<bool> IsUnwritten(const Deployment& source, const TargetState& cluster,
 
 // For a source without that proof: fails, and prints what would be lost, unless the cluster has all
 // of its data or the user has consented.
-Status CheckNothingIsLost(const Options& options, const Deployment& source);
+Status CheckNothingIsLost(const CutoverOptions& options, const Deployment& source);
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

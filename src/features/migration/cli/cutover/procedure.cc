@@ -18,7 +18,7 @@
 #include "features/migration/cli/cutover/verification.h"
 #include "features/migration/state/standby/roster.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 using std::chrono::milliseconds;
@@ -36,10 +36,10 @@ constexpr milliseconds kSummaryTime(1000);
 
 class Procedure {
  public:
-  Procedure(const Options& options, const transfer::ShardLayout& layout)
+  Procedure(const CutoverOptions& options, const ShardLayout& layout)
       : options_(options), explorer_(options.source), layout_(layout), target_(layout) {}
 
-  Result<Outcome> Run() {
+  Result<CutoverOutcome> Run() {
     // A wrong address fails at once, but a failover is awaited.
     if (const Status first = Refresh(); !first.ok()) {
       if (first.code() != Code::kBusy) return first;
@@ -71,7 +71,7 @@ class Procedure {
     RETURN_IF_ERROR(layout_.Confirm());
     RETURN_IF_ERROR(CatchUp(/*shows_progress=*/true));
     if (!options_.no_compare) RETURN_IF_ERROR(Compare());
-    if (options_.no_cutover || !options_.confirm()) return Outcome::kImporting;
+    if (options_.no_cutover || !options_.confirm()) return CutoverOutcome::kImporting;
     RETURN_IF_ERROR(CutOver());
     return Finish(steady_clock::now() + kSummaryTime);
   }
@@ -107,7 +107,7 @@ class Procedure {
 
   Status CheckOtherCluster() const {
     const client::Endpoint& node = source_.servers[0].endpoint;
-    const Result<transfer::ShardLayout> layout = FindShards(node, /*confirmed=*/false);
+    const Result<ShardLayout> layout = FindShards(node, /*confirmed=*/false);
     RETURN_IF_ERROR(layout.status());
     if (layout->has_map()) {
       return Status::InvalidArgument("the source has shards; use metaStore export and import");
@@ -206,8 +206,8 @@ class Procedure {
     const auto any_link = [this](const auto& test) {
       return std::any_of(state_.links.begin(), state_.links.end(), test);
     };
-    const bool has_failed = any_link([](const Link& link) { return link.state == "failed"; });
-    const bool has_error = any_link([](const Link& link) { return !link.error.empty(); });
+    const bool has_failed = any_link([](const ImportLink& link) { return link.state == "failed"; });
+    const bool has_error = any_link([](const ImportLink& link) { return !link.error.empty(); });
     if (resumes && !has_error && state_.Follows(source_)) return Status::Ok();
     return Retry([&] { return Repoint(options_.flush && (!resumes || has_failed)); });
   }
@@ -219,7 +219,7 @@ class Procedure {
 
   Status CheckLinks() {
     uint64_t snapshots = 0;
-    for (const Link& link : state_.links) snapshots = std::max(snapshots, link.snapshots);
+    for (const ImportLink& link : state_.links) snapshots = std::max(snapshots, link.snapshots);
     if (!first_snapshots_) first_snapshots_ = snapshots;
     if (snapshots > *first_snapshots_ + kMaxSnapshotsPerRun) {
       RETURN_IF_ERROR(target_.CancelImport());
@@ -227,7 +227,7 @@ class Procedure {
           "the import was ended because it keeps needing new snapshots; raise the source's "
           "repl-backlog-size and client-output-buffer-limit, empty the target, and run again");
     }
-    for (const Link& link : state_.links) {
+    for (const ImportLink& link : state_.links) {
       if (link.state == "failed") {
         return Status::Corruption(
             fmt::format("the import from {} has stopped: {}; fix the cause and run again, with "
@@ -264,7 +264,7 @@ class Procedure {
 
   void ShowProgress() {
     uint64_t keys = 0;
-    for (const Link& link : state_.links) keys += link.snapshot_keys;
+    for (const ImportLink& link : state_.links) keys += link.snapshot_keys;
     if (bar_) bar_->Add(std::max(keys, shown_keys_) - shown_keys_);
     shown_keys_ = std::max(keys, shown_keys_);
   }
@@ -292,7 +292,7 @@ class Procedure {
     options_.print("Comparing.");
     RETURN_IF_ERROR(Retry([this] {
       RETURN_IF_ERROR(Refresh());
-      Result<compare::KeysByDatabase> busy = CompareAll(source_, options_.target);
+      Result<KeysByDatabase> busy = CompareAll(source_, options_.target);
       if (busy.ok()) busy_keys_ = std::move(*busy);
       return busy.status();
     }));
@@ -337,18 +337,18 @@ class Procedure {
     return Status::Ok();
   }
 
-  Result<Outcome> Finish(steady_clock::time_point summary_deadline) {
+  Result<CutoverOutcome> Finish(steady_clock::time_point summary_deadline) {
     SaveFences();
     if (source_.is_metastore) {
       Remote old(source_.servers[0].endpoint);
-      std::ignore = old.Call({"STANDBY", "FORGET", standby::NameOfCluster(state_.id)});
+      std::ignore = old.Call({"STANDBY", "FORGET", NameOfCluster(state_.id)});
     }
     const Status following = options_.standby ? KeepAsStandby() : Status::Ok();
     if (!following.ok()) {
       return Status(following.code(), "the cluster has cut over, but " + following.message());
     }
     if (!options_.standby) RecordData(summary_deadline);
-    return Outcome::kCutOver;
+    return CutoverOutcome::kCutOver;
   }
 
   // After a restart or a failover, only its data can prove that the source has taken no writes.
@@ -397,14 +397,14 @@ class Procedure {
     return Retry([this] { return Record(); });
   }
 
-  const Options& options_;
+  const CutoverOptions& options_;
   Explorer explorer_;
-  const transfer::ShardLayout& layout_;
+  const ShardLayout& layout_;
   Target target_;
   Deployment source_;
   TargetState state_;
   std::optional<Origin> origin_;
-  compare::KeysByDatabase busy_keys_;
+  KeysByDatabase busy_keys_;
   std::set<std::string> index_warnings_;  // already printed
   std::optional<uint64_t> first_snapshots_;
   std::optional<Progress> bar_;
@@ -413,13 +413,13 @@ class Procedure {
 
 }  // namespace
 
-Result<Outcome> Migrate(const Options& options) {
+Result<CutoverOutcome> RunCutover(const CutoverOptions& options) {
   options.print("Checking both sides.");
   Remote node(options.target);
   RETURN_IF_ERROR(CheckTarget(&node));
-  const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/true);
+  const Result<ShardLayout> layout = FindShards(options.target, /*confirmed=*/true);
   RETURN_IF_ERROR(layout.status());
   return Procedure(options, *layout).Run();
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

@@ -8,9 +8,9 @@
 
 #include "features/migration/cli/cutover/deployment.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
-struct Options {
+struct CutoverOptions {
   SourceOptions source;
   client::Endpoint target;
   bool flush = false;
@@ -30,11 +30,11 @@ struct Options {
   std::function<bool()> confirm;
 };
 
-enum class Outcome : uint8_t { kImporting, kCutOver };
+enum class CutoverOutcome : uint8_t { kImporting, kCutOver };
 
-Result<Outcome> Migrate(const Options& options);
+Result<CutoverOutcome> RunCutover(const CutoverOptions& options);
 
 // Makes the source writable again, with the target's writes, or ends the target's import of it.
-Status RollBack(const Options& options);
+Status RollBack(const CutoverOptions& options);
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

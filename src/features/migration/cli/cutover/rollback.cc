@@ -17,17 +17,17 @@
 #include "features/migration/cli/transfer/server_copy.h"
 #include "features/migration/state/standby/roster.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 // A shard that is down does not keep the others importing.
-Status CancelImports(const Options& options, const Deployment& source) {
-  const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/false);
+Status CancelImports(const CutoverOptions& options, const Deployment& source) {
+  const Result<ShardLayout> layout = FindShards(options.target, /*confirmed=*/false);
   RETURN_IF_ERROR(layout.status());
   Status first;
   bool has_ended = false;
-  for (const transfer::ShardLayout::Group& group : layout->groups()) {
-    Target shard{transfer::ShardLayout(group.members)};
+  for (const ShardLayout::Group& group : layout->groups()) {
+    Target shard{ShardLayout(group.members)};
     const Result<TargetState> state = shard.Read();
     const bool imports = state.ok() && state->ImportsAnyNode(source);
     const Status ended = imports ? shard.CancelImport() : state.status();
@@ -35,7 +35,7 @@ Status CancelImports(const Options& options, const Deployment& source) {
     has_ended |= imports;
     if (imports && source.is_metastore) {
       Remote old(source.servers[0].endpoint);
-      std::ignore = old.Call({"STANDBY", "FORGET", standby::NameOfCluster(state->id)});
+      std::ignore = old.Call({"STANDBY", "FORGET", NameOfCluster(state->id)});
     }
   }
   if (has_ended && first.ok()) options.print("The import has ended.");
@@ -51,7 +51,7 @@ struct Takeover {
 };
 using MaybeTakeover = std::optional<Takeover>;
 
-Result<MaybeTakeover> FindTakeover(const Options& options, const Deployment& source) {
+Result<MaybeTakeover> FindTakeover(const CutoverOptions& options, const Deployment& source) {
   std::vector<FenceTag> tags;
   for (const Server* master : source.Masters()) {
     Remote remote(master->endpoint);
@@ -60,7 +60,7 @@ Result<MaybeTakeover> FindTakeover(const Options& options, const Deployment& sou
     if (*fence) tags.push_back(**fence);
   }
   const bool is_open = tags.size() < source.Masters().size();
-  const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/true);
+  const Result<ShardLayout> layout = FindShards(options.target, /*confirmed=*/true);
   if (!layout.ok()) return is_open ? Result<MaybeTakeover>(MaybeTakeover()) : layout.status();
   Target target(*layout);
   const Result<TargetState> state = target.Read();
@@ -99,17 +99,16 @@ Result<MaybeTakeover> FindTakeover(const Options& options, const Deployment& sou
   return MaybeTakeover(Takeover{std::move(target), *state, std::move(*origin), *is_proven});
 }
 
-transfer::ServerCopy CopyOf(const Options& options, const Deployment& source) {
-  transfer::ServerCopy copy = {options.target, source.Masters()[0]->endpoint, options.temp_dir,
-                               true};
+ServerCopy CopyOf(const CutoverOptions& options, const Deployment& source) {
+  ServerCopy copy = {options.target, source.Masters()[0]->endpoint, options.temp_dir, true};
   copy.server.timeout_ms = options.source.endpoint.timeout_ms;
   return copy;
 }
 
-Status CatchUpStandby(const Options& options, const Deployment& source, Remote* node,
+Status CatchUpStandby(const CutoverOptions& options, const Deployment& source, Remote* node,
                       RollbackPause* pause) {
   Remote standby(source.Masters()[0]->endpoint);
-  Result<compare::KeysByDatabase> busy = compare::KeysByDatabase();
+  Result<KeysByDatabase> busy = KeysByDatabase();
   if (!options.no_compare) busy = CompareAll(source, options.target);
   RETURN_IF_ERROR(busy.status());
   RETURN_IF_ERROR(pause->NoteLinks(&standby, node));
@@ -129,19 +128,19 @@ Status CatchUpStandby(const Options& options, const Deployment& source, Remote* 
   return PromoteStandby(source);
 }
 
-Status CopyBack(const Options& options, const Deployment& source, Remote* node,
+Status CopyBack(const CutoverOptions& options, const Deployment& source, Remote* node,
                 RollbackPause* pause) {
   const Server& master = *source.Masters()[0];
   options.print("Stopping the cluster's writes, and copying its data to the source.");
   RETURN_IF_ERROR(pause->Begin(node));
-  transfer::ServerCopy copy = CopyOf(options, source);
+  ServerCopy copy = CopyOf(options, source);
   copy.needs_fence = true;
   copy.allow_loss = options.allow_loss;
   copy.loss_advice = "change that key, or add --allow-loss --no-compare to go back without that";
   if (master.is_standby) copy.prepare = [&source] { return PromoteStandby(source); };
   RETURN_IF_ERROR(copy.Run());
   if (options.no_compare) return pause->Confirm();
-  const Result<compare::KeysByDatabase> differing = CompareAll(source, options.target);
+  const Result<KeysByDatabase> differing = CompareAll(source, options.target);
   RETURN_IF_ERROR(differing.status());
   RETURN_IF_ERROR(CompareAgain(source, options.target, *differing));
   return pause->Confirm();
@@ -149,7 +148,8 @@ Status CopyBack(const Options& options, const Deployment& source, Remote* node,
 
 // The source's data is about to stop matching the summary, so the record names its processes, for
 // a run that continues this one.
-Status AllowOverwriting(const Options& options, const Deployment& source, Takeover* takeover) {
+Status AllowOverwriting(const CutoverOptions& options, const Deployment& source,
+                        Takeover* takeover) {
   RETURN_IF_ERROR(source.CheckRoles());
   if (!takeover->is_proven) RETURN_IF_ERROR(CheckNothingIsLost(options, source));
   if (!options.allow_loss) RETURN_IF_ERROR(CheckSourceCanHold(source, options.target));
@@ -161,12 +161,12 @@ Status AllowOverwriting(const Options& options, const Deployment& source, Takeov
 }
 
 // A later run must not take a fence that is left over for a cutover. Returns the record.
-std::optional<Origin> RecordRollback(const Options& options, const Deployment& source) {
+std::optional<Origin> RecordRollback(const CutoverOptions& options, const Deployment& source) {
   constexpr std::chrono::seconds kPatience(3);
   const client::TimeLimit limit(std::chrono::steady_clock::now() + kPatience, "the time for that");
-  Target cluster{transfer::ShardLayout({options.target})};
+  Target cluster{ShardLayout({options.target})};
   ForgetStandby(source, &cluster.first_shard());
-  const Result<transfer::ShardLayout> layout = FindShards(options.target, /*confirmed=*/false);
+  const Result<ShardLayout> layout = FindShards(options.target, /*confirmed=*/false);
   if (layout.ok()) cluster = Target(*layout);
   Result<std::optional<Origin>> origin = Origin::Read(&cluster);
   const auto was_fenced = [&origin](const Server& server) {
@@ -189,8 +189,8 @@ void WarnOfAbsentServers(const Origin& origin, const Deployment& source) {
   }
 }
 
-Status BringUpToDate(const Options& options, const Deployment& source, const TargetState& state,
-                     bool* has_copied) {
+Status BringUpToDate(const CutoverOptions& options, const Deployment& source,
+                     const TargetState& state, bool* has_copied) {
   Remote node(options.target);
   Remote master(source.Masters()[0]->endpoint);
   const Result<std::optional<uint64_t>> offset = FollowedOffset(&master, &node);
@@ -211,7 +211,7 @@ Status BringUpToDate(const Options& options, const Deployment& source, const Tar
 
 }  // namespace
 
-Status RollBack(const Options& options) {
+Status RollBack(const CutoverOptions& options) {
   const Result<Deployment> source = Explorer(options.source).Explore();
   RETURN_IF_ERROR(source.status());
   Result<MaybeTakeover> found =
@@ -256,4 +256,4 @@ Status RollBack(const Options& options) {
   return Status::Ok();
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

@@ -12,7 +12,7 @@
 #include "features/migration/cli/cutover/standby.h"
 #include "features/migration/cli/cutover/switchover.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 constexpr int kReopenAttempts = 10;
@@ -112,4 +112,4 @@ void RollbackPause::Cancel() const {
   }
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

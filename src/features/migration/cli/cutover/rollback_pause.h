@@ -10,7 +10,7 @@
 
 #include "features/migration/cli/cutover/deployment.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
 class RollbackPause {
  public:
@@ -42,4 +42,4 @@ class RollbackPause {
   bool is_unanswered_ = false;  // the request to stop the writes
 };
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

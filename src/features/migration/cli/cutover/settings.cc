@@ -6,7 +6,7 @@
 #include "cli/subcommands/progress.h"
 #include "resp/value.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 constexpr char kOptions[] =
@@ -41,4 +41,4 @@ void WarnOfSettings(const Deployment& source, Remote* target) {
   }
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

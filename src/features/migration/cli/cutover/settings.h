@@ -4,9 +4,9 @@
 
 #include "features/migration/cli/cutover/deployment.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
 // Prints a warning for each one that differs, with the command that sets it on the target.
 void WarnOfSettings(const Deployment& source, Remote* target);
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

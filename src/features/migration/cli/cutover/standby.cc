@@ -13,7 +13,7 @@
 #include "features/migration/state/standby/roster.h"
 #include "rdb/rdb_format.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 using client::InfoField;
@@ -63,7 +63,7 @@ Status SetSentinelPause(const Deployment& source, bool pauses) {
 
 std::string_view TargetOption(std::string_view info) {
   if (IsMetaStore(info)) return "redis-8.8";
-  const uint16_t version = rdb::VersionOfTarget(transfer::ProductOf(info)).value_or(0);
+  const uint16_t version = rdb::VersionOfTarget(ProductOf(info)).value_or(0);
   for (const char* name : {"redis-7.2", "redis-7.4", "redis-8.6", "redis-8.8", "valkey-9"}) {
     if (rdb::VersionOfTarget(name) == version) return name;
   }
@@ -121,7 +121,7 @@ Status Attach(const Deployment& source, const client::Endpoint& endpoint,
 }  // namespace
 
 Status PrepareForStandby(Remote* node, std::string_view standby_info) {
-  const bool has_modules = IsMetaStore(standby_info) || transfer::HasModules(standby_info);
+  const bool has_modules = IsMetaStore(standby_info) || HasModules(standby_info);
   const Result<std::string> info = node->Info();
   RETURN_IF_ERROR(info.status());
   for (const auto& [name, wanted] :
@@ -161,7 +161,7 @@ void ForgetStandby(const Deployment& source, Remote* node) {
   std::string name = master.Name();
   if (source.is_metastore) {
     const Result<resp::Value> info = Remote(master).Call({"INFO", "raft"});
-    if (info.ok()) name = standby::NameOfCluster(InfoField(info->text, "raft_cluster_id"));
+    if (info.ok()) name = NameOfCluster(InfoField(info->text, "raft_cluster_id"));
   }
   const Result<resp::Value> roster = node->Call({"STANDBY", "LIST"});
   if (!roster.ok()) return;
@@ -223,4 +223,4 @@ Status PromoteStandby(const Deployment& source) {
 
 Status ResumeSentinels(const Deployment& source) { return SetSentinelPause(source, false); }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

@@ -11,7 +11,7 @@
 
 #include "features/migration/cli/cutover/deployment.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
 // Sets the node's standby-* options for a server with this INFO, unless it has other standbys that
 // need the present values.
@@ -32,4 +32,4 @@ Status AwaitStandby(Remote* standby, Remote* node);
 Status PromoteStandby(const Deployment& source);
 Status ResumeSentinels(const Deployment& source);
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

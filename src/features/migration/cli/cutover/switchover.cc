@@ -13,7 +13,7 @@
 #include "features/migration/cli/cutover/target.h"
 #include "features/migration/cli/transfer/parallel.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 using std::chrono::milliseconds;
@@ -183,7 +183,7 @@ Status LiftFences(const Deployment& source, bool always_saves) {
   }
   const std::vector<const Server*> servers = Reachable(source);
   if (servers.empty()) return Status::Ok();
-  return transfer::RunInParallel(servers.size(), [&](size_t i, const auto& /*has_failed*/) {
+  return RunInParallel(servers.size(), [&](size_t i, const auto& /*has_failed*/) {
     Remote remote(servers[i]->endpoint);
     const Result<bool> lifted = LiftFence(&remote);
     // An earlier run may have lifted the fence without saving that.
@@ -198,4 +198,4 @@ Status LiftFences(const Deployment& source, bool always_saves) {
   });
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

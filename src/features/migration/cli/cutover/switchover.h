@@ -10,7 +10,7 @@
 #include "features/migration/cli/cutover/fence.h"
 #include "features/migration/cli/transfer/shard_layout.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
 struct Switchover {
   // Fences all servers that answered, waits for the target, verifies it and ends its import. No
@@ -20,7 +20,7 @@ struct Switchover {
 
   Explorer* explorer;
   const Deployment& source;
-  const transfer::ShardLayout& target;
+  const ShardLayout& target;
   FenceTag tag;
   std::chrono::milliseconds max_pause;
   std::function<Status()> verify;
@@ -34,4 +34,4 @@ std::chrono::milliseconds ReserveOf(std::chrono::milliseconds max_pause);
 // `always_saves` of the others too.
 Status LiftFences(const Deployment& source, bool always_saves = false);
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

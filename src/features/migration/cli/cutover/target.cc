@@ -9,7 +9,7 @@
 #include "client/server_info.h"
 #include "features/migration/node/standby/source.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 using client::InfoField;
@@ -24,7 +24,7 @@ Status AddState(Remote* shard, TargetState* state) {
     const std::string_view cluster = InfoField(info, "raft_cluster_id");
     state->identity = fmt::format("{}{}", cluster, InfoField(info, "history_id"));
     state->id = cluster;
-    state->stream_prefix = standby::StreamPrefix(cluster, InfoField(info, "history_id"));
+    state->stream_prefix = StreamPrefix(cluster, InfoField(info, "history_id"));
     state->tag = TagOf(state->identity);
     state->released_tag = TagOf(cluster);
   }
@@ -63,7 +63,7 @@ bool TargetState::Follows(const Deployment& source) const {
   std::set<std::string> masters;
   std::set<std::string> followed;
   for (const Server* master : source.Masters()) masters.insert(master->endpoint.Name());
-  for (const Link& link : links) followed.insert(link.source);
+  for (const ImportLink& link : links) followed.insert(link.source);
   return followed == masters && !IsPartial();
 }
 
@@ -73,7 +73,7 @@ bool TargetState::Imports(const Deployment& source) const {
       return InfoField(server.info, "master_replid") == id ||
              InfoField(server.info, "master_replid2") == id;
     };
-    return std::ranges::count(links, server.endpoint.Name(), &Link::source) > 0 ||
+    return std::ranges::count(links, server.endpoint.Name(), &ImportLink::source) > 0 ||
            std::ranges::any_of(replication_ids, has_history);
   };
   return std::ranges::any_of(source.servers, is_read);
@@ -81,7 +81,7 @@ bool TargetState::Imports(const Deployment& source) const {
 
 bool TargetState::ImportsAnyNode(const Deployment& source) const {
   const auto is_read = [this](const client::Endpoint& node) {
-    return std::ranges::count(links, node.Name(), &Link::source) > 0;
+    return std::ranges::count(links, node.Name(), &ImportLink::source) > 0;
   };
   const auto is_its_stream = [&source](const std::string& id) {
     return source.is_metastore && id.starts_with(source.members.stream_prefix);
@@ -96,7 +96,7 @@ bool TargetState::HasReached(const Deployment& source) const {
   for (const Server* master : source.Masters()) {
     offsets[master->endpoint.Name()] = NumberIn(InfoField(master->info, field));
   }
-  return Follows(source) && std::ranges::all_of(links, [&offsets](const Link& link) {
+  return Follows(source) && std::ranges::all_of(links, [&offsets](const ImportLink& link) {
            return link.state == "streaming" && link.offset >= offsets[link.source];
          });
 }
@@ -105,11 +105,11 @@ bool TargetState::IsPartial() const {
   return !links.empty() && std::find(imports.begin(), imports.end(), false) != imports.end();
 }
 
-Target::Target(const transfer::ShardLayout& layout) {
+Target::Target(const ShardLayout& layout) {
   for (const auto& group : layout.groups()) shards_.emplace_back(group.members);
 }
 
-Target::Target(const transfer::ShardLayout& layout, std::chrono::milliseconds timeout) {
+Target::Target(const ShardLayout& layout, std::chrono::milliseconds timeout) {
   for (const auto& group : layout.groups()) {
     shards_.emplace_back(group.members).set_timeout_ms(timeout.count());
   }
@@ -126,7 +126,7 @@ Result<uint64_t> Target::CountKeys() {
   for (Remote& shard : shards_) {
     const Result<std::string> info = shard.Info();
     RETURN_IF_ERROR(info.status());
-    keys += cutover::CountKeys(*info);
+    keys += migration::KeysInInfo(*info);
   }
   return keys;
 }
@@ -203,11 +203,11 @@ Status Follow(Remote* shard, const client::Endpoint& master, bool is_cluster, bo
   return shard->Call(command).status();
 }
 
-Result<transfer::ShardLayout> FindShards(const client::Endpoint& node, bool confirmed) {
+Result<ShardLayout> FindShards(const client::Endpoint& node, bool confirmed) {
   const auto connected = client::Client::Connect(node);
   RETURN_IF_ERROR(connected.status());
-  return confirmed ? transfer::ShardLayout::AskConfirmed(connected->get())
-                   : transfer::ShardLayout::Ask(connected->get());
+  return confirmed ? ShardLayout::AskConfirmed(connected->get())
+                   : ShardLayout::Ask(connected->get());
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

@@ -12,9 +12,9 @@
 #include "features/migration/cli/cutover/info_text.h"
 #include "features/migration/cli/transfer/shard_layout.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
-struct Link {
+struct ImportLink {
   std::string source;  // HOST:PORT
   std::string state;
   std::string error;
@@ -44,15 +44,15 @@ struct TargetState {
   FenceTag tag = 0;
   FenceTag released_tag = 0;  // without the history, as earlier releases made it
   std::vector<std::string> replication_ids;
-  std::vector<Link> links;    // of all shards; empty without an import
-  std::vector<bool> imports;  // for each shard
+  std::vector<ImportLink> links;  // of all shards; empty without an import
+  std::vector<bool> imports;      // for each shard
 };
 
 // Connections to all shards. They are opened on demand.
 class Target {
  public:
-  explicit Target(const transfer::ShardLayout& layout);
-  Target(const transfer::ShardLayout& layout, std::chrono::milliseconds timeout);
+  explicit Target(const ShardLayout& layout);
+  Target(const ShardLayout& layout, std::chrono::milliseconds timeout);
 
   // The state is at least as new as the call.
   Result<TargetState> Read();
@@ -83,6 +83,6 @@ Status Follow(Remote* shard, const client::Endpoint& master, bool is_cluster, bo
               bool sends_password);
 
 // The layout of the cluster that has this node. With `confirmed`, every shard must answer.
-Result<transfer::ShardLayout> FindShards(const client::Endpoint& node, bool confirmed);
+Result<ShardLayout> FindShards(const client::Endpoint& node, bool confirmed);
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

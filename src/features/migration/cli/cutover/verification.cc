@@ -6,37 +6,36 @@
 
 #include "cli/subcommands/progress.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 namespace {
 
 constexpr uint64_t kMaxPrintedDifferences = 20;
 
-Result<compare::Totals> CompareSides(const Deployment& source, const client::Endpoint& target,
-                                     const compare::Options& options) {
+Result<Totals> CompareSides(const Deployment& source, const client::Endpoint& target,
+                            const CompareOptions& options) {
   client::Endpoint master = source.Masters()[0]->endpoint;
   master.timeout_ms = target.timeout_ms;
-  compare::Dataset from;
-  compare::Dataset to;
+  Dataset from;
+  Dataset to;
   RETURN_IF_ERROR(from.Connect(master, source.is_cluster));
   RETURN_IF_ERROR(to.Connect(target, /*whole_cluster=*/false));
-  return compare::Compare(&from, &to, options);
+  return Compare(&from, &to, options);
 }
 
 }  // namespace
 
-Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
-                                           const client::Endpoint& target) {
+Result<KeysByDatabase> CompareAll(const Deployment& source, const client::Endpoint& target) {
   Progress bar("comparing", source.Keys(), Progress::Unit::kKeys);
 
-  compare::KeysByDatabase busy;
+  KeysByDatabase busy;
   size_t count = 0;
   uint64_t shown = 0;
-  compare::Options options;
+  CompareOptions options;
   options.on_difference = [](const std::string& /*line*/) {};
   options.on_different_key = [&](uint64_t db, const std::string& key) {
     if (++count <= kMaxBusyKeys) busy[db].push_back(key);
   };
-  options.on_progress = [&](const compare::Totals& totals) {
+  options.on_progress = [&](const Totals& totals) {
     bar.Add(totals.keys - std::exchange(shown, totals.keys));
   };
   options.check = [&count] {
@@ -52,13 +51,13 @@ Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
 Result<std::vector<std::string>> FindLosses(const Deployment& source,
                                             const client::Endpoint& target) {
   std::vector<std::string> losses;
-  compare::Options options;
+  CompareOptions options;
   options.on_difference = [&losses](const std::string& line) {
     if (!line.ends_with("only on the target") && losses.size() < kMaxPrintedDifferences) {
       losses.push_back(line);
     }
   };
-  options.on_progress = [](const compare::Totals& /*totals*/) {};
+  options.on_progress = [](const Totals& /*totals*/) {};
   options.check = [&losses] {
     return losses.size() < kMaxPrintedDifferences ? Status::Ok() : Status::NotFound();
   };
@@ -68,15 +67,15 @@ Result<std::vector<std::string>> FindLosses(const Deployment& source,
 }
 
 Status CompareAgain(const Deployment& source, const client::Endpoint& target,
-                    const compare::KeysByDatabase& keys) {
+                    const KeysByDatabase& keys) {
   uint64_t printed = 0;
-  compare::Options options;
+  CompareOptions options;
   options.only_keys = &keys;
   options.on_difference = [&printed](const std::string& line) {
     if (++printed <= kMaxPrintedDifferences) PrintNotice(line);
   };
-  options.on_progress = [](const compare::Totals& /*totals*/) {};
-  const Result<compare::Totals> totals = CompareSides(source, target, options);
+  options.on_progress = [](const Totals& /*totals*/) {};
+  const Result<Totals> totals = CompareSides(source, target, options);
   RETURN_IF_ERROR(totals.status());
   if (totals->differences == 0) return Status::Ok();
   return Status::Corruption(
@@ -84,4 +83,4 @@ Status CompareAgain(const Deployment& source, const client::Endpoint& target,
                   totals->differences));
 }
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

@@ -7,13 +7,12 @@
 #include "features/migration/cli/compare/comparison.h"
 #include "features/migration/cli/cutover/deployment.h"
 
-namespace metastore::cutover {
+namespace metastore::migration {
 
 inline constexpr size_t kMaxBusyKeys = 100'000;
 
 // Returns the keys that differed.
-Result<compare::KeysByDatabase> CompareAll(const Deployment& source,
-                                           const client::Endpoint& target);
+Result<KeysByDatabase> CompareAll(const Deployment& source, const client::Endpoint& target);
 
 // Describes some of the keys and libraries of the source that the target lacks or has changed.
 Result<std::vector<std::string>> FindLosses(const Deployment& source,
@@ -21,6 +20,6 @@ Result<std::vector<std::string>> FindLosses(const Deployment& source,
 
 // Also compares the functions. Prints the differences and fails if there are any.
 Status CompareAgain(const Deployment& source, const client::Endpoint& target,
-                    const compare::KeysByDatabase& keys);
+                    const KeysByDatabase& keys);
 
-}  // namespace metastore::cutover
+}  // namespace metastore::migration

@@ -20,7 +20,7 @@
 #include "rdb/rdb_format.h"
 #include "types/core/keyspace.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 constexpr std::string_view kBaseLoad = "base";
@@ -263,4 +263,4 @@ Status AofReplay::WriteFile(const rdb::Sink& sink) {
                         sink);
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -19,7 +19,7 @@
 #include "features/migration/cli/transfer/inventory.h"
 #include "rdb/output.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 class AofReplay {
  public:
@@ -72,4 +72,4 @@ class AofReplay {
   int db_ = 0;
 };
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

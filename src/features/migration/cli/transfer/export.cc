@@ -21,7 +21,7 @@
 #include "replica/log_access.h"
 #include "types/script_store.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 std::string OnlyOneShard(const SlotSet& slots) {
@@ -181,4 +181,4 @@ Status ExportShardViews(std::span<const engine::View* const> views, const rdb::F
   });
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -10,7 +10,7 @@
 #include "engine/core/view.h"
 #include "rdb/file_writer.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 // Sets aside the libraries that the file's server would refuse, and names them.
 rdb::FileOptions WithLibraryWarnings(rdb::FileOptions options);
@@ -27,4 +27,4 @@ Status ExportView(const engine::View& view, const rdb::FileOptions& options,
 Status ExportShardViews(std::span<const engine::View* const> views, const rdb::FileOptions& options,
                         const std::string& path);
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

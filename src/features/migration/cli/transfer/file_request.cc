@@ -4,7 +4,7 @@
 
 #include "rdb/rdb_format.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 Status RequestFile(client::Client& client, const rdb::FileOptions& options) {
   const std::string version = std::to_string(options.version);
@@ -34,4 +34,4 @@ Status WouldLose(const std::string& what) {
   return Status::InvalidArgument(what + "; " + std::string(kLossAdvice));
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -8,7 +8,7 @@
 #include "client/client.h"
 #include "rdb/file_writer.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 // The node takes its snapshot as soon as it can, whether or not the caller reads.
 Status RequestFile(client::Client& client, const rdb::FileOptions& options);
@@ -19,4 +19,4 @@ Result<std::string> AwaitFile(client::Client& client);
 inline constexpr std::string_view kLossAdvice = "choose another --target, or use --allow-loss";
 Status WouldLose(const std::string& what);
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

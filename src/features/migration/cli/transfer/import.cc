@@ -16,7 +16,7 @@
 #include "features/migration/node/redis_files.h"
 #include "rdb/rdb_format.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 struct InputFile {
@@ -229,7 +229,7 @@ void PrintSummary(const std::string& text) {
 
 }  // namespace
 
-Status Import(const ImportOptions& options) {
+Status ImportFiles(const ImportOptions& options) {
   const Result<std::vector<InputFile>> files = OpenInputFiles(options.path);
   if (!files.ok()) return files.status();
   const Result<ShardLayout> layout = LayoutOfTarget(options);
@@ -271,4 +271,4 @@ Status Import(const ImportOptions& options) {
               ", were not replaced; use --replace to overwrite them, or --keep-existing"};
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -10,7 +10,7 @@
 #include "commands/core/command_spec.h"
 #include "commands/core/rule_set.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 struct ImportOptions {
   std::string path;  // "-": standard input
@@ -30,6 +30,6 @@ struct ImportOptions {
 };
 
 // Prints a summary to standard output.
-Status Import(const ImportOptions& options);
+Status ImportFiles(const ImportOptions& options);
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

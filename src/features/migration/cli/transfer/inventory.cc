@@ -7,7 +7,7 @@
 #include "rdb/piece.h"
 #include "rdb/rdb_format.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 size_t HashOf(std::string_view key) { return std::hash<std::string_view>()(key); }
@@ -91,4 +91,4 @@ std::string Inventory::Describe() const {
   return text;
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -10,7 +10,7 @@
 #include "rdb/file_reader.h"
 #include "types/core/module_type.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 class Inventory : public rdb::FileVisitor {
  public:
@@ -49,4 +49,4 @@ class Inventory : public rdb::FileVisitor {
 // "1 key" or "2 keys".
 std::string CountKeys(uint64_t keys);
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -4,7 +4,7 @@
 
 #include "base/task_pool.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 Status RunInParallel(size_t count, const ShardTask& task) {
   std::atomic<bool> has_failed = false;
@@ -21,4 +21,4 @@ Status RunInParallel(size_t count, const ShardTask& task) {
   return failure;
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

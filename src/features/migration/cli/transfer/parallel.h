@@ -7,7 +7,7 @@
 
 #include "base/status.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 // A task should return soon after `has_failed` is set; its result is then ignored.
 using ShardTask = std::function<Status(size_t index, const std::atomic<bool>& has_failed)>;
@@ -15,4 +15,4 @@ using ShardTask = std::function<Status(size_t index, const std::atomic<bool>& ha
 // Task 0 runs on the calling thread. Returns the earliest failure, when all tasks have ended.
 Status RunInParallel(size_t count, const ShardTask& task);
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

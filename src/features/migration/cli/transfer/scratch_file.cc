@@ -6,7 +6,7 @@
 #include "disk/file.h"
 #include "disk/stream_files.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 Status ScratchFile::Failure(std::string_view action) const {
   const Status status = engine::ErrnoStatus(action, directory_, errno);
@@ -38,4 +38,4 @@ Status CheckInterrupt() {
   return WasInterrupted() ? Status(Code::kUnavailable, "interrupted") : Status::Ok();
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -10,7 +10,7 @@
 #include "disk/spill_file.h"
 #include "rdb/input.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 class ScratchFile {
  public:
@@ -31,4 +31,4 @@ class ScratchFile {
 // An error after SIGINT or SIGTERM.
 Status CheckInterrupt();
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

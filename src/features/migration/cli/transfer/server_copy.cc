@@ -24,7 +24,7 @@
 #include "rdb/rdb.h"
 #include "rdb/rdb_format.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 using client::InfoField;
@@ -227,7 +227,7 @@ Result<uint64_t> CountEvictions(const client::Endpoint& like, std::span<const cl
   for (const client::Master& master : all) {
     const Result<std::string> info = RemoteOf(like, master).Info();
     RETURN_IF_ERROR(info.status());
-    evicted += cutover::NumberIn(InfoField(*info, "evicted_keys"));
+    evicted += NumberIn(InfoField(*info, "evicted_keys"));
   }
   return evicted;
 }
@@ -235,8 +235,8 @@ Result<uint64_t> CountEvictions(const client::Endpoint& like, std::span<const cl
 Status CheckIsEmpty(client::Remote* server) {
   const Result<std::string> info = server->Info();
   RETURN_IF_ERROR(info.status());
-  const uint64_t keys = cutover::CountKeys(*info);
-  const uint64_t libraries = cutover::NumberIn(InfoField(*info, "number_of_libraries"));
+  const uint64_t keys = KeysInInfo(*info);
+  const uint64_t libraries = NumberIn(InfoField(*info, "number_of_libraries"));
   if (keys + libraries == 0) return Status::Ok();
   return Status::InvalidArgument(
       fmt::format("{} has keys or functions: {} and {} libraries; --replace deletes them",
@@ -312,7 +312,7 @@ Status ServerCopy::Run() const {
   }
   if (const Result<std::string> count = first.Option("databases");
       count.ok() && !count->empty() &&
-      cutover::NumberIn(*count) <= static_cast<uint64_t>(inventory.highest_db())) {
+      NumberIn(*count) <= static_cast<uint64_t>(inventory.highest_db())) {
     return Status::InvalidArgument(fmt::format("{} has no database {}; raise databases there",
                                                server.Name(), inventory.highest_db()));
   }
@@ -323,7 +323,7 @@ Status ServerCopy::Run() const {
     if (!may_replace) RETURN_IF_ERROR(CheckIsEmpty(&remote));
     // Managed services have no CONFIG, and no fence either.
     const Result<std::string> fence = remote.Option(kFenceOption);
-    const bool is_fenced = fence.ok() && cutover::NumberIn(*fence) > 0;
+    const bool is_fenced = fence.ok() && NumberIn(*fence) > 0;
     if (needs_fence && !is_fenced) return FenceLifted(remote.name());
     Result<std::unique_ptr<client::Client>> connection = remote.Take();
     RETURN_IF_ERROR(connection.status());
@@ -361,4 +361,4 @@ Status ServerCopy::Save() const {
   return Status::Ok();
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -7,7 +7,7 @@
 #include "base/status.h"
 #include "client/endpoint.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 // Such as "redis-8.8.0" or "valkey-9.1.0", from the text of INFO.
 std::string ProductOf(std::string_view info);
@@ -32,4 +32,4 @@ struct ServerCopy {
   std::string loss_advice = "change that key, or use --allow-loss";
 };
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

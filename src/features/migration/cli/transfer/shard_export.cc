@@ -18,7 +18,7 @@
 #include "features/migration/state/portable_libraries.h"
 #include "rdb/rdb_format.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 constexpr int kMaxSnapshotAttempts = 30;
@@ -143,4 +143,4 @@ Status WriteAllShards(client::Client* node, const rdb::FileOptions& options,
   return out.FinishFile();
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

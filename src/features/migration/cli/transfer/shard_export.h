@@ -8,7 +8,7 @@
 #include "client/client.h"
 #include "rdb/file_writer.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 // `node` is asked for the shard map. The keys of all shards but one wait in `temp_dir`, because a
 // node disconnects a client that does not read.
@@ -18,4 +18,4 @@ Status WriteAllShards(client::Client* node, const rdb::FileOptions& options,
 // Prints that it is left out, unless `key` is empty.
 void WarnOfChangeStream(const std::string& key);
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

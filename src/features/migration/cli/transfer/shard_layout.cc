@@ -11,7 +11,7 @@
 #include "disk/stream_files.h"
 #include "server/routing/members.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 using shards::ShardMap;
@@ -131,4 +131,4 @@ Status ShardLayout::CheckNoPendingMoves() const {
       "CANCEL");
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -9,7 +9,7 @@
 #include "client/remote.h"
 #include "machine/shards/shard_map.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 class ShardLayout {
  public:
@@ -43,4 +43,4 @@ class ShardLayout {
   std::vector<Group> groups_;
 };
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -8,7 +8,7 @@
 #include "rdb/file_reader.h"
 #include "rdb/rdb_format.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 constexpr size_t kMagicBytes = 9;
@@ -144,4 +144,4 @@ Status ShardSnapshot::CopyKeys(const SlotSet& slots, const rdb::Sink& sink) {
   return Status::Ok();
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

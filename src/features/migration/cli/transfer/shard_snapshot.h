@@ -12,7 +12,7 @@
 #include "client/client.h"
 #include "rdb/file_writer.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 // What a node says about a file before its data.
 struct FileHead {
@@ -43,4 +43,4 @@ class ShardSnapshot {
   std::vector<std::string> libraries_;
 };
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -6,7 +6,7 @@
 #include "cli/subcommands/progress.h"
 #include "features/migration/cli/transfer/parallel.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 // The memory in which all spools together sort, as long as each gets kMinRunBytes.
@@ -102,4 +102,4 @@ types::Load ShardUploaders::Totals() const {
   return sum;
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -12,7 +12,7 @@
 #include "features/migration/cli/transfer/spool.h"
 #include "features/migration/cli/transfer/uploader.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 // One Spool for each group, with the methods of one.
 class ShardSpools {
@@ -51,4 +51,4 @@ class ShardUploaders {
   std::deque<Uploader> uploaders_;
 };
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

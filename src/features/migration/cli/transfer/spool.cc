@@ -9,7 +9,7 @@
 #include "rdb/piece.h"
 #include "types/core/keyspace.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 constexpr size_t kMaxSortedRecordBytes = 16 << 10;
@@ -127,4 +127,4 @@ Status Spool::MergeRuns(size_t first, size_t end, rdb::ChunkBuilder& out) {
   return Status::Ok();
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -16,7 +16,7 @@
 #include "features/migration/cli/transfer/scratch_file.h"
 #include "rdb/chunk.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 class Spool {
  public:
@@ -54,4 +54,4 @@ class Spool {
   uint64_t bytes_ = 0;
 };
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

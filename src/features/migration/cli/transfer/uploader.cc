@@ -15,7 +15,7 @@
 #include "features/migration/cli/transfer/scratch_file.h"
 #include "rdb/chunk.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 namespace {
 
 constexpr size_t kMaxChunksInFlight = 8;  // to a nearby cluster
@@ -151,4 +151,4 @@ Result<uint64_t> Uploader::Receive(const Message& /*oldest*/) {
   return ++totals_.chunks;
 }
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

@@ -12,7 +12,7 @@
 #include "client/remote.h"
 #include "types/core/loads.h"
 
-namespace metastore::transfer {
+namespace metastore::migration {
 
 class Uploader final : private ResendWindow {
  public:
@@ -50,4 +50,4 @@ class Uploader final : private ResendWindow {
   types::Load totals_;
 };
 
-}  // namespace metastore::transfer
+}  // namespace metastore::migration

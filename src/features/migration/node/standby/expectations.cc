@@ -14,14 +14,14 @@
 #include "features/migration/state/standby/roster.h"
 #include "machine/topology.h"
 
-namespace metastore::standby {
+namespace metastore::migration {
 namespace {
 
 constexpr std::chrono::seconds kMaxLag(15);
 
-std::optional<Expected> Find(const engine::View& view, const std::string& name) {
-  const std::vector<Expected> roster = ReadRoster(view);
-  const auto found = std::ranges::find(roster, name, &Expected::name);
+std::optional<ExpectedStandby> Find(const engine::View& view, const std::string& name) {
+  const std::vector<ExpectedStandby> roster = ReadRoster(view);
+  const auto found = std::ranges::find(roster, name, &ExpectedStandby::name);
   return found == roster.end() ? std::nullopt : std::optional(*found);
 }
 
@@ -39,7 +39,7 @@ bool IsWatchedBy(const engine::View& view, raft::NodeId node) {
 bool RememberStandby(server::Server& server, replica::LogAccess& log, const std::string& name,
                      const std::string& user) {
   if (log.replica().interest().machine_version() < engine::kWayBack) return false;
-  const auto options = server.config().settings()->Of<migration::OptionValues>();
+  const auto options = server.config().settings()->Of<OptionValues>();
   const std::string node = std::to_string(log.replica().Info().id);
   const std::string_view args[] = {"STANDBY",
                                    "REMEMBER",
@@ -58,7 +58,7 @@ bool RememberStandby(server::Server& server, replica::LogAccess& log, const std:
 
 void AdoptOptionsOf(server::Server& server, replica::LogAccess& log, const std::string& name) {
   const Result<std::unique_ptr<engine::View>> view = log.Read();
-  const std::optional<Expected> standby = view.ok() ? Find(**view, name) : std::nullopt;
+  const std::optional<ExpectedStandby> standby = view.ok() ? Find(**view, name) : std::nullopt;
   if (!standby) return;
   server::Config& config = server.config();
   using Pair = std::pair<std::string_view, std::string_view>;
@@ -76,20 +76,20 @@ void AdoptOptionsOf(server::Server& server, replica::LogAccess& log, const std::
   }
 }
 
-void DescribeRoster(const engine::View& view, raft::NodeId self, const std::list<Link>& links,
-                    server::Report* report) {
+void DescribeRoster(const engine::View& view, raft::NodeId self,
+                    const std::list<StandbyLink>& links, server::Report* report) {
   std::vector<std::string> missing, behind;
   size_t count = 0;
-  for (const Expected& standby : ReadRoster(view)) {
+  for (const ExpectedStandby& standby : ReadRoster(view)) {
     // For `metaStore rotate`.
     report->Line(fmt::format("stored_login{}:{} the standby {}", count++,
                              PrintableAscii(standby.user), standby.name));
-    const bool is_here = std::ranges::count(links, standby.name, &Link::name) > 0;
+    const bool is_here = std::ranges::count(links, standby.name, &StandbyLink::name) > 0;
     if (!is_here && (standby.node == self || !IsWatchedBy(view, standby.node))) {
       missing.push_back(fmt::format("{} (last on node {})", standby.name, standby.node));
     }
   }
-  for (const Link& link : links) {
+  for (const StandbyLink& link : links) {
     const auto lag = std::chrono::floor<std::chrono::seconds>(std::chrono::steady_clock::now() -
                                                               link.goal_set_at);
     if (link.name.empty() || lag <= kMaxLag) continue;
@@ -109,4 +109,4 @@ void DescribeRoster(const engine::View& view, raft::NodeId self, const std::list
                                      fmt::join(behind, ", "))});
 }
 
-}  // namespace metastore::standby
+}  // namespace metastore::migration

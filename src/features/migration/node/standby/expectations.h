@@ -10,7 +10,7 @@
 #include "server/node/server.h"
 #include "server/report/report.h"
 
-namespace metastore::standby {
+namespace metastore::migration {
 
 // These two wait for the log. The first returns false if it should be repeated later.
 bool RememberStandby(server::Server& server, replica::LogAccess& log, const std::string& name,
@@ -19,7 +19,7 @@ bool RememberStandby(server::Server& server, replica::LogAccess& log, const std:
 // configuration or CONFIG SET has chosen others.
 void AdoptOptionsOf(server::Server& server, replica::LogAccess& log, const std::string& name);
 
-void DescribeRoster(const engine::View& view, raft::NodeId self, const std::list<Link>& links,
-                    server::Report* report);
+void DescribeRoster(const engine::View& view, raft::NodeId self,
+                    const std::list<StandbyLink>& links, server::Report* report);
 
-}  // namespace metastore::standby
+}  // namespace metastore::migration

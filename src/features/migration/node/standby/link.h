@@ -1,4 +1,4 @@
-// Link: one standby's connection, as its sender, its I/O loop and the reports share it.
+// StandbyLink: one standby's connection, as its sender, its I/O loop and the reports share it.
 #pragma once
 
 #include <atomic>
@@ -6,9 +6,9 @@
 #include <cstdint>
 #include <string>
 
-namespace metastore::standby {
+namespace metastore::migration {
 
-struct Link {
+struct StandbyLink {
   uint64_t session_id = 0;
   std::string address;
   std::string name;  // in the roster; empty for a tool such as redis-cli
@@ -22,4 +22,4 @@ struct Link {
   std::chrono::steady_clock::time_point goal_set_at = std::chrono::steady_clock::now();
 };
 
-}  // namespace metastore::standby
+}  // namespace metastore::migration

@@ -21,7 +21,7 @@
 #include "server/session/push.h"
 #include "types/script_store.h"
 
-namespace metastore::standby {
+namespace metastore::migration {
 namespace {
 
 using std::chrono::milliseconds;
@@ -36,19 +36,19 @@ constexpr size_t kUnsentBytes = 96 << 10;
 constexpr seconds kPauseAfterFailure(3);
 constexpr seconds kAlarmTime(60);
 
-migration::OptionValues OptionsOf(server::Server& server) {
-  return server.config().settings()->Of<migration::OptionValues>();
+OptionValues OptionsOf(server::Server& server) {
+  return server.config().settings()->Of<OptionValues>();
 }
 
-Abilities AbilitiesOf(const migration::OptionValues& options) {
+Abilities AbilitiesOf(const OptionValues& options) {
   return {rdb::VersionOfTarget(options.standby_target).value_or(rdb::kUsualVersion),
           options.standby_modules};
 }
 
 // A standby that listens is Redis or Valkey. Tools and other clusters can take every library.
-transfer::Loader LoaderOf(const server::SyncOptions& sync) {
-  if (!sync.listening_port) return transfer::Loader::kMetaStore;
-  return sync.has_version ? transfer::Loader::kValkey : transfer::Loader::kRedis;
+Loader LoaderOf(const server::SyncOptions& sync) {
+  if (!sync.listening_port) return Loader::kMetaStore;
+  return sync.has_version ? Loader::kValkey : Loader::kRedis;
 }
 
 std::string NameOf(const server::Session& session) {
@@ -62,16 +62,16 @@ Status Gone() { return Status(Code::kNotFound); }
 
 }  // namespace
 
-class Service::Sender {
+class StandbyService::Sender {
  public:
-  Sender(Service* service, Link* link, const server::Session& session)
+  Sender(StandbyService* service, StandbyLink* link, const server::Session& session)
       : service_(*service),
         link_(*link),
         sync_(session.sync),
         user_(session.user_name),
         pushed_bytes_(session.bytes_out + session.reply_bytes()) {}
 
-  Status Run(const std::optional<Source::Position>& from) {
+  Status Run(const std::optional<StandbySource::Position>& from) {
     if (server::IsCutOff(service_.server_)) {
       std::ignore = Push("-NOMASTERLINK this node is cut off from the cluster\r\n");
       std::ignore = AwaitRoom(0);
@@ -127,13 +127,13 @@ class Service::Sender {
     return Status::IoError("it has acknowledged nothing within repl-timeout");
   }
 
-  Status SendSnapshot(const std::optional<Source::Position>& from) {
+  Status SendSnapshot(const std::optional<StandbySource::Position>& from) {
     const bool announces = from.has_value();
     if (!service_.has_streamed_) AdoptOptionsOf(service_.server_, service_.log_, link_.name);
     Abilities abilities = AbilitiesOf(OptionsOf(service_.server_));
     abilities.loader = LoaderOf(sync_);
     // Another cluster protects its data by itself.
-    const Result<Source::Snapshot> snapshot =
+    const Result<StandbySource::Snapshot> snapshot =
         service_.source_.Join(abilities, from && sync_.listening_port ? from->id : "");
     RETURN_IF_ERROR(snapshot.status());
     service_.has_streamed_ = true;
@@ -183,7 +183,7 @@ class Service::Sender {
     const rdb::FileOptions options = {.version = abilities.rdb_version,
                                       .omits_change_stream = true,
                                       .allows_modules = abilities.has_modules};
-    return rdb::WriteFile(view, transfer::ForLoader(abilities.loader, options), sink);
+    return rdb::WriteFile(view, ForLoader(abilities.loader, options), sink);
   }
 
   // During the snapshot: sends keepalives, and fails if the stream has ended.
@@ -228,12 +228,12 @@ class Service::Sender {
     return service_.server_.clients().Visit(link_.session_id, send) ? Status::Ok() : Gone();
   }
 
-  Service& service_;
-  Link& link_;
+  StandbyService& service_;
+  StandbyLink& link_;
   const server::SyncOptions sync_;
   const std::string user_;
-  uint64_t pushed_bytes_;      // as the session counts what it has sent
-  Source::Position position_;  // without an ID while a refusal is sent
+  uint64_t pushed_bytes_;             // as the session counts what it has sent
+  StandbySource::Position position_;  // without an ID while a refusal is sent
   bool has_read_keys_ = false;
   bool has_begun_ = false;  // to send the file
   Clock::time_point check_at_;
@@ -243,20 +243,21 @@ class Service::Sender {
   uint64_t acknowledgements_ = 0;  // by then
 };
 
-Service::Service(const server::NodeParts& parts)
+StandbyService::StandbyService(const server::NodeParts& parts)
     : server_(parts.server),
       log_(&server_.replica(), parts.new_lane()),
       source_(&log_, server_.cluster_id, server_.config().settings()->data_dir) {}
 
-void Service::Stop() {
+void StandbyService::Stop() {
   log_.Stop();
   threads_.Stop();
 }
 
-Status Service::Serve(server::Session& session, std::optional<Source::Position> from) {
+Status StandbyService::Serve(server::Session& session,
+                             std::optional<StandbySource::Position> from) {
   const MutexLock lock(mutex_);
   if (session.kind() != server::SessionKind::kResp ||
-      std::ranges::count(links_, session.id(), &Link::session_id) > 0) {
+      std::ranges::count(links_, session.id(), &StandbyLink::session_id) > 0) {
     return commands::errors::Custom("ERR this connection cannot become a standby");
   }
   if (links_.size() >= kMaxStandbys) {
@@ -273,7 +274,7 @@ Status Service::Serve(server::Session& session, std::optional<Source::Position> 
   return Status::Ok();
 }
 
-void Service::Finish(std::list<Link>::iterator link, const Status& ended) {
+void StandbyService::Finish(std::list<StandbyLink>::iterator link, const Status& ended) {
   const auto is_it = [&link](const server::Session& session) {
     return session.id() == link->session_id;
   };
@@ -293,12 +294,12 @@ void Service::Finish(std::list<Link>::iterator link, const Status& ended) {
   links_.erase(link);
 }
 
-void Service::Acknowledge(uint64_t session_id, uint64_t offset) {
+void StandbyService::Acknowledge(uint64_t session_id, uint64_t offset) {
   const MutexLock lock(mutex_);
-  const auto link = std::ranges::find(links_, session_id, &Link::session_id);
+  const auto link = std::ranges::find(links_, session_id, &StandbyLink::session_id);
   if (link == links_.end()) return;
   ++link->acknowledgements;
-  const std::optional<Source::Position> end = source_.End();
+  const std::optional<StandbySource::Position> end = source_.End();
   if (end && link->sent != 0 && offset > link->acknowledged && offset <= end->offset) {
     link->acknowledged = offset;
   }
@@ -309,7 +310,7 @@ void Service::Acknowledge(uint64_t session_id, uint64_t offset) {
 }
 
 // The source can wait for a quorum or a disk, which the caller's thread must not.
-void Service::EverySecond() {
+void StandbyService::EverySecond() {
   if (!source_.End()) return;
   if (server::IsCutOff(server_)) DropLinks();
   if (is_tending_.exchange(true)) return;
@@ -320,37 +321,37 @@ void Service::EverySecond() {
 }
 
 // A standby whose link stayed up would pass for current.
-void Service::DropLinks() {
+void StandbyService::DropLinks() {
   std::vector<uint64_t> ids;
   {
     const MutexLock lock(mutex_);
-    for (const Link& link : links_) ids.push_back(link.session_id);
+    for (const StandbyLink& link : links_) ids.push_back(link.session_id);
   }
   server_.clients().Kill(nullptr, [&ids](const server::Session& session) {
     return std::ranges::count(ids, session.id()) > 0;
   });
 }
 
-void Service::Tend() {
+void StandbyService::Tend() {
   uint64_t needed = UINT64_MAX;
   {
     const MutexLock lock(mutex_);
     std::erase_if(holds_, [](const Hold& hold) { return hold.until < Clock::now(); });
     for (const Hold& hold : holds_) needed = std::min(needed, hold.offset);
-    for (const Link& link : links_) needed = std::min<uint64_t>(needed, link.acknowledged);
+    for (const StandbyLink& link : links_) needed = std::min<uint64_t>(needed, link.acknowledged);
   }
   // A standby that has joined since then must try again.
   if (needed == UINT64_MAX) return source_.Close();
-  const migration::OptionValues options = OptionsOf(server_);
+  const OptionValues options = OptionsOf(server_);
   source_.Tend(needed, static_cast<uint64_t>(options.standby_backlog_bytes), AbilitiesOf(options));
   FindWithheldLibraries();
 }
 
-void Service::FindWithheldLibraries() {
+void StandbyService::FindWithheldLibraries() {
   std::string withheld;
   for (const types::Library& library : types::AllLibraries(*server_.replica().NewView())) {
-    if (transfer::Loads(source_.loader(), library.code)) continue;
-    withheld += withheld.empty() ? transfer::DescribeRefusal(library.code)
+    if (Loads(source_.loader(), library.code)) continue;
+    withheld += withheld.empty() ? DescribeRefusal(library.code)
                                  : "; likewise " + rdb::QuoteName(library.name);
   }
   const MutexLock lock(mutex_);
@@ -358,7 +359,7 @@ void Service::FindWithheldLibraries() {
   log::warn("not sent to the standbys: {}", withheld);
 }
 
-void Service::Diagnose(server::Report* report) const {
+void StandbyService::Diagnose(server::Report* report) const {
   const std::unique_ptr<engine::View> view = server_.replica().NewView();
   const raft::NodeId self = server_.replica().Info().id;
   // Only a node that has any is asked for its libraries, which needs a quorum.
@@ -371,13 +372,13 @@ void Service::Diagnose(server::Report* report) const {
   DescribeRoster(*view, self, links_, report);
 }
 
-void Service::Describe(server::Report* report) const {
+void StandbyService::Describe(server::Report* report) const {
   const std::unique_ptr<engine::View> view = server_.replica().NewView();
-  const std::optional<Source::Position> end = source_.End();
+  const std::optional<StandbySource::Position> end = source_.End();
   server::Table table = {"standbys", "Standbys", {"Address", "State", "Lag"}};
   uint64_t most_lag = 0;
   const MutexLock lock(mutex_);
-  for (const Link& link : links_) {
+  for (const StandbyLink& link : links_) {
     const uint64_t offset = link.acknowledged;
     const uint64_t lag = end && offset != 0 ? end->offset - std::min(end->offset, offset) : 0;
     const char* const state = link.sent == 0 ? "loading" : "streaming";
@@ -408,4 +409,4 @@ void Service::Describe(server::Report* report) const {
                                      failure_)});
 }
 
-}  // namespace metastore::standby
+}  // namespace metastore::migration

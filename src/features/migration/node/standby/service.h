@@ -16,18 +16,18 @@
 #include "server/report/report.h"
 #include "server/session/session.h"
 
-namespace metastore::standby {
+namespace metastore::migration {
 
 inline constexpr size_t kMaxStandbys = 8;
 
-class Service {
+class StandbyService {
  public:
-  explicit Service(const server::NodeParts& parts);
+  explicit StandbyService(const server::NodeParts& parts);
   void Stop();
   void EverySecond();
 
   // I/O role. `from` is absent for SYNC. The reply comes with the stream.
-  Status Serve(server::Session& session, std::optional<Source::Position> from);
+  Status Serve(server::Session& session, std::optional<StandbySource::Position> from);
   void Acknowledge(uint64_t session_id, uint64_t offset);
   // For the sections replication and diagnosis.
   void Describe(server::Report* report) const;
@@ -42,19 +42,19 @@ class Service {
     Clock::time_point until;
   };
 
-  void Finish(std::list<Link>::iterator link, const Status& ended);
+  void Finish(std::list<StandbyLink>::iterator link, const Status& ended);
   void DropLinks();
   void Tend();
   void FindWithheldLibraries();
 
   server::Server& server_;
   replica::LogAccess log_;
-  Source source_;
+  StandbySource source_;
   std::atomic<bool> is_tending_{false};
   std::atomic<bool> has_streamed_{false};
 
   mutable Mutex mutex_;
-  std::list<Link> links_ GUARDED_BY(mutex_);
+  std::list<StandbyLink> links_ GUARDED_BY(mutex_);
   std::list<Hold> holds_ GUARDED_BY(mutex_);
   std::string failure_ GUARDED_BY(mutex_);  // until a standby streams again, or none has tried
   Clock::time_point failed_at_ GUARDED_BY(mutex_);
@@ -63,4 +63,4 @@ class Service {
   TaskPool threads_{"standby", kMaxStandbys + 1};
 };
 
-}  // namespace metastore::standby
+}  // namespace metastore::migration

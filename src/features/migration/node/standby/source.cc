@@ -11,7 +11,7 @@
 #include "machine/state_machine.h"
 #include "types/script_store.h"
 
-namespace metastore::standby {
+namespace metastore::migration {
 namespace {
 
 // Some tools never acknowledge an offset of 0.
@@ -46,7 +46,7 @@ Status CheckMayServe(const engine::View& view) {
   if (shards::ReadShardMap(view)) {
     return Status::InvalidArgument("a cluster with shards has no standby; use metaStore export");
   }
-  if (follow::IsFollowing(view)) {
+  if (IsFollowing(view)) {
     return Status::InvalidArgument("a cluster has no standby while it runs a live import");
   }
   if (engine::ReadEntrySettings(view).machine_version < engine::kBoundedWork) {
@@ -64,17 +64,18 @@ std::string NewId(const std::string& prefix) {
 
 std::string StreamPrefix(std::string_view cluster, std::string_view history_id) {
   const std::string history = fmt::format("{} {}", cluster, history_id);
-  return types::ToHex(types::ScriptIdOf(history)).substr(0, follow::kClusterDigits);
+  return types::ToHex(types::ScriptIdOf(history)).substr(0, kClusterDigits);
 }
 
-Source::Source(replica::LogAccess* log, std::string cluster, std::string directory)
+StandbySource::StandbySource(replica::LogAccess* log, std::string cluster, std::string directory)
     : log_(*log),
       recording_(log->replica().interest().Shared<Recording>()),
       cluster_(std::move(cluster)),
       directory_(std::move(directory)) {}
 
 // The lock keeps others from collecting entries that the View lacks.
-Result<Source::Snapshot> Source::Join(Abilities abilities, std::string_view former_id) {
+Result<StandbySource::Snapshot> StandbySource::Join(Abilities abilities,
+                                                    std::string_view former_id) {
   const MutexLock lock(mutex_);
   Result<std::unique_ptr<engine::View>> view = log_.Read();
   RETURN_IF_ERROR(view.status());
@@ -113,7 +114,7 @@ Result<Source::Snapshot> Source::Join(Abilities abilities, std::string_view form
                   abilities};
 }
 
-void Source::CollectUpTo(uint64_t index) {
+void StandbySource::CollectUpTo(uint64_t index) {
   if (!backlog_) return;
   const Result<std::vector<replica::SpoolQueue::Entry>> entries =
       recording_.queue.Take(number_, index);
@@ -124,7 +125,7 @@ void Source::CollectUpTo(uint64_t index) {
   }
 }
 
-Result<std::string> Source::Read(const Position& position, size_t max_bytes) {
+Result<std::string> StandbySource::Read(const Position& position, size_t max_bytes) {
   const MutexLock lock(mutex_);
   CollectUpTo(UINT64_MAX);
   if (const std::optional<Position> end = End(); !end || end->id != position.id) {
@@ -137,7 +138,7 @@ Result<std::string> Source::Read(const Position& position, size_t max_bytes) {
   return backlog_->Read(at, max_bytes);
 }
 
-void Source::Tend(uint64_t offset, uint64_t max_bytes, Abilities abilities) {
+void StandbySource::Tend(uint64_t offset, uint64_t max_bytes, Abilities abilities) {
   const MutexLock lock(mutex_);
   CollectUpTo(UINT64_MAX);
   if (!backlog_) return;
@@ -154,12 +155,12 @@ void Source::Tend(uint64_t offset, uint64_t max_bytes, Abilities abilities) {
   if (Status kept = backlog_->Append(kPing); !kept.ok()) CloseLocked(std::move(kept));
 }
 
-void Source::Close() {
+void StandbySource::Close() {
   const MutexLock lock(mutex_);
   CloseLocked(Status::Ok());
 }
 
-void Source::CloseLocked(Status cause) {
+void StandbySource::CloseLocked(Status cause) {
   if (!backlog_) return;
   recording_.id = 0;
   recording_.queue.Close(number_);
@@ -169,10 +170,10 @@ void Source::CloseLocked(Status cause) {
   id_.clear();
 }
 
-std::optional<Source::Position> Source::End() const {
+std::optional<StandbySource::Position> StandbySource::End() const {
   const MutexLock id_lock(id_mutex_);
   if (id_.empty()) return std::nullopt;
   return Position{id_, kFirstOffset + recording_.queue.pushed_bytes() + ping_bytes_};
 }
 
-}  // namespace metastore::standby
+}  // namespace metastore::migration

@@ -1,5 +1,5 @@
-// Source: the one replication stream that all standbys of this node read. It keeps what any of them
-// may still need. An offset counts the bytes of the stream, from 1. Any thread.
+// StandbySource: the one replication stream that all standbys of this node read. It keeps what any
+// of them may still need. An offset counts the bytes of the stream, from 1. Any thread.
 #pragma once
 
 #include <atomic>
@@ -12,12 +12,12 @@
 #include "features/migration/state/standby/recorder.h"
 #include "replica/log_access.h"
 
-namespace metastore::standby {
+namespace metastore::migration {
 
 // All streams of one cluster have these digits of their ID in common.
 std::string StreamPrefix(std::string_view cluster, std::string_view history_id);
 
-class Source {
+class StandbySource {
  public:
   struct Position {
     std::string id;
@@ -29,7 +29,7 @@ class Source {
     Abilities abilities;
   };
 
-  Source(replica::LogAccess* log, std::string cluster, std::string directory);
+  StandbySource(replica::LogAccess* log, std::string cluster, std::string directory);
 
   // Starts recording if necessary, and returns a state with the position that follows it. A stream
   // that is meant for a stricter Loader is kept. Fails if `former_id` is of another cluster's
@@ -45,7 +45,7 @@ class Source {
 
   // Behind all writes that this node has applied. Nothing without a stream. It never waits.
   std::optional<Position> End() const;
-  transfer::Loader loader() const { return recording_.abilities.load().loader; }
+  Loader loader() const { return recording_.abilities.load().loader; }
 
  private:
   void CollectUpTo(uint64_t index) REQUIRES(mutex_);
@@ -66,4 +66,4 @@ class Source {
   uint64_t ping_bytes_ GUARDED_BY(id_mutex_) = 0;
 };
 
-}  // namespace metastore::standby
+}  // namespace metastore::migration

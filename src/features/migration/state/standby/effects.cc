@@ -16,7 +16,7 @@
 #include "types/stream_producers.h"
 #include "types/string_value.h"
 
-namespace metastore::standby {
+namespace metastore::migration {
 namespace {
 
 using types::KeyPlace;
@@ -139,7 +139,7 @@ void Effects::AddLibraries() {
   const engine::NodeLocalWork uncharged;
   std::vector<std::string> codes;
   for (const types::Library& library : types::AllLibraries(txn_)) {
-    if (transfer::Loads(abilities_.loader, library.code)) codes.push_back(library.code);
+    if (Loads(abilities_.loader, library.code)) codes.push_back(library.code);
   }
   const std::string payload = types::DumpLibraries(codes);
   const size_t before = std::exchange(libraries_hash_, std::hash<std::string>()(payload));
@@ -216,4 +216,4 @@ void Effects::BeforeGroupSave(KeyPlace place, const types::Stream& stream, std::
                  std::to_string(group.entries_read)});
 }
 
-}  // namespace metastore::standby
+}  // namespace metastore::migration

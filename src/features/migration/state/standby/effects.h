@@ -11,13 +11,13 @@
 #include "features/migration/state/portable_libraries.h"
 #include "types/core/element_observer.h"
 
-namespace metastore::standby {
+namespace metastore::migration {
 
 // What the standbys can hold.
 struct alignas(4) Abilities {
   uint16_t rdb_version = 0;
   bool has_modules = false;
-  transfer::Loader loader = transfer::Loader::kRedis;
+  Loader loader = Loader::kRedis;
   bool operator==(const Abilities&) const = default;
 };
 
@@ -83,4 +83,4 @@ class Effects final : public types::ElementObserver {
   size_t libraries_hash_ = 0;  // of those that were sent last
 };
 
-}  // namespace metastore::standby
+}  // namespace metastore::migration

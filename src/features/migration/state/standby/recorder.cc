@@ -10,7 +10,7 @@
 #include "rdb/rdb_format.h"
 #include "resp/value.h"
 
-namespace metastore::standby {
+namespace metastore::migration {
 namespace {
 
 using commands::Args;
@@ -63,9 +63,9 @@ void AddPop(int db, Args args, std::string_view reply, Effects* effects) {
 
 }  // namespace
 
-class Recorder::Running {
+class StandbyRecorder::Running {
  public:
-  Running(Recorder* recorder, Form form) : recorder_(*recorder), outer_(recorder->form_) {
+  Running(StandbyRecorder* recorder, Form form) : recorder_(*recorder), outer_(recorder->form_) {
     recorder_.touched_.clear();
     recorder_.Listen(form);
   }
@@ -74,21 +74,21 @@ class Recorder::Running {
   Running& operator=(const Running&) = delete;
 
  private:
-  Recorder& recorder_;
+  StandbyRecorder& recorder_;
   const std::optional<Form> outer_;
 };
 
-void Recorder::ShareWith(const engine::Interest& interest) {
+void StandbyRecorder::ShareWith(const engine::Interest& interest) {
   recording_ = &interest.Shared<Recording>();
   Load();  // An earlier state machine may have left a recording open.
 }
 
-void Recorder::Load() {
+void StandbyRecorder::Load() {
   if (recording_ != nullptr) id_ = recording_->id;
   if (id_ != 0) Stop("this node has installed a snapshot");
 }
 
-void Recorder::Stop(std::string_view reason) {
+void StandbyRecorder::Stop(std::string_view reason) {
   if (!reason.empty()) recording_->queue.Close(id_, reason);
   uint64_t id = std::exchange(id_, 0);
   recording_->id.compare_exchange_strong(id, 0);
@@ -97,13 +97,13 @@ void Recorder::Stop(std::string_view reason) {
   effects_.reset();
 }
 
-void Recorder::OnSettingsChanged() {
+void StandbyRecorder::OnSettingsChanged() {
   if (effects_ && engine::SettingsOf(txn()).change_stream != change_stream_) {
     effects_->Fail("change-stream was changed");
   }
 }
 
-void Recorder::BeginEntry() {
+void StandbyRecorder::BeginEntry() {
   const uint64_t wanted = recording_ == nullptr ? 0 : recording_->id.load();
   if (wanted != id_) {
     Stop("");
@@ -122,9 +122,9 @@ void Recorder::BeginEntry() {
   Listen(std::nullopt);
 }
 
-void Recorder::BetweenItems(const replica::Item* /*next*/) { effects_->EndItem(); }
+void StandbyRecorder::BetweenItems(const replica::Item* /*next*/) { effects_->EndItem(); }
 
-void Recorder::EndEntry() {
+void StandbyRecorder::EndEntry() {
   if (id_ == 0) return;
   txn().observers().Remove(this);
   if (!effects_->failure().empty()) return Stop(effects_->failure());
@@ -134,13 +134,13 @@ void Recorder::EndEntry() {
 }
 
 // Outside commands, fields expire.
-void Recorder::Listen(std::optional<Form> form) {
+void StandbyRecorder::Listen(std::optional<Form> form) {
   form_ = form;
   const bool wants_elements = !form || form == Form::kElements;
   types::ElementObserver::Of(txn()) = wants_elements ? &*effects_ : nullptr;
 }
 
-Recorder::Form Recorder::Classify(const commands::CommandSpec& spec, Args args) {
+StandbyRecorder::Form StandbyRecorder::Classify(const commands::CommandSpec& spec, Args args) {
   // Only a live import runs these while clients may not write. Its commands see no expiry.
   if (spec.name.empty() ||
       (commands::RulesOf(txn()).follows_source && (spec.flags & commands::kWrite) != 0)) {
@@ -161,12 +161,12 @@ Recorder::Form Recorder::Classify(const commands::CommandSpec& spec, Args args) 
     return abilities.has_modules ? Form::kElements : Form::kKeys;
   }
   const bool is_index = form == Form::kIndex || form == Form::kIndexDrop;
-  if (is_index && abilities.loader != transfer::Loader::kMetaStore) return Form::kKeys;
+  if (is_index && abilities.loader != Loader::kMetaStore) return Form::kKeys;
   return form;
 }
 
-Status Recorder::Run(const commands::CommandSpec& spec, commands::WriteContext& ctx, Args args,
-                     resp::Writer& reply) {
+Status StandbyRecorder::Run(const commands::CommandSpec& spec, commands::WriteContext& ctx,
+                            Args args, resp::Writer& reply) {
   const Form form = Classify(spec, args);
   const Running running(this, form);
   const uint64_t before = txn().digest().value();
@@ -182,7 +182,7 @@ Status Recorder::Run(const commands::CommandSpec& spec, commands::WriteContext& 
   return status;
 }
 
-void Recorder::Express(Form form, int db, Args args, std::string_view reply) {
+void StandbyRecorder::Express(Form form, int db, Args args, std::string_view reply) {
   switch (form) {
     case Form::kProducers:
     case Form::kRelease:
@@ -211,19 +211,19 @@ void Recorder::Express(Form form, int db, Args args, std::string_view reply) {
   }
 }
 
-void Recorder::OnTouch(int db, std::string_view key) {
+void StandbyRecorder::OnTouch(int db, std::string_view key) {
   if (form_ == Form::kKeys || form_ == Form::kDeadlines || form_ == Form::kLibraries) {
     touched_.emplace(db, key);
   }
 }
 
 // For its stream, a standby keeps a key alive until it is told to delete it.
-void Recorder::OnRemove(int db, std::string_view key, engine::Removal cause) {
+void StandbyRecorder::OnRemove(int db, std::string_view key, engine::Removal cause) {
   if (cause != engine::Removal::kDeleted || !form_) effects_->Add(db, {"DEL", key});
 }
 
-void Recorder::OnFlush(int /*db*/) {
+void StandbyRecorder::OnFlush(int /*db*/) {
   if (!form_) effects_->Fail("a live import has changed the data");
 }
 
-}  // namespace metastore::standby
+}  // namespace metastore::migration

@@ -1,5 +1,5 @@
-// Recorder: turns what apply does into the stream of this node's standbys. It is in no log entry,
-// digest or snapshot. Without a standby it costs one load for each entry.
+// StandbyRecorder: turns what apply does into the stream of this node's standbys. It is in no log
+// entry, digest or snapshot. Without a standby it costs one load for each entry.
 #pragma once
 
 #include <atomic>
@@ -14,7 +14,7 @@
 #include "machine/feature.h"
 #include "machine/spool_queue.h"
 
-namespace metastore::standby {
+namespace metastore::migration {
 
 // Shared through engine::Interest. Any thread.
 struct Recording {
@@ -24,9 +24,9 @@ struct Recording {
   std::atomic<Abilities> abilities;
 };
 
-class Recorder final : public replica::Feature,
-                       private commands::WriteRecorder,
-                       private engine::KeyObserver {
+class StandbyRecorder final : public replica::Feature,
+                              private commands::WriteRecorder,
+                              private engine::KeyObserver {
  public:
   void ShareWith(const engine::Interest& interest) override;
   void Load() override;
@@ -61,4 +61,4 @@ class Recorder final : public replica::Feature,
   std::set<std::pair<int, std::string>> touched_;
 };
 
-}  // namespace metastore::standby
+}  // namespace metastore::migration

@@ -11,7 +11,7 @@
 #include "machine/fields.h"
 #include "types/script_store.h"
 
-namespace metastore::standby {
+namespace metastore::migration {
 namespace {
 
 using commands::Args;
@@ -30,9 +30,9 @@ constexpr size_t kMaxCutoverBytes = 256 << 10;
 std::string KeyOf(std::string_view name) { return std::string(kStandbyPrefix).append(name); }
 
 Status List(commands::ReadContext& ctx, Args /*args*/, resp::Writer& reply) {
-  const std::vector<Expected> roster = ReadRoster(ctx.view());
+  const std::vector<ExpectedStandby> roster = ReadRoster(ctx.view());
   reply.Map(roster.size());
-  for (const Expected& standby : roster) {
+  for (const ExpectedStandby& standby : roster) {
     reply.Bulk(standby.name);
     reply.Integer(static_cast<int64_t>(standby.node));
   }
@@ -40,13 +40,14 @@ Status List(commands::ReadContext& ctx, Args /*args*/, resp::Writer& reply) {
 }
 
 Status Remember(WriteContext& ctx, Args args, resp::Writer& reply) {
-  Expected standby = {0, std::string(args[4]), args[5] == "yes", std::string(args[6])};
+  ExpectedStandby standby = {0, std::string(args[4]), args[5] == "yes", std::string(args[6])};
   if (!ParseUint64(args[3], &standby.node)) return Status(Code::kNotInteger);
   if (!IsStandbyName(args[2]) || standby.Encode().size() > kMaxNameBytes) {
     return Custom("ERR invalid name of a standby, its target or its user");
   }
-  const std::vector<Expected> roster = ReadRoster(ctx.txn());
-  if (roster.size() >= kMaxExpected && std::ranges::count(roster, args[2], &Expected::name) == 0) {
+  const std::vector<ExpectedStandby> roster = ReadRoster(ctx.txn());
+  if (roster.size() >= kMaxExpected &&
+      std::ranges::count(roster, args[2], &ExpectedStandby::name) == 0) {
     return Custom("ERR the cluster remembers at most 64 standbys; run STANDBY FORGET");
   }
   ctx.txn().Put(Family::kSystem, KeyOf(args[2]), standby.Encode());
@@ -110,14 +111,14 @@ constexpr CommandSpec kTable[] = {
 
 }  // namespace
 
-std::string Expected::Encode() const {
+std::string ExpectedStandby::Encode() const {
   std::string value;
   PutFields(&value, node, target, has_modules, user);
   return value;
 }
 
-std::optional<Expected> Expected::Decode(std::string_view value) {
-  Expected standby;
+std::optional<ExpectedStandby> ExpectedStandby::Decode(std::string_view value) {
+  ExpectedStandby standby;
   const bool is_whole =
       TakeFields(&value, standby.node, standby.target, standby.has_modules, standby.user);
   return is_whole && value.empty() ? std::optional(standby) : std::nullopt;
@@ -142,12 +143,12 @@ bool IsStandbyName(std::string_view name) {
   return !name.empty() && name.size() <= kMaxNameBytes && std::ranges::all_of(name, is_allowed);
 }
 
-std::vector<Expected> ReadRoster(const engine::View& view) {
-  std::vector<Expected> roster;
+std::vector<ExpectedStandby> ReadRoster(const engine::View& view) {
+  std::vector<ExpectedStandby> roster;
   const auto it =
       view.NewIterator(Family::kSystem, kStandbyPrefix, engine::PrefixEnd(kStandbyPrefix));
   for (it->Seek(kStandbyPrefix); it->Valid(); it->Next()) {
-    std::optional<Expected> standby = Expected::Decode(it->value());
+    std::optional<ExpectedStandby> standby = ExpectedStandby::Decode(it->value());
     CHECK_MSG(standby.has_value(), "the record of a standby is damaged");
     roster.emplace_back(std::move(*standby)).name = it->key().substr(kStandbyPrefix.size());
   }
@@ -156,11 +157,11 @@ std::vector<Expected> ReadRoster(const engine::View& view) {
 
 std::vector<replica::RecordType> RosterRecordTypes() {
   const auto is_valid = [](replica::SystemRecord record) {
-    return IsStandbyName(record.name) && Expected::Decode(record.value);
+    return IsStandbyName(record.name) && ExpectedStandby::Decode(record.value);
   };
   return {{kStandbyPrefix, is_valid, "the standby {} does not decode"}, {kCutoverKey}};
 }
 
 std::span<const CommandSpec> RosterCommands() { return kTable; }
 
-}  // namespace metastore::standby
+}  // namespace metastore::migration

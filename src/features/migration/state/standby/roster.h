@@ -15,10 +15,10 @@
 #include "machine/system_records.h"
 #include "raft/types.h"
 
-namespace metastore::standby {
+namespace metastore::migration {
 
-struct Expected {
-  static std::optional<Expected> Decode(std::string_view value);
+struct ExpectedStandby {
+  static std::optional<ExpectedStandby> Decode(std::string_view value);
   std::string Encode() const;
 
   raft::NodeId node = raft::kNoNode;  // that it followed last
@@ -33,9 +33,9 @@ std::string NameOfCluster(std::string_view cluster_id);
 // Names appear in INFO, logs and alarms.
 bool IsStandbyName(std::string_view name);
 
-std::vector<Expected> ReadRoster(const engine::View& view);
+std::vector<ExpectedStandby> ReadRoster(const engine::View& view);
 std::vector<replica::RecordType> RosterRecordTypes();
 // STANDBY and CUTOVER.
 std::span<const commands::CommandSpec> RosterCommands();
 
-}  // namespace metastore::standby
+}  // namespace metastore::migration

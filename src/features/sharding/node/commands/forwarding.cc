@@ -13,38 +13,39 @@
 #include "machine/shards/published.h"
 #include "machine/shards/removed_shard.h"
 
-namespace metastore::server {
+namespace metastore::sharding {
 namespace {
 
 // Null for an option that each node has for itself.
-const OptionSpec* FindSharedOption(std::string_view name) {
-  const OptionSpec* option = FindOption(name);
+const server::OptionSpec* FindSharedOption(std::string_view name) {
+  const server::OptionSpec* option = server::FindOption(name);
   return option != nullptr && engine::ClusterSettingVersion(option->name) != 0 ? option : nullptr;
 }
 
 template <class Change>
-LocalContext::Ask AskShards(Server& server, Change change) {
-  return [shards = server.Find<sharding::Service>(),
-          timeout_ms = server.config().settings()->request_timeout_ms,
-          change = std::move(change)](replica::Replica&, replica::Lane lane, uint64_t ticket) {
-    shards->Run([=](sharding::Port& port) { return change(port, timeout_ms); }, lane, ticket);
-  };
+server::LocalContext::Ask AskShards(server::Server& server, Change change) {
+  return
+      [shards = server.Find<Service>(), timeout_ms = server.config().settings()->request_timeout_ms,
+       change = std::move(change)](replica::Replica&, replica::Lane lane, uint64_t ticket) {
+        shards->Run([=](Port& port) { return change(port, timeout_ms); }, lane, ticket);
+      };
 }
 
 // Checks all values without putting any in force.
-Result<engine::SettingValues> SharedValues(Config& config, commands::Args args,
-                                           CheckOptions check) {
+Result<engine::SettingValues> SharedValues(server::Config& config, commands::Args args,
+                                           server::CheckOptions check) {
   std::vector<std::pair<std::string_view, std::string_view>> pairs;
   for (size_t i = 2; i < args.size(); i += 2) pairs.emplace_back(args[i], args[i + 1]);
   engine::SettingValues values;
-  Status refusal = config.Set(pairs, [&](const Settings& before, const Settings& now) {
-    RETURN_IF_ERROR(check(before, now));
-    for (const auto& [name, text] : pairs) {
-      const OptionSpec* option = FindSharedOption(name);
-      if (option != nullptr) values.emplace(option->name, FormatValue(*option, now));
-    }
-    return Status(Code::kBusy);
-  });
+  Status refusal =
+      config.Set(pairs, [&](const server::Settings& before, const server::Settings& now) {
+        RETURN_IF_ERROR(check(before, now));
+        for (const auto& [name, text] : pairs) {
+          const server::OptionSpec* option = FindSharedOption(name);
+          if (option != nullptr) values.emplace(option->name, server::FormatValue(*option, now));
+        }
+        return Status(Code::kBusy);
+      });
   if (values.empty()) return refusal;
   return values;
 }
@@ -55,15 +56,15 @@ bool ForwardingToShard0::HasOtherShards() const {
   const std::shared_ptr<const shards::ShardMap> map =
       shards::PublishedOf(server_.replica().interest()).map();
   // A removed shard gets no more copies, so its users may have been revoked.
-  return map != nullptr && !map->detached && !shared_state::IsRemoved(*map, map->own) &&
+  return map != nullptr && !map->detached && !shards::IsRemoved(*map, map->own) &&
          std::ranges::any_of(map->shards, [&map](const shards::Shard& shard) {
            return shard.id != map->own && shard.status != shards::ShardStatus::kRemoved;
          });
 }
 
-LocalContext::Ask ForwardingToShard0::ForwardUserChanges(std::string items) {
-  return AskShards(server_, [items = std::move(items)](sharding::Port& port, int64_t timeout_ms) {
-    return sharding::ChangeUsersEverywhere(port, items, timeout_ms);
+server::LocalContext::Ask ForwardingToShard0::ForwardUserChanges(std::string items) {
+  return AskShards(server_, [items = std::move(items)](Port& port, int64_t timeout_ms) {
+    return ChangeUsersEverywhere(port, items, timeout_ms);
   });
 }
 
@@ -76,19 +77,20 @@ bool ForwardingToShard0::SetsOptionOfAllShards(commands::Args args) const {
   return false;
 }
 
-Status ForwardingToShard0::SetOnAllShards(LocalContext& ctx, commands::Args args,
-                                          CheckOptions check, SetOptions set) {
+Status ForwardingToShard0::SetOnAllShards(server::LocalContext& ctx, commands::Args args,
+                                          server::CheckOptions check, server::SetOptions set) {
   Result<engine::SettingValues> values = SharedValues(ctx.config(), args, check);
   RETURN_IF_ERROR(values.status());
-  if (ctx.in_transaction()) return commands::errors::Custom(kSharedChangeInMultiError);
+  if (ctx.in_transaction()) return commands::errors::Custom(server::kSharedChangeInMultiError);
   std::vector<std::string> own(args.begin(), args.begin() + 2);
   for (size_t i = 2; i < args.size(); i += 2) {
     if (FindSharedOption(args[i]) == nullptr) own.insert(own.end(), &args[i], &args[i] + 2);
   }
-  const auto change = [shared = std::move(*values)](sharding::Port& port, int64_t timeout_ms) {
-    return sharding::ChangeOptionsEverywhere(port, shared, timeout_ms);
+  const auto change = [shared = std::move(*values)](Port& port, int64_t timeout_ms) {
+    return ChangeOptionsEverywhere(port, shared, timeout_ms);
   };
-  const auto set_own = [set, own](LocalContext& later, std::string_view answer, resp::Writer& out) {
+  const auto set_own = [set, own](server::LocalContext& later, std::string_view answer,
+                                  resp::Writer& out) {
     if (answer.starts_with('-') || own.size() == 2) {
       out.Raw(answer);
       return Status::Ok();
@@ -96,8 +98,8 @@ Status ForwardingToShard0::SetOnAllShards(LocalContext& ctx, commands::Args args
     return set(later, std::vector<std::string_view>(own.begin(), own.end()), {}, out);
   };
   ctx.AnswerLater(AskShards(ctx.server(), change), set_own);
-  ctx.session().waits_for = Session::WaitsFor::kSettings;
+  ctx.session().waits_for = server::Session::WaitsFor::kSettings;
   return Status::Ok();
 }
 
-}  // namespace metastore::server
+}  // namespace metastore::sharding

@@ -5,21 +5,21 @@
 
 #include "server/options/shard_forwarding.h"
 
-namespace metastore::server {
+namespace metastore::sharding {
 
-class ForwardingToShard0 final : public ShardForwarding {
+class ForwardingToShard0 final : public server::ShardForwarding {
  public:
-  explicit ForwardingToShard0(Server* server) : server_(*server) {}
+  explicit ForwardingToShard0(server::Server* server) : server_(*server) {}
 
-  LocalContext::Ask ForwardUserChanges(std::string items) override;
+  server::LocalContext::Ask ForwardUserChanges(std::string items) override;
   bool SetsOptionOfAllShards(commands::Args args) const override;
-  Status SetOnAllShards(LocalContext& ctx, commands::Args args, CheckOptions check,
-                        SetOptions set) override;
+  Status SetOnAllShards(server::LocalContext& ctx, commands::Args args, server::CheckOptions check,
+                        server::SetOptions set) override;
 
  private:
   bool HasOtherShards() const override;
 
-  Server& server_;
+  server::Server& server_;
 };
 
-}  // namespace metastore::server
+}  // namespace metastore::sharding

@@ -19,14 +19,14 @@
 #include "machine/shards/move_records.h"
 #include "server/dispatch/local_spec.h"
 
-namespace metastore::server {
+namespace metastore::sharding {
 namespace {
 
 using commands::Args;
 using commands::errors::Custom;
 using shards::ShardId;
 using shards::ShardMap;
-using Order = sharding::RecentOrders::Entry;
+using Order = RecentOrders::Entry;
 
 struct MigrationTask {
   enum class State : uint8_t { kRunning, kCompleted, kCancelled };
@@ -58,9 +58,9 @@ std::string LeaderName(const ShardMap& map, ShardId id) {
 }
 
 // The map's orders that concern this shard, after those that this node remembers.
-std::vector<Order> KnownOrders(LocalContext& ctx, const ShardMap& map) {
+std::vector<Order> KnownOrders(server::LocalContext& ctx, const ShardMap& map) {
   std::vector<Order> orders;
-  if (const sharding::Service* service = ctx.server().Find<sharding::Service>()) {
+  if (const Service* service = ctx.server().Find<Service>()) {
     for (const Order& recent : service->recent_orders.List()) orders.push_back(recent);
   }
   for (const shards::MoveOrder& order : map.orders) {
@@ -83,7 +83,7 @@ MigrationTask::State StateOf(const shards::MoveOrder& order, const ShardMap& map
                                                        : MigrationTask::State::kCancelled;
 }
 
-std::vector<MigrationTask> ListTasks(LocalContext& ctx) {
+std::vector<MigrationTask> ListTasks(server::LocalContext& ctx) {
   const std::unique_ptr<engine::View> view = ctx.NewView();
   const std::optional<ShardMap> map = shards::ReadShardMap(*view);
   std::vector<MigrationTask> tasks;
@@ -104,51 +104,49 @@ std::vector<MigrationTask> ListTasks(LocalContext& ctx) {
   return tasks;
 }
 
-Result<ShardMap> RequireMap(LocalContext& ctx) {
+Result<ShardMap> RequireMap(server::LocalContext& ctx) {
   std::optional<ShardMap> map = shards::ReadShardMap(*ctx.NewView());
-  if (!map) return Custom(ShardErrorLine(shards::NotSharded()));
+  if (!map) return Custom(ShardErrorLine(NotSharded()));
   return std::move(*map);
 }
 
 // `reply` gets the ID of the last order.
-Status GiveOrders(LocalContext& ctx, std::vector<Order> orders,
+Status GiveOrders(server::LocalContext& ctx, std::vector<Order> orders,
                   void (*reply)(uint64_t order, resp::Writer&)) {
-  return RunShardWork(
-      ctx, [service = ctx.server().Find<sharding::Service>(), orders = std::move(orders), reply](
-               sharding::Port& port, resp::Writer& out) {
-        uint64_t last = 0;
-        for (Order given : orders) {
-          const Result<uint64_t> id = sharding::OrderMove(port, given.order.slots, given.order.to);
-          RETURN_IF_ERROR(id.status());
-          given.order.id = last = *id;
-          service->recent_orders.Add(given);
-        }
-        reply(last, out);
-        return Status::Ok();
-      });
+  return RunShardWork(ctx, [service = ctx.server().Find<Service>(), orders = std::move(orders),
+                            reply](Port& port, resp::Writer& out) {
+    uint64_t last = 0;
+    for (Order given : orders) {
+      const Result<uint64_t> id = OrderMove(port, given.order.slots, given.order.to);
+      RETURN_IF_ERROR(id.status());
+      given.order.id = last = *id;
+      service->recent_orders.Add(given);
+    }
+    reply(last, out);
+    return Status::Ok();
+  });
 }
 
-Order NewOrder(LocalContext& ctx, const ShardMap& map, const SlotSet& slots, ShardId to) {
+Order NewOrder(server::LocalContext& ctx, const ShardMap& map, const SlotSet& slots, ShardId to) {
   const ShardId from = map.OwnerOf(slots.Slots().front()).shard;
   return {{0, slots, to, map.HighestEpoch()}, from, ctx.now_ms()};
 }
 
 // `reply` gets their number.
-Status CancelTasks(LocalContext& ctx, std::vector<MigrationTask> tasks,
+Status CancelTasks(server::LocalContext& ctx, std::vector<MigrationTask> tasks,
                    void (*reply)(size_t count, resp::Writer&)) {
-  return RunShardWork(ctx,
-                      [tasks = std::move(tasks), reply](sharding::Port& port, resp::Writer& out) {
-                        for (const MigrationTask& task : tasks) {
-                          RETURN_IF_ERROR(sharding::CancelOrders(port, task.given.order.id));
-                        }
-                        reply(tasks.size(), out);
-                        return Status::Ok();
-                      });
+  return RunShardWork(ctx, [tasks = std::move(tasks), reply](Port& port, resp::Writer& out) {
+    for (const MigrationTask& task : tasks) {
+      RETURN_IF_ERROR(CancelOrders(port, task.given.order.id));
+    }
+    reply(tasks.size(), out);
+    return Status::Ok();
+  });
 }
 
 bool HasEnded(const MigrationTask& task) { return task.state != MigrationTask::State::kRunning; }
 
-Status ImportSlots(LocalContext& ctx, Args ranges) {
+Status ImportSlots(server::LocalContext& ctx, Args ranges) {
   if (ranges.size() % 2 != 0) return commands::errors::WrongArity("cluster|migration");
   const Result<SlotSet> slots = ParseSlotRanges(ranges);
   RETURN_IF_ERROR(slots.status());
@@ -163,35 +161,35 @@ Status ImportSlots(LocalContext& ctx, Args ranges) {
 void WriteRedisTask(const MigrationTask& task, resp::Writer& reply) {
   constexpr std::array kStates = {"in-progress", "completed", "canceled"};
   reply.Map(12);
-  WriteField("id", task.id, reply);
-  WriteField("slots", RangesWithSpaces(task.given.order.slots), reply);
-  WriteField("source", task.source_node, reply);
-  WriteField("dest", task.target_node, reply);
-  WriteField("operation", task.is_import ? "import" : "migrate", reply);
-  WriteField("state", kStates.at(static_cast<size_t>(task.state)), reply);
-  WriteField("last_error", task.last_error, reply);
-  WriteField("retries", int64_t{0}, reply);
-  WriteField("create_time", task.given.given_ms, reply);
-  WriteField("start_time", task.given.given_ms, reply);
-  WriteField("end_time", int64_t{0}, reply);
-  WriteField("write_pause_ms", int64_t{0}, reply);
+  server::WriteField("id", task.id, reply);
+  server::WriteField("slots", RangesWithSpaces(task.given.order.slots), reply);
+  server::WriteField("source", task.source_node, reply);
+  server::WriteField("dest", task.target_node, reply);
+  server::WriteField("operation", task.is_import ? "import" : "migrate", reply);
+  server::WriteField("state", kStates.at(static_cast<size_t>(task.state)), reply);
+  server::WriteField("last_error", task.last_error, reply);
+  server::WriteField("retries", int64_t{0}, reply);
+  server::WriteField("create_time", task.given.given_ms, reply);
+  server::WriteField("start_time", task.given.given_ms, reply);
+  server::WriteField("end_time", int64_t{0}, reply);
+  server::WriteField("write_pause_ms", int64_t{0}, reply);
 }
 
 void WriteValkeyTask(const MigrationTask& task, resp::Writer& reply) {
   constexpr std::array kStates = {"in-progress", "success", "cancelled"};
   reply.Map(12);
-  WriteField("name", task.id, reply);
-  WriteField("operation", task.is_import ? "IMPORT" : "EXPORT", reply);
-  WriteField("slot_ranges", RangesWithSpaces(task.given.order.slots), reply);
-  WriteField("target_node", task.target_node, reply);
-  WriteField("source_node", task.source_node, reply);
+  server::WriteField("name", task.id, reply);
+  server::WriteField("operation", task.is_import ? "IMPORT" : "EXPORT", reply);
+  server::WriteField("slot_ranges", RangesWithSpaces(task.given.order.slots), reply);
+  server::WriteField("target_node", task.target_node, reply);
+  server::WriteField("source_node", task.source_node, reply);
   for (const char* name : {"create_time", "last_update_time", "last_ack_time"}) {
-    WriteField(name, task.given.given_ms / 1000, reply);
+    server::WriteField(name, task.given.given_ms / 1000, reply);
   }
-  WriteField("state", kStates.at(static_cast<size_t>(task.state)), reply);
-  WriteField("message", task.last_error, reply);
-  WriteField("cow_size", int64_t{0}, reply);
-  WriteField("remaining_repl_size", int64_t{0}, reply);
+  server::WriteField("state", kStates.at(static_cast<size_t>(task.state)), reply);
+  server::WriteField("message", task.last_error, reply);
+  server::WriteField("cow_size", int64_t{0}, reply);
+  server::WriteField("remaining_repl_size", int64_t{0}, reply);
 }
 
 Result<ShardId> ShardOfNode(const ShardMap& map, std::string_view name) {
@@ -206,7 +204,7 @@ Result<ShardId> ShardOfNode(const ShardMap& map, std::string_view name) {
 }
 
 // Takes SLOTSRANGE first last [first last ...] NODE name from the front of *args.
-Result<Order> TakeMigration(LocalContext& ctx, const ShardMap& map, Args* args) {
+Result<Order> TakeMigration(server::LocalContext& ctx, const ShardMap& map, Args* args) {
   const auto node = std::ranges::find_if(
       *args, [](std::string_view word) { return EqualsIgnoreCase(word, "NODE"); });
   const auto at = static_cast<size_t>(node - args->begin());
@@ -226,7 +224,7 @@ Result<Order> TakeMigration(LocalContext& ctx, const ShardMap& map, Args* args) 
 
 }  // namespace
 
-Status ClusterMigration(LocalContext& ctx, Args args, resp::Writer& reply) {
+Status ClusterMigration(server::LocalContext& ctx, Args args, resp::Writer& reply) {
   if (EqualsIgnoreCase(args[2], "IMPORT")) return ImportSlots(ctx, args.subspan(3));
   const bool cancels = EqualsIgnoreCase(args[2], "CANCEL");
   const bool names_one = args.size() == 5 && EqualsIgnoreCase(args[3], "ID");
@@ -248,7 +246,7 @@ Status ClusterMigration(LocalContext& ctx, Args args, resp::Writer& reply) {
   });
 }
 
-Status ClusterMigrateSlots(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+Status ClusterMigrateSlots(server::LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
   const Result<ShardMap> map = RequireMap(ctx);
   RETURN_IF_ERROR(map.status());
   std::vector<Order> orders;
@@ -263,14 +261,15 @@ Status ClusterMigrateSlots(LocalContext& ctx, Args args, resp::Writer& /*reply*/
   return GiveOrders(ctx, std::move(orders), [](uint64_t, resp::Writer& out) { out.Ok(); });
 }
 
-Status ClusterGetSlotMigrations(LocalContext& ctx, Args /*args*/, resp::Writer& reply) {
+Status ClusterGetSlotMigrations(server::LocalContext& ctx, Args /*args*/, resp::Writer& reply) {
   const std::vector<MigrationTask> tasks = ListTasks(ctx);
   reply.Array(tasks.size());
   for (const MigrationTask& task : tasks) WriteValkeyTask(task, reply);
   return Status::Ok();
 }
 
-Status ClusterCancelSlotMigrations(LocalContext& ctx, Args /*args*/, resp::Writer& /*reply*/) {
+Status ClusterCancelSlotMigrations(server::LocalContext& ctx, Args /*args*/,
+                                   resp::Writer& /*reply*/) {
   std::vector<MigrationTask> tasks = ListTasks(ctx);
   std::erase_if(tasks, [](const MigrationTask& task) { return HasEnded(task) || task.is_import; });
   if (tasks.empty()) return Custom("ERR No migrations ongoing");
@@ -278,21 +277,22 @@ Status ClusterCancelSlotMigrations(LocalContext& ctx, Args /*args*/, resp::Write
 }
 
 std::span<const commands::CommandSpec> ClusterSubcommands() {
-  constexpr uint32_t kOrdersMoves = kAdminister | commands::kAfterReplies;
+  constexpr uint32_t kOrdersMoves = discovery::kAdminister | commands::kAfterReplies;
   static constexpr commands::CommandSpec kRows[] = {
-      CurrentRow("cancelslotmigrations", 2, kOrdersMoves, ClusterCancelSlotMigrations, "9.0.0",
-                 "Cancels the pending moves of slots from this shard.")
+      discovery::CurrentRow("cancelslotmigrations", 2, kOrdersMoves, ClusterCancelSlotMigrations,
+                            "9.0.0", "Cancels the pending moves of slots from this shard.")
           .With(commands::Trait::kAudited),
-      CurrentRow("getslotmigrations", 2, kAdminister, ClusterGetSlotMigrations, "9.0.0",
-                 "Lists the moves of slots to or from this shard."),
-      CurrentRow(
+      discovery::CurrentRow("getslotmigrations", 2, discovery::kAdminister,
+                            ClusterGetSlotMigrations, "9.0.0",
+                            "Lists the moves of slots to or from this shard."),
+      discovery::CurrentRow(
           "migrateslots migration(SLOTSRANGE (range(start-slot:integer end-slot:integer)...) "
           "NODE node-id)...",
           -4, kOrdersMoves, ClusterMigrateSlots, "9.0.0",
           "Starts moving slots of this shard to the shard of a node.")
           .With(commands::Trait::kAudited)
           .Since(engine::kSharding),
-      CurrentRow(
+      discovery::CurrentRow(
           "migration subcommand(IMPORT import(start-slot:integer end-slot:integer)...|CANCEL "
           "cancel(ID task-id|ALL)|STATUS status([ID task-id]|[ALL]))",
           -4, kOrdersMoves, ClusterMigration, "8.4.0",
@@ -303,4 +303,4 @@ std::span<const commands::CommandSpec> ClusterSubcommands() {
   return kRows;
 }
 
-}  // namespace metastore::server
+}  // namespace metastore::sharding

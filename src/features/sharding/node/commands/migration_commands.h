@@ -4,15 +4,17 @@
 
 #include "commands/core/command_spec.h"
 
-namespace metastore::server {
+namespace metastore::sharding {
 
 std::span<const commands::CommandSpec> ClusterSubcommands();
 
 // Redis: sent to the target.
-Status ClusterMigration(LocalContext& ctx, commands::Args args, resp::Writer& reply);
+Status ClusterMigration(server::LocalContext& ctx, commands::Args args, resp::Writer& reply);
 // Valkey: sent to the source.
-Status ClusterMigrateSlots(LocalContext& ctx, commands::Args args, resp::Writer& reply);
-Status ClusterGetSlotMigrations(LocalContext& ctx, commands::Args args, resp::Writer& reply);
-Status ClusterCancelSlotMigrations(LocalContext& ctx, commands::Args args, resp::Writer& reply);
+Status ClusterMigrateSlots(server::LocalContext& ctx, commands::Args args, resp::Writer& reply);
+Status ClusterGetSlotMigrations(server::LocalContext& ctx, commands::Args args,
+                                resp::Writer& reply);
+Status ClusterCancelSlotMigrations(server::LocalContext& ctx, commands::Args args,
+                                   resp::Writer& reply);
 
-}  // namespace metastore::server
+}  // namespace metastore::sharding

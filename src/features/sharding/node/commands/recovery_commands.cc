@@ -19,38 +19,38 @@
 #include "server/dispatch/local_spec.h"
 #include "server/node/server.h"
 
-namespace metastore::server {
+namespace metastore::sharding {
 namespace {
 
-using shard_recovery::Request;
-using RecoveryWork = std::function<Result<std::string>(sharding::Port&)>;
+using shards::RecoveryRequest;
+using RecoveryWork = std::function<Result<std::string>(Port&)>;
 
-bool IsInShard(LocalContext& ctx) {
-  return ctx.server().Find<sharding::Service>() != nullptr &&
+bool IsInShard(server::LocalContext& ctx) {
+  return ctx.server().Find<Service>() != nullptr &&
          shards::PublishedOf(ctx.server().replica().interest()).map() != nullptr;
 }
 
-Status RunRecoveryWork(LocalContext& ctx, RecoveryWork work) {
+Status RunRecoveryWork(server::LocalContext& ctx, RecoveryWork work) {
   if (!IsInShard(ctx)) return commands::errors::Custom("ERR this group is not a shard");
-  return RunShardWork(ctx, [work = std::move(work)](sharding::Port& port, resp::Writer& reply) {
+  return RunShardWork(ctx, [work = std::move(work)](Port& port, resp::Writer& reply) {
     const Result<std::string> result = work(port);
     if (result.ok()) reply.Bulk(*result);
     return result.status();
   });
 }
 
-Status ProposeRecovery(LocalContext& ctx, std::string request) {
-  return RunRecoveryWork(ctx, [request = std::move(request)](sharding::Port& port) {
+Status ProposeRecovery(server::LocalContext& ctx, std::string request) {
+  return RunRecoveryWork(ctx, [request = std::move(request)](Port& port) {
     return port.Propose(shards::kRecoveryItem, request);
   });
 }
 
 }  // namespace
 
-Result<std::string> TakeSurvey(sharding::Port& port) {
+Result<std::string> TakeSurvey(Port& port) {
   const Result<std::unique_ptr<engine::View>> view = port.Read();
   if (!view.ok()) return view.status();
-  std::optional<shard_recovery::Survey> survey = shard_recovery::Survey::Of(**view);
+  std::optional<backup::Survey> survey = backup::Survey::Of(**view);
   if (!survey) return std::string();
   if (!survey->announced) return shards::NotYet("the node has not announced its address yet");
   survey->repairs = port.interest().machine_version() >= engine::kShardRepairs;
@@ -59,78 +59,78 @@ Result<std::string> TakeSurvey(sharding::Port& port) {
 }
 
 // Counting takes as long as the slots are large, so it cannot be left to apply.
-Result<std::string> CommitAttachment(sharding::Port& port, const std::string& cluster,
+Result<std::string> CommitAttachment(Port& port, const std::string& cluster,
                                      const std::string& copy) {
   const Result<std::unique_ptr<engine::View>> view = port.Read();
   if (!view.ok()) return view.status();
-  const SlotSet dropped = shard_recovery::SlotsToDrop(**view);
-  const engine::KeyCounts n = shard_recovery::CountKeys(**view, dropped);
-  return port.Propose(
-      shards::kRecoveryItem,
-      shards::EncodeFields(Request::kCommit, cluster, dropped.Encode(), n.keys, n.expiring,
-                           n.spread, n.bytes) +
-          shard_recovery::DescribeKept(**view, shard_recovery::ReadRecovery(**view).staged) +
-          shards::EncodeFields(copy));
+  const SlotSet dropped = SlotsToDrop(**view);
+  const engine::KeyCounts n = CountKeys(**view, dropped);
+  return port.Propose(shards::kRecoveryItem,
+                      shards::EncodeFields(RecoveryRequest::kCommit, cluster, dropped.Encode(),
+                                           n.keys, n.expiring, n.spread, n.bytes) +
+                          DescribeKept(**view, backup::ReadRecovery(**view).staged) +
+                          shards::EncodeFields(copy));
 }
 
-Result<std::string> AdmitAttachment(sharding::Port& port, const std::string& attachment) {
+Result<std::string> AdmitAttachment(Port& port, const std::string& attachment) {
   const Result<std::unique_ptr<engine::View>> view = port.Read();
   if (!view.ok()) return view.status();
-  return port.Propose(shards::kRecoveryItem, shards::EncodeFields(Request::kAdmit, attachment) +
-                                                 shard_recovery::DescribeKept(**view, attachment));
+  return port.Propose(
+      shards::kRecoveryItem,
+      shards::EncodeFields(RecoveryRequest::kAdmit, attachment) + DescribeKept(**view, attachment));
 }
 
-Status ArchiveSurvey(LocalContext& ctx, commands::Args /*args*/, resp::Writer& reply) {
+Status ArchiveSurvey(server::LocalContext& ctx, commands::Args /*args*/, resp::Writer& reply) {
   if (IsInShard(ctx)) return RunRecoveryWork(ctx, TakeSurvey);
   reply.Null();
   return Status::Ok();
 }
 
-Status ArchiveHold(LocalContext& ctx, commands::Args args, resp::Writer& /*reply*/) {
+Status ArchiveHold(server::LocalContext& ctx, commands::Args args, resp::Writer& /*reply*/) {
   int64_t duration_ms = 0;
-  if (!ParseInt64(args[3], &duration_ms) || duration_ms < 0 ||
-      duration_ms > shard_recovery::kMaxHoldMs) {
+  if (!ParseInt64(args[3], &duration_ms) || duration_ms < 0 || duration_ms > shards::kMaxHoldMs) {
     return commands::errors::Custom("ERR a hold lasts from 0 to " +
-                                    std::to_string(shard_recovery::kMaxHoldMs) + " milliseconds");
+                                    std::to_string(shards::kMaxHoldMs) + " milliseconds");
   }
   const uint64_t id = XXH3_64bits(args[2].data(), args[2].size());
-  return ProposeRecovery(ctx, shards::EncodeFields(Request::kHold, id, duration_ms));
+  return ProposeRecovery(ctx, shards::EncodeFields(RecoveryRequest::kHold, id, duration_ms));
 }
 
-Status ShardRecover(LocalContext& ctx, commands::Args args, resp::Writer& /*reply*/) {
+Status ShardRecover(server::LocalContext& ctx, commands::Args args, resp::Writer& /*reply*/) {
   const auto is_step = [&args](std::string_view name, size_t least, size_t most) {
     return EqualsIgnoreCase(args[2], name) && args.size() >= least && args.size() <= most;
   };
   if (is_step("copy", 3, 3)) {
-    return RunRecoveryWork(ctx,
-                           [](sharding::Port& port) { return sharding::AnswerCopy(port, {}); });
+    return RunRecoveryWork(ctx, [](Port& port) { return AnswerCopy(port, {}); });
   }
   if (is_step("stage", 4, 4)) {
-    return ProposeRecovery(ctx, shards::EncodeFields(Request::kStage, args[3]));
+    return ProposeRecovery(ctx, shards::EncodeFields(RecoveryRequest::kStage, args[3]));
   }
   if (is_step("admit", 4, 4)) {
-    return RunRecoveryWork(ctx, [attachment = std::string(args[3])](sharding::Port& port) {
+    return RunRecoveryWork(ctx, [attachment = std::string(args[3])](Port& port) {
       return AdmitAttachment(port, attachment);
     });
   }
   if (!is_step("commit", 4, 5)) return Status(Code::kSyntax);
   return RunRecoveryWork(
       ctx, [cluster = std::string(args[3]), copy = std::string(args.size() > 4 ? args[4] : "")](
-               sharding::Port& port) { return CommitAttachment(port, cluster, copy); });
+               Port& port) { return CommitAttachment(port, cluster, copy); });
 }
 
 std::span<const commands::CommandSpec> ArchiveSubcommands() {
   constexpr uint32_t kFlags =
       commands::kAdmin | commands::kNoscript | commands::kNoMulti | commands::kAfterReplies;
   static constexpr commands::CommandSpec kRows[] = {
-      LocalSpec("hold name milliseconds:integer", 4, kFlags, 0, ArchiveHold, "server", "0.1.0",
-                "O(1)", "Keeps this shard from releasing slots for that long; 0 ends the hold.")
+      server::LocalSpec("hold name milliseconds:integer", 4, kFlags, 0, ArchiveHold, "server",
+                        "0.1.0", "O(1)",
+                        "Keeps this shard from releasing slots for that long; 0 ends the hold.")
           .Since(engine::kSharding),
-      LocalSpec("survey", 2, kFlags, 0, ArchiveSurvey, "server", "0.1.0", "O(N) for N shards",
-                "Returns what this shard knows about the owners of slots, for the tools.")
+      server::LocalSpec("survey", 2, kFlags, 0, ArchiveSurvey, "server", "0.1.0",
+                        "O(N) for N shards",
+                        "Returns what this shard knows about the owners of slots, for the tools.")
           .Since(engine::kSharding),
   };
   return kRows;
 }
 
-}  // namespace metastore::server
+}  // namespace metastore::sharding

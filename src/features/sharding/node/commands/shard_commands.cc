@@ -24,12 +24,11 @@
 #include "server/offload/state_reply.h"
 #include "server/routing/members.h"
 
-namespace metastore::server {
+namespace metastore::sharding {
 namespace {
 
 using commands::Args;
 using commands::CommandSpec;
-using sharding::Port;
 
 // SHARD SIZES replies after the slot in which it has measured this many keys.
 constexpr uint64_t kKeysPerSizesReply = 100'000;
@@ -45,7 +44,7 @@ Result<shards::ShardId> ParseShardId(std::string_view text) {
   return static_cast<shards::ShardId>(id);
 }
 
-Status RunForOk(LocalContext& ctx, std::function<Status(Port&)> step) {
+Status RunForOk(server::LocalContext& ctx, std::function<Status(Port&)> step) {
   return RunShardWork(ctx, [step = std::move(step)](Port& port, resp::Writer& reply) {
     Status status = step(port);
     if (status.ok()) reply.Ok();
@@ -53,7 +52,7 @@ Status RunForOk(LocalContext& ctx, std::function<Status(Port&)> step) {
   });
 }
 
-Status RunForBulk(LocalContext& ctx, std::function<Result<std::string>(Port&)> step) {
+Status RunForBulk(server::LocalContext& ctx, std::function<Result<std::string>(Port&)> step) {
   return RunShardWork(ctx, [step = std::move(step)](Port& port, resp::Writer& reply) {
     const Result<std::string> result = step(port);
     if (result.ok()) reply.Bulk(*result);
@@ -61,19 +60,19 @@ Status RunForBulk(LocalContext& ctx, std::function<Result<std::string>(Port&)> s
   });
 }
 
-Status ShardStatusCommand(LocalContext& ctx, Args /*args*/, resp::Writer& reply) {
+Status ShardStatusCommand(server::LocalContext& ctx, Args /*args*/, resp::Writer& reply) {
   const std::shared_ptr<const engine::View> view = ctx.NewView();
-  ReplyFromState(ctx, reply, [view, by_tls = ctx.session().by_tls](resp::Writer& out) {
-    out.Bulk(sharding::Report::Of(*view).ToJson(by_tls));
+  server::ReplyFromState(ctx, reply, [view, by_tls = ctx.session().by_tls](resp::Writer& out) {
+    out.Bulk(Report::Of(*view).ToJson(by_tls));
   });
   return Status::Ok();
 }
 
-Status ShardMapCommand(LocalContext& ctx, Args /*args*/, resp::Writer& reply) {
+Status ShardMapCommand(server::LocalContext& ctx, Args /*args*/, resp::Writer& reply) {
   const std::shared_ptr<const engine::View> view = ctx.NewView();
-  ReplyFromState(ctx, reply, [view](resp::Writer& out) {
+  server::ReplyFromState(ctx, reply, [view](resp::Writer& out) {
     const std::optional<shards::ShardMap> map = shards::ReadShardMap(*view);
-    map ? out.Bulk(shards::EncodeWithoutSecret(*map)) : out.Null();
+    map ? out.Bulk(EncodeWithoutSecret(*map)) : out.Null();
   });
   return Status::Ok();
 }
@@ -85,7 +84,7 @@ Status WriteSlotSizes(int first, Port& port, resp::Writer& reply) {
   int slot = first;
   for (uint64_t keys = 0; slot < kSlots && keys < kKeysPerSizesReply; ++slot) {
     if (states != nullptr && !engine::IsReadable(states->Of(slot))) continue;
-    const sharding::SlotSize size = sharding::MeasureSlot(*view, slot);
+    const SlotSize size = MeasureSlot(*view, slot);
     if (size.keys == 0) continue;
     numbers.insert(numbers.end(), {static_cast<uint64_t>(slot), size.keys, size.bytes});
     keys += size.keys;
@@ -97,60 +96,57 @@ Status WriteSlotSizes(int first, Port& port, resp::Writer& reply) {
   return Status::Ok();
 }
 
-Status ShardSizes(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
-  const Result<int> first = ParseSlot(args[2]);
+Status ShardSizes(server::LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+  const Result<int> first = server::ParseSlot(args[2]);
   RETURN_IF_ERROR(first.status());
   return RunShardWork(ctx, std::bind_front(WriteSlotSizes, *first));
 }
 
-Status ShardMove(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+Status ShardMove(server::LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
   const Result<shards::ShardId> to = ParseShardId(args[2]);
   RETURN_IF_ERROR(to.status());
   const Result<SlotSet> slots = ParseSlotRanges(args.subspan(3));
   RETURN_IF_ERROR(slots.status());
-  return RunForOk(ctx, [to = *to, slots = *slots](Port& port) {
-    return sharding::OrderMove(port, slots, to).status();
-  });
+  return RunForOk(
+      ctx, [to = *to, slots = *slots](Port& port) { return OrderMove(port, slots, to).status(); });
 }
 
-Status ShardCancel(LocalContext& ctx, Args /*args*/, resp::Writer& /*reply*/) {
-  return RunForOk(ctx, [](Port& port) { return sharding::CancelOrders(port, shards::kAllOrders); });
+Status ShardCancel(server::LocalContext& ctx, Args /*args*/, resp::Writer& /*reply*/) {
+  return RunForOk(ctx, [](Port& port) { return CancelOrders(port, kAllOrders); });
 }
 
-Status ShardCandidate(LocalContext& ctx, Args /*args*/, resp::Writer& /*reply*/) {
-  return RunForBulk(ctx, sharding::DescribeCandidate);
+Status ShardCandidate(server::LocalContext& ctx, Args /*args*/, resp::Writer& /*reply*/) {
+  return RunForBulk(ctx, DescribeCandidate);
 }
 
-Status ShardRegister(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+Status ShardRegister(server::LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
   return RunForBulk(ctx, [candidate = std::string(args[2])](Port& port) {
-    return sharding::RegisterShard(port, candidate);
+    return RegisterShard(port, candidate);
   });
 }
 
-Status ShardJoin(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
-  return RunForOk(
-      ctx, [map = std::string(args[2])](Port& port) { return sharding::JoinCluster(port, map); });
+Status ShardJoin(server::LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+  return RunForOk(ctx, [map = std::string(args[2])](Port& port) { return JoinCluster(port, map); });
 }
 
-Status ShardMeet(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
-  return RunForOk(
-      ctx, [map = std::string(args[2])](Port& port) { return sharding::MeetShard(port, map); });
+Status ShardMeet(server::LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+  return RunForOk(ctx, [map = std::string(args[2])](Port& port) { return MeetShard(port, map); });
 }
 
-Status ShardSecret(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
-  if (args.size() == 2) return RunForBulk(ctx, sharding::ReadLinkSecret);
+Status ShardSecret(server::LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+  if (args.size() == 2) return RunForBulk(ctx, ReadLinkSecret);
   if (args.size() != 4) return Status(Code::kSyntax);
   return RunForBulk(ctx, [request = fmt::format("{} {}", args[2], args[3])](Port& port) {
-    return sharding::ChangeLinkSecret(port, request);
+    return ChangeLinkSecret(port, request);
   });
 }
 
-Status ShardProbe(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+Status ShardProbe(server::LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
   const std::optional<replica::Topology> group = replica::DecodeTopology(args[2]);
   if (!group || group->nodes.size() > kMaxProbedMembers) return Status(Code::kSyntax);
-  client::Endpoint defaults = sharding::ShardLinkDefaults(*ctx.config().settings());
+  client::Endpoint defaults = ShardLinkDefaults(*ctx.config().settings());
   defaults.timeout_ms = kProbeTimeoutMs;
-  return RunForOk(ctx, [members = MemberEndpoints(*group, defaults)](Port& port) {
+  return RunForOk(ctx, [members = server::MemberEndpoints(*group, defaults)](Port& port) {
     Status first_failure;
     for (const client::Endpoint& member : members) {
       const Status connected = client::Socket(member, [&port] { return !port.Leads(); }).Connect();
@@ -162,21 +158,20 @@ Status ShardProbe(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
 }
 
 template <Status (*Step)(Port&, shards::ShardId)>
-Status ChangeShard(LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
+Status ChangeShard(server::LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
   const Result<shards::ShardId> id = ParseShardId(args[2]);
   RETURN_IF_ERROR(id.status());
   return RunForOk(ctx, [id = *id](Port& port) { return Step(port, id); });
 }
 
-Status ShardLink(LocalContext& ctx, Args args, resp::Writer& reply) {
-  sharding::Service* const service = ctx.server().Find<sharding::Service>();
+Status ShardLink(server::LocalContext& ctx, Args args, resp::Writer& reply) {
+  Service* const service = ctx.server().Find<Service>();
   std::shared_ptr<const shards::ShardMap> map;
   if (service != nullptr) map = shards::PublishedOf(ctx.replica().interest()).map();
   if (service != nullptr && map == nullptr && args[2].size() == replica::kNodeNameSize) {
-    service->Post(
-        [name = std::string(args[2])](Port& port) { sharding::RecallCluster(port, name); });
+    service->Post([name = std::string(args[2])](Port& port) { RecallCluster(port, name); });
   }
-  RETURN_IF_ERROR(sharding::CheckLinkToken(map.get(), args[1], args[2]));
+  RETURN_IF_ERROR(CheckLinkToken(map.get(), args[1], args[2]));
   if (args.size() > 4) return Status(Code::kSyntax);
   ctx.session().is_shard = true;
   ctx.session().no_evict = true;
@@ -185,13 +180,13 @@ Status ShardLink(LocalContext& ctx, Args args, resp::Writer& reply) {
     return Status::Ok();
   }
   // A forwarded HTTP write needs room in the log, so its message must not take that room.
-  if (!sharding::AsLogMessage(args[3])) ctx.session().argument_bytes = 0;
+  if (!AsLogMessage(args[3])) ctx.session().argument_bytes = 0;
   // The request is made before the handler's arguments go away.
   ctx.AnswerLater(
       [service, message = args[3]](replica::Replica&, replica::Lane lane, uint64_t ticket) {
         service->Receive(message, lane, ticket);
       });
-  ctx.session().waits_for = Session::WaitsFor::kRoomInLog;
+  ctx.session().waits_for = server::Session::WaitsFor::kRoomInLog;
   return Status::Ok();
 }
 
@@ -200,8 +195,8 @@ bool IsAfterSubcommand(Args /*args*/, size_t i) { return i > 1; }
 constexpr CommandSpec ShardRow(commands::Signature signature, int arity, uint32_t flags,
                                commands::LocalHandler handler, std::string_view summary,
                                std::string_view complexity = "O(N) in the number of shards.") {
-  return LocalSpec(signature, arity, flags | commands::kNoscript, 0, handler, "cluster", "0.1.0",
-                   complexity, summary)
+  return server::LocalSpec(signature, arity, flags | commands::kNoscript, 0, handler, "cluster",
+                           "0.1.0", complexity, summary)
       .Since(engine::kSharding);
 }
 
@@ -209,7 +204,7 @@ constexpr uint32_t kChangesShards =
     commands::kAdmin | commands::kNeedsCluster | commands::kNoMulti | commands::kAfterReplies;
 
 constexpr CommandSpec kShardSubcommands[] = {
-    ShardRow("activate shard:integer", 3, kChangesShards, ChangeShard<sharding::ActivateShard>,
+    ShardRow("activate shard:integer", 3, kChangesShards, ChangeShard<ActivateShard>,
              "Lets a shard that has joined take slots; a step of `metaStore shard add`.")
         .With(commands::Trait::kAudited),
     ShardRow("cancel", 2, kChangesShards, ShardCancel,
@@ -217,18 +212,18 @@ constexpr CommandSpec kShardSubcommands[] = {
         .With(commands::Trait::kAudited),
     ShardRow("candidate", 2, kChangesShards, ShardCandidate,
              "Checks that this group can become a shard; a step of `metaStore shard add`."),
-    ShardRow("giveup shard:integer", 3, kChangesShards, ChangeShard<sharding::GiveUpShard>,
+    ShardRow("giveup shard:integer", 3, kChangesShards, ChangeShard<GiveUpShard>,
              "Removes a lost shard; a step of `metaStore shard remove --accept-loss`.")
         .With(commands::Trait::kAudited),
-    HelpSpec("cluster", "0.1.0").Since(engine::kSharding),
+    server::HelpSpec("cluster", "0.1.0").Since(engine::kSharding),
     ShardRow("join map", 3, kChangesShards, ShardJoin,
              "Makes this empty group a shard; a step of `metaStore shard add`.")
         .With(commands::Trait::kAudited)
         .Redacts(IsAfterSubcommand),
-    ShardRow("leave shard:integer", 3, kChangesShards, ChangeShard<sharding::LetShardLeave>,
+    ShardRow("leave shard:integer", 3, kChangesShards, ChangeShard<LetShardLeave>,
              "Stops a shard from taking slots; a step of `metaStore shard remove`.")
         .With(commands::Trait::kAudited),
-    ShardRow("map", 2, kAnyTime, ShardMapCommand,
+    ShardRow("map", 2, server::kAnyTime, ShardMapCommand,
              "Returns the encoded shard map for the command-line tools, or null."),
     ShardRow("meet map", 3, kChangesShards, ShardMeet,
              "Learns another shard's addresses from its map, and connects to it."),
@@ -244,7 +239,7 @@ constexpr CommandSpec kShardSubcommands[] = {
     ShardRow("register candidate", 3, kChangesShards, ShardRegister,
              "Lists a group as a joining shard; a step of `metaStore shard add`.")
         .With(commands::Trait::kAudited),
-    ShardRow("remove shard:integer", 3, kChangesShards, ChangeShard<sharding::RemoveShard>,
+    ShardRow("remove shard:integer", 3, kChangesShards, ChangeShard<RemoveShard>,
              "Removes a leaving shard that has no slots; a step of `metaStore shard remove`.")
         .With(commands::Trait::kAudited),
     ShardRow("secret [change(step secret)]", -2, kChangesShards, ShardSecret,
@@ -255,15 +250,15 @@ constexpr CommandSpec kShardSubcommands[] = {
              "Returns the next cursor, and the number, keys and bytes of some of this shard's "
              "slots.",
              "O(N) in the keys of those slots."),
-    ShardRow("status", 2, kAnyTime, ShardStatusCommand,
+    ShardRow("status", 2, server::kAnyTime, ShardStatusCommand,
              "Describes the shards and this shard's moves in JSON."),
 };
 
 constexpr CommandSpec kShardTable[] = {
-    ContainerSpec("shard", "cluster", "0.1.0", "Manages shards.", kShardSubcommands)
+    server::ContainerSpec("shard", "cluster", "0.1.0", "Manages shards.", kShardSubcommands)
         .Since(engine::kSharding),
     ShardRow("shardlink shard:integer token [message]", -3,
-             kAnyTime | commands::kAdmin | commands::kNoMulti | commands::kSkipMonitor |
+             server::kAnyTime | commands::kAdmin | commands::kNoMulti | commands::kSkipMonitor |
                  commands::kSkipSlowlog,
              ShardLink, "Carries a message of another shard; internal.", "Depends on the message.")
         .With(commands::Trait::kLinksShards)
@@ -278,8 +273,8 @@ Result<SlotSet> ParseSlotRanges(Args args) {
   if (args.empty() || args.size() % 2 != 0) return Status(Code::kSyntax);
   SlotSet slots;
   for (size_t i = 0; i < args.size(); i += 2) {
-    const Result<int> first = ParseSlot(args[i]);
-    const Result<int> last = ParseSlot(args[i + 1]);
+    const Result<int> first = server::ParseSlot(args[i]);
+    const Result<int> last = server::ParseSlot(args[i + 1]);
     RETURN_IF_ERROR(first.status());
     RETURN_IF_ERROR(last.status());
     if (*first > *last) {
@@ -291,4 +286,4 @@ Result<SlotSet> ParseSlotRanges(Args args) {
   return slots;
 }
 
-}  // namespace metastore::server
+}  // namespace metastore::sharding

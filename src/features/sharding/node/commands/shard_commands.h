@@ -7,11 +7,11 @@
 #include "base/algorithms/slot_set.h"
 #include "commands/core/command_spec.h"
 
-namespace metastore::server {
+namespace metastore::sharding {
 
 std::span<const commands::CommandSpec> ShardCommands();
 
 // Takes pairs of first and last slot.
 Result<SlotSet> ParseSlotRanges(commands::Args args);
 
-}  // namespace metastore::server
+}  // namespace metastore::sharding

@@ -9,10 +9,10 @@
 #include "features/sharding/node/service.h"
 #include "server/dispatch/local_context.h"
 
-namespace metastore::server {
+namespace metastore::sharding {
 
-// It writes the reply only if it succeeds. Its errors are those of sharding::Port.
-using ShardWork = std::function<Status(sharding::Port&, resp::Writer&)>;
+// It writes the reply only if it succeeds. Its errors are those of Port.
+using ShardWork = std::function<Status(Port&, resp::Writer&)>;
 
 inline std::string ShardErrorLine(const Status& status) {
   if (status.code() == Code::kReply) return "ERR " + status.message();
@@ -20,11 +20,10 @@ inline std::string ShardErrorLine(const Status& status) {
 }
 
 // The client's later commands wait for the reply.
-inline Status RunShardWork(LocalContext& ctx, ShardWork work) {
-  sharding::Service* const service = ctx.server().Find<sharding::Service>();
+inline Status RunShardWork(server::LocalContext& ctx, ShardWork work) {
+  Service* const service = ctx.server().Find<Service>();
   if (service == nullptr) return commands::errors::Custom("ERR this node cannot reach shards");
-  auto encoded = [work = std::move(work),
-                  protocol = int{ctx.session().protocol}](sharding::Port& port) {
+  auto encoded = [work = std::move(work), protocol = int{ctx.session().protocol}](Port& port) {
     std::string reply;
     resp::Writer writer(&reply, protocol);
     if (const Status status = work(port, writer); !status.ok()) {
@@ -35,8 +34,8 @@ inline Status RunShardWork(LocalContext& ctx, ShardWork work) {
   ctx.AnswerLater([service, encoded](replica::Replica&, replica::Lane lane, uint64_t ticket) {
     service->Run(encoded, lane, ticket);
   });
-  ctx.session().waits_for = Session::WaitsFor::kLog;
+  ctx.session().waits_for = server::Session::WaitsFor::kLog;
   return Status::Ok();
 }
 
-}  // namespace metastore::server
+}  // namespace metastore::sharding

@@ -6,16 +6,16 @@
 #include "features/sharding/node/service.h"
 #include "net/io_loop.h"
 
-namespace metastore::net {
+namespace metastore::sharding {
 namespace {
 
 class ShardedHttp final : public MergedWatchers {
  public:
-  ShardedHttp(IoLoop* loop, HttpServer* http)
+  ShardedHttp(net::IoLoop* loop, net::HttpServer* http)
       : MergedWatchers(loop), forwarded_(loop, http, &calls_) {}
 
-  std::unique_ptr<HttpExchange> NewExchange(IoLoop* loop, HttpServer* http,
-                                            HttpCaller* caller) override {
+  std::unique_ptr<net::HttpExchange> NewExchange(net::IoLoop* loop, net::HttpServer* http,
+                                                 net::HttpCaller* caller) override {
     return std::make_unique<ShardedExchange>(loop, http, caller, &calls_);
   }
   bool IsSplit() override { return calls_.map() != nullptr; }
@@ -37,9 +37,9 @@ class ShardedHttp final : public MergedWatchers {
 
 }  // namespace
 
-std::unique_ptr<HttpExtension> MakeShardedHttp(IoLoop* loop, HttpServer* http) {
-  if (loop->server().Find<sharding::Service>() == nullptr) return nullptr;
+std::unique_ptr<net::HttpExtension> MakeShardedHttp(net::IoLoop* loop, net::HttpServer* http) {
+  if (loop->server().Find<Service>() == nullptr) return nullptr;
   return std::make_unique<ShardedHttp>(loop, http);
 }
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

@@ -5,8 +5,8 @@
 
 #include "net/http_extension.h"
 
-namespace metastore::net {
+namespace metastore::sharding {
 
-std::unique_ptr<HttpExtension> MakeShardedHttp(IoLoop* loop, HttpServer* http);
+std::unique_ptr<net::HttpExtension> MakeShardedHttp(net::IoLoop* loop, net::HttpServer* http);
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

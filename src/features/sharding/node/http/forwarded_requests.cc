@@ -10,7 +10,7 @@
 #include "machine/shards/items.h"
 #include "net/io_loop.h"
 
-namespace metastore::net {
+namespace metastore::sharding {
 namespace {
 
 // A request of this size is refused while those in progress hold the second amount.
@@ -19,7 +19,7 @@ constexpr size_t kMaxForwardedBytes = 256 << 20;
 
 }  // namespace
 
-class ForwardedRequests::Request final : public HttpCaller {
+class ForwardedRequests::Request final : public net::HttpCaller {
  public:
   Request(ForwardedRequests* owner, uint64_t id, std::string message, Answer answer)
       : owner_(owner),
@@ -27,19 +27,19 @@ class ForwardedRequests::Request final : public HttpCaller {
         message_(std::move(message)),
         decoded_(ForwardedRequest::Decode(message_)),
         answer_(std::move(answer)) {
-    if (decoded_ && SplitTarget(request().target).is_key()) {
+    if (decoded_ && net::SplitTarget(request().target).is_key()) {
       exchange_.emplace(owner->loop_, owner->http_, this, owner->calls_);
     }
   }
 
   uint64_t id() const override { return id_; }
-  const HttpPeer& peer() const override {
-    static const HttpPeer kPeer = {.address = "another shard"};
+  const net::HttpPeer& peer() const override {
+    static const net::HttpPeer kPeer = {.address = "another shard"};
     return kPeer;
   }
-  const HttpRequest& request() const override { return decoded_->request; }
+  const net::HttpRequest& request() const override { return decoded_->request; }
   std::string_view body() const override { return decoded_->body; }
-  const Forwarding* forwarding() const override { return &decoded_->forwarding; }
+  const net::Forwarding* forwarding() const override { return &decoded_->forwarding; }
   void OnReply() override {
     exchange_->OnReply();
     owner_->Follow(this);
@@ -58,16 +58,16 @@ class ForwardedRequests::Request final : public HttpCaller {
   std::optional<ShardedExchange> exchange_;
 };
 
-ForwardedRequests::ForwardedRequests(IoLoop* loop, HttpServer* http, ShardCalls* calls)
+ForwardedRequests::ForwardedRequests(net::IoLoop* loop, net::HttpServer* http, ShardCalls* calls)
     : loop_(loop), http_(http), calls_(calls) {
-  sharding::Service* const service = loop->server().Find<sharding::Service>();
+  Service* const service = loop->server().Find<Service>();
   const auto receive = [this, door = calls->door()](std::string_view body, Answer answer) {
     auto begin = [this, message = std::string(body), answer]() mutable {
       Begin(std::move(message), std::move(answer));
     };
     if (!LoopDoor::Post(door, std::move(begin))) answer(shards::NotYet("the node is stopping"));
   };
-  service->SetReceiver(sharding::Method::kHttp, receive);
+  service->SetReceiver(Method::kHttp, receive);
 }
 
 ForwardedRequests::~ForwardedRequests() = default;
@@ -121,4 +121,4 @@ std::vector<ForwardedRequests::Request*> ForwardedRequests::All() const {
   return all;
 }
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

@@ -13,9 +13,12 @@
 #include "base/status.h"
 
 namespace metastore::net {
-
 class HttpServer;
 class IoLoop;
+}  // namespace metastore::net
+
+namespace metastore::sharding {
+
 class ShardCalls;
 
 // Beyond it, senders are told to ask again.
@@ -23,7 +26,7 @@ inline constexpr size_t kMaxForwardedRequests = 4096;
 
 class ForwardedRequests {
  public:
-  ForwardedRequests(IoLoop* loop, HttpServer* http, ShardCalls* calls);
+  ForwardedRequests(net::IoLoop* loop, net::HttpServer* http, ShardCalls* calls);
   ~ForwardedRequests();
   ForwardedRequests(const ForwardedRequests&) = delete;
   ForwardedRequests& operator=(const ForwardedRequests&) = delete;
@@ -42,11 +45,11 @@ class ForwardedRequests {
   void Follow(Request* request);
   std::vector<Request*> All() const;
 
-  IoLoop* const loop_;
-  HttpServer* const http_;
+  net::IoLoop* const loop_;
+  net::HttpServer* const http_;
   ShardCalls* const calls_;
   uint64_t next_id_ = 0;
   std::map<uint64_t, std::unique_ptr<Request>> requests_;
 };
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

@@ -9,7 +9,7 @@
 #include "features/sharding/node/messages.h"
 #include "machine/shards/move_requests.h"
 
-namespace metastore::net {
+namespace metastore::sharding {
 namespace {
 
 using shards::EncodeFields;
@@ -17,19 +17,20 @@ using shards::EncodeFields;
 // Further attempts wait for the next tick.
 constexpr int kPromptAttempts = 3;
 
-constexpr HttpRequest::Field HttpRequest::*kForwardedFields[] = {
-    &HttpRequest::if_match, &HttpRequest::if_none_match, &HttpRequest::idempotency_key};
+constexpr net::HttpRequest::Field net::HttpRequest::*kForwardedFields[] = {
+    &net::HttpRequest::if_match, &net::HttpRequest::if_none_match,
+    &net::HttpRequest::idempotency_key};
 // HttpResponse only points to its type.
 constexpr std::string_view kContentTypes[] = {"application/json", "application/octet-stream"};
 
-std::string EncodeRequest(const HttpCaller& caller, const Forwarding& forwarding) {
-  const HttpRequest& request = caller.request();
-  std::string out = sharding::MessageFor(
-      sharding::Method::kHttp,
-      EncodeFields(forwarding.user, forwarding.user_id, forwarding.credential,
-                   forwarding.max_staleness, forwarding.event_id, request.method, request.target));
+std::string EncodeRequest(const net::HttpCaller& caller, const net::Forwarding& forwarding) {
+  const net::HttpRequest& request = caller.request();
+  std::string out =
+      MessageFor(Method::kHttp, EncodeFields(forwarding.user, forwarding.user_id,
+                                             forwarding.credential, forwarding.max_staleness,
+                                             forwarding.event_id, request.method, request.target));
   for (const auto member : kForwardedFields) {
-    const HttpRequest::Field& field = request.*member;
+    const net::HttpRequest::Field& field = request.*member;
     PutFields(&out, field.has_value());
     if (field) PutFields(&out, *field);
   }
@@ -37,8 +38,8 @@ std::string EncodeRequest(const HttpCaller& caller, const Forwarding& forwarding
   return out;
 }
 
-std::optional<HttpResponse> DecodeResponse(std::string bytes) {
-  HttpResponse response;
+std::optional<net::HttpResponse> DecodeResponse(std::string bytes) {
+  net::HttpResponse response;
   std::string_view in = bytes, type;
   if (!TakeFields(&in, response.status, type, response.error_code, response.headers)) return {};
   const auto* const known = std::ranges::find(kContentTypes, type);
@@ -55,8 +56,8 @@ std::optional<HttpResponse> DecodeResponse(std::string bytes) {
 // Each call in flight shares it.
 class Delivery : public std::enable_shared_from_this<Delivery> {
  public:
-  Delivery(ShardCalls* calls, int slot, const HttpRequest& request, std::string message,
-           std::function<void(HttpResponse)> done)
+  Delivery(ShardCalls* calls, int slot, const net::HttpRequest& request, std::string message,
+           std::function<void(net::HttpResponse)> done)
       : calls_(calls),
         slot_(slot),
         is_read_(request.is_read()),
@@ -82,7 +83,7 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
       if (calls_->now_ms() >= deadline_ms_) return Fail(from, "the slot is still moving");
       return calls_->AtNextTick([self = shared_from_this(), owner] { self->Send(owner); });
     }
-    std::optional<HttpResponse> response = DecodeResponse(std::move(reply));
+    std::optional<net::HttpResponse> response = DecodeResponse(std::move(reply));
     // The reply is about this attempt alone.
     if (!response || (may_have_run_ && response->error_code == "CLUSTERDOWN")) {
       may_have_run_ = !is_read_;
@@ -103,7 +104,7 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
 
   void Fail(shards::ShardId shard, std::string_view cause) {
     if (!may_have_run_) return done_(ShardUnavailable(shard, cause));
-    done_(HttpResponse::OfCommandError(
+    done_(net::HttpResponse::OfCommandError(
         fmt::format("UNKNOWNOUTCOME shard {} did not answer ({}); the write may have been applied "
                     "or may still be",
                     shard, cause)));
@@ -115,15 +116,15 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
   const bool may_repeat_;
   const int64_t deadline_ms_;
   const std::string message_;
-  const std::function<void(HttpResponse)> done_;
+  const std::function<void(net::HttpResponse)> done_;
   int attempts_ = 0;
   bool may_have_run_ = false;
 };
 
 }  // namespace
 
-void Forward(ShardCalls* calls, int slot, const HttpCaller& caller, const Forwarding& forwarding,
-             std::function<void(HttpResponse)> done) {
+void Forward(ShardCalls* calls, int slot, const net::HttpCaller& caller,
+             const net::Forwarding& forwarding, std::function<void(net::HttpResponse)> done) {
   std::make_shared<Delivery>(calls, slot, caller.request(), EncodeRequest(caller, forwarding),
                              std::move(done))
       ->SendToOwner();
@@ -131,7 +132,7 @@ void Forward(ShardCalls* calls, int slot, const HttpCaller& caller, const Forwar
 
 std::optional<ForwardedRequest> ForwardedRequest::Decode(std::string_view bytes) {
   ForwardedRequest result;
-  Forwarding& forwarding = result.forwarding;
+  net::Forwarding& forwarding = result.forwarding;
   if (!TakeFields(&bytes, forwarding.user, forwarding.user_id, forwarding.credential,
                   forwarding.max_staleness, forwarding.event_id, result.request.method,
                   result.request.target)) {
@@ -146,7 +147,7 @@ std::optional<ForwardedRequest> ForwardedRequest::Decode(std::string_view bytes)
   return result;
 }
 
-std::string EncodeResponse(const HttpResponse& response) {
+std::string EncodeResponse(const net::HttpResponse& response) {
   std::string out =
       EncodeFields(response.status, response.content_type, response.error_code, response.headers);
   out.append(response.body, response.body_offset);
@@ -155,9 +156,9 @@ std::string EncodeResponse(const HttpResponse& response) {
 
 std::string EncodeRedirect(shards::ShardId owner) { return EncodeFields(0, owner); }
 
-HttpResponse ShardUnavailable(shards::ShardId shard, std::string_view cause) {
-  return HttpResponse::OfCommandError(fmt::format(
+net::HttpResponse ShardUnavailable(shards::ShardId shard, std::string_view cause) {
+  return net::HttpResponse::OfCommandError(fmt::format(
       "CLUSTERDOWN shard {} is not available ({}); the request had no effect", shard, cause));
 }
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

@@ -16,25 +16,25 @@
 #include "net/http_caller.h"
 #include "net/http_response.h"
 
-namespace metastore::net {
+namespace metastore::sharding {
 
 // Follows the slot through moves for up to the request timeout.
-void Forward(ShardCalls* calls, int slot, const HttpCaller& caller, const Forwarding& forwarding,
-             std::function<void(HttpResponse)> done);
+void Forward(ShardCalls* calls, int slot, const net::HttpCaller& caller,
+             const net::Forwarding& forwarding, std::function<void(net::HttpResponse)> done);
 
 // For the receiver.
 struct ForwardedRequest {
   // `bytes` follow the method.
   static std::optional<ForwardedRequest> Decode(std::string_view bytes);
 
-  Forwarding forwarding;
-  HttpRequest request;
+  net::Forwarding forwarding;
+  net::HttpRequest request;
   std::string_view body;
 };
-std::string EncodeResponse(const HttpResponse& response);
+std::string EncodeResponse(const net::HttpResponse& response);
 std::string EncodeRedirect(shards::ShardId owner);
 
 // A 503 for a request that has had no effect.
-HttpResponse ShardUnavailable(shards::ShardId shard, std::string_view cause);
+net::HttpResponse ShardUnavailable(shards::ShardId shard, std::string_view cause);
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

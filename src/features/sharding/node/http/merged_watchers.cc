@@ -9,15 +9,13 @@
 #include "net/io_loop.h"
 #include "net/keys/listing.h"
 
-namespace metastore::net {
+namespace metastore::sharding {
 namespace {
 
-using sharding::FeedArrival;
-using sharding::FeedPage;
-using shared_state::IsRemoved;
-using Need = sharding::WatchPosition::Need;
+using shards::IsRemoved;
+using Need = WatchPosition::Need;
 
-bool Concerns(const WatchRequest& watch, const changes::Change& change) {
+bool Concerns(const net::WatchRequest& watch, const changes::Change& change) {
   if (change.move || change.db != 0) return false;
   if (change.is_of_database()) return true;
   return watch.is_prefix ? change.key.starts_with(watch.key) : change.key == watch.key;
@@ -25,7 +23,7 @@ bool Concerns(const WatchRequest& watch, const changes::Change& change) {
 
 }  // namespace
 
-MergedWatchers::MergedWatchers(IoLoop* loop) : WatcherSet(&loop->server()), calls_(loop) {}
+MergedWatchers::MergedWatchers(net::IoLoop* loop) : WatcherSet(&loop->server()), calls_(loop) {}
 
 std::optional<MergedWatchers::Poll> MergedWatchers::PollFor(Watcher* watcher, ShardId shard) {
   const Position& position = watcher->position;
@@ -97,7 +95,8 @@ bool MergedWatchers::EndPoll(const Poll& poll, const Status& status) {
     failing_since_ms_.erase(shard);
   }
   ForEachWaiting(poll, [&](Watcher* watcher, ShardId) {
-    if (is_gap || IsRemoved(*calls_.map(), shard)) return End(watcher, "gone", kMissedChangesError);
+    if (is_gap || IsRemoved(*calls_.map(), shard))
+      return End(watcher, "gone", changes::kMissedChangesError);
     End(watcher, "service_unavailable",
         fmt::format("shard {} is not available ({}); resume later", shard, status.message()));
   });
@@ -145,9 +144,9 @@ void MergedWatchers::Serve(Watcher* watcher, ShardId shard,
     }
     position.Pass(shard, id, change);
     if (!Concerns(watcher->request, change)) continue;
-    if (!change.is_of_database() && !MaySee(*watcher->user, change.key)) continue;
-    events += FormatEvent(position.ToString(), change, shard);
-    if (events.size() >= sharding::kMaxFeedBytes) break;
+    if (!change.is_of_database() && !net::MaySee(*watcher->user, change.key)) continue;
+    events += changes::FormatEvent(position.ToString(), change, shard);
+    if (events.size() >= kMaxFeedBytes) break;
   }
   Send(watcher);
 }
@@ -169,4 +168,4 @@ void MergedWatchers::Tick() {
   Maintain();
 }
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

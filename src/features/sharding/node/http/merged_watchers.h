@@ -1,5 +1,5 @@
 // MergedWatchers: turns the change streams of several shards into server-sent events, in the order
-// that sharding::WatchPosition allows. It takes the place of Watchers once there is a shard map.
+// that WatchPosition allows. It takes the place of Watchers once there is a shard map.
 //
 // It polls each shard at every tick, and at once while more is waiting. Watchers at the same
 // position share a request, and a page serves every watcher whose cursor lies in it. Nothing is
@@ -23,27 +23,27 @@
 #include "features/sharding/node/http/watch_position.h"
 #include "features/sharding/node/shared/change_feed.h"
 
-namespace metastore::net {
+namespace metastore::sharding {
 
 inline constexpr size_t kMaxPollsPerShard = 8;
 
 struct MergedPlace {
   // A marker that a cursor cannot pass yet.
   struct Stop {
-    sharding::WatchPosition::Need need;
+    WatchPosition::Need need;
     shards::ShardId other;  // the source or the target
-    sharding::WatchPosition::Cursor at_marker;
+    WatchPosition::Cursor at_marker;
   };
 
-  sharding::WatchPosition position;
+  WatchPosition position;
   std::map<shards::ShardId, Stop> stops;
 };
 
-class MergedWatchers : public WatcherSet<MergedPlace> {
+class MergedWatchers : public changes::WatcherSet<MergedPlace> {
  public:
-  explicit MergedWatchers(IoLoop* loop);
+  explicit MergedWatchers(net::IoLoop* loop);
 
-  bool Serves(const WatchRequest& request) const override { return !request.position.empty(); }
+  bool Serves(const net::WatchRequest& request) const override { return !request.position.empty(); }
   void OnWatcherDrained(uint64_t /*id*/) override { has_work_ = has_work_ || !watchers_.empty(); }
   bool HasRunnable() const override { return has_work_; }
   void Run() override;
@@ -54,7 +54,7 @@ class MergedWatchers : public WatcherSet<MergedPlace> {
 
  private:
   using ShardId = shards::ShardId;
-  using Position = sharding::WatchPosition;
+  using Position = WatchPosition;
   using Stop = MergedPlace::Stop;
   using Poll = std::pair<ShardId, std::string>;  // a message of change_feed.h
 
@@ -75,7 +75,7 @@ class MergedWatchers : public WatcherSet<MergedPlace> {
   // False: the poll has failed, and that has been dealt with.
   bool EndPoll(const Poll& poll, const Status& status);
   // It may remove the watcher.
-  void Serve(Watcher* watcher, ShardId shard, std::span<const sharding::FeedPage::Entry> entries);
+  void Serve(Watcher* watcher, ShardId shard, std::span<const FeedPage::Entry> entries);
 
   std::map<ShardId, std::set<std::string>> in_flight_;
   std::set<Poll> resting_;  // until the next tick
@@ -85,4 +85,4 @@ class MergedWatchers : public WatcherSet<MergedPlace> {
   int64_t had_leader_ms_ = 0;
 };
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

@@ -7,7 +7,7 @@
 #include "machine/shards/items.h"
 #include "net/io_loop.h"
 
-namespace metastore::net {
+namespace metastore::sharding {
 namespace {
 
 // The other shard answers within its own request timeout, and a large value takes time to send.
@@ -35,7 +35,7 @@ bool LoopDoor::is_open() {
   return loop_ != nullptr;
 }
 
-ShardCalls::ShardCalls(IoLoop* loop)
+ShardCalls::ShardCalls(net::IoLoop* loop)
     : server_(&loop->server()), door_(std::make_shared<LoopDoor>(loop)) {}
 
 void ShardCalls::Refresh() {
@@ -77,9 +77,8 @@ void ShardCalls::SendWaiting(shards::ShardId to) {
         End(to, id, std::move(reply));
       });
     };
-    queue.in_flight[id] = {
-        server_->Find<sharding::Service>()->Call(to, std::move(call.message), answer),
-        std::move(call.done), deadline_ms};
+    queue.in_flight[id] = {server_->Find<Service>()->Call(to, std::move(call.message), answer),
+                           std::move(call.done), deadline_ms};
   }
 }
 
@@ -112,4 +111,4 @@ int64_t ShardCalls::now_ms() const { return server_->clock().BootNs() / 1'000'00
 
 int64_t ShardCalls::request_timeout_ms() const { return server_->PatienceMs(); }
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

@@ -16,8 +16,10 @@
 #include "server/node/server.h"
 
 namespace metastore::net {
-
 class IoLoop;
+}  // namespace metastore::net
+
+namespace metastore::sharding {
 
 // Each may bring a value of any size. The number of connections bounds those that wait.
 inline constexpr size_t kMaxCallsPerShard = 32;
@@ -25,7 +27,7 @@ inline constexpr size_t kMaxCallsPerShard = 32;
 // Lets other threads run tasks on the loop while the HTTP server exists. Any thread.
 class LoopDoor {
  public:
-  explicit LoopDoor(IoLoop* loop) : loop_(loop) {}
+  explicit LoopDoor(net::IoLoop* loop) : loop_(loop) {}
   // False: the task will not run. It may also be dropped later, when the loop stops.
   static bool Post(const std::shared_ptr<LoopDoor>& door, std::function<void()> task);
   void Close();
@@ -34,15 +36,15 @@ class LoopDoor {
   bool is_open();
 
   Mutex mutex_;
-  IoLoop* loop_ GUARDED_BY(mutex_);
+  net::IoLoop* loop_ GUARDED_BY(mutex_);
 };
 
 class ShardCalls {
  public:
-  // The errors are those of sharding::Port. With Code::kBusy the message had no effect.
+  // The errors are those of Port. With Code::kBusy the message had no effect.
   using Done = std::function<void(Result<std::string>)>;
 
-  explicit ShardCalls(IoLoop* loop);
+  explicit ShardCalls(net::IoLoop* loop);
   ~ShardCalls() { door_->Close(); }
   ShardCalls(const ShardCalls&) = delete;
   ShardCalls& operator=(const ShardCalls&) = delete;
@@ -90,4 +92,4 @@ class ShardCalls {
   std::vector<std::function<void()>> later_;
 };
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

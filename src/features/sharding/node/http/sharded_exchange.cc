@@ -13,7 +13,7 @@
 #include "net/io_loop.h"
 #include "replica/catch_up.h"
 
-namespace metastore::net {
+namespace metastore::sharding {
 namespace {
 
 // Its users are no longer kept up to date.
@@ -24,7 +24,7 @@ constexpr std::string_view kByRequirepass = "requirepass";
 constexpr std::string_view kByCertificate = "certificate";
 
 // The hash of the client's password, one of those two, or nothing if the user needs no password.
-std::string CredentialOf(const HttpAccess& access, const std::string& requirepass) {
+std::string CredentialOf(const net::HttpAccess& access, const std::string& requirepass) {
   if (access.is_certified) return std::string(kByCertificate);
   if (access.user->name() == commands::kDefaultUser && !requirepass.empty() &&
       access.password == requirepass) {
@@ -33,7 +33,7 @@ std::string CredentialOf(const HttpAccess& access, const std::string& requirepas
   return access.user->no_password() ? std::string() : commands::HashPassword(access.password);
 }
 
-bool Admits(const commands::User& user, const Forwarding& forwarding) {
+bool Admits(const commands::User& user, const net::Forwarding& forwarding) {
   return user.id() == forwarding.user_id && user.on() &&
          (user.no_password() || forwarding.credential == kByRequirepass ||
           forwarding.credential == kByCertificate ||
@@ -54,46 +54,48 @@ std::function<void(Value)> ShardedExchange::AwaitShards(std::function<void(Value
   };
 }
 
-HttpAccess ShardedExchange::Access() const {
-  if (caller_->forwarding() == nullptr) return HttpExchange::Access();
-  const Forwarding& forwarding = *caller_->forwarding();
-  HttpAccess access;
+net::HttpAccess ShardedExchange::Access() const {
+  if (caller_->forwarding() == nullptr) return net::HttpExchange::Access();
+  const net::Forwarding& forwarding = *caller_->forwarding();
+  net::HttpAccess access;
   access.user = loop_->server().users()->Find(forwarding.user);
   if (access.user == nullptr || !Admits(*access.user, forwarding)) {
     access.user = nullptr;
-    access.refusal = HttpResponse::Text(401, "the key's shard does not know this user or password");
+    access.refusal =
+        net::HttpResponse::Text(401, "the key's shard does not know this user or password");
   }
   return access;
 }
 
 void ShardedExchange::LeaveShard(int slot) {
   const shards::ShardMap* const map = calls_->map();
-  if (map == nullptr) return HttpExchange::LeaveShard(slot);
+  if (map == nullptr) return net::HttpExchange::LeaveShard(slot);
   CloseSession();
   if (caller_->forwarding() != nullptr) {
     redirect_ = map->OwnerOf(slot).shard;
     return;
   }
-  if (shared_state::IsRemoved(*map, map->own)) return Finish(503, kRemovedShardError);
+  if (shards::IsRemoved(*map, map->own)) return Finish(503, kRemovedShardError);
   if (!users_were_known_ && max_staleness_ != server::kAnyStaleness) {
-    return Finish(HttpResponse::OfCommandError(
+    return Finish(net::HttpResponse::OfCommandError(
         replica::WithActualCause(server::kUsersUnknownError, loop_->server().replica().Info())));
   }
   const std::string credential = CredentialOf(access_, loop_->dispatcher().limits().requirepass);
-  Forward(
-      calls_, slot, *caller_,
-      {access_.user->name(), access_.user->id(), credential, max_staleness_, event_id_},
-      AwaitShards<HttpResponse>([this](HttpResponse response) { Finish(std::move(response)); }));
+  Forward(calls_, slot, *caller_,
+          {access_.user->name(), access_.user->id(), credential, max_staleness_, event_id_},
+          AwaitShards<net::HttpResponse>(
+              [this](net::HttpResponse response) { Finish(std::move(response)); }));
 }
 
 void ShardedExchange::BeginList() {
-  if (calls_->map() == nullptr) return HttpExchange::BeginList();
+  if (calls_->map() == nullptr) return net::HttpExchange::BeginList();
   const auto list = [this] {
-    const int slot = FirstListedSlot(*query_);
-    calls_->HasSlot(slot) ? HttpExchange::BeginList() : LeaveShard(slot);
+    const int slot = net::FirstListedSlot(*query_);
+    calls_->HasSlot(slot) ? net::HttpExchange::BeginList() : LeaveShard(slot);
   };
-  if (const Forwarding* forwarding = caller_->forwarding()) event_id_ = forwarding->event_id;
-  if (caller_->forwarding() != nullptr || query_->cursor != 0 || SlotOfPrefix(query_->prefix)) {
+  if (const net::Forwarding* forwarding = caller_->forwarding()) event_id_ = forwarding->event_id;
+  if (caller_->forwarding() != nullptr || query_->cursor != 0 ||
+      net::SlotOfPrefix(query_->prefix)) {
     return list();
   }
   // The position precedes every page, so a watch from it misses no change.
@@ -110,23 +112,23 @@ void ShardedExchange::BeginList() {
 }
 
 void ShardedExchange::FinishWatch() {
-  if (calls_->map() == nullptr) return HttpExchange::FinishWatch();
+  if (calls_->map() == nullptr) return net::HttpExchange::FinishWatch();
   ReadState([view = std::shared_ptr(NewView()),
-             watch = watch_] { return CheckWatchCoverage(*view, watch); },
-            [this](std::optional<HttpResponse> refusal) {
+             watch = watch_] { return changes::CheckWatchCoverage(*view, watch); },
+            [this](std::optional<net::HttpResponse> refusal) {
               refusal ? Finish(std::move(*refusal)) : OpenMergedWatch();
             });
 }
 
 void ShardedExchange::OpenMergedWatch() {
   const shards::ShardMap* const map = calls_->map();
-  if (map == nullptr || shared_state::IsRemoved(*map, map->own))
-    return Finish(503, kRemovedShardError);
-  const std::optional<int> slot = watch_.is_prefix ? SlotOfPrefix(watch_.key) : KeySlot(watch_.key);
-  std::optional<sharding::WatchPosition> after = sharding::WatchPosition::Parse(query_->position);
+  if (map == nullptr || shards::IsRemoved(*map, map->own)) return Finish(503, kRemovedShardError);
+  const std::optional<int> slot =
+      watch_.is_prefix ? net::SlotOfPrefix(watch_.key) : KeySlot(watch_.key);
+  std::optional<WatchPosition> after = WatchPosition::Parse(query_->position);
   if (!after && !query_->position.empty())
-    return Finish(400, ParseEventId(query_->position).status().message());
-  if (query_->after) after = sharding::WatchPosition::OfFirstShard(*query_->after);
+    return Finish(400, net::ParseEventId(query_->position).status().message());
+  if (query_->after) after = WatchPosition::OfFirstShard(*query_->after);
   if (after && after->slot && after->slot != slot) {
     return Finish(400,
                   "this event ID covers only another slot; use one of a listing of these keys");
@@ -134,19 +136,19 @@ void ShardedExchange::OpenMergedWatch() {
   OnWatchStart then = AwaitShards<WatchStart>([this](WatchStart start) {
     if (start.refusal) return Finish(std::move(*start.refusal));
     watch_.position = start.position.ToString();
-    AdmitWatcher(EventStreamHead());
+    AdmitWatcher(changes::EventStreamHead());
   });
   if (after) return CheckResumable(calls_, std::move(*after), std::move(then));
   FindPresent(calls_, slot, std::move(then));
 }
 
-EventIdFormat ShardedExchange::EventIdsOf(std::optional<int> slot) const {
+net::EventIdFormat ShardedExchange::EventIdsOf(std::optional<int> slot) const {
   const shards::ShardMap* const map = calls_->map();
-  if (map == nullptr) return HttpExchange::EventIdsOf(slot);
+  if (map == nullptr) return net::HttpExchange::EventIdsOf(slot);
   if (!slot) return [text = event_id_](types::StreamId) { return text; };
   return [slot, own = map->own](types::StreamId id) {
-    return sharding::WatchPosition{slot, {{own, {id, 0}}}}.ToString();
+    return WatchPosition{slot, {{own, {id, 0}}}}.ToString();
   };
 }
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

@@ -8,25 +8,26 @@
 #include "features/sharding/node/http/shard_calls.h"
 #include "net/http_exchange.h"
 
-namespace metastore::net {
+namespace metastore::sharding {
 
-class ShardedExchange final : public HttpExchange {
+class ShardedExchange final : public net::HttpExchange {
  public:
-  ShardedExchange(IoLoop* loop, HttpServer* http, HttpCaller* caller, ShardCalls* calls)
-      : HttpExchange(loop, http, caller), calls_(calls) {}
+  ShardedExchange(net::IoLoop* loop, net::HttpServer* http, net::HttpCaller* caller,
+                  ShardCalls* calls)
+      : net::HttpExchange(loop, http, caller), calls_(calls) {}
 
   // Set instead of the response if the request was forwarded here, and its slot belongs to this
   // other shard.
   std::optional<shards::ShardId> redirect() const { return redirect_; }
 
  private:
-  HttpAccess Access() const override;
+  net::HttpAccess Access() const override;
   bool HasSlot(int slot) override { return calls_->HasSlot(slot); }
   // Forwards the request, or names the owner to the node that forwarded it.
   void LeaveShard(int slot) override;
   void BeginList() override;
   void FinishWatch() override;
-  EventIdFormat EventIdsOf(std::optional<int> slot) const override;
+  net::EventIdFormat EventIdsOf(std::optional<int> slot) const override;
 
   void OpenMergedWatch();
   // Returns a callback that has Advance call `then`, unless the exchange has ended.
@@ -38,4 +39,4 @@ class ShardedExchange final : public HttpExchange {
   std::optional<shards::ShardId> redirect_;
 };
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

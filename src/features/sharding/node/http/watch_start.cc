@@ -11,13 +11,11 @@
 #include "features/sharding/node/shared/change_feed.h"
 #include "machine/shards/removed_shard.h"
 
-namespace metastore::net {
+namespace metastore::sharding {
 namespace {
 
-using sharding::FeedHead;
-using sharding::WatchPosition;
+using shards::IsRemoved;
 using shards::ShardId;
-using shared_state::IsRemoved;
 
 using Messages = std::map<ShardId, std::string>;
 using Replies = std::map<ShardId, Result<std::string>>;
@@ -79,7 +77,7 @@ class PresentSearch : public std::enable_shared_from_this<PresentSearch> {
         return Repeat(ShardUnavailable(shard, reply.status().message()), /*promptly=*/false);
       }
       if (head->has_slots && !head->is_on)
-        return done_({HttpResponse::Text(409, kNoStreamError), {}});
+        return done_({net::HttpResponse::Text(409, net::kNoStreamError), {}});
       if (head->is_on && (head->has_slots || !slot_)) now.cursors[shard] = head->cursor;
       shards_.insert(head->owners.begin(), head->owners.end());
     }
@@ -89,11 +87,12 @@ class PresentSearch : public std::enable_shared_from_this<PresentSearch> {
       return done_({std::nullopt, std::move(before_)});
     }
     before_ = std::move(now);
-    Repeat(HttpResponse::OfCommandError("CLUSTERDOWN slots keep moving; send the request again"),
-           ++rounds_ < kPromptRounds);
+    Repeat(
+        net::HttpResponse::OfCommandError("CLUSTERDOWN slots keep moving; send the request again"),
+        ++rounds_ < kPromptRounds);
   }
 
-  void Repeat(HttpResponse refusal, bool promptly) {
+  void Repeat(net::HttpResponse refusal, bool promptly) {
     if (calls_->now_ms() >= deadline_ms_) return done_({std::move(refusal), {}});
     if (promptly) return Ask();
     rounds_ = 0;
@@ -120,14 +119,14 @@ void CheckResumable(ShardCalls* calls, WatchPosition position, OnWatchStart done
   for (const auto& [shard, cursor] : position.cursors) {
     // The markers of the other shards show whether a removed one still has unread changes.
     if (!position.slot && IsRemoved(*calls->map(), shard)) continue;
-    messages[shard] = sharding::FeedPage::Request(cursor.id, /*most=*/1);
+    messages[shard] = FeedPage::Request(cursor.id, /*most=*/1);
   }
   const auto check = [calls, position = std::move(position),
                       done = std::move(done)](const Replies& replies) {
     for (const auto& [shard, reply] : replies) {
       if (reply.ok()) continue;
       if (reply.code() == Code::kReply || IsRemoved(*calls->map(), shard)) {
-        return done({HttpResponse::Text(410, kMissedChangesError), {}});
+        return done({net::HttpResponse::Text(410, changes::kMissedChangesError), {}});
       }
       return done({ShardUnavailable(shard, reply.status().message()), {}});
     }
@@ -136,4 +135,4 @@ void CheckResumable(ShardCalls* calls, WatchPosition position, OnWatchStart done
   CallEach(calls, std::move(messages), check);
 }
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

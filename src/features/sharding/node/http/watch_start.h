@@ -8,11 +8,11 @@
 #include "features/sharding/node/http/watch_position.h"
 #include "net/http_response.h"
 
-namespace metastore::net {
+namespace metastore::sharding {
 
 struct WatchStart {
-  std::optional<HttpResponse> refusal;  // 409 if the change stream is off
-  sharding::WatchPosition position;
+  std::optional<net::HttpResponse> refusal;  // 409 if the change stream is off
+  WatchPosition position;
 };
 using OnWatchStart = std::function<void(WatchStart)>;
 
@@ -20,6 +20,6 @@ using OnWatchStart = std::function<void(WatchStart)>;
 // target while it is still ahead at its source.
 void FindPresent(ShardCalls* calls, std::optional<int> slot, OnWatchStart done);
 // Refuses with 410 if a stream does not continue at its cursor.
-void CheckResumable(ShardCalls* calls, sharding::WatchPosition position, OnWatchStart done);
+void CheckResumable(ShardCalls* calls, WatchPosition position, OnWatchStart done);
 
-}  // namespace metastore::net
+}  // namespace metastore::sharding

@@ -30,12 +30,12 @@ std::string TokenOf(const shards::ShardMap& map, shards::ShardId to, std::string
 }  // namespace
 
 std::string LinkToken(const shards::ShardMap& map, shards::ShardId to) {
-  return TokenOf(map, to, shards::LinkSecrets(map.secret).sent);
+  return TokenOf(map, to, LinkSecrets(map.secret).sent);
 }
 
 Status CheckLinkToken(const shards::ShardMap* map, std::string_view shard, std::string_view token) {
   if (map != nullptr && !map->detached && shard == std::to_string(map->own)) {
-    const shards::LinkSecrets secrets(map->secret);
+    const LinkSecrets secrets(map->secret);
     for (const std::string_view secret : {secrets.sent, secrets.other}) {
       if (secret.empty()) continue;
       const std::string expected = TokenOf(*map, map->own, secret);

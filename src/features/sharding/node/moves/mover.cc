@@ -70,7 +70,7 @@ Status TellDecision(Port& port, const Outgoing& move) {
     Status told = port.Call(move.to, message, kOfferTimeoutMs).status();
     // A removed shard has no open move. The slots of one that was given up get a new owner first.
     const std::shared_ptr<const shards::ShardMap> map = shards::PublishedOf(port.interest()).map();
-    if (!IsAnswer(told) && map != nullptr && shared_state::IsRemoved(*map, move.to) &&
+    if (!IsAnswer(told) && map != nullptr && shards::IsRemoved(*map, move.to) &&
         !map->SlotsOf(move.to).Overlaps(move.slots)) {
       return Status::Ok();
     }
@@ -99,7 +99,7 @@ void AskForDecision(Port& port, const shards::Incoming& move, const shards::Shar
   const auto open = view.ok() ? shards::ReadIncoming(**view) : std::nullopt;
   if (!open || open->from != move.from || open->id != move.id) return;
   std::ignore = port.Propose(shards::kRecoveryItem,
-                             EncodeFields(shard_recovery::Request::kDetach, raft::Term{0}));
+                             EncodeFields(shards::RecoveryRequest::kDetach, raft::Term{0}));
 }
 
 class Mover {
@@ -362,7 +362,7 @@ Result<std::string> AnswerDecision(Port& port, std::string_view request) {
   std::vector<Outgoing> open = shards::ReadParked(**view);
   if (const auto move = shards::ReadOutgoing(**view)) open.push_back(*move);
   if (std::ranges::count(open, id, &Outgoing::id) > 0) return shards::NotYet("the move is open");
-  return std::string(shard_recovery::ReadRecovery(**view).decisions[to].released >= id ? "1" : "");
+  return std::string(backup::ReadRecovery(**view).decisions[to].released >= id ? "1" : "");
 }
 
 Result<std::string> AnswerRoom(Port& port, std::string_view /*request*/) {
@@ -384,7 +384,7 @@ Result<std::string> AnswerOffer(Port& port, std::string_view slots) {
   const std::optional<SlotSet> offered = SlotSet::Decode(slots);
   if (!offered) return shards::Malformed();
   if (port.facts().disk_nearly_full) return shards::Refusal("the target's disk is nearly full");
-  Result<SlotSet> acceptable = shards::AcceptableSlots(*port.Peek(), replica::Features());
+  Result<SlotSet> acceptable = AcceptableSlots(*port.Peek(), replica::Features());
   RETURN_IF_ERROR(acceptable.status());
   return (*acceptable &= *offered).Encode();
 }

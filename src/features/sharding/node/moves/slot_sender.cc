@@ -23,8 +23,6 @@
 namespace metastore::sharding {
 namespace {
 
-using slot_copy::Step;
-
 // Other writes of the target wait while it applies a message.
 constexpr size_t kMaxStepsPerMessage = 2048;
 constexpr uint64_t kMaxBacklogBytes = uint64_t{16} << 30;
@@ -65,8 +63,8 @@ class Sender final : public SlotSender {
     // The reply to an empty message has the shift.
     RETURN_IF_ERROR(Greet());
     stream_.SetRound(port_.now_ns() - greeted_ns_);
-    RETURN_IF_ERROR(slot_copy::ExportSlots(**view, move_.slots, stream_.shift_ms(),
-                                           [this](const Step& step) { return Add(step); }));
+    RETURN_IF_ERROR(ExportSlots(**view, move_.slots, stream_.shift_ms(),
+                                [this](const Step& step) { return Add(step); }));
     return Flush();
   }
 
@@ -78,14 +76,13 @@ class Sender final : public SlotSender {
     // The digest reads all that again, so the next backlog is compared with it.
     round_bytes_ += copied_bytes;
     std::deque<std::pair<int, std::string>> expected;  // the first slot and digest of each piece
-    for (std::optional<slot_copy::DigestCursor> at(std::in_place); at;) {
+    for (std::optional<DigestCursor> at(std::in_place); at;) {
       const std::string request = shards::EncodeFields(move_.from, move_.id, stream_.steps(),
                                                        at->position, at->part, at->row);
       stream_.Ask(MessageFor(Method::kDigestSlots, request));
-      slot_copy::DigestPiece own =
-          slot_copy::DigestSlots(**view, move_.slots, *at, stream_.shift_ms());
-      const int slot = at->position.empty() ? move_.slots.Ranges().front().first
-                                            : slot_copy::SlotAt(at->position);
+      DigestPiece own = DigestSlots(**view, move_.slots, *at, stream_.shift_ms());
+      const int slot =
+          at->position.empty() ? move_.slots.Ranges().front().first : SlotAt(at->position);
       expected.emplace_back(slot, own.Encode());
       at = std::move(own.next);
       for (; expected.size() >= (at ? stream_.scale() : 1); expected.pop_front()) {
@@ -212,7 +209,7 @@ Result<std::string> AnswerDigest(Port& port, std::string_view request) {
   ShardId from = 0;
   uint64_t id = 0;
   uint64_t steps = 0;
-  slot_copy::DigestCursor at;
+  DigestCursor at;
   if (!TakeFields(&request, from, id, steps, at.position, at.part, at.row)) {
     return shards::Malformed();
   }
@@ -222,7 +219,7 @@ Result<std::string> AnswerDigest(Port& port, std::string_view request) {
   if (!move || move->from != from || move->id != id || move->steps != steps) {
     return shards::Refusal("the target ended the move");
   }
-  return slot_copy::DigestSlots(**view, move->slots, at, /*shift_ms=*/0).Encode();
+  return DigestSlots(**view, move->slots, at, /*shift_ms=*/0).Encode();
 }
 
 }  // namespace metastore::sharding

@@ -20,8 +20,7 @@ constexpr size_t kSlowestBytesPerMs = 10'000;
 
 StepStream::StepStream(Port* port, const shards::Outgoing& move, Poll poll)
     : port_(*port), to_(move.to), poll_(std::move(poll)) {
-  const std::string settings =
-      slot_copy::ReplaySettings(engine::ReadClusterSettings(*port_.Peek()));
+  const std::string settings = ReplaySettings(engine::ReadClusterSettings(*port_.Peek()));
   head_ = MessageFor(
       shards::kStepsItem,
       shards::EncodeFields(move.from, move.id, port_.interest().machine_version(), settings));
@@ -32,7 +31,7 @@ StepStream::~StepStream() {
   for (const Question& question : asked_) static_cast<void>(port_.Await(question.call, 0));
 }
 
-void StepStream::Add(const slot_copy::Step& step) {
+void StepStream::Add(const Step& step) {
   step.AppendTo(&unsent_);
   ++added_;
 }

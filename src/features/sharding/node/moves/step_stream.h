@@ -29,7 +29,7 @@ class StepStream final : private ResendWindow {
   StepStream& operator=(const StepStream&) = delete;
 
   // Adds to the next message.
-  void Add(const slot_copy::Step& step);
+  void Add(const Step& step);
   size_t unsent_bytes() const { return unsent_.size(); }
   size_t unsent_steps() const { return added_ - sent_; }
   // Sends that message, even if it is empty. It waits only if too many are in flight.

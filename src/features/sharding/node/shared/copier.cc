@@ -27,8 +27,7 @@
 namespace metastore::sharding {
 namespace {
 
-using shared_state::Holdings;
-using shared_state::Request;
+using shards::Holdings;
 
 // How often the duty looks for a change that no client's node has copied, and how long it waits
 // for a shard.
@@ -37,7 +36,7 @@ constexpr int64_t kCopierTimeoutMs = 2000;
 constexpr int64_t kRepeatPauseMs = 50;
 constexpr size_t kMaxCodeInFlight = 32;
 
-std::string SharedMessage(Request request, std::string_view body = {}) {
+std::string SharedMessage(SharedRequest request, std::string_view body = {}) {
   return MessageFor(shards::kSharedStateItem, EncodeRequest(request, body));
 }
 
@@ -104,7 +103,7 @@ std::string ChangeEverywhere(Port& port, const std::string& message, int64_t tim
     return ErrorReply("CLUSTERDOWN this node's shard has no quorum; the change was not applied");
   }
   std::string refusal =
-      Probe(port, shards::kFirstShard, SharedMessage(Request::kReport), timeout_ms);
+      Probe(port, shards::kFirstShard, SharedMessage(SharedRequest::kReport), timeout_ms);
   if (!refusal.empty()) return refusal;
   const Result<std::string> changed = port.Call(shards::kFirstShard, message, timeout_ms);
   if (changed.code() == Code::kReply) return ErrorReply("ERR " + changed.status().message());
@@ -118,7 +117,7 @@ std::string ChangeEverywhere(Port& port, const std::string& message, int64_t tim
   if (auto newer = published.map()) map = std::move(newer);
   const std::vector<ShardId> ids = CopyHolders(*map);
   for (const auto& [id, stored] :
-       CallUntilAnswered(port, ids, SharedMessage(Request::kStoreCopy, copy), timeout_ms)) {
+       CallUntilAnswered(port, ids, SharedMessage(SharedRequest::kStoreCopy, copy), timeout_ms)) {
     if (stored.ok()) continue;
     return ErrorReply(fmt::format(
         "UNKNOWNOUTCOME shard 0 has applied the change and keeps sending it to shard {}, which has "
@@ -138,24 +137,25 @@ class Copier {
     for (uint64_t seen = 0; port_.AwaitChange(seen, kCopierPollMs);) {
       seen = published_.version();
       const std::shared_ptr<const shards::ShardMap> map = published_.map();
-      if (map == nullptr || shared_state::IsRemoved(*map, map->own)) continue;
+      if (map == nullptr || shards::IsRemoved(*map, map->own)) continue;
       if (map->own != shards::kFirstShard) {
         has_fetched_ = has_fetched_ || IsAnswer(Fetch());
         continue;
       }
-      const shared_state::Version version = shared_state::ReadHoldings(*port_.Peek()).version;
+      const shards::CopyVersion version = shards::ReadHoldings(*port_.Peek()).version;
       const auto is_outdated = [&](const Holdings& has) { return has.version < version; };
       // The node that took the change has usually sent its copy already.
-      Send(Lacking(*map, is_outdated), SharedMessage(Request::kReport));
+      Send(Lacking(*map, is_outdated), SharedMessage(SharedRequest::kReport));
       DetachIfBehind();
       std::vector<ShardId> outdated = Lacking(*map, is_outdated);
       std::erase_if(outdated, [this](ShardId id) { return !known_[id].answers; });
       if (!outdated.empty()) {
-        Send(outdated,
-             SharedMessage(Request::kStoreCopy, shared_state::Copy::Of(*port_.Peek()).Encode()));
+        Send(outdated, SharedMessage(SharedRequest::kStoreCopy,
+                                     shards::SharedCopy::Of(*port_.Peek()).Encode()));
       }
       for (const ShardId id : Lacking(*map, [](const Holdings& has) { return !has.has_code; })) {
-        if (known_[id].answers && SendCode(id).ok()) Send({id}, SharedMessage(Request::kEndCode));
+        if (known_[id].answers && SendCode(id).ok())
+          Send({id}, SharedMessage(SharedRequest::kEndCode));
       }
     }
   }
@@ -174,10 +174,10 @@ class Copier {
         port_.Call(shards::kFirstShard, MessageFor(Method::kReadCopy, ""), kCopierTimeoutMs);
     RETURN_IF_ERROR(copy.status());
     std::string_view fields = *copy;
-    shared_state::Version version;
+    shards::CopyVersion version;
     if (!TakeFields(&fields, version.incarnation, version.changes)) return shards::Malformed();
-    if (version <= shared_state::ReadHoldings(*port_.Peek()).version) return Status::Ok();
-    return port_.Propose(shards::kSharedStateItem, EncodeRequest(Request::kStoreCopy, *copy))
+    if (version <= shards::ReadHoldings(*port_.Peek()).version) return Status::Ok();
+    return port_.Propose(shards::kSharedStateItem, EncodeRequest(SharedRequest::kStoreCopy, *copy))
         .status();
   }
 
@@ -185,7 +185,7 @@ class Copier {
   // next changes, and then take its old users and options.
   void DetachIfBehind() {
     const auto is_behind = [this](const engine::View& view) {
-      const shared_state::Version own = shared_state::ReadHoldings(view).version;
+      const shards::CopyVersion own = shards::ReadHoldings(view).version;
       return std::ranges::any_of(
           known_, [&own](const auto& shard) { return own < shard.second.holdings.version; });
     };
@@ -196,7 +196,7 @@ class Copier {
     if (!view.ok() || !is_behind(**view)) return;
     std::ignore =
         port_.Propose(shards::kRecoveryItem,
-                      shards::EncodeFields(shard_recovery::Request::kDetach, raft::Term{0}));
+                      shards::EncodeFields(shards::RecoveryRequest::kDetach, raft::Term{0}));
   }
 
   template <class Lacks>
@@ -239,11 +239,11 @@ class Copier {
       return status;
     };
     const auto emit = [&](std::string_view record) {
-      calls.push_back(port_.Send(to, SharedMessage(Request::kAddCode, record)));
+      calls.push_back(port_.Send(to, SharedMessage(SharedRequest::kAddCode, record)));
       return await_all_but(kMaxCodeInFlight);
     };
-    if (shared_state::ExportLibraries(**view, emit).ok()) {
-      status = shared_state::ExportScripts(**view, emit);
+    if (ExportLibraries(**view, emit).ok()) {
+      status = ExportScripts(**view, emit);
     }
     return await_all_but(0);
   }
@@ -257,7 +257,7 @@ class Copier {
 }  // namespace
 
 std::string ChangeUsersEverywhere(Port& port, std::string_view items, int64_t timeout_ms) {
-  return ChangeEverywhere(port, SharedMessage(Request::kChangeUsers, items), timeout_ms);
+  return ChangeEverywhere(port, SharedMessage(SharedRequest::kChangeUsers, items), timeout_ms);
 }
 
 std::string ChangeOptionsEverywhere(Port& port, const engine::SettingValues& values,
@@ -268,10 +268,10 @@ std::string ChangeOptionsEverywhere(Port& port, const engine::SettingValues& val
     const auto map = shards::PublishedOf(port.interest()).map();
     const ShardId owner = map ? map->OwnerOf(KeySlot(key->second)).shard : shards::kFirstShard;
     std::string refusal =
-        Probe(port, owner, SharedMessage(Request::kCheckOptions, encoded), timeout_ms);
+        Probe(port, owner, SharedMessage(SharedRequest::kCheckOptions, encoded), timeout_ms);
     if (!refusal.empty()) return refusal;
   }
-  return ChangeEverywhere(port, SharedMessage(Request::kChangeOptions, encoded), timeout_ms);
+  return ChangeEverywhere(port, SharedMessage(SharedRequest::kChangeOptions, encoded), timeout_ms);
 }
 
 void RunCopier(Port& port) { Copier(&port).Run(); }
@@ -279,7 +279,7 @@ void RunCopier(Port& port) { Copier(&port).Run(); }
 Result<std::string> AnswerCopy(Port& port, std::string_view /*request*/) {
   const Result<std::unique_ptr<engine::View>> view = port.Read();
   RETURN_IF_ERROR(view.status());
-  return shared_state::Copy::Of(**view).Encode();
+  return shards::SharedCopy::Of(**view).Encode();
 }
 
 }  // namespace metastore::sharding

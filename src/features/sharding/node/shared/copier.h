@@ -20,7 +20,7 @@ std::string ChangeOptionsEverywhere(Port& port, const engine::SettingValues& val
                                     int64_t timeout_ms);
 
 void RunCopier(Port& port);
-// Answers Method::kReadCopy with this shard's encoded shared_state::Copy.
+// Answers Method::kReadCopy with this shard's encoded shards::SharedCopy.
 Result<std::string> AnswerCopy(Port& port, std::string_view request);
 
 }  // namespace metastore::sharding

@@ -16,8 +16,6 @@
 namespace metastore::sharding {
 namespace {
 
-using shared_state::Outbox;
-
 // The longest wait, and the pause after a failure.
 constexpr int64_t kRelayPauseMs = 100;
 
@@ -33,8 +31,7 @@ class Relayer {
       const uint64_t end = outbox_.end();
       const std::shared_ptr<const shards::ShardMap> map =
           shards::PublishedOf(port_.interest()).map();
-      if (map == nullptr || map->Find(map->own) == nullptr ||
-          shared_state::IsRemoved(*map, map->own))
+      if (map == nullptr || map->Find(map->own) == nullptr || shards::IsRemoved(*map, map->own))
         continue;
       for (const shards::Shard& shard : map->shards) {
         if (shard.id == map->own || shard.status == shards::ShardStatus::kRemoved) continue;
@@ -71,8 +68,7 @@ class Relayer {
 
   void Send(const shards::ShardMap& map, ShardId to, Target* target) {
     // A receiver cannot detect a gap, so the whole window travels as one message.
-    const size_t max_bytes =
-        shared_state::kRelayBatchBytes * WindowScale(port_.RoundMs(to) * 1'000'000);
+    const size_t max_bytes = kRelayBatchBytes * WindowScale(port_.RoundMs(to) * 1'000'000);
     const Outbox::Batch batch = outbox_.Read(target->position, port_.Peek()->wall_ms(), max_bytes);
     outbox_.CountDropped(batch.begin - target->position);
     target->position = batch.begin;

@@ -15,28 +15,27 @@
 #include "machine/shards/published.h"
 #include "types/core/keyspace_rows.h"
 
-namespace metastore::shard_recovery {
+namespace metastore::sharding {
 namespace {
 
 using engine::SlotState;
 using shards::Incoming;
-using shards::MoveIdsBefore;
 using shards::Outgoing;
 using shards::Refusal;
 using shards::ShardMap;
 
-std::optional<Attachment> TakeAttachment(std::string_view* in) {
+std::optional<shards::Attachment> TakeAttachment(std::string_view* in) {
   std::string_view encoded;
-  return TakeFields(in, encoded) ? Attachment::Decode(encoded) : std::nullopt;
+  return TakeFields(in, encoded) ? shards::Attachment::Decode(encoded) : std::nullopt;
 }
 
-bool Activates(const Attachment& attachment, const std::optional<Incoming>& move) {
+bool Activates(const shards::Attachment& attachment, const std::optional<Incoming>& move) {
   return move && move->prepared && move->id == attachment.activates;
 }
 
 // Gives the incoming move the decision that its source no longer can.
 Status EndIncoming(engine::Txn& txn, const replica::FeatureSet& features,
-                   const Attachment& attachment, const Incoming& move) {
+                   const shards::Attachment& attachment, const Incoming& move) {
   Outgoing decision;
   decision.id = move.id;
   decision.from = move.from;
@@ -46,11 +45,11 @@ Status EndIncoming(engine::Txn& txn, const replica::FeatureSet& features,
       Activates(attachment, move) ? Outgoing::Phase::kReleased : Outgoing::Phase::kAborted;
   decision.revision = attachment.source_revision;
   // Its epoch of 0 leaves the owners to the attachment's map.
-  return shards::MoveTarget(txn, features).Decide(shards::EncodeFields(decision.Encode())).status();
+  return MoveTarget(txn, features).Decide(shards::EncodeFields(decision.Encode())).status();
 }
 
 // The slots whose release no target has acknowledged, and which the attachment gives back.
-SlotSet KeptSlots(const engine::View& view, const Attachment& attachment) {
+SlotSet KeptSlots(const engine::View& view, const shards::Attachment& attachment) {
   SlotSet kept;
   for (const Outgoing& move : shards::ReadUnacknowledged(view)) kept |= move.slots;
   return kept &= attachment.map.SlotsOf(attachment.map.own);
@@ -62,7 +61,7 @@ std::string NameOfKept(const engine::View& view, const SlotSet& kept) {
 }
 
 // Takes the fields `kept` and its counts.
-Status TakeKept(const engine::Txn& txn, const Attachment& attachment, std::string_view* in,
+Status TakeKept(const engine::Txn& txn, const shards::Attachment& attachment, std::string_view* in,
                 engine::KeyCounts* n) {
   std::string_view name;
   if (!in->empty() && !TakeFields(in, name, n->keys, n->expiring, n->spread, n->bytes)) {
@@ -73,14 +72,14 @@ Status TakeKept(const engine::Txn& txn, const Attachment& attachment, std::strin
 }
 
 // Serves the kept slots again. What else their moves have released is deleted.
-void TakeBack(engine::Txn& txn, const replica::FeatureSet& features, const Attachment& attachment,
-              const engine::KeyCounts& counts) {
+void TakeBack(engine::Txn& txn, const replica::FeatureSet& features,
+              const shards::Attachment& attachment, const engine::KeyCounts& counts) {
   const SlotSet kept = KeptSlots(txn, attachment);
   for (const Outgoing& move : shards::ReadUnacknowledged(txn)) {
     if (!move.slots.Overlaps(kept)) continue;
     // Participants drop what they have staged for an incoming move when any move ends.
-    shards::MoveTarget(txn, features).AbortCurrent();
-    std::ignore = shards::MoveSource(txn, features).Forget(shards::EncodeFields(move.id));
+    MoveTarget(txn, features).AbortCurrent();
+    std::ignore = MoveSource(txn, features).Forget(shards::EncodeFields(move.id));
     Incoming back = {.id = move.id, .from = move.to, .slots = move.slots, .counts = {}};
     shards::SetSlotStates(txn, back.slots &= kept, SlotState::kOwned);
     for (shards::Participant* each : shards::ParticipantsOf(features)) each->OnEnded(back, true);
@@ -94,10 +93,10 @@ Status AwaitDeletion() {
 
 // Ends the moves from and to the shards that return or are given up.
 Status EndMovesWithOthers(engine::Txn& txn, const replica::FeatureSet& features,
-                          const Attachment& attachment) {
+                          const shards::Attachment& attachment) {
   if (const std::optional<Outgoing> move = shards::ReadOutgoing(txn)) {
     if (std::ranges::count(attachment.returning, move->to) > 0) {
-      shards::MoveSource(txn, features).AbortCurrent("the target was restored");
+      MoveSource(txn, features).AbortCurrent("the target was restored");
     }
   }
   const std::optional<Incoming> move = shards::ReadIncoming(txn);
@@ -107,8 +106,8 @@ Status EndMovesWithOthers(engine::Txn& txn, const replica::FeatureSet& features,
 
 // Takes the slots of a lost shard. They start empty, unless this shard has kept or prepared them.
 // The map changes last, because it must never contradict the slot states.
-Status TakeOver(engine::Txn& txn, const replica::FeatureSet& features, const Attachment& attachment,
-                const ShardMap& merged, std::string_view in) {
+Status TakeOver(engine::Txn& txn, const replica::FeatureSet& features,
+                const shards::Attachment& attachment, const ShardMap& merged, std::string_view in) {
   engine::KeyCounts kept_counts;
   RETURN_IF_ERROR(TakeKept(txn, attachment, &in, &kept_counts));
   const std::optional<Incoming> move = shards::ReadIncoming(txn);
@@ -143,7 +142,8 @@ void TakeSlots(engine::Txn& txn, const SlotSet& owned, const engine::KeyCounts& 
 }  // namespace
 
 SlotSet SlotsToDrop(const engine::View& view) {
-  const std::optional<Attachment> attachment = Attachment::Decode(ReadRecovery(view).staged);
+  const std::optional<shards::Attachment> attachment =
+      shards::Attachment::Decode(backup::ReadRecovery(view).staged);
   const engine::SlotStates* const states = engine::SlotStatesOf(view);
   if (!attachment || states == nullptr) return {};
   SlotSet slots = states->In(SlotState::kUnverified);
@@ -155,14 +155,14 @@ SlotSet SlotsToDrop(const engine::View& view) {
 }
 
 std::string DescribeKept(const engine::View& view, std::string_view attachment) {
-  const std::optional<Attachment> decoded = Attachment::Decode(attachment);
+  const std::optional<shards::Attachment> decoded = shards::Attachment::Decode(attachment);
   const SlotSet kept = decoded ? KeptSlots(view, *decoded) : SlotSet();
   const engine::KeyCounts n = CountKeys(view, kept);
   return shards::EncodeFields(NameOfKept(view, kept), n.keys, n.expiring, n.spread, n.bytes);
 }
 
-Status Stage(engine::Txn& txn, std::string_view in) {
-  std::optional<Attachment> attachment = TakeAttachment(&in);
+Status ApplyAttachStage(engine::Txn& txn, std::string_view in) {
+  std::optional<shards::Attachment> attachment = TakeAttachment(&in);
   if (!attachment) return shards::Malformed();
   const std::optional<ShardMap> map = shards::ReadShardMap(txn);
   if (!map || !map->detached || engine::SlotStatesOf(txn) == nullptr) {
@@ -170,13 +170,14 @@ Status Stage(engine::Txn& txn, std::string_view in) {
   }
   if (map->own != attachment->map.own) return Refusal("the plan is for another shard");
   if (attachment->map.secret.empty()) attachment->map.secret = map->secret;
-  RecoveryRecord record = ReadRecovery(txn);
+  backup::RecoveryRecord record = backup::ReadRecovery(txn);
   record.staged = attachment->Encode();
-  WriteRecovery(txn, record);
+  backup::WriteRecovery(txn, record);
   return Status::Ok();
 }
 
-Status Commit(engine::Txn& txn, const replica::FeatureSet& features, std::string_view in) {
+Status ApplyAttachCommit(engine::Txn& txn, const replica::FeatureSet& features,
+                         std::string_view in) {
   std::string_view cluster, counted_slots;
   engine::KeyCounts dropped;
   if (!TakeFields(&in, cluster, counted_slots, dropped.keys, dropped.expiring, dropped.spread,
@@ -185,7 +186,8 @@ Status Commit(engine::Txn& txn, const replica::FeatureSet& features, std::string
   }
   const std::optional<ShardMap> current = shards::ReadShardMap(txn);
   if (current && !current->detached && current->cluster == cluster) return Status::Ok();
-  const std::optional<Attachment> attachment = Attachment::Decode(ReadRecovery(txn).staged);
+  const std::optional<shards::Attachment> attachment =
+      shards::Attachment::Decode(backup::ReadRecovery(txn).staged);
   if (!attachment || attachment->map.cluster != cluster ||
       SlotsToDrop(txn).Encode() != counted_slots) {
     return Refusal("another attach has interfered; run the command again");
@@ -195,7 +197,7 @@ Status Commit(engine::Txn& txn, const replica::FeatureSet& features, std::string
   const std::optional<Incoming> incoming = shards::ReadIncoming(txn);
   const bool activates = Activates(*attachment, incoming);
   if (incoming && !activates) RETURN_IF_ERROR(EndIncoming(txn, features, *attachment, *incoming));
-  shards::MoveSource(txn, features).AbortCurrent("the shard was restored");
+  MoveSource(txn, features).AbortCurrent("the shard was restored");
   engine::KeyCounts kept_counts;
   SlotSet remains = engine::SlotStatesOf(txn)->In(SlotState::kDropping);
   std::string_view copy;
@@ -206,7 +208,7 @@ Status Commit(engine::Txn& txn, const replica::FeatureSet& features, std::string
     const SlotSet kept = KeptSlots(txn, *attachment);
     remains -= kept;
     for (const Outgoing& move : shards::ReadParked(txn)) {
-      if (!move.slots.Overlaps(kept)) shards::MoveSource(txn, features).EraseParked(move.id);
+      if (!move.slots.Overlaps(kept)) MoveSource(txn, features).EraseParked(move.id);
     }
   }
   const std::optional<Outgoing> last = repairs ? shards::ReadOutgoing(txn) : std::nullopt;
@@ -216,7 +218,7 @@ Status Commit(engine::Txn& txn, const replica::FeatureSet& features, std::string
   if (remains.Overlaps(owned)) return AwaitDeletion();
   // Before the map, which gives shard 0 a version above that of any copy.
   // A key that is in the way of the change stream holds back only that option.
-  if (!copy.empty()) std::ignore = features.Get<shared_state::SharedState>().StoreCopy(copy);
+  if (!copy.empty()) std::ignore = features.Get<SharedState>().StoreCopy(copy);
   shards::WriteShardMap(txn, map);
   if (activates) RETURN_IF_ERROR(EndIncoming(txn, features, *attachment, *incoming));
   if (repairs) TakeBack(txn, features, *attachment, kept_counts);
@@ -228,17 +230,18 @@ Status Commit(engine::Txn& txn, const replica::FeatureSet& features, std::string
     shards::RaiseFence(txn, shard.id, MoveIdsBefore(shard));
   }
 
-  RecoveryRecord record = ReadRecovery(txn);
+  backup::RecoveryRecord record = backup::ReadRecovery(txn);
   TakeSlots(txn, owned, record.unverified, dropped);
   record.unverified = {};
   record.staged.clear();
-  WriteRecovery(txn, record);
+  backup::WriteRecovery(txn, record);
   coordination::RaiseRevision(txn, attachment->raised_revision);
   return Status::Ok();
 }
 
-Status Admit(engine::Txn& txn, const replica::FeatureSet& features, std::string_view in) {
-  const std::optional<Attachment> attachment = TakeAttachment(&in);
+Status ApplyAttachAdmit(engine::Txn& txn, const replica::FeatureSet& features,
+                        std::string_view in) {
+  const std::optional<shards::Attachment> attachment = TakeAttachment(&in);
   if (!attachment) return shards::Malformed();
   std::optional<ShardMap> map = shards::ReadShardMap(txn);
   if (!map || map->detached || map->cluster != attachment->map.cluster ||
@@ -256,4 +259,4 @@ Status Admit(engine::Txn& txn, const replica::FeatureSet& features, std::string_
   return EndMovesWithOthers(txn, features, *attachment);
 }
 
-}  // namespace metastore::shard_recovery
+}  // namespace metastore::sharding

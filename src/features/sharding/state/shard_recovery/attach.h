@@ -8,13 +8,14 @@
 #include "machine/feature.h"
 #include "machine/shards/recovery_requests.h"
 
-namespace metastore::shard_recovery {
+namespace metastore::sharding {
 
 // These take the fields of their request (requests.h).
-Status Stage(engine::Txn& txn, std::string_view in);
+Status ApplyAttachStage(engine::Txn& txn, std::string_view in);
 // kBusy: the remains of slots that the shard takes as empty are still being deleted.
-Status Commit(engine::Txn& txn, const replica::FeatureSet& features, std::string_view in);
-Status Admit(engine::Txn& txn, const replica::FeatureSet& features, std::string_view in);
+Status ApplyAttachCommit(engine::Txn& txn, const replica::FeatureSet& features,
+                         std::string_view in);
+Status ApplyAttachAdmit(engine::Txn& txn, const replica::FeatureSet& features, std::string_view in);
 
 // The slots whose data the staged attachment gives up. Their keys do not change until it is
 // committed. Any thread.
@@ -23,4 +24,4 @@ SlotSet SlotsToDrop(const engine::View& view);
 // the shard takes back. Any thread.
 std::string DescribeKept(const engine::View& view, std::string_view attachment);
 
-}  // namespace metastore::shard_recovery
+}  // namespace metastore::sharding

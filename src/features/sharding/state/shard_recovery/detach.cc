@@ -10,7 +10,7 @@
 #include "types/core/keyspace_rows.h"
 #include "types/core/logical_size.h"
 
-namespace metastore::shard_recovery {
+namespace metastore::sharding {
 namespace {
 
 void AddTo(engine::KeyCounts* sum, const engine::KeyCounts& more, int sign = 1) {
@@ -50,7 +50,7 @@ void Detach(engine::Txn& txn, raft::Term term) {
     if (shard.id != map->own) shard.topology = {};
   }
   shards::WriteShardMap(txn, *map);
-  RecoveryRecord record = ReadRecovery(txn);
+  backup::RecoveryRecord record = backup::ReadRecovery(txn);
   record.detached_term = term;
   record.staged.clear();
   record.holds.clear();
@@ -61,7 +61,7 @@ void Detach(engine::Txn& txn, raft::Term term) {
     shards::AddHiddenCounts(txn, counts);
     AddTo(&record.unverified, counts);
   }
-  WriteRecovery(txn, record);
+  backup::WriteRecovery(txn, record);
 }
 
 bool IsReplaced(const shards::ShardMap& own, const shards::ShardMap& other) {
@@ -116,4 +116,4 @@ engine::KeyCounts CountKeys(const engine::View& view, const SlotSet& slots) {
   return counts;
 }
 
-}  // namespace metastore::shard_recovery
+}  // namespace metastore::sharding

@@ -9,7 +9,7 @@
 #include "machine/shards/shard_map.h"
 #include "raft/types.h"
 
-namespace metastore::shard_recovery {
+namespace metastore::sharding {
 
 // Does nothing unless the group is a shard. Apply role.
 void Detach(engine::Txn& txn, raft::Term term);
@@ -32,4 +32,4 @@ bool Contests(const shards::ShardMap& other, const shards::ShardMap& own);
 // The counts of the keys in these slots, without the change stream. It reads each key's record.
 engine::KeyCounts CountKeys(const engine::View& view, const SlotSet& slots);
 
-}  // namespace metastore::shard_recovery
+}  // namespace metastore::sharding

@@ -10,7 +10,7 @@
 #include "machine/shards/items.h"
 #include "machine/shards/recovery_requests.h"
 
-namespace metastore::shard_recovery {
+namespace metastore::sharding {
 
 std::vector<replica::ItemType> ShardRecovery::ItemTypes() const {
   return {{shards::kRecoveryItem, replica::Touches::kAllKeys, shards::CheckOneArgument}};
@@ -23,25 +23,25 @@ void ShardRecovery::Apply(const replica::Item& item, bool /*own*/, std::string* 
 }
 
 Status ShardRecovery::ApplyRequest(std::string_view in) {
-  Request request = Request::kDetach;
+  shards::RecoveryRequest request = shards::RecoveryRequest::kDetach;
   if (!TakeFields(&in, request) || txn().machine_version() < engine::kSharding) {
     return shards::Malformed();
   }
   switch (request) {
-    case Request::kDetach: {
+    case shards::RecoveryRequest::kDetach: {
       raft::Term term = 0;
       if (!TakeFields(&in, term)) break;
       Detach(txn(), term);
       return Status::Ok();
     }
-    case Request::kHold:
+    case shards::RecoveryRequest::kHold:
       return Hold(in);
-    case Request::kStage:
-      return Stage(txn(), in);
-    case Request::kCommit:
-      return Commit(txn(), host().features, in);
-    case Request::kAdmit:
-      return Admit(txn(), host().features, in);
+    case shards::RecoveryRequest::kStage:
+      return ApplyAttachStage(txn(), in);
+    case shards::RecoveryRequest::kCommit:
+      return ApplyAttachCommit(txn(), host().features, in);
+    case shards::RecoveryRequest::kAdmit:
+      return ApplyAttachAdmit(txn(), host().features, in);
   }
   return shards::Malformed();
 }
@@ -49,18 +49,19 @@ Status ShardRecovery::ApplyRequest(std::string_view in) {
 Status ShardRecovery::Hold(std::string_view in) {
   uint64_t id = 0;
   int64_t duration_ms = 0;
-  if (!TakeFields(&in, id, duration_ms) || duration_ms < 0 || duration_ms > kMaxHoldMs) {
+  if (!TakeFields(&in, id, duration_ms) || duration_ms < 0 || duration_ms > shards::kMaxHoldMs) {
     return shards::Malformed();
   }
-  RecoveryRecord record = ReadRecovery(txn());
+  backup::RecoveryRecord record = backup::ReadRecovery(txn());
   const int64_t now_ms = txn().now_ms();
   std::erase_if(record.holds,
                 [&](const auto& hold) { return hold.first == id || hold.second <= now_ms; });
   if (duration_ms > 0) {
-    if (record.holds.size() >= kMaxHolds) return shards::NotYet("too many backups are starting");
+    if (record.holds.size() >= backup::kMaxHolds)
+      return shards::NotYet("too many backups are starting");
     record.holds[id] = now_ms + duration_ms;
   }
-  WriteRecovery(txn(), record);
+  backup::WriteRecovery(txn(), record);
   return Status::Ok();
 }
 
@@ -71,19 +72,19 @@ Status ShardRecovery::CheckMove(const engine::View& view, shards::MoveStage stag
     return Status::Ok();
   }
   const auto is_in_force = [&view](const auto& hold) { return hold.second > view.now_ms(); };
-  if (std::ranges::none_of(ReadRecovery(view).holds, is_in_force)) return Status::Ok();
+  if (std::ranges::none_of(backup::ReadRecovery(view).holds, is_in_force)) return Status::Ok();
   return shards::NotYet("a backup is starting");
 }
 
 void ShardRecovery::OnDecided(const shards::Outgoing& move) {
-  RecoveryRecord record = ReadRecovery(txn());
-  Decisions& last = record.decisions[move.to];
+  backup::RecoveryRecord record = backup::ReadRecovery(txn());
+  backup::Decisions& last = record.decisions[move.to];
   (move.phase == shards::Outgoing::Phase::kReleased ? last.released : last.aborted) = move.id;
-  WriteRecovery(txn(), record);
+  backup::WriteRecovery(txn(), record);
 }
 
 std::vector<replica::RecordType> ShardRecovery::RecordTypes() const {
-  return {{kRecoveryKey, replica::IsSingle<RecoveryRecord::Decode>,
+  return {{backup::kRecoveryKey, replica::IsSingle<backup::RecoveryRecord::Decode>,
            "the shard's recovery record does not decode"}};
 }
 
@@ -100,4 +101,4 @@ std::vector<std::string> ShardRecovery::CheckAgainstKeys(
   return {};
 }
 
-}  // namespace metastore::shard_recovery
+}  // namespace metastore::sharding

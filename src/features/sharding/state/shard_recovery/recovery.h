@@ -11,7 +11,7 @@
 #include "machine/feature.h"
 #include "machine/shards/participant.h"
 
-namespace metastore::shard_recovery {
+namespace metastore::sharding {
 
 class ShardRecovery final : public replica::Feature, public shards::Participant {
  public:
@@ -30,4 +30,4 @@ class ShardRecovery final : public replica::Feature, public shards::Participant 
   Status Hold(std::string_view in);
 };
 
-}  // namespace metastore::shard_recovery
+}  // namespace metastore::sharding

@@ -14,7 +14,7 @@
 #include "types/core/copied_library.h"
 #include "types/script_store.h"
 
-namespace metastore::shared_state {
+namespace metastore::sharding {
 namespace {
 
 constexpr char kLibraryRecord = 'f';
@@ -85,4 +85,4 @@ Status CheckLibraries(const engine::View& view, std::string_view description) {
   return Status::Ok();
 }
 
-}  // namespace metastore::shared_state
+}  // namespace metastore::sharding

@@ -9,7 +9,7 @@
 
 #include "machine/shards/participant.h"
 
-namespace metastore::shared_state {
+namespace metastore::sharding {
 
 Status ExportLibraries(const engine::View& view, const shards::Participant::Emit& emit);
 // Those of SCRIPT LOAD. Clients send the others again when they are missing.
@@ -21,4 +21,4 @@ std::string DescribeLibraries(const engine::View& view);
 // An error unless the View has each of them with the same code.
 Status CheckLibraries(const engine::View& view, std::string_view description);
 
-}  // namespace metastore::shared_state
+}  // namespace metastore::sharding

@@ -5,7 +5,7 @@
 
 #include "machine/shards/move_requests.h"
 
-namespace metastore::shared_state {
+namespace metastore::sharding {
 
 void Outbox::Append(uint64_t index, int64_t wall_ms, const commands::PublishedMessages& published) {
   const MutexLock lock(mutex_);
@@ -49,4 +49,4 @@ void Outbox::Trim(int64_t wall_ms) {
   }
 }
 
-}  // namespace metastore::shared_state
+}  // namespace metastore::sharding

@@ -14,7 +14,7 @@
 #include "base/mutex.h"
 #include "commands/core/published_messages.h"
 
-namespace metastore::shared_state {
+namespace metastore::sharding {
 
 // A message is dropped at this age, or when commands::kMaxRelayedBytes have followed it.
 inline constexpr int64_t kMaxRelayDelayMs = 10'000;
@@ -58,4 +58,4 @@ class Outbox {
   std::atomic<uint64_t> dropped_{0};
 };
 
-}  // namespace metastore::shared_state
+}  // namespace metastore::sharding

@@ -9,7 +9,7 @@
 #include "machine/shards/move_requests.h"
 #include "machine/shards/published.h"
 
-namespace metastore::shared_state {
+namespace metastore::sharding {
 namespace {
 
 struct LogPlace {
@@ -96,4 +96,4 @@ std::vector<replica::RecordType> Relay::RecordTypes() const {
   return {{kRelayPrefix, is_valid, "the position of a shard's relayed messages does not decode"}};
 }
 
-}  // namespace metastore::shared_state
+}  // namespace metastore::sharding

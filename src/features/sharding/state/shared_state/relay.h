@@ -14,7 +14,7 @@
 
 #include "machine/feature.h"
 
-namespace metastore::shared_state {
+namespace metastore::sharding {
 
 inline constexpr std::string_view kRelayPrefix = "+relay:";
 
@@ -31,4 +31,4 @@ class Relay final : public replica::Feature {
   Result<std::string> Deliver(std::string_view request);
 };
 
-}  // namespace metastore::shared_state
+}  // namespace metastore::sharding

@@ -14,7 +14,7 @@
 #include "machine/shards/items.h"
 #include "machine/shards/move_requests.h"
 
-namespace metastore::shared_state {
+namespace metastore::sharding {
 namespace {
 
 using shards::Malformed;
@@ -36,26 +36,26 @@ std::vector<replica::ItemType> SharedState::ItemTypes() const {
 
 void SharedState::Apply(const replica::Item& item, bool own, std::string* reply) {
   std::string_view body = item.args[0];
-  Request request = Request::kReport;
+  SharedRequest request = SharedRequest::kReport;
   if (!TakeFields(&body, request)) return shards::WriteItemReply(Malformed(), reply);
-  if (RoleOf(txn()) == Role::kUnsharded) {
+  if (shards::CopyRoleOf(txn()) == shards::CopyRole::kUnsharded) {
     return shards::WriteItemReply(shards::Refusal("the group is not a shard"), reply);
   }
-  if (request == Request::kChangeUsers || request == Request::kChangeOptions) {
+  if (request == SharedRequest::kChangeUsers || request == SharedRequest::kChangeOptions) {
     return shards::WriteItemReply(Change(request, body, own), reply);
   }
   const Status status = Follow(request, body);
   if (!status.ok()) return shards::WriteItemReply(status, reply);
-  shards::WriteItemReply(ReadHoldings(txn()).Encode(), reply);
+  shards::WriteItemReply(shards::ReadHoldings(txn()).Encode(), reply);
 }
 
-Result<std::string> SharedState::Change(Request request, std::string_view body, bool own) {
-  if (RoleOf(txn()) != Role::kOriginal) return NotTheOriginal();
+Result<std::string> SharedState::Change(SharedRequest request, std::string_view body, bool own) {
+  if (shards::CopyRoleOf(txn()) != shards::CopyRole::kOriginal) return shards::NotTheOriginal();
   Result<std::string> reply =
-      request == Request::kChangeUsers ? ChangeUsers(body) : ChangeOptions(body);
+      request == SharedRequest::kChangeUsers ? ChangeUsers(body) : ChangeOptions(body);
   if (!reply.ok() || !own) return reply;
   const engine::NodeLocalWork uncharged;
-  return shards::EncodeFields(*reply) + Copy::Of(txn()).Encode();
+  return shards::EncodeFields(*reply) + shards::SharedCopy::Of(txn()).Encode();
 }
 
 Result<std::string> SharedState::ChangeUsers(std::string_view items) {
@@ -97,22 +97,22 @@ Result<std::string> SharedState::ChangeOptions(std::string_view encoded) {
   return reply;
 }
 
-Status SharedState::Follow(Request request, std::string_view body) {
-  Holdings holdings = ReadHoldings(txn());
+Status SharedState::Follow(SharedRequest request, std::string_view body) {
+  shards::Holdings holdings = shards::ReadHoldings(txn());
   switch (request) {
-    case Request::kReport:
+    case SharedRequest::kReport:
       return Status::Ok();
-    case Request::kCheckOptions: {
+    case SharedRequest::kCheckOptions: {
       const std::optional<engine::SettingValues> values = engine::DecodeSettingValues(body);
       return values ? CheckOptions(txn(), *values) : Malformed();
     }
-    case Request::kStoreCopy:
-      return RoleOf(txn()) == Role::kCopy ? StoreCopy(body) : Status::Ok();
-    case Request::kAddCode:
+    case SharedRequest::kStoreCopy:
+      return shards::CopyRoleOf(txn()) == shards::CopyRole::kCopy ? StoreCopy(body) : Status::Ok();
+    case SharedRequest::kAddCode:
       // A late repetition must not bring back what a client has deleted since.
       return holdings.has_code ? Status::Ok() : ImportCode(txn(), host().scripting, body);
-    case Request::kEndCode:
-      if (!std::exchange(holdings.has_code, true)) WriteHoldings(txn(), holdings);
+    case SharedRequest::kEndCode:
+      if (!std::exchange(holdings.has_code, true)) shards::WriteHoldings(txn(), holdings);
       return Status::Ok();
     default:
       return Malformed();
@@ -120,11 +120,11 @@ Status SharedState::Follow(Request request, std::string_view body) {
 }
 
 Status SharedState::StoreCopy(std::string_view encoded) {
-  std::optional<Copy> copy = Copy::Decode(encoded, host().find_command);
+  std::optional<shards::SharedCopy> copy = shards::SharedCopy::Decode(encoded, host().find_command);
   if (!copy) return shards::Refusal("this shard cannot read the users and options; upgrade it");
-  Holdings holdings = ReadHoldings(txn());
+  shards::Holdings holdings = shards::ReadHoldings(txn());
   if (copy->version <= holdings.version) return Status::Ok();
-  ReplaceUsers(txn(), *copy);
+  shards::ReplaceUsers(txn(), *copy);
   // A key that is in the way of the change stream must not hold back users or other options. The
   // version before this one is recorded, so that shard 0 keeps sending the copy.
   Status usable = CheckOptions(txn(), copy->options);
@@ -136,31 +136,32 @@ Status SharedState::StoreCopy(std::string_view encoded) {
     host().features.Get<replica::ClusterOptions>().Replace(copy->options);
   }
   holdings.version = copy->version;
-  WriteHoldings(txn(), holdings);
+  shards::WriteHoldings(txn(), holdings);
   return usable;
 }
 
-void SharedState::OnSettingsChanged() { CountChange(txn()); }
+void SharedState::OnSettingsChanged() { shards::CountChange(txn()); }
 
 std::vector<replica::RecordType> SharedState::RecordTypes() const {
-  return {{kSharedStateKey, replica::IsSingle<Holdings::Decode>,
+  return {{shards::kSharedStateKey, replica::IsSingle<shards::Holdings::Decode>,
            "the version of the shared users and options does not decode"}};
 }
 
 //   requirements := incarnation changes digest:bytes libraries
 std::string SharedState::Requirements(const engine::View& view) const {
-  const Copy copy = Copy::Of(view);
+  const shards::SharedCopy copy = shards::SharedCopy::Of(view);
   return shards::EncodeFields(copy.version.incarnation, copy.version.changes, copy.Digest()) +
          DescribeLibraries(view);
 }
 
 Status SharedState::CheckRequirements(const engine::View& view,
                                       std::string_view requirements) const {
-  Version needed;
+  shards::CopyVersion needed;
   std::string_view digest;
   if (!TakeFields(&requirements, needed.incarnation, needed.changes, digest)) return Malformed();
-  if (RoleOf(view) == Role::kCopy && ReadHoldings(view).version < needed &&
-      Copy::Of(view).Digest() != digest) {
+  if (shards::CopyRoleOf(view) == shards::CopyRole::kCopy &&
+      shards::ReadHoldings(view).version < needed &&
+      shards::SharedCopy::Of(view).Digest() != digest) {
     return shards::NotYet("the target has not received the users and options from shard 0");
   }
   return CheckLibraries(view, requirements);
@@ -175,4 +176,4 @@ Status SharedState::ImportRecord(const shards::Incoming& /*move*/, std::string_v
   return ImportCode(txn(), host().scripting, record);
 }
 
-}  // namespace metastore::shared_state
+}  // namespace metastore::sharding

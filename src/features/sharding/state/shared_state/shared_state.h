@@ -20,10 +20,10 @@
 #include "machine/feature.h"
 #include "machine/shards/participant.h"
 
-namespace metastore::shared_state {
+namespace metastore::sharding {
 
 // Stored in the log: never renumber.
-enum class Request : uint8_t {
+enum class SharedRequest : uint8_t {
   kChangeUsers = 0,
   kChangeOptions = 1,
   kReport = 2,
@@ -33,7 +33,7 @@ enum class Request : uint8_t {
   kEndCode = 6,
 };
 
-inline std::string EncodeRequest(Request request, std::string_view body = {}) {
+inline std::string EncodeRequest(SharedRequest request, std::string_view body = {}) {
   return std::string(1, static_cast<char>(request)).append(body);
 }
 
@@ -55,11 +55,11 @@ class SharedState final : public replica::Feature, public shards::Participant {
   Status StoreCopy(std::string_view encoded);
 
  private:
-  Result<std::string> Change(Request request, std::string_view body, bool own);
+  Result<std::string> Change(SharedRequest request, std::string_view body, bool own);
   // These two return the reply for the client.
   Result<std::string> ChangeUsers(std::string_view items);
   Result<std::string> ChangeOptions(std::string_view encoded);
-  Status Follow(Request request, std::string_view body);
+  Status Follow(SharedRequest request, std::string_view body);
 };
 
-}  // namespace metastore::shared_state
+}  // namespace metastore::sharding

@@ -6,7 +6,7 @@
 #include "types/core/expiry_counts.h"
 #include "types/core/keyspace_rows.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 
 class HiddenWork {
  public:
@@ -35,4 +35,4 @@ class HiddenWork {
   const types::ExpiryCounts expired_;
 };
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

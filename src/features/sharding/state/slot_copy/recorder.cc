@@ -10,11 +10,11 @@
 #include "machine/space_limit.h"
 #include "types/core/collection.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 
-class Recorder::Running {
+class SlotRecorder::Running {
  public:
-  Running(Recorder* recorder, Cause cause)
+  Running(SlotRecorder* recorder, Cause cause)
       : recorder_(*recorder), outer_(std::exchange(recorder->cause_, cause)) {}
   ~Running() {
     // The rollback that follows an exception takes the failure back.
@@ -27,12 +27,12 @@ class Recorder::Running {
   Running& operator=(const Running&) = delete;
 
  private:
-  Recorder& recorder_;
+  SlotRecorder& recorder_;
   const Cause outer_;
 };
 
-Recorder::Recorder(engine::Txn* txn, replica::SpoolQueue* queue, uint64_t move_id,
-                   const SlotSet& slots)
+SlotRecorder::SlotRecorder(engine::Txn* txn, replica::SpoolQueue* queue, uint64_t move_id,
+                           const SlotSet& slots)
     : txn_(*txn),
       queue_(*queue),
       move_id_(move_id),
@@ -41,12 +41,12 @@ Recorder::Recorder(engine::Txn* txn, replica::SpoolQueue* queue, uint64_t move_i
   BeginEntry();
 }
 
-void Recorder::BeginEntry() {
+void SlotRecorder::BeginEntry() {
   commands::RulesOf(txn_).recorder = this;
   txn_.observers().Add(this);
 }
 
-bool Recorder::EndEntry() {
+bool SlotRecorder::EndEntry() {
   commands::RulesOf(txn_).recorder = nullptr;
   txn_.observers().Remove(this);
   if (!failure_.empty()) {
@@ -56,7 +56,7 @@ bool Recorder::EndEntry() {
   return steps_.empty() || queue_.Push(move_id_, {txn_.entry_index(), std::exchange(steps_, {})});
 }
 
-void Recorder::OnSettingsChanged() {
+void SlotRecorder::OnSettingsChanged() {
   const engine::ClusterSettings& settings = engine::SettingsOf(txn_);
   if (settings.change_stream != settings_.change_stream ||
       ReplaySettings(settings) != ReplaySettings(settings_)) {
@@ -64,20 +64,20 @@ void Recorder::OnSettingsChanged() {
   }
 }
 
-void Recorder::AddRecord(int slot, uint8_t tag, std::string_view record) {
+void SlotRecorder::AddRecord(int slot, uint8_t tag, std::string_view record) {
   if (!slots_.Contains(slot)) return;
   body_.clear();
   PutFields(&body_, tag);
   Add({Step::Kind::kRecord, 0, txn_.last_revision(), body_.append(record)});
 }
 
-bool Recorder::IsReplayed(const commands::CommandSpec& spec, commands::Args args) const {
+bool SlotRecorder::IsReplayed(const commands::CommandSpec& spec, commands::Args args) const {
   const std::optional<int> slot = ReplayedSlot(txn_, spec, args);
   return slot && slots_.Contains(*slot);
 }
 
-Status Recorder::Run(const commands::CommandSpec& spec, commands::WriteContext& ctx,
-                     commands::Args args, resp::Writer& reply) {
+Status SlotRecorder::Run(const commands::CommandSpec& spec, commands::WriteContext& ctx,
+                         commands::Args args, resp::Writer& reply) {
   const bool is_replayed = ctx.db() == 0 && IsReplayed(spec, args);
   const Running running(this, is_replayed ? Cause::kRecordedCommand : Cause::kOtherCommand);
   if (!is_replayed) return spec.handler.write(ctx, args, reply);
@@ -103,7 +103,7 @@ Status Recorder::Run(const commands::CommandSpec& spec, commands::WriteContext& 
   return status;
 }
 
-bool Recorder::NeedsStep(int db, std::string_view key) {
+bool SlotRecorder::NeedsStep(int db, std::string_view key) {
   if (replica::IsExempt(settings_, db, key)) return false;
   const bool is_moving = db == 0 && slots_.ContainsKey(key);
   if (cause_ != Cause::kRecordedCommand) return is_moving;
@@ -111,8 +111,8 @@ bool Recorder::NeedsStep(int db, std::string_view key) {
   return false;
 }
 
-void Recorder::OnPut(int db, std::string_view key, const types::Header& header,
-                     std::string_view payload) {
+void SlotRecorder::OnPut(int db, std::string_view key, const types::Header& header,
+                         std::string_view payload) {
   if (!NeedsStep(db, key)) return;
   // The only background work that rewrites a key is the expiry of fields, as the target verifies.
   if (cause_ != Cause::kBackground || header.type != types::Type::kHash) {
@@ -123,31 +123,31 @@ void Recorder::OnPut(int db, std::string_view key, const types::Header& header,
   Add({Step::Kind::kExpireFields, txn_.now_ms(), txn_.last_revision() - 1, body_});
 }
 
-void Recorder::OnRemove(int db, std::string_view key, engine::Removal /*cause*/) {
+void SlotRecorder::OnRemove(int db, std::string_view key, engine::Removal /*cause*/) {
   // The change stream observes first, and may have given this removal a revision.
   if (cause_ == Cause::kRecordedCommand) PutFields(&removals_, txn_.last_revision() - revision_);
   if (NeedsStep(db, key)) Add({Step::Kind::kDelete, 0, txn_.last_revision(), key});
 }
 
-void Recorder::OnFlush(int db) {
+void SlotRecorder::OnFlush(int db) {
   if (db == 0) Fail("the source was flushed");
 }
 
-void Recorder::OnSwap(int /*db*/, int /*other_db*/) { Fail("SWAPDB ran on the source"); }
+void SlotRecorder::OnSwap(int /*db*/, int /*other_db*/) { Fail("SWAPDB ran on the source"); }
 
-void Recorder::OnAllRevised() { Fail("RAISEREV ran on the source"); }
+void SlotRecorder::OnAllRevised() { Fail("RAISEREV ran on the source"); }
 
-void Recorder::Add(const Step& step) {
+void SlotRecorder::Add(const Step& step) {
   if (steps_.size() + step.body.size() > replica::kMaxQueuedBytes)
     return Fail(replica::kQueueOverflow);
   txn_.OnRollback([this, size = steps_.size()] { steps_.resize(size); });
   step.AppendTo(&steps_);
 }
 
-void Recorder::Fail(std::string_view reason) {
+void SlotRecorder::Fail(std::string_view reason) {
   if (!failure_.empty()) return;
   txn_.OnRollback([this] { failure_ = {}; });
   failure_ = reason;
 }
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

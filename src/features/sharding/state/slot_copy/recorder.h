@@ -1,5 +1,5 @@
-// Recorder: turns what apply does to the slots of an outgoing move into steps (steps.h). Only the
-// node that began the move has one, so it reads and writes no state. A change that it cannot
+// SlotRecorder: turns what apply does to the slots of an outgoing move into steps (steps.h). Only
+// the node that began the move has one, so it reads and writes no state. A change that it cannot
 // express breaks the spool instead of being lost. Apply role.
 #pragma once
 
@@ -13,14 +13,15 @@
 #include "features/sharding/state/slot_copy/steps.h"
 #include "machine/spool_queue.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 
-class Recorder final : public commands::WriteRecorder, private engine::KeyObserver {
+class SlotRecorder final : public commands::WriteRecorder, private engine::KeyObserver {
  public:
   // Starts recording at once. The queue is open.
-  Recorder(engine::Txn* txn, replica::SpoolQueue* queue, uint64_t move_id, const SlotSet& slots);
-  Recorder(const Recorder&) = delete;
-  Recorder& operator=(const Recorder&) = delete;
+  SlotRecorder(engine::Txn* txn, replica::SpoolQueue* queue, uint64_t move_id,
+               const SlotSet& slots);
+  SlotRecorder(const SlotRecorder&) = delete;
+  SlotRecorder& operator=(const SlotRecorder&) = delete;
 
   void BeginEntry();
   // Passes the entry's steps to the queue. False if that is broken. Call it before the recorder is
@@ -66,4 +67,4 @@ class Recorder final : public commands::WriteRecorder, private engine::KeyObserv
   std::string removals_;
 };
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

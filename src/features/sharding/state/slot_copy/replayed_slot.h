@@ -7,7 +7,7 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/txn.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 
 // The slot whose move replays the command. A script is followed through the commands that it calls,
 // and FLUSHSLOT through its deletions.
@@ -18,4 +18,4 @@ inline std::optional<int> ReplayedSlot(const engine::Txn& txn, const commands::C
   return slot >= 0 ? std::optional(slot) : std::nullopt;
 }
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

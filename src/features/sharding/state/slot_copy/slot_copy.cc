@@ -11,7 +11,7 @@
 #include "types/core/revision_floor.h"
 #include "types/legacy/conversion.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 namespace {
 
 constexpr std::string_view kStateReplaced = "the source's leader reloaded its state";
@@ -90,7 +90,7 @@ Status SlotCopy::CheckMove(const engine::View& view, shards::MoveStage stage) co
 void SlotCopy::OnBegun(const shards::Outgoing& move, bool own) {
   if (!own || queue_ == nullptr) return;
   queue_->Open(move.id);
-  recorder_ = std::make_unique<Recorder>(&txn(), queue_, move.id, move.slots);
+  recorder_ = std::make_unique<SlotRecorder>(&txn(), queue_, move.id, move.slots);
 }
 
 void SlotCopy::OnDecided(const shards::Outgoing& move) {
@@ -104,4 +104,4 @@ void SlotCopy::OnEnded(const shards::Incoming& /*move*/, bool /*activated*/) {
   StagedValue::Discard(txn());
 }
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

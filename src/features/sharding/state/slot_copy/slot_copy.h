@@ -11,9 +11,9 @@
 #include "machine/shards/participant.h"
 #include "machine/spool_queue.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 
-class Recorder;
+class SlotRecorder;
 
 class SlotCopy final : public replica::Feature, public shards::Participant {
  public:
@@ -39,8 +39,8 @@ class SlotCopy final : public replica::Feature, public shards::Participant {
   void OnEnded(const shards::Incoming& move, bool activated) override;
 
  private:
-  replica::SpoolQueue* queue_ = nullptr;  // null on a node without clients
-  std::unique_ptr<Recorder> recorder_;    // null unless this node has begun the open move
+  replica::SpoolQueue* queue_ = nullptr;    // null on a node without clients
+  std::unique_ptr<SlotRecorder> recorder_;  // null unless this node has begun the open move
 };
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

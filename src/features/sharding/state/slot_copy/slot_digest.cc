@@ -12,7 +12,7 @@
 #include "types/string_value.h"
 #include "types/tree/list_tree.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 namespace {
 
 // Both shards must use the same values. A piece takes a few milliseconds.
@@ -159,4 +159,4 @@ DigestPiece DigestSlots(const engine::View& view, const SlotSet& slots, const Di
   return Digester(view, from, shift_ms).Run(slots);
 }
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

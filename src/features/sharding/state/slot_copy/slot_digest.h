@@ -11,7 +11,7 @@
 #include "base/algorithms/slot_set.h"
 #include "engine/core/view.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 
 struct DigestCursor {
   friend bool operator==(const DigestCursor&, const DigestCursor&) = default;
@@ -32,4 +32,4 @@ struct DigestPiece {
 DigestPiece DigestSlots(const engine::View& view, const SlotSet& slots, const DigestCursor& from,
                         int64_t shift_ms);
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

@@ -12,7 +12,7 @@
 #include "machine/shards/participant.h"
 #include "machine/shards/published.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 namespace {
 
 using engine::SlotState;
@@ -140,4 +140,4 @@ void DropSome(replica::Host& host) {
 
 std::unique_ptr<replica::jobs::Job> MakeDropJob() { return std::make_unique<DropJob>(); }
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

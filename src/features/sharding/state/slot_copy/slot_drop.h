@@ -14,7 +14,7 @@
 #include "base/algorithms/slot_set.h"
 #include "machine/feature.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 
 inline constexpr std::string_view kDropPassKey = "+copy:d";
 
@@ -32,4 +32,4 @@ void DropSome(replica::Host& host);
 
 std::unique_ptr<replica::jobs::Job> MakeDropJob();
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

@@ -12,7 +12,7 @@
 #include "types/hash_rows.h"
 #include "types/tree/whole_trees.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 namespace {
 
 constexpr size_t kShiftStepBytes = 16 << 10;
@@ -139,4 +139,4 @@ Status ExportSlots(const engine::View& view, const SlotSet& slots, int64_t shift
   return exporter.ExportRecords(slots);
 }
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

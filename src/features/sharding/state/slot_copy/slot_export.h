@@ -9,7 +9,7 @@
 #include "engine/core/view.h"
 #include "features/sharding/state/slot_copy/steps.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 
 // May block. An error ends the export.
 using EmitStep = std::function<Status(const Step& step)>;
@@ -19,4 +19,4 @@ using EmitStep = std::function<Status(const Step& step)>;
 Status ExportSlots(const engine::View& view, const SlotSet& slots, int64_t shift_ms,
                    const EmitStep& emit);
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

@@ -6,7 +6,7 @@
 #include "machine/space_limit.h"
 #include "types/core/keyspace_rows.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 namespace {
 
 // Constants of the state machine, because one batch is one step of the drop job.
@@ -52,4 +52,4 @@ int SlotAt(std::string_view position) {
   return static_cast<int>(ReadBig64(position.data()) >> kSlotShift);
 }
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

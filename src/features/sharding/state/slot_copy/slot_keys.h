@@ -13,7 +13,7 @@
 #include "engine/core/view.h"
 #include "types/core/keyspace.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 
 struct SlotKey {
   std::string_view name() const { return std::string_view(position).substr(sizeof(uint64_t)); }
@@ -33,4 +33,4 @@ SlotKeys ReadSlotKeys(const engine::View& view, const SlotSet& slots, std::strin
 // The position must be that of a key.
 int SlotAt(std::string_view position);
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

@@ -12,7 +12,7 @@
 #include "machine/fields.h"
 #include "types/core/keyspace.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 
 inline constexpr std::string_view kStagedValueKey = "+copy:s";
 
@@ -50,4 +50,4 @@ struct StagedValue {
   int64_t bytes = 0;
 };
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

@@ -29,7 +29,7 @@
 #include "types/string_value.h"
 #include "types/tree/writable_tree.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 namespace {
 
 using shards::Malformed;
@@ -152,7 +152,7 @@ class StepRunner {
   // The target evicts once the slots are its own. A volatile policy can evict only keys with a TTL,
   // whose share of the bytes is estimated from their number.
   bool CanEvictForArrivals() const {
-    const evict::Policy policy = evict::Policy::Named(settings_.maxmemory_policy);
+    const engine::EvictionPolicy policy = engine::EvictionPolicy::Named(settings_.maxmemory_policy);
     if (txn_.machine_version() < engine::kShardRepairs || !policy.evicts()) return false;
     const engine::KeyCounts all = txn_.Counts(types::PrefixOf(txn_, 0));
     return !policy.only_volatile ||
@@ -405,11 +405,11 @@ Result<std::string> ApplySteps(replica::Host& host, std::string_view request) {
     move->touched_ms = txn.now_ms();
     shards::WriteIncoming(txn, *move);
     if (!status.ok()) {
-      host.features.Get<shards::Moves>().AbortIncoming();
+      host.features.Get<Moves>().AbortIncoming();
       return status;
     }
   }
   return shards::EncodeFields(move->steps, move->shift_ms);
 }
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

@@ -7,10 +7,10 @@
 #include "base/status.h"
 #include "machine/feature.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 
 // Steps that follow a gap, or that do not fit into the entry, are left for the source to resend. A
 // step that fails ends the move.
 Result<std::string> ApplySteps(replica::Host& host, std::string_view request);
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

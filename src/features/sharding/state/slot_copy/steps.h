@@ -26,7 +26,7 @@
 #include "engine/core/cluster_settings.h"
 #include "machine/fields.h"
 
-namespace metastore::slot_copy {
+namespace metastore::sharding {
 
 struct Step {
   // Stored in the log: never renumber. The comments give the body; its last part has no length.
@@ -93,4 +93,4 @@ inline std::optional<Random> DecodeRandom(std::string_view encoded) {
   return std::bit_cast<Random>(words);
 }
 
-}  // namespace metastore::slot_copy
+}  // namespace metastore::sharding

@@ -16,7 +16,7 @@
 #include "commands/core/command_table.h"
 #include "features/search/derived/follower.h"
 #include "features/search/indexer.h"
-#include "tests/features/search/node.h"
+#include "tests/support/machine_node.h"
 #include "tests/support/sanitized.h"
 #include "tests/support/seed.h"
 
@@ -43,7 +43,7 @@ thread_local int64_t peak_heap_bytes = 0;
 void operator delete(void* block, size_t /*size*/) noexcept { operator delete(block); }
 #endif
 
-namespace metastore::search {
+namespace metastore::machine_node {
 namespace {
 
 constexpr int kElements = 2000;
@@ -111,7 +111,7 @@ struct Input {
 
 std::vector<Input> ReadInputs() {
   std::vector<Input> inputs;
-  std::ifstream file("tests/features/search/worst_inputs.txt");
+  std::ifstream file("tests/command_walk/worst_inputs.txt");
   for (std::string line; std::getline(file, line);) {
     if (line.starts_with('#')) continue;
     const bool is_refused = line.starts_with('!');
@@ -281,7 +281,7 @@ TEST_F(CommandWalkTest, EachInputStaysWithinItsStepsAndIsChargedForItsMemory) {
     }
     // The request, the cached pages and the allocator's rounding are not charged.
     EXPECT_LE(peak_bytes, 2 * kBudgetBytes);
-    EXPECT_LE(steps, kMaxUpkeepSteps);
+    EXPECT_LE(steps, search::kMaxUpkeepSteps);
     // A write that stores or replies much must count steps, or nothing could limit or stop it.
     if (is_write && !reply.starts_with('-')) {
       EXPECT_LE(node_.txn().bytes() - bytes_before + reply.size(), 1024 * (steps + 16));
@@ -300,7 +300,7 @@ TEST_F(CommandWalkTest, QueriesOfTextAndVectorsStayWithinTheirMemory) {
   Fill();
   const std::unique_ptr<engine::View> view = node_.NewView();
   const engine::ScratchDirectory checkpoints;
-  Follower follower({checkpoints.path(), /*max_bytes=*/64 << 20});
+  search::Follower follower({checkpoints.path(), /*max_bytes=*/64 << 20});
   for (const bool is_derived : {false, true}) {
     while (is_derived && follower.Advance(*view, 0)) continue;
     for (const char* line : kContentQueries) {
@@ -374,4 +374,4 @@ TEST_F(CommandWalkTest, CostlyIndexesOfVersion10AreLoadedAndUpdatedInLittleMemor
 }
 
 }  // namespace
-}  // namespace metastore::search
+}  // namespace metastore::machine_node

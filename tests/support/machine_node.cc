@@ -1,4 +1,4 @@
-#include "tests/features/search/node.h"
+#include "tests/support/machine_node.h"
 
 #include <cstdlib>
 #include <tuple>
@@ -15,7 +15,7 @@
 #include "tests/support/reply_parser.h"
 #include "types/core/keyspace_rows.h"
 
-namespace metastore::search {
+namespace metastore::machine_node {
 namespace {
 
 using replica::ItemKind;
@@ -253,4 +253,4 @@ Lines Node::RestartAndCheck() {
   return lines;
 }
 
-}  // namespace metastore::search
+}  // namespace metastore::machine_node
