@@ -59,7 +59,7 @@ void CountChange(engine::Txn& txn);
 // Leaves unchanged users alone, so that their clients notice nothing.
 void ReplaceUsers(engine::Txn& txn, const SharedCopy& copy);
 
-// For a change that has reached the log of a shard with Role::kCopy.
+// For a change that has reached the log of a shard with CopyRole::kCopy.
 Status NotTheOriginal();
 
 }  // namespace metastore::shards

@@ -197,8 +197,8 @@ constexpr KeySpec kInnerKeys =
     commands::UnknownKeys(KeyAccess::kRW, kReadAndUpdate, "The keys of the command that follows");
 
 std::string NextOwner(const engine::View& view, int db, std::string_view name) {
-  const coordination::Lock lock(view, db, name);
-  std::optional<coordination::Claim> claim = lock.Holder();
+  const Lock lock(view, db, name);
+  std::optional<Claim> claim = lock.Holder();
   if (!claim) claim = lock.FirstWaiter();
   return claim ? claim->owner : "";
 }

@@ -21,6 +21,11 @@ namespace metastore::server {
 namespace {
 
 using namespace commands;  // NOLINT: the names of flags and categories fill the tables
+using discovery::ClusterFlushSlot;
+using discovery::ClusterScan;
+using discovery::ClusterSlotStats;
+using discovery::CurrentRow;
+using discovery::kAdminister;
 using resp::Writer;
 
 Status Error(std::string_view line) { return errors::Custom(line); }
@@ -284,48 +289,43 @@ constexpr CommandSpec SlotRead(Signature signature, int arity, ReadHandler handl
 }
 
 constexpr CommandSpec kClusterSubcommands[] = {
-    discovery::CurrentRow(
-        "bumpepoch", 2, discovery::kAdminister, ClusterBumpEpoch, "3.0.0",
-        "Returns the configuration epoch of this node's shard without changing it.")
+    CurrentRow("bumpepoch", 2, kAdminister, ClusterBumpEpoch, "3.0.0",
+               "Returns the configuration epoch of this node's shard without changing it.")
         .Tips("nondeterministic_output"),
-    discovery::CurrentRow(
-        "failover [options(FORCE|TAKEOVER)]", -2, discovery::kAdminister, ClusterFailover, "3.0.0",
+    CurrentRow(
+        "failover [options(FORCE|TAKEOVER)]", -2, kAdminister, ClusterFailover, "3.0.0",
         "Transfers leadership to this node. A majority is required, even with FORCE or TAKEOVER.")
         .With(commands::Trait::kAudited)
         .With(Trait::kMovesLeader),
-    discovery::CurrentRow("flushslot slot [flush-type(ASYNC|SYNC)]", -3,
-                          kWrite | kAdmin | kNoAsyncLoading, discovery::ClusterFlushSlot, "9.0.0",
-                          "Deletes the keys of a slot.", "O(N) in the keys of the slot.",
-                          kAclKeyspace)
+    CurrentRow("flushslot slot [flush-type(ASYNC|SYNC)]", -3, kWrite | kAdmin | kNoAsyncLoading,
+               ClusterFlushSlot, "9.0.0", "Deletes the keys of a slot.",
+               "O(N) in the keys of the slot.", kAclKeyspace)
         .With(commands::Trait::kAudited)
         .With(commands::Trait::kNamesSlot)
         .Sends(commands::StandbyForm::kRestart),
-    discovery::CurrentRow("forget node-id", 3, discovery::kAdminister, ClusterForget, "3.0.0",
-                          "Always fails; remove a member with RAFT REMOVE."),
-    discovery::CurrentRow(
-        "meet ip port:integer [cluster-bus-port:integer@4.0.0]", -4, discovery::kAdminister,
-        ClusterMeet, "3.0.0",
-        "Succeeds if the address belongs to a member; add members with RAFT ADD."),
-    discovery::CurrentRow("replicate node-id", 3, discovery::kAdminister, ClusterReplicate, "3.0.0",
-                          "Succeeds without effect if the given node is the leader."),
-    discovery::CurrentRow("reset [reset-type(HARD|SOFT)]", -2, kPlain | kAdmin | kNoscript,
-                          ClusterReset, "3.0.0", "Always fails; remove a member with RAFT REMOVE."),
-    discovery::CurrentRow("saveconfig", 2, discovery::kAdminister, ReplyOk, "3.0.0",
-                          "Has no effect, because the topology is always on disk."),
-    discovery::CurrentRow("set-config-epoch config-epoch:integer", 3, discovery::kAdminister,
-                          ClusterSetConfigEpoch, "3.0.0",
-                          "Always fails, because the epoch is never zero."),
-    discovery::CurrentRow(
-        "setslot slot subcommand(IMPORTING importing|MIGRATING migrating|NODE node|STABLE)", -4,
-        discovery::kAdminister, ClusterSetSlot, "3.0.0",
-        "Always fails; move slots with `metaStore shard`.")
+    CurrentRow("forget node-id", 3, kAdminister, ClusterForget, "3.0.0",
+               "Always fails; remove a member with RAFT REMOVE."),
+    CurrentRow("meet ip port:integer [cluster-bus-port:integer@4.0.0]", -4, kAdminister,
+               ClusterMeet, "3.0.0",
+               "Succeeds if the address belongs to a member; add members with RAFT ADD."),
+    CurrentRow("replicate node-id", 3, kAdminister, ClusterReplicate, "3.0.0",
+               "Succeeds without effect if the given node is the leader."),
+    CurrentRow("reset [reset-type(HARD|SOFT)]", -2, kPlain | kAdmin | kNoscript, ClusterReset,
+               "3.0.0", "Always fails; remove a member with RAFT REMOVE."),
+    CurrentRow("saveconfig", 2, kAdminister, ReplyOk, "3.0.0",
+               "Has no effect, because the topology is always on disk."),
+    CurrentRow("set-config-epoch config-epoch:integer", 3, kAdminister, ClusterSetConfigEpoch,
+               "3.0.0", "Always fails, because the epoch is never zero."),
+    CurrentRow("setslot slot subcommand(IMPORTING importing|MIGRATING migrating|NODE node|STABLE)",
+               -4, kAdminister, ClusterSetSlot, "3.0.0",
+               "Always fails; move slots with `metaStore shard`.")
         .With(commands::Trait::kAudited)
         .Since(engine::kSharding),
-    discovery::CurrentRow(
-        "slot-stats filter(SLOTSRANGE slotsrange(start-slot:integer "
-        "end-slot:integer)|ORDERBY orderby(metric [LIMIT limit] [order(ASC|DESC)]))",
-        -4, kAnyTime | kAfterReplies, discovery::ClusterSlotStats, "8.2.0",
-        "Reports the key count and load of this node's slots.", "O(N) in the keys of the slots.")
+    CurrentRow("slot-stats filter(SLOTSRANGE slotsrange(start-slot:integer "
+               "end-slot:integer)|ORDERBY orderby(metric [LIMIT limit] [order(ASC|DESC)]))",
+               -4, kAnyTime | kAfterReplies, ClusterSlotStats, "8.2.0",
+               "Reports the key count and load of this node's slots.",
+               "O(N) in the keys of the slots.")
         .Tips("nondeterministic_output request_policy:all_shards"),
     LocalSpec("count-failure-reports node-id", 3, kPlain | kAdmin, 0, ClusterCountFailureReports,
               kGroup, "3.0.0", kPerNode, "Returns 0: no node reports failures of another.")
@@ -371,11 +371,10 @@ constexpr uint32_t kOfConnection = kFast | kNeedsCluster;
 constexpr CommandSpec kTable[] = {
     ContainerSpec("cluster", kGroup, "3.0.0", "Describes the topology to Redis Cluster clients.",
                   kClusterSubcommands),
-    discovery::CurrentRow(
-        "clusterscan cursor:string [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]", -2,
-        kReadonly, discovery::ClusterScan, "9.1.0",
-        "Iterates over the keys of the cluster or of a slot.", "O(COUNT) for each call.",
-        kAclKeyspace)
+    CurrentRow("clusterscan cursor:string [MATCH pattern] [COUNT count] [TYPE type] [SLOT slot]",
+               -2, kReadonly, ClusterScan, "9.1.0",
+               "Iterates over the keys of the cluster or of a slot.", "O(COUNT) for each call.",
+               kAclKeyspace)
         .With(commands::Trait::kNamesSlot),
     LocalSpec("asking", 1, kOfConnection, kAclConnection, ReplyOk, kGroup, "3.0.0", "O(1)",
               "Has no effect, because nodes never reply with ASK."),

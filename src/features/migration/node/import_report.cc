@@ -99,20 +99,20 @@ void ImportMetrics(const Import& current, server::Metrics& text) {
     }
   };
   gauge("import_streaming", "1 while the command stream of a REPLICAOF source is applied.",
-        [](const migration::ImportProgress& progress) { return progress.Phase() == "streaming"; });
+        [](const ImportProgress& progress) { return progress.Phase() == "streaming"; });
   gauge("import_offset_bytes", "Replication offset applied from the source.",
-        [](const migration::ImportProgress& progress) { return progress.SettledOffset(); });
+        [](const ImportProgress& progress) { return progress.SettledOffset(); });
   gauge("import_lag_bytes", "Bytes that the source is ahead; -1: unknown.",
-        [](const migration::ImportProgress& progress) { return progress.lag_bytes; });
+        [](const ImportProgress& progress) { return progress.lag_bytes; });
   gauge("import_snapshot_keys", "Keys loaded from the source's latest snapshot.",
-        [](const migration::ImportProgress& progress) { return progress.snapshot_keys; });
+        [](const ImportProgress& progress) { return progress.snapshot_keys; });
 }
 
 server::Table LiveImport(const std::optional<Import>& current) {
   server::Table table = {
       "import", "Live import", {"Source", "State", "Snapshot", "Keys loaded", "Offset", "Lag"}};
   for (size_t i = 0; current && i < current->progress.size(); ++i) {
-    const migration::ImportProgress& progress = current->progress[i];
+    const ImportProgress& progress = current->progress[i];
     const bool is_complete = progress.copy == Copy::kComplete;
     server::Cell snapshot = {is_complete ? "complete"
                                          : server::Bytes(progress.snapshot_read_bytes)};
@@ -141,7 +141,7 @@ void Describe(server::Server& server, server::Report* report) {
   if (standbys != nullptr) standbys->Describe(report);
   server.replica().AwaitShown();
   const std::unique_ptr<engine::View> view = server.replica().NewView();
-  const std::optional<Import> current = migration::ReadImportForReport(*view);
+  const std::optional<Import> current = ReadImportForReport(*view);
   report->tables.push_back(LiveImport(current));
   if (engine::ReadClusterSettings(*view).read_only) {
     report->alarms.push_back({"read_only",

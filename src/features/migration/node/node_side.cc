@@ -38,7 +38,7 @@ class Service final : public server::NodeService {
   void EverySecond() override { standbys_.EverySecond(); }
 
  private:
-  client::Endpoint Defaults() { return migration::OutboundDefaults(*server_.config().settings()); }
+  client::Endpoint Defaults() { return OutboundDefaults(*server_.config().settings()); }
 
   server::Server& server_;
   const bool has_new_directory_;

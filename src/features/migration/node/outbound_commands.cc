@@ -135,7 +135,7 @@ Status Migrate(server::LocalContext& ctx, commands::Args args, resp::Writer& /*r
   migration.keys.assign(keys->begin(), keys->end());
   return RunOutbound(ctx, ImportService::Queue::kMigrate,
                      [migration = std::move(migration)](const ImportNode& node) {
-                       return migration::MigrateKeys(node, migration);
+                       return MigrateKeys(node, migration);
                      });
 }
 

@@ -184,7 +184,7 @@ std::vector<std::string> ShardDiagnosisLines(const engine::View& view, const Rep
 server::Table Shards(const Report& report) {
   server::Table table = {
       "shards", "Shards", {"Shard", "Status", "Leader", "Members", "Slots", "Ranges"}};
-  for (const sharding::ShardReport& shard : report.shards) {
+  for (const ShardReport& shard : report.shards) {
     const bool is_own = shard.id == report.own;
     if (shard.status == shards::ShardStatus::kRemoved && !is_own) continue;
     const auto& nodes = shard.topology.nodes;

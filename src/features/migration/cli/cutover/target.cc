@@ -126,7 +126,7 @@ Result<uint64_t> Target::CountKeys() {
   for (Remote& shard : shards_) {
     const Result<std::string> info = shard.Info();
     RETURN_IF_ERROR(info.status());
-    keys += migration::KeysInInfo(*info);
+    keys += KeysInInfo(*info);
   }
   return keys;
 }
