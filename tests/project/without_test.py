@@ -1,5 +1,5 @@
 """A feature's folder and its line in the list can be deleted, with those of the features that need
-it. The rest compiles and serves."""
+it. The rest compiles and serves. A folder and a line also suffice to add a feature."""
 
 import os
 import re
@@ -31,6 +31,7 @@ EFFECTS = {
     "changes": lambda client: client.exists("changes"),
     "eviction": lambda client: "evicted_keys" in client.info("stats"),
 }
+OPTIONS = {"changes": "change-stream", "coordination": "once-retention", "eviction": "maxmemory"}
 
 
 def needs():
@@ -47,8 +48,8 @@ def with_dependants(feature):
     return gone
 
 
-def build_without(gone, tree):
-    """The copy keeps the objects and their times, so only what depends on a deletion compiles."""
+def build(tree, gone=(), added=()):
+    """The copy keeps the objects and their times, so only what depends on a change compiles."""
     tree.mkdir()
     subprocess.run(["cp", "-a", "Makefile", "mk", "src", "tools", tree], cwd=ROOT, check=True)
     shutil.copytree(ROOT / "build/release", tree / "build/release", ignore=shutil.ignore_patterns(
@@ -57,6 +58,9 @@ def build_without(gone, tree):
     for name in gone:
         shutil.rmtree(tree / "src/features" / name)
         text = re.sub(rf"^  FEATURE\({name}\b.*\n", "", text, flags=re.M)
+    for name in added:
+        shutil.copytree(ROOT / "tests/project" / name, tree / "src/features" / name)
+        text = text.replace("  /* The features", f"  FEATURE({name}) \\\n  /* The features")
     (tree / LIST).write_text(text)
     built = subprocess.run(["make", "-s", "build/release/metaStore"], cwd=tree, text=True,
                            capture_output=True, env={**os.environ, "MAKEFLAGS": ""})
@@ -72,7 +76,7 @@ class WithoutTest(unittest.TestCase):
         for feature in needs():
             with self.subTest(feature), tempfile.TemporaryDirectory(dir=ROOT / "build") as scratch:
                 gone = with_dependants(feature)
-                binary = build_without(gone, Path(scratch) / "tree")
+                binary = build(Path(scratch) / "tree", gone)
                 with mock.patch.dict(os.environ, METASTORE=str(binary)):
                     self.check(gone)
 
@@ -80,7 +84,10 @@ class WithoutTest(unittest.TestCase):
         with servers.Servers() as started:
             (node,) = started.metastore()
             client = redis.Redis(servers.HOST, node.port)
-            client.config_set("change-stream", "changes")
+            for name, option in OPTIONS.items():
+                self.assertEqual(bool(client.config_get(option)), name not in gone, name)
+            if "changes" not in gone:
+                client.config_set("change-stream", "changes")
             client.set("key", "value")
             for name, has_effect in EFFECTS.items():
                 self.assertEqual(bool(has_effect(client)), name not in gone, name)
@@ -96,6 +103,25 @@ class WithoutTest(unittest.TestCase):
             for path in ("/key", "/-/metrics", "/-/status"):
                 subprocess.run(["curl", "-fsS", f"http://{servers.HOST}:{node.http_port}{path}"],
                                check=True, stdout=subprocess.DEVNULL)
+
+
+class ExampleFeatureTest(unittest.TestCase):
+    def test_the_example_of_the_contributing_guide_is_replicated_and_durable(self):
+        scratch = self.enterContext(tempfile.TemporaryDirectory(dir=ROOT / "build"))
+        binary = build(Path(scratch) / "tree", added=["tally"])
+        self.enterContext(mock.patch.dict(os.environ, METASTORE=str(binary)))
+        started = self.enterContext(servers.Servers())
+        first, second, third = started.metastore(3)
+        self.assertEqual(servers.ask(first.port, "CONFIG SET tally-max 10", 60), "+OK")
+        self.assertEqual(servers.ask(second.port, "TALLY.ADD 7", 60), ":7")
+        started.kill(third)
+        third = started.restart(third)
+        self.assertIn("tally-max", servers.ask(third.port, "TALLY.ADD 4", 60))
+        self.assertEqual(servers.ask(third.port, "TALLY.GET", 60), ":7")
+        self.assertIn("tally:7", servers.ask(third.port, "INFO stats", 60))
+        started.stop([third])
+        report = subprocess.check_output([binary, "check", "--data-dir", third.data])
+        self.assertIn(b"clean", report)
 
 
 if __name__ == "__main__":
