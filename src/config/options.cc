@@ -316,6 +316,7 @@ constexpr std::pair<std::string_view, std::string_view> kTopics[] = {
     {"request-timeout", "Raft replication"},
     {"cluster-enabled", "Redis Cluster and Sentinel clients"},
     {"record-cache", "Storage and memory"},
+    {"stream-idmp-duration", "Idempotent XADD"},
     {"restore-from", "Starting from a backup"},
     {"script-steps", "Scripts"},
     {"hash-max-listpack-entries", "Encodings"},

@@ -40,7 +40,7 @@ PropagatedSettings::PropagatedSettings(Server* server, const engine::View& state
   for (const OptionSpec& option : Options()) {
     if (option.change != OptionChange::kPropagated) continue;
     CHECK_MSG(engine::ClusterSettingVersion(option.name) != 0,
-              "a propagated option is missing in engine/core/cluster_settings.cc");
+              "a propagated option has no StoredOption (engine/core/stored_option.h)");
     at_start_.emplace(option.name, FormatValue(option, *server->config().settings()));
   }
   OnStored(engine::ReadSettingValues(state, engine::kClusterSettingsKey));
