@@ -1,5 +1,6 @@
 // A complete feature to copy (CONTRIBUTING.md): one replicated number with two commands, a
 // cluster-wide limit, a statistic and a check. `make without-test` builds a server with it.
+// The number is a system record, so standbys do not receive it and FLUSHALL keeps it.
 //
 //   "+tally:"  value := the number in decimal
 #include "machine/feature.h"
