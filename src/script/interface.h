@@ -33,6 +33,9 @@ struct Interface {
 
   // Whether `load` may hold this much text outside of the arena.
   static bool MayGather(lua_State* lua, size_t bytes);
+  // Whether errors name both options that limit the heap. An entry carries only the lower of the
+  // two values, so a replica cannot tell which one applies. Older dialects keep their texts.
+  static bool NamesBothMemoryOptions(const Vm& vm) { return vm.dialect_ >= Dialect::kValkey9; }
   // Compiles the text and pushes the function; false: the error.
   // Without `stops_collector`, the caller must know that no collection can begin meanwhile.
   static bool CompileText(lua_State* lua, std::string_view text, const char* chunk,

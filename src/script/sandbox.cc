@@ -78,8 +78,11 @@ int Load(lua_State* lua) {
     if (piece == nullptr) return luaL_error(lua, "reader function must return a string");
     if (size == 0) break;
     Charge(lua, size);
-    if (!Interface::MayGather(lua, text.size() + size))
-      return luaL_error(lua, "the chunk exceeds script-memory");
+    if (!Interface::MayGather(lua, text.size() + size)) {
+      return luaL_error(lua, Interface::NamesBothMemoryOptions(Interface::Of(lua))
+                                 ? "the chunk exceeds script-memory or command-memory"
+                                 : "the chunk exceeds script-memory");
+    }
     text.append(piece, size);
     lua_pop(lua, 1);
   }

@@ -215,8 +215,11 @@ void Vm::Begin(const Limits& limits) {
 std::string Vm::WhyStopped() const {
   if (!stop_reason_.empty()) return stop_reason_;
   if (out_of_memory()) {
+    const char* options = Interface::NamesBothMemoryOptions(*this)
+                              ? "script-memory or command-memory, whichever is lower"
+                              : "script-memory";
     return "ERR the script was stopped: it needs more than " +
-           std::to_string(limits().memory_bytes) + " bytes of memory (script-memory)";
+           std::to_string(limits().memory_bytes) + " bytes of memory (" + options + ")";
   }
   return StepLimitError(limits().steps);
 }
