@@ -67,6 +67,8 @@ IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials*
       unsent_(&unread->unsent_bytes, kTotalStepBytes),
       memory_(&server->client_memory, kTotalStepBytes),
       output_memory_bytes_(dispatcher_.limits().output_memory_bytes) {
+  // A refusal before the first tick needs a time too, or its alarm would count as expired.
+  stats_->MeasureRates(server->clock().BootNs());
   dispatcher_.SpillRepliesOf(this);
   CHECK(base_ != nullptr);
   CHECK_MSG(wake_fd_ >= 0, "eventfd: out of descriptors");

@@ -138,6 +138,18 @@ class LargeCommandTest(SmallNodeTest):
         with self.assertRaisesRegex(redis.ResponseError, "give the node more memory"):
             call.config_set("command-memory", "1gb")
 
+    def test_a_heap_that_exceeds_command_memory_names_that_option(self):
+        call = self.start("--command-memory", "8mb")
+        hungry = "return #string.rep('x', 1e7)"
+        endless_chunk = "local s = (' '):rep(2^16) return {load(function() return s end)}"
+        for run in call.eval, call.eval_ro:
+            self.assertRaisesRegex(redis.ResponseError, "command-memory", run, hungry, 0)
+        self.assertIn("command-memory", call.info("diagnosis")["alarm_command_refused"])
+        self.assertRaisesRegex(redis.ResponseError, "command-memory", call.eval, endless_chunk, 0)
+        call.config_set("command-memory", "64mb")
+        until(lambda: call.info("raft")["raft_command_memory"] == 64 * MB)
+        self.assertEqual([call.eval(hungry, 0), call.eval_ro(hungry, 0)], [10**7] * 2)
+
 
 class TransactionTest(SmallNodeTest):
     def test_reads_deliver_more_than_the_budget_through_the_disk(self):
