@@ -19,6 +19,7 @@ FLAGS_release_cold := -O1
 FLAGS_release_test := -O0
 FLAGS_release_simulation := -O1
 FLAGS_asan_test := -O0 -fno-sanitize=undefined
+FLAGS_tsan_test := -O0
 # What the shared test code covers must not guide a fuzzer.
 ifeq ($(CONFIG),fuzz)
 $(BUILD)/tests/routes/%.o $(BUILD)/tests/support/%.o: PROFILE := fixture
