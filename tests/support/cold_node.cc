@@ -87,7 +87,6 @@ ColdNode::Outcome ColdNode::ApplyCold(replica::BatchBuilder batch, bool chill) {
   {
     replica::Prefetcher prefetcher(engine_.get(), 1, server::FindCommandSpec);
     outcome.replies = ApplyEntry(entry, &prefetcher);
-    prefetcher.AwaitIdle();
     outcome.reads = prefetcher.reads();
     outcome.rounds = prefetcher.rounds();
   }

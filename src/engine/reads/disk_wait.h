@@ -146,5 +146,6 @@ class NoDiskWait final : private DiskWait {
 // For tests: unless `read_ns` is 0, the kernel seems to cache only what a scan reads ahead, and
 // each other file read of the process counts as one of that duration.
 void PretendSlowDisk(int64_t read_ns);
+bool IsSlowDiskPretended();
 
 }  // namespace metastore::engine

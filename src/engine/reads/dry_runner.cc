@@ -156,6 +156,8 @@ class DryRunner::NotingView final : public View {
 std::unique_ptr<Txn> NewScratchTxn(const View& base) { return std::make_unique<TxnImpl>(&base); }
 
 bool DryRunner::Run::AwaitBriefly() const {
+  // A pretended disk cannot hang, and the reads that a test counts must not depend on the clock.
+  if (IsSlowDiskPretended()) ended.wait();
   const uint64_t before = progress;
   return ended.wait_for(kPatience) != std::future_status::ready && progress != before;
 }

@@ -155,6 +155,7 @@ class TableFiles final : public rocksdb::FileSystemWrapper {
 }  // namespace
 
 void PretendSlowDisk(int64_t read_ns) { pretended_read_ns = read_ns; }
+bool IsSlowDiskPretended() { return pretended_read_ns > 0; }
 
 rocksdb::Env* TableFilesEnv() {
   // Never destroyed, because RocksDB's threads may use it until the process exits.

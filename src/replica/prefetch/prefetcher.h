@@ -37,8 +37,6 @@ class Prefetcher final : public engine::SlowReadListener {
   // The slow reads of apply and of its dry runs, and how many of them had to follow each other.
   uint64_t reads() const { return own_reads_ + runner_.reads(); }
   uint64_t rounds() const { return own_reads_ + runner_.rounds(); }
-  // A dry run can outlast its entry, and these counts are complete only when it has ended.
-  void AwaitIdle() const { runner_.AwaitIdle(); }
 
   // --- apply role ------------------------------------------------------------------------------
   // The first of these committed entries is applied next, in a SlowReadListener::Scope. They must

@@ -196,7 +196,6 @@ TEST_F(ColdApplyTest, RunsAheadOfApplyFollowTheDepthOfTheData) {
   };
   EXPECT_LT(own_reads(/*is_deep=*/false), uint64_t{kEntries});
   EXPECT_LT(own_reads(/*is_deep=*/true), uint64_t{kEntries});
-  prefetcher.AwaitIdle();
   EXPECT_GT(prefetcher.reads(), uint64_t{kCommands} * kEntries);
 }
 
