@@ -22,7 +22,11 @@ class Logs(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self):
         namespace, name, container = urllib.parse.urlparse(self.path).path.split("/")[2:]
-        log = self.server.kubelet.pod(namespace, name).log(container)
+        try:
+            log = self.server.kubelet.pod(namespace, name).log(container)
+        except IndexError:  # The pod is newer than the last poll.
+            self.send_error(404)
+            return
         self.send_response(200)
         self.end_headers()
         self.wfile.write(log.read_bytes() if log.exists() else b"")
