@@ -54,7 +54,9 @@ std::set<std::string> EdgeValues(const OptionSpec& option) {
       values.insert({kSymlinkLoop, std::string(5000, 'x'), "./\"{}%s'\r\n#\xff"});
       break;
     case kOutputLimits:
-      values.insert({"normal 1 1 0", "normal 0 1 9223372036854775807", "normal -1 0 0"});
+      // A hard limit of one byte rightly closes a client whose reply waits, so it must not apply to
+      // the class of this test's client.
+      values.insert({"pubsub 1 1 0", "normal 0 1 9223372036854775807", "normal -1 0 0"});
       break;
     case kNotifyClasses:
       values.insert({"KEAmn", "?"});
