@@ -6,8 +6,8 @@ they do not if a write is lost, or if both sides take writes.
 
 import argparse
 import collections
-import concurrent.futures
 import contextlib
+import multiprocessing
 import random
 import subprocess
 import threading
@@ -24,7 +24,9 @@ from waiting import leader_of, until
 REDIS_LINES = ["appendonly yes", "appendfsync everysec", "repl-diskless-sync-delay 0",
                "repl-backlog-size 16mb", "shutdown-timeout 0"]
 NODE_FLAGS = ["--election-timeout", "500", "--heartbeat-interval", "50"]
-QUICK_SENTINEL = "SENTINEL DEBUG info-period 200 publish-period 200 ping-period 200"
+# A Sentinel demotes a replica that has called itself a master for four publish periods. The one
+# that promoted it needs a second to notice and tell the others, so the period cannot be short.
+QUICK_SENTINEL = "SENTINEL DEBUG info-period 200 publish-period 1000 ping-period 200"
 MAX_ATTEMPTS = 40
 
 
@@ -220,9 +222,9 @@ def main():
     parser.add_argument("--runs", type=int, default=200)
     parser.add_argument("--jobs", type=int, default=4)
     options = parser.parse_args()
-    with concurrent.futures.ProcessPoolExecutor(options.jobs) as pool:
-        events = sum(pool.map(try_seed, range(options.first, options.first + options.runs)),
-                     collections.Counter())
+    seeds = range(options.first, options.first + options.runs)
+    with multiprocessing.Pool(options.jobs) as pool:
+        events = sum(pool.imap_unordered(try_seed, seeds), collections.Counter())
     print(f"{options.runs} runs:", dict(events))
     return 1 if events["failed"] else 0
 
