@@ -42,13 +42,20 @@ ACTIVITIES = {"flush": r"created rocksdb:high /data/1/.*\.sst",
               "backup": r"created .* /data/backups/.*/(files|backups)/"}
 OPTIONS = ("--bind 0.0.0.0 --write-buffer 4mb --log-flush 4mb --log-retain 1mb --disk-reserve 16mb "
            "--request-timeout 120000")
+KEPT_BACKUPS = 2
 NODES = {1: "--cluster http://127.0.0.1:9021 --backup-dir /data/backups --backup-interval 4 "
-            "--backup-keep 2 --log-archive yes --log-archive-interval 1000",
+            f"--backup-keep {KEPT_BACKUPS} --log-archive yes --log-archive-interval 1000",
          2: "--cluster http://127.0.0.1:9021,http://127.0.0.1:9022 --join yes --port 22380"}
 
 
 class LostWrite(AssertionError):
     pass
+
+
+def backups_in(text, prefix):
+    """The time and the entry of each backup that follows `prefix`. They sort by age."""
+    return [(taken, int(entry))
+            for entry, taken in re.findall(prefix + r".*?entry (\d+), taken (\S+Z),", text)]
 
 
 class Writer:
@@ -185,8 +192,7 @@ class Machine:
             for future in writing:
                 future.result()
         assert not stopped_early, "a writer lost its connection before the cut"
-        reported = re.findall(r"stored a backup in .*?(entry \d+, taken \S+Z),",
-                              output.read_text(errors="replace"))
+        reported = backups_in(output.read_text(errors="replace"), "stored a backup in ")
         self.backups += len(reported)
         self.last_backup = reported[-1] if reported else self.last_backup
         return activities
@@ -196,7 +202,12 @@ class Machine:
             self.guest.run(f"metaStore check --data-dir /data/{node}")
         if self.last_backup:
             listed = self.guest.run("metaStore restore --list --from /data/backups")
-            assert self.last_backup in listed, f"no backup of {self.last_backup} in:\n{listed}"
+            stored = backups_in(listed, "backup ")
+            # A cut can fall between storing a backup and reporting it. Enough such backups
+            # displace the last one that was reported.
+            newer = [backup for backup in stored if backup > self.last_backup]
+            assert self.last_backup in stored or len(newer) >= KEPT_BACKUPS, \
+                f"no backup {self.last_backup} in:\n{listed}"
             self.guest.run("metaStore check --from /data/backups")
 
     def verify_writes(self, node):
