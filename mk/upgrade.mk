@@ -5,7 +5,9 @@ RELEASE_6639289 ?= build/released-6639289/metaStore
 RELEASE_1ced316 ?= build/released-1ced316/metaStore
 RELEASE_d54eab06 ?= build/released-d54eab06/metaStore
 RELEASE_11332d48 ?= build/released-11332d48/metaStore
-RELEASES = $(RELEASED_METASTORE) $(RELEASE_1ced316) $(RELEASE_d54eab06) $(RELEASE_11332d48)
+RELEASE_595e4d67 ?= build/released-595e4d67/metaStore
+RELEASES = $(RELEASED_METASTORE) $(RELEASE_1ced316) $(RELEASE_d54eab06) $(RELEASE_11332d48) \
+  $(RELEASE_595e4d67)
 # The binary that a single run upgrades from.
 export RELEASED_METASTORE ?= $(RELEASE_6639289)
 
@@ -35,12 +37,12 @@ upgrade-test: test-deps
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/module_rules_test.py
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
 	RELEASED_METASTORE=$(RELEASE_11332d48) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
+	RELEASED_METASTORE=$(RELEASE_595e4d67) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
 	for released in $(RELEASES); do export RELEASED_METASTORE=$$released; \
 	  $(PYTHON_TEST) tests/upgrade/rolling_test.py && \
 	  $(PYTHON_TEST) tests/upgrade/sharding_test.py ShardingTest.convert_running_cluster || exit; done
 
-# The fixtures of 0.4.0 and later need the package datefudge. Those of 0.5.0 are written only if
-# RELEASE_0_5_0 names its binary.
+# The fixtures of 0.4.0 and later need the package datefudge.
 upgrade-fixtures: test-deps
 	+@$(AGAIN) $(RELEASES)
 	$(PYTHON_TEST) tests/upgrade/make_fixtures.py
@@ -52,7 +54,5 @@ upgrade-fixtures: test-deps
 	$(patsubst METASTORE=%,METASTORE=$(RELEASE_11332d48),$(PYTHON_TEST)) \
 	  tests/upgrade/make_version11_fixtures.py
 	RELEASED_METASTORE=$(RELEASE_11332d48) $(PYTHON_TEST) tests/upgrade/make_killed_once_fixture.py
-ifdef RELEASE_0_5_0
-	$(patsubst METASTORE=%,METASTORE=$(RELEASE_0_5_0),$(PYTHON_TEST)) \
+	$(patsubst METASTORE=%,METASTORE=$(RELEASE_595e4d67),$(PYTHON_TEST)) \
 	  tests/upgrade/make_version12_fixtures.py
-endif
