@@ -70,7 +70,7 @@ class Servers(servers.Servers):
                                for one in sentinels))
         return Deployment(network, nodes, sentinels)
 
-    def with_raft(self) -> Deployment:
+    def with_raft(self, *options: str) -> Deployment:
         network = Network()
         ports = servers.free_ports(9)
         cluster = ",".join(f"http://{HOST}:{network.relay(port)}" for port in ports[:3])
@@ -79,7 +79,7 @@ class Servers(servers.Servers):
             peer, port, http = ports[index::3]
             command = [servers.metastore_binary(), "--id", index + 1, "--cluster", cluster,
                        "--peer-listen", f"{HOST}:{peer}", "--port", http, "--redis-port", port,
-                       "--data-dir", self.directory / f"node-{index}"]
+                       "--data-dir", self.directory / f"node-{index}", *options]
             nodes.append(self._start(f"node-{index}", list(map(str, command)), port, http))
         wait_until(lambda: all(servers.ask(node.port, "SET ready 1") == "+OK" for node in nodes))
         return Deployment(network, nodes, sentinels=nodes)  # each node also answers SENTINEL

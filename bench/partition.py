@@ -23,7 +23,14 @@ def local_ports(pid: int) -> set[int]:
 class Network:
     def __init__(self) -> None:
         self.isolated_pid = 0
+        self.isolates_all = False
         self.targets: dict[int, int] = {}
+        self._healed = threading.Event()
+
+    def heal(self) -> None:
+        """Ends the partition for good, and delivers the data that it held, as TCP would."""
+        self.isolated_pid = 0
+        self._healed.set()
 
     def relay(self, port: int) -> int:
         """Returns a new port that leads to `port`."""
@@ -49,7 +56,8 @@ class Network:
                     data = end.recv(1 << 16)
                     if not data:
                         return
-                    if cut is None and self.isolated_pid:
-                        cut = bool({source, port} & local_ports(self.isolated_pid))
-                    if not cut:
-                        other[end].sendall(data)
+                    if cut is None and (pid := self.isolated_pid):
+                        cut = bool({source, port} & local_ports(pid))
+                    if cut or self.isolates_all:
+                        self._healed.wait()
+                    other[end].sendall(data)
