@@ -3,7 +3,7 @@
 A client writes one key after another and retries after an error. Its pause is the longest time
 between two acknowledged writes. Every acknowledged write must be on both surviving nodes.
 module_programs.py adds the programs that use JSON, Bloom filters and indexes, and shard_programs.py
-those that run on several shards.
+those that run on several shards. default_retries.py counts the writes that libraries resend.
 """
 
 import argparse
@@ -16,6 +16,7 @@ import sys
 
 import redis
 
+import default_retries
 import failover_checks as failover
 import module_programs
 import node_checks
@@ -139,6 +140,7 @@ def event_source_outlasts_a_lost_quorum():
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=5, help="leader kills per row")
+    parser.add_argument("--events", type=int, default=5, help="planned events of each kind")
     parser.add_argument("--only", default="", help="run the checks whose name contains this text")
     options = parser.parse_args()
     servers.end_on_signals()
@@ -148,6 +150,9 @@ def main():
         checks[f"{client[0]}, {client[2]}"] = lambda client=client: measure(client, options.rounds)
     checks.update(module_programs.CHECKS)
     checks.update(shard_programs.CHECKS)
+    for event in default_retries.EVENTS:
+        checks[f"retries: {event}"] = shard_programs.reported(
+            default_retries.write_through, event, options.events)
     chosen = [name for name in checks if options.only.lower() in name.lower()]
     failed = 0
     print("| Client | Version tested | Configuration | Pause |\n|---|---|---|---:|")
