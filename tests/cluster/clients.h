@@ -26,6 +26,8 @@ struct Reply {
   bool lost() const { return kind == Kind::kLost; }
   bool error() const { return kind == Kind::kError; }
   bool failed() const { return lost() || error(); }
+  bool cluster_down() const { return error() && text.starts_with("CLUSTERDOWN"); }
+  bool unknown_outcome() const { return error() && text.starts_with("UNKNOWNOUTCOME"); }
   bool ok() const { return kind == Kind::kStatus && text == "OK"; }
   bool null() const { return kind == Kind::kNull; }
   // For messages.

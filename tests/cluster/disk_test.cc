@@ -303,6 +303,7 @@ TEST(DiskTest, ALeaderWhoseDiskHangsHandsOverAndTheOthersClientsWriteOn) {
   EXPECT_NE(cluster.WaitLeader(), leader);
 
   std::filesystem::remove(hangs_while(leader));
+  ASSERT_TRUE(cluster.WaitWritable(leader));
   EXPECT_EQ(Client(cluster.node(leader).redis_port()).Run({"GET", "count"}).text, "100");
 }
 

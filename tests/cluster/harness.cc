@@ -335,6 +335,11 @@ bool Cluster::WaitReady(Millis deadline) {
   return true;
 }
 
+bool Cluster::WaitWritable(int index) {
+  const int port = node(index).redis_port();
+  return WaitFor([port] { return !Client(port).Run({"DEL", "no-such-key"}).failed(); });
+}
+
 int Cluster::WaitLeader(Millis deadline) {
   int leader = -1;
   bool found = WaitFor(

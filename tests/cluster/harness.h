@@ -182,6 +182,9 @@ class Cluster {
 
   // Every running node answers a linearizable read: there is a leader, and all know it.
   [[nodiscard]] bool WaitReady(Millis deadline = kLiveness);
+  // Waits until the node acknowledges a write, which changes no key. A node that was away may close
+  // connections and refuse writes until then.
+  [[nodiscard]] bool WaitWritable(int index);
   // Index of the leader, as the nodes that run say; waits for one. -1: none in time.
   [[nodiscard]] int WaitLeader(Millis deadline = kLiveness);
   // Index of some node that is not `index`.

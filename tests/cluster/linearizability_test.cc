@@ -148,6 +148,7 @@ struct Recorder {
 };
 
 // One client of one node; every connection that its node's death cuts leaves an unknown outcome.
+// A pause counts as a death, after which the node may also answer with an error.
 void RandomClient(int number, uint64_t seed, int port, const std::atomic<int>& deaths,
                   const std::atomic<bool>& stop, std::atomic<int64_t>* done, Recorder* recorder) {
   Random random(seed);
@@ -195,10 +196,12 @@ void RandomClient(int number, uint64_t seed, int port, const std::atomic<int>& d
     const int64_t end = NowNs();
     std::lock_guard<std::mutex> lock(recorder->mutex);
     if (reply.failed()) {
-      if (reply.error() || deaths == deaths_before) {
+      const bool expected = reply.lost() || reply.cluster_down() || reply.unknown_outcome();
+      if (!expected || deaths == deaths_before) {
         recorder->faults += command[0] + ": " + reply.ToString() + "\n";
       }
       client.reset();
+      if (reply.cluster_down()) continue;  // The history must hold without this operation.
     } else {
       operation.return_ns = end;
       if (reply.kind == Reply::Kind::kInteger) operation.result = std::to_string(reply.integer);
@@ -253,9 +256,12 @@ TEST(LinearizabilityTest, HistoriesOfClientsOnAllNodesAreLinearizableWhileLeader
       cluster.Start(leader);
       ++deaths[leader];
     } else {
+      ++deaths[leader];
       cluster.node(leader).Pause();
       live = wait_for_each(20, leader);
       cluster.node(leader).Resume();
+      live = live && cluster.WaitWritable(leader);
+      ++deaths[leader];
     }
   }
   live = live && wait_for_each(50, -1);

@@ -52,7 +52,12 @@ void Load::Stop() {
   }
 }
 
-void Load::NodeGoesDown(int index) {
+void Load::NodeGoesDown(int index) { BeginOutage(index, /*expects_errors=*/false); }
+void Load::NodeGoesAway(int index) { BeginOutage(index, /*expects_errors=*/true); }
+void Load::BeginOutage(int index, bool expects_errors) {
+  for (std::unique_ptr<Worker>& worker : workers_) {
+    if (worker->node == index) worker->expects_errors = expects_errors;
+  }
   CHECK_EQ(deaths_[static_cast<size_t>(index)]->fetch_add(1) % 2, 0);
 }
 void Load::NodeIsBack(int index) {
@@ -78,8 +83,10 @@ void Load::Work(Worker* worker) {
       if (took > worker->longest_ns) worker->longest_ns = took;
       return reply;
     }
-    // Only the death of its own node excuses a lost connection, and nothing excuses an error.
-    if (reply.error() || deaths == deaths_before) {
+    // Only an outage of the client's own node excuses a failure.
+    const bool expected = reply.lost() || (worker->expects_errors &&
+                                           (reply.cluster_down() || reply.unknown_outcome()));
+    if (!expected || deaths == deaths_before) {
       Fault("a client of node " + std::to_string(worker->node + 1) + " got " + reply.ToString() +
             " for " + command[0]);
     }
@@ -98,11 +105,13 @@ void Load::Work(Worker* worker) {
     }
     const size_t number = worker->sets.size();
     Reply set = run({"SET", KeyOf(worker->number, number), ValueOf(worker->number, number)});
-    worker->sets.push_back(set.ok() ? Outcome::kAcknowledged : Outcome::kUnknown);
+    worker->sets.push_back(set.ok()             ? Outcome::kAcknowledged
+                           : set.cluster_down() ? Outcome::kRefused
+                                                : Outcome::kUnknown);
     if (!client.has_value()) continue;
     Reply count = run({"INCR", kCounter});
     if (count.failed()) {
-      ++worker->unknown_increments;
+      if (!count.cluster_down()) ++worker->unknown_increments;
     } else {
       worker->increments.push_back(count.integer);
     }
@@ -179,7 +188,10 @@ std::string Load::Verify(int index) {
       for (size_t i = first; i < end; ++i) {
         Reply reply = client.Receive();
         bool right = reply.kind == Reply::Kind::kString && reply.text == ValueOf(worker->number, i);
-        if (!right && !(reply.null() && worker->sets[i] == Outcome::kUnknown)) {
+        if (worker->sets[i] == Outcome::kRefused) {
+          if (!reply.null())
+            fault(KeyOf(worker->number, i) + " was refused and is " + reply.ToString());
+        } else if (!right && !(reply.null() && worker->sets[i] == Outcome::kUnknown)) {
           fault(KeyOf(worker->number, i) + " was acknowledged and is " + reply.ToString());
         }
       }

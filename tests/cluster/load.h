@@ -22,6 +22,8 @@ class Load {
   // Around the death of a node: between the two its clients expect to lose their connection, and
   // take what was under way as unknown. Any other failure, of any client, is a fault.
   void NodeGoesDown(int index);
+  // Like NodeGoesDown, for a pause. The node may also answer CLUSTERDOWN or UNKNOWNOUTCOME.
+  void NodeGoesAway(int index);
   void NodeIsBack(int index);
 
   // Replies that the node's clients got so far.
@@ -42,18 +44,20 @@ class Load {
   std::string Verify(int index);
 
  private:
-  enum class Outcome : char { kAcknowledged, kUnknown };
+  enum class Outcome : char { kAcknowledged, kUnknown, kRefused };
   struct Worker {
     int number = 0;
     int node = 0;
     std::atomic<int64_t> replies{0};
     std::atomic<int64_t> longest_ns{0};
+    std::atomic<bool> expects_errors{false};  // from the latest outage of its node
     // The thread's own until it is joined.
     std::vector<Outcome> sets;
     std::vector<int64_t> increments;
     int64_t unknown_increments = 0;
     std::thread thread;
   };
+  void BeginOutage(int index, bool expects_errors);
   void Work(Worker* worker);
   void Fault(const std::string& what);
 

@@ -145,17 +145,24 @@ TEST(HungDiskTest, RequestsTimeOutOnASingleNodeAndOnAFollower) {
     Client client(node.redis_port());
     // After some quick syncs a single node's io loop does them itself.
     for (int i = 0; i < 20; ++i) client.Run({"SET", "k", "old"});
+    // A follower that was away closes the connections that have written.
+    Client reader(node.redis_port());
+    ASSERT_EQ(reader.Run({"GET", "k"}).text, "old");
     std::ofstream(Knob(node)).close();
     // If the disk hangs on one of the node's own entries, the write never enters the log.
     const std::string error = client.Run({"SET", "k", "new"}).text;
     const bool refused = error.starts_with("CLUSTERDOWN");
     EXPECT_TRUE(refused || error.starts_with("UNKNOWNOUTCOME")) << error;
     if (nodes > 1) {
-      EXPECT_TRUE(client.Run({"GET", "k"}).text.starts_with("CLUSTERDOWN"));
+      EXPECT_TRUE(reader.Run({"GET", "k"}).cluster_down());
     }
     fs::remove(Knob(node));
-    ASSERT_TRUE(WaitFor([&] { return client.Run({"SET", "later", "1"}).ok(); }));
-    EXPECT_EQ(client.Run({"GET", "k"}).text, refused ? "old" : "new");
+    if (nodes > 1) {
+      ASSERT_TRUE(cluster.WaitWritable(node.id() - 1));
+    } else {
+      ASSERT_TRUE(WaitFor([&] { return client.Run({"SET", "later", "1"}).ok(); }));
+    }
+    EXPECT_EQ(reader.Run({"GET", "k"}).text, refused ? "old" : "new");
   }
 }
 
@@ -234,6 +241,9 @@ TEST(LateFounderTest, HeldWritesDoNotBypassAPasswordThatTheOthersHaveSet) {
   ASSERT_TRUE(cluster.WaitReady());
   Client admin(cluster.node(0).redis_port());
   ASSERT_TRUE(admin.Run({"ACL", "SETUSER", "default", ">secret"}).ok());
+  // Unlike `admin`, it has not written, so it survives a pause of any length.
+  Client reader(cluster.node(0).redis_port());
+  ASSERT_TRUE(reader.Run({"AUTH", "secret"}).ok());
   for (const int i : {0, 1}) cluster.node(i).Pause();
   Node& late = cluster.node(2);
   late.extra_flags = {"--request-timeout", "500"};
@@ -242,7 +252,7 @@ TEST(LateFounderTest, HeldWritesDoNotBypassAPasswordThatTheOthersHaveSet) {
   EXPECT_TRUE(Client(late.redis_port()).Run({"SET", "k", "v"}).error());
   for (const int i : {0, 1}) cluster.node(i).Resume();
   EXPECT_TRUE(WaitFor([&] { return late.LogText().find("dropping 1 held") != std::string::npos; }));
-  EXPECT_TRUE(admin.Run({"GET", "k"}).null());
+  EXPECT_TRUE(reader.Run({"GET", "k"}).null());
 }
 
 }  // namespace
