@@ -142,13 +142,13 @@ $(CLUSTER_RUNS): run-cluster-%:
 	@GTEST_TOTAL_SHARDS=$(words $(CLUSTER_SHARDS)) GTEST_SHARD_INDEX=$* METASTORE=$(BUILD)/metaStore \
 	  $(BUILD)/tests/cluster_test --gtest_brief=1
 
-# Half of the time for the demanding clients, and an eighth for each of the tests with faults: two
-# loads, on three and on five nodes.
+# Half of the time for the demanding clients, and a tenth for each of the tests with faults: two
+# loads, on three and on five nodes, and the clients that retry.
 torture: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/tests/cluster_test
 	+@TORTURE_SECONDS=$$(( $(or $(MINUTES),10) * 30 )) \
 	  TORTURE_SEED=$(or $(TORTURE_SEED),$(RANDOM_SEED)) $(AGAIN) demanding-test
-	METASTORE=$(BUILD)/metaStore TORTURE_SECONDS=$$(( $(or $(MINUTES),10) * 15 / 2 )) \
+	METASTORE=$(BUILD)/metaStore TORTURE_SECONDS=$$(( $(or $(MINUTES),10) * 6 )) \
 	  TORTURE_SEED=$(or $(TORTURE_SEED),$(RANDOM_SEED)) \
 	  $(BUILD)/tests/cluster_test --gtest_filter='TortureTest.*'
 

@@ -1,5 +1,6 @@
 #include "tests/cluster/torture.h"
 
+#include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sched.h>
 #include <sys/mount.h>
@@ -65,7 +66,14 @@ int64_t NowNs() {
       .count();
 }
 
-static std::string IoThreads(uint64_t seed) {
+uint64_t TortureSeed() {
+  uint64_t seed = 1;
+  if (const char* given = std::getenv("TORTURE_SEED")) seed = std::strtoull(given, nullptr, 10);
+  std::printf("TORTURE_SEED=%" PRIu64 "\n", seed);
+  return seed;
+}
+
+std::string TortureIoThreads(uint64_t seed) {
   return std::to_string(EnvNumber("TORTURE_IO_THREADS", 1 + static_cast<int>((seed - 1) % 16)));
 }
 
@@ -74,7 +82,7 @@ Torture::Torture(int members, int seconds, uint64_t seed)
       seconds_(seconds),
       random_(seed),
       cluster_(members + 1, {"--disk-reserve", "48mb", "--log-retain", "1mb", "--log-flush", "4mb",
-                             "--request-timeout", "3000", "--io-threads", IoThreads(seed)}),
+                             "--request-timeout", "3000", "--io-threads", TortureIoThreads(seed)}),
       proxy_(&cluster_),
       spare_(members),
       up_(static_cast<size_t>(members) + 1) {}
@@ -434,9 +442,7 @@ void Torture::Report() {
 
 void RunTorture(int seconds,
                 const std::function<std::unique_ptr<Torture>(int seconds, uint64_t seed)>& make) {
-  uint64_t seed = 1;
-  if (const char* given = std::getenv("TORTURE_SEED")) seed = std::strtoull(given, nullptr, 10);
-  std::printf("TORTURE_SEED=%" PRIu64 "\n", seed);
+  const uint64_t seed = TortureSeed();
   std::thread([&] { make(EnvNumber("TORTURE_SECONDS", seconds), seed)->Run(); }).join();
 }
 

@@ -88,6 +88,11 @@ class Torture {
 // When a client calls and hears: monotonic.
 int64_t NowNs();
 
+// Prints and returns TORTURE_SEED, which defaults to 1.
+uint64_t TortureSeed();
+// The value for --io-threads: TORTURE_IO_THREADS, or else the seed's choice.
+std::string TortureIoThreads(uint64_t seed);
+
 // Runs a Torture of the type for `seconds`, unless TORTURE_SECONDS says otherwise. In a thread of
 // its own: the mounts that it makes are seen by none else.
 void RunTorture(int seconds,

@@ -1,0 +1,76 @@
+#include "tests/cluster/attempts.h"
+
+#include <algorithm>
+#include <limits>
+#include <string_view>
+
+namespace metastore::cluster_test {
+namespace {
+
+// Maps a time to the earliest acknowledgement of any attempt that was sent then or later.
+std::map<int64_t, int64_t> EarliestAcknowledgements(const std::vector<Attempt>& attempts) {
+  std::map<int64_t, int64_t> earliest;
+  for (const Attempt& attempt : attempts) {
+    if (attempt.outcome != Attempt::Outcome::kAcknowledged) continue;
+    int64_t& at_ms = earliest.try_emplace(attempt.send_begin_ms, attempt.reply_ms).first->second;
+    at_ms = std::min(at_ms, attempt.reply_ms);
+  }
+  int64_t least_ms = std::numeric_limits<int64_t>::max();
+  for (auto it = earliest.rbegin(); it != earliest.rend(); ++it) {
+    it->second = least_ms = std::min(least_ms, it->second);
+  }
+  return earliest;
+}
+
+}  // namespace
+
+AttemptReport CheckAttempts(const std::vector<Attempt>& attempts,
+                            const std::vector<std::string>& effects, int64_t bound_ms) {
+  AttemptReport report;
+  const auto violation = [&report](const Attempt& attempt, const std::string& what) {
+    report.violations.push_back(attempt.event + ": " + attempt.id + " " + what);
+  };
+  std::map<std::string_view, const Attempt*> by_id;
+  for (const Attempt& attempt : attempts) by_id[attempt.id] = &attempt;
+  const std::map<int64_t, int64_t> acknowledgements = EarliestAcknowledgements(attempts);
+
+  // No attempt takes effect before it is sent, so the latest send time among the effects so far is
+  // a lower bound on the time of the current one.
+  int64_t effect_ms = std::numeric_limits<int64_t>::min();
+  std::map<std::string_view, int> times_applied;
+  for (const std::string& id : effects) {
+    if (!by_id.contains(id)) {
+      report.violations.push_back(id + " took effect but was never sent");
+      continue;
+    }
+    const Attempt& attempt = *by_id[id];
+    ++times_applied[id];
+    effect_ms = std::max(effect_ms, attempt.send_begin_ms);
+    const auto overtaken = acknowledgements.upper_bound(attempt.send_end_ms);
+    if (overtaken != acknowledgements.end() && effect_ms > overtaken->second + bound_ms) {
+      violation(attempt, "took effect at least " + std::to_string(effect_ms - overtaken->second) +
+                             " ms after it was overtaken");
+    }
+  }
+
+  std::map<std::string_view, std::vector<const Attempt*>> effective_by_write;
+  for (const Attempt& attempt : attempts) {
+    const int times = times_applied[attempt.id];
+    if (times == 0) {
+      if (attempt.outcome == Attempt::Outcome::kAcknowledged) {
+        violation(attempt, "was acknowledged but is lost");
+      }
+      continue;
+    }
+    if (times > 1) violation(attempt, "took effect " + std::to_string(times) + " times");
+    if (attempt.outcome == Attempt::Outcome::kRefused) {
+      violation(attempt, "was refused but took effect");
+    }
+    std::vector<const Attempt*>& effective = effective_by_write[attempt.write];
+    effective.push_back(&attempt);
+    if (effective.size() == 2) ++report.doubled[effective.front()->event];
+  }
+  return report;
+}
+
+}  // namespace metastore::cluster_test
