@@ -3,6 +3,7 @@
 // held, so the clocks need not agree. Any thread.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <map>
@@ -34,12 +35,18 @@ class PeerGauges {
   void OnReport(raft::NodeId from, const Report& report, int64_t now_ns) {
     if (report.sent_ns <= 0 || report.sent_ns > INT64_MAX / 2) return;
     const MutexLock lock(mutex_);
-    std::erase_if(peers_, [now_ns](const auto& peer) { return !peer.second.IsCurrent(now_ns); });
+    std::erase_if(peers_,
+                  [now_ns](const auto& peer) { return now_ns - peer.second.at_ns > kKeptNs; });
     Heard& heard = peers_[from];
     heard.report = report;
     heard.at_ns = now_ns;
     // An echo from before a reboot of this machine can be in the future.
     if (!report.echo_ns || *report.echo_ns <= 0 || *report.echo_ns > now_ns) return;
+    if (now_ns - heard.sampled_ns < kBurstNs && !heard.round_trips_ns.empty()) {
+      heard.round_trips_ns.back() = std::min(heard.round_trips_ns.back(), now_ns - *report.echo_ns);
+      return;
+    }
+    heard.sampled_ns = now_ns;
     if (heard.round_trips_ns.size() == kMaxSamples) heard.round_trips_ns.pop_front();
     heard.round_trips_ns.push_back(now_ns - *report.echo_ns);
   }
@@ -66,11 +73,17 @@ class PeerGauges {
   }
 
  private:
+  // Reports that a pause or a partition has held up arrive together, and must not look like
+  // distance. They give one sample, and the samples from before the silence still count.
+  static constexpr int64_t kBurstNs = 500'000'000;
+  static constexpr int64_t kKeptNs = 600'000'000'000;
+
   struct Heard {
     bool IsCurrent(int64_t now_ns) const { return now_ns - at_ns < kMaxAgeNs; }
 
     Report report;
     int64_t at_ns = 0;
+    int64_t sampled_ns = 0;
     std::deque<int64_t> round_trips_ns;
   };
 

@@ -18,6 +18,15 @@ TEST(PeerGaugesTest, TheRoundTripExcludesTheHoldingTimeAndTheClockOffset) {
   EXPECT_EQ(first.Read(2, 905 * kMillisecondNs).commands_per_s, 42U);
 }
 
+TEST(PeerGaugesTest, ReportsThatWereHeldUpDoNotCountAsDistance) {
+  PeerGauges gauges;
+  gauges.OnReport(2, {1, 0, 999 * kMillisecondNs}, 1000 * kMillisecondNs);
+  for (int64_t sent_ms = 2000; sent_ms < 9000; sent_ms += 1000) {
+    gauges.OnReport(2, {1, 0, sent_ms * kMillisecondNs}, 9000 * kMillisecondNs);
+  }
+  EXPECT_EQ(gauges.Read(2, 9000 * kMillisecondNs).round_trip_us, 1000);
+}
+
 TEST(PeerGaugesTest, SilentAndOlderPeersHaveNoFigures) {
   PeerGauges gauges;
   gauges.OnReport(2, {1, 42}, 0);
