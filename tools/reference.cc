@@ -47,8 +47,10 @@ void PrintConfiguration() {
     if (!TopicStartedBy(option).empty()) std::cout << "\n## " << TopicStartedBy(option) << '\n';
     std::cout << "\n# " << option.why << '\n';
     if (!option.allowed.unit.empty()) std::cout << "# Unit: " << option.allowed.unit << ".\n";
-    // Setting the first turns discovery off, and setting the second changes an upgraded cluster.
-    if (option.name == "id" || option.name == "module-rules") std::cout << "# ";
+    // Setting these has an effect even with the default value.
+    if (option.name == "id" || option.name == "module-rules" || option.name == "request-timeout") {
+      std::cout << "# ";
+    }
     std::cout << option.name << ' ' << OrQuotes(option.default_value) << '\n';
   }
 }

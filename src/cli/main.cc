@@ -290,6 +290,7 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   const raft::NodeId id = node->founding.id;
   replica::ThreadedReplicaOptions options;
   options.driver = MakeDriverOptions(settings, id, engine::SessionOf(identity));
+  options.driver.cut_off_timeout_ns = node->config->CutOffTimeoutMs() * 1'000'000;
   options.driver.log_sector_bytes = node->sector_bytes;
   options.directory = settings.data_dir;
   options.snapshot_bytes_per_second = static_cast<uint64_t>(settings.snapshot_bytes_per_s);

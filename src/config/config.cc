@@ -188,6 +188,13 @@ Status Config::Set(std::span<const std::pair<std::string_view, std::string_view>
   return Status::Ok();
 }
 
+int64_t Config::CutOffTimeoutMs() const {
+  // Client libraries commonly repeat a command after 3 or 5 s.
+  constexpr int64_t kDefaultMs = 2000;
+  const bool is_set = loaded_->given.contains(FindOption("request-timeout"));
+  return is_set ? settings()->request_timeout_ms : kDefaultMs;
+}
+
 Status Config::Rewrite(const engine::ClusterSettings* shared) {
   // Rewrites take turns, but readers of the settings must not wait for the disk.
   static Mutex file_mutex;

@@ -68,6 +68,9 @@ class Config {
   // "": started without a file. Absolute otherwise.
   const std::string& file() const { return file_; }
 
+  // What replaces request-timeout while the cluster or a shard cannot be reached.
+  int64_t CutOffTimeoutMs() const;
+
   // What was read at start.
   const Loaded& loaded() const { return *loaded_; }
 

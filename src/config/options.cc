@@ -171,7 +171,8 @@ constexpr OptionSpec kOptions[] = {
      "Keyspace events to publish: K and E select the channels, A means g$lshzxetd."},
     {"request-timeout", kInteger, &Settings::request_timeout_ms, "5000", Range(100, 3600000, "ms"),
      kAtStart,
-     "A request gets an error if the cluster or the disk makes no progress for this long."},
+     "A request gets an error if the cluster or the disk makes no progress for this long. "
+     "Unless this is set, a node that reaches no majority waits only 2 s."},
     {"heartbeat-interval", kInteger, &Settings::heartbeat_interval_ms, "50", Range(10, 60000, "ms"),
      kAtStart, "Interval between the leader's heartbeats; at most half of election-timeout."},
     {"election-timeout", kInteger, &Settings::election_timeout_ms, "550", Range(50, 600000, "ms"),

@@ -1,6 +1,7 @@
 // ClusterTopology: keeps the Topology (topology.h) in the replicated state.
 #pragma once
 
+#include <atomic>
 #include <string>
 #include <utility>
 
@@ -11,6 +12,12 @@
 #include "raft/membership.h"
 
 namespace metastore::replica {
+
+// A node that is catching up announces no leader of an earlier term. Sentinel clients would leave
+// the real one, and repeat the writes that they have in flight there.
+struct CurrentTerm {
+  std::atomic<raft::Term> term{0};
+};
 
 class ClusterTopology final : public Feature {
  public:
@@ -29,6 +36,7 @@ class ClusterTopology final : public Feature {
 
   void Load() override {
     topology_ = {};
+    moved_.clear();
     std::string record;
     if (!txn().Get(engine::Family::kSystem, engine::kTopologyKey, &record)) return;
     std::optional<Topology> stored = DecodeTopology(record);
@@ -41,9 +49,8 @@ class ClusterTopology final : public Feature {
     if (!ApplyTopologyItem(item.args, &topology_)) return;
     txn().digest().State(EncodeTopology(topology_));
     dirty_ = true;
-    if (const auto moved = SwitchMasterMessage(before, topology_, master_by_tls_)) {
-      AnnounceSwitch(*moved);
-    }
+    if (auto moved = SwitchMasterMessage(before, topology_, master_by_tls_)) moved_ = *moved;
+    AnnounceSwitch();
   }
 
   // All nodes derive their slots from the same entry, so each event has exactly one master.
@@ -74,9 +81,11 @@ class ClusterTopology final : public Feature {
     return CheckTopologySpeaker(item.args, item.sender);
   }
 
-  void AnnounceSwitch(const std::string& addresses) {
+  void AnnounceSwitch() {
     engine::Events& events = txn().events();
-    if (events.listeners() == nullptr) return;
+    if (moved_.empty() || events.listeners() == nullptr) return;
+    if (topology_.term < events.listeners()->Shared<CurrentTerm>().term) return;
+    const std::string addresses = std::exchange(moved_, {});
     const auto announce = [&](const std::string& name) {
       events.Publish("+switch-master", name + " " + addresses);
     };
@@ -87,6 +96,7 @@ class ClusterTopology final : public Feature {
   }
 
   Topology topology_;
+  std::string moved_;  // the last change of address, until it is announced
   bool dirty_ = false;
   std::string master_name_;
   bool master_by_tls_ = false;

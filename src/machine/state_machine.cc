@@ -284,10 +284,10 @@ void StateMachine::ApplyBatches(EntryReader* reader, std::vector<LaneReply>* rep
     answer.lane = header.lane;
     answer.reply.ticket = header.ticket;
     ApplyBatch(header, reader, &answer.reply);
-    // An empty batch took the place of one whose client has had its answer; so may its original,
-    // when a leader had it in time.
-    bool abandoned = abandoned_.erase(header.seq) > 0;
-    if (header.count > 0 && !abandoned) replies->push_back(std::move(answer));
+    // An empty batch replaces one that was withdrawn or has timed out. After a timeout, the client
+    // has had its answer, whichever of the two is applied.
+    if (header.count == 0) answer.reply.outcome = BatchOutcome::kNotApplied;
+    if (abandoned_.erase(header.seq) == 0) replies->push_back(std::move(answer));
   }
 }
 

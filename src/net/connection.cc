@@ -232,6 +232,8 @@ void Connection::Receive() {
     size_t consumed = Parse(bytes);
     if (closed()) return;
     if (!session_->close_after_reply) input_.Append(bytes.substr(consumed));
+    // All that had arrived is parsed. On a busy connection, Flush may never find that.
+    if (input_.empty() && bytes.size() < kMinInputBytes / 8) session_->refusal = {};
   }
   if (is_short && !in_turns_) input_.Shrink();
   Publish();
@@ -327,6 +329,11 @@ void Connection::ReceiveWhileStalled() {
   if (IsAbandoned()) return Close();
   backlog_.Append(bytes);
   Publish();
+}
+
+bool Connection::HasUnreadInput() const {
+  int bytes = 0;
+  return ::ioctl(fd_, FIONREAD, &bytes) == 0 && bytes > 0;
 }
 
 void Connection::DiscardInput() {
@@ -434,6 +441,7 @@ size_t Connection::Parse(std::string_view bytes) {
           return done;
         }
         done += consumed;
+        if (session_->input_is_drained) session_->in_write_pipeline = false;
         break;
     }
   }
@@ -550,6 +558,10 @@ bool Connection::Spill() {
 void Connection::Flush(std::string_view read_back) {
   if (closed()) return;
   const int64_t now_ms = loop_->dispatcher().now_ms();
+  // Before the errors leave, because the client may answer them with a new attempt.
+  if (!session_->refusal.empty() && input_.empty() && backlog_.empty() && !HasUnreadInput()) {
+    session_->refusal = {};
+  }
   const bool held = session_->hold != server::Session::Hold::kNone;
   if (unread_bytes() > 0 && !held &&
       !Send(set_aside_.empty() ? &session_->output() : &set_aside_, read_back)) {
@@ -593,10 +605,7 @@ void Connection::CloseIfDone() {
   if (session_->has_slots() || unread_bytes() > 0) return;
   if (input_ended_ || session_->commands == 0) return Close();
   if (lingers_since_ms_ >= 0) return;
-  int waiting_bytes = 0;
-  if (!has_discarded_ && (::ioctl(fd_, FIONREAD, &waiting_bytes) != 0 || waiting_bytes == 0)) {
-    return Close();
-  }
+  if (!has_discarded_ && !HasUnreadInput()) return Close();
   lingers_since_ms_ = loop_->dispatcher().now_ms();
   loop_->server().lingering_sockets.fetch_add(1);
   loop_->dispatcher().Unregister(session_.get());
@@ -614,8 +623,23 @@ void Connection::Finish() {
 void Connection::ReleaseIfListening() {
   if (closed() || session_->close_after_reply) return;
   if (!session_->blocked && session_->subscriptions() == 0 && !session_->tracking) return;
-  if (session_->blocked && !input_ended_) {
-    session_->unblock_requested = static_cast<uint8_t>(server::Waiter::End::kCutOff);
+  Release(session_->blocked ? server::Waiter::End::kCutOff : server::Waiter::End::kNone);
+}
+
+void Connection::ReleaseIfWriting() {
+  if (!session_->has_written && !session_->is_shard) return;
+  if (loop_->dispatcher().batches().IsOutdated(*session_)) Release(server::Waiter::End::kClosing);
+}
+
+bool Connection::IsInsideWrite() const {
+  using enum server::Session::WaitsFor;
+  if (!session_->has_written || session_->blocked || session_->waits_for == kPause) return false;
+  return session_->in_write_pipeline || session_->hold != server::Session::Hold::kNone;
+}
+
+void Connection::Release(server::Waiter::End end) {
+  if (!input_ended_) {
+    session_->unblock_requested = static_cast<uint8_t>(end);
     loop_->dispatcher().Unblock(session_.get());
   }
   Finish();
@@ -655,7 +679,8 @@ void Connection::Sweep(int64_t now_ms) {
   int64_t timeout_s = loop_->dispatcher().limits().timeout_s;
   // Whoever waits for a reply, for messages or for what MONITOR shows has nothing to say.
   if (session_->has_slots() || session_->subscriptions() > 0 || session_->monitor ||
-      session_->sync.is_streaming || reading_back_ != nullptr || awaits_turn_) {
+      session_->sync.is_streaming || reading_back_ != nullptr || awaits_turn_ ||
+      session_->waits_for == server::Session::WaitsFor::kIntake) {
     busy_ms_ = now_ms;
   }
   const int64_t silent_since_ms = std::max<int64_t>(session_->last_command_ms, busy_ms_);

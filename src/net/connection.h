@@ -95,6 +95,10 @@ class Connection {
   void Sweep(int64_t now_ms);
   // The node is cut off. Ends a client that is blocked, subscribed or tracking keys.
   void ReleaseIfListening();
+  // The node was away. Ends a client that has written; the others end at their first write.
+  void ReleaseIfWriting();
+  // Whether a library that closed now could repeat a write that runs here. Batches are not covered.
+  bool IsInsideWrite() const;
 
  private:
   static void OnReadable(evutil_socket_t, short, void* self);
@@ -117,6 +121,8 @@ class Connection {
   void ReviewTurn(int64_t now_ms);
   void LeaveTurns();
   void DiscardInput();
+  bool HasUnreadInput() const;
+  void Release(server::Waiter::End end);
   bool WaitsForReader() const;
   bool MustReadAhead() const;
   bool ShouldSetRepliesAside() const;

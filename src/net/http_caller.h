@@ -33,6 +33,11 @@ class HttpCaller {
   virtual const Forwarding* forwarding() const { return nullptr; }
   // The output of the exchange's session may have grown.
   virtual void OnReply() = 0;
+  virtual int fd() const { return -1; }
+
+  uint64_t absences = 0;        // see Session
+  int64_t connected_ms = 0;     // monotonic
+  bool must_reconnect = false;  // after this response
 };
 
 }  // namespace metastore::net

@@ -57,6 +57,8 @@ HttpConnection::HttpConnection(IoLoop* loop, HttpServer* http, uint64_t id, int 
       peer_(std::move(peer)),
       state_(tls_ == nullptr ? State::kReceiving : State::kHandshake),
       progress_ms_(http->NowMs()) {
+  absences = loop->dispatcher().batches().absences();
+  connected_ms = progress_ms_;
   event_assign(&read_event_, loop->base(), fd, EV_READ | EV_PERSIST, &OnEvent, this);
   event_assign(&write_event_, loop->base(), fd, EV_WRITE | EV_PERSIST, &OnEvent, this);
   SetReading(true);
@@ -288,7 +290,8 @@ void HttpConnection::Respond(HttpResponse response) {
   owes_continue_ = false;
   progress_ms_ = http_->NowMs();
   keep_alive_ = request().keep_alive && !has_unread_request_ && !http_->stopping() &&
-                !peer_.lacks_certificate;
+                !peer_.lacks_certificate && !must_reconnect &&
+                absences == loop_->dispatcher().batches().absences();
   if (response.status == 503 && IsEventSource(request())) {
     response.ConvertErrorToEventStream();
     // Closing ends the stream, and lets a load balancer choose another node for the retry.

@@ -49,6 +49,7 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   void Close();
 
   uint64_t id() const override { return id_; }
+  int fd() const override { return fd_; }
   const HttpPeer& peer() const override { return peer_; }
   const HttpRequest& request() const override { return parser_.request(); }
   std::string_view body() const override { return body_.empty() ? "" : body_.view(); }

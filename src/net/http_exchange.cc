@@ -109,6 +109,9 @@ void HttpExchange::Route() {
     return Finish(*access_.refusal);
   }
   if (target.is_status()) return RouteStatus(route);
+  if (!request_.is_read() && caller_->absences < dispatcher.batches().absences()) {
+    return Finish(HttpResponse::OfCommandError(server::kWasAwayError));
+  }
   if (route.starts_with(kMembersPrefix)) return RouteMember(route.substr(kMembersPrefix.size()));
   if (target.is_keys_api()) return RouteKeysApi(route.substr(kKeysRoute.size()), target.query());
   if (route == kOpenApiRoute) {
@@ -356,6 +359,9 @@ void HttpExchange::OpenSession() {
       loop_->server().clients().NextId(), server::SessionKind::kHttp, loop_->dispatcher().now_ms());
   session_->set_owner(caller_);
   session_->user = access_.user;
+  session_->absences = caller_->absences;
+  session_->fd = caller_->fd();
+  session_->has_hung_up = &HasHungUp;
   session_->peer_address = caller_->peer().address;
   session_->max_staleness = max_staleness_;
   if (users_were_known_ || step_ == Step::kProbe) return;

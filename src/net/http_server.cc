@@ -54,6 +54,21 @@ void HttpServer::Stop() {
   for (const auto& extension : extensions_) extension->EndWatchers(kWhy);
 }
 
+void HttpServer::EmptyQueues() {
+  for (evconnlistener* listener : listeners_) {
+    const int socket = evconnlistener_get_fd(listener);
+    while (accepting_) {
+      sockaddr_storage from = {};
+      auto* const address = reinterpret_cast<sockaddr*>(&from);
+      socklen_t size = sizeof from;
+      const int fd = ::accept4(socket, address, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+      if (fd < 0) break;
+      OnAccept(listener, fd, address, static_cast<int>(size), this);
+    }
+    if (!accepting_ || errno != EAGAIN) DropAcceptQueue(socket);
+  }
+}
+
 void HttpServer::OnAccept(evconnlistener*, evutil_socket_t fd, sockaddr* address, int size,
                           void* self) {
   auto* http = static_cast<HttpServer*>(self);

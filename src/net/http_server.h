@@ -45,6 +45,8 @@ class HttpServer {
   void Retry();
   // Accepts no more connections; requests that come on open ones are answered 503.
   void Stop();
+  // Accepts or closes every client that has connected so far.
+  void EmptyQueues();
   // Whether Retry has work to do without a further event.
   bool HasRunnable() const;
   size_t MostUnsent() const;  // of one connection

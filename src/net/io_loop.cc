@@ -22,6 +22,8 @@ namespace {
 
 constexpr struct timeval kTick = {0, 100 * 1000};
 constexpr int64_t kSweepNs = 1000 * 1000 * 1000;
+// TCP's longest pause between retransmissions. Input from an absence has arrived after it.
+constexpr int64_t kMaxRetransmissionNs = 120 * kSweepNs;
 // How far the totals of the node may lag behind each loop.
 constexpr uint64_t kTotalStepBytes = 4 << 10;
 
@@ -70,6 +72,7 @@ IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials*
   // A refusal before the first tick needs a time too, or its alarm would count as expired.
   stats_->MeasureRates(server->clock().BootNs());
   dispatcher_.SpillRepliesOf(this);
+  intake_.wake = [this] { WakeByDescriptor(); };
   CHECK(base_ != nullptr);
   CHECK_MSG(wake_fd_ >= 0, "eventfd: out of descriptors");
   event_assign(&wake_event_, base_, wake_fd_, EV_READ | EV_PERSIST | EV_ET, &OnWake, this);
@@ -171,7 +174,7 @@ void IoLoop::BeginStop(int64_t grace_ms) {
     stop_deadline_ns_ = server_->clock().BootNs() + grace_ms * 1000000;
     if (listener_) listener_->Stop();
     if (http_) http_->Stop();
-    for (Connection* connection : AllConnections()) connection->Finish();
+    cut_pipelines_ns_ = stop_deadline_ns_ - grace_ms * 1000000 / 2;
   });
 }
 
@@ -190,7 +193,9 @@ bool IoLoop::Run() {
       CHECK_GE(event_base_loop(base_, EVLOOP_ONCE | (has_more ? EVLOOP_NONBLOCK : 0)), 0);
     }
     if (woken_here_ || !mail_.empty()) TakeMail();
+    NoticeAbsence();
     ResumeStalled();
+    if (stopping_) FinishConnections();
     if (!EndOfTurn()) return false;
     if (!stopping_) continue;
     if (Drained() || server_->clock().BootNs() >= stop_deadline_ns_) break;
@@ -205,6 +210,33 @@ bool IoLoop::Run() {
   listener_.reset();
   http_.reset();
   return true;
+}
+
+void IoLoop::NoticeAbsence() {
+  const uint64_t absences = server_->replica().intake().absences;
+  if (absences == dispatcher_.batches().absences()) return;
+  if (listener_) listener_->EmptyQueues();
+  if (http_) http_->EmptyQueues();
+  dispatcher_.OnAbsence(absences);
+  returned_ns_ = server_->clock().BootNs();
+  for (Connection* connection : AllConnections()) connection->ReleaseIfWriting();
+}
+
+void IoLoop::ReportDrain() {
+  using enum replica::HandoverPhase;
+  const replica::HandoverPhase phase = dispatcher_.handover_phase();
+  const bool is_idle = phase != kNone && dispatcher_.batches().is_idle() &&
+                       (phase == kDraining || !server_->queued_wait_ids.is_vouching()) &&
+                       std::ranges::none_of(AllConnections(), &Connection::IsInsideWrite);
+  intake_.idle_in.store(is_idle ? phase : kNone, std::memory_order_relaxed);
+}
+
+void IoLoop::FinishConnections() {
+  const bool is_late = server_->clock().BootNs() >= cut_pipelines_ns_;
+  for (Connection* connection : AllConnections()) {
+    if (connection->session()->close_after_reply) continue;
+    if (is_late || !connection->IsInsideWrite()) connection->Finish();
+  }
 }
 
 std::vector<Connection*> IoLoop::AllConnections() const {
@@ -392,6 +424,7 @@ bool IoLoop::EndOfTurn() {
   const bool is_idle = dispatcher_.all_wait() && relay_.has_standby();
   if (!is_idle) server_->replica().EndTurn(false);
   SendReplies();
+  ReportDrain();
   // This thread syncs the log itself. If the disk hangs, clients still need their timeouts.
   const auto end_turn = [this] {
     const HandOverOnMiss on_miss(&relay_);
@@ -484,6 +517,13 @@ void IoLoop::Tick() {
   last_sweep_ns_ = now_ns;
   stats_->MeasureRates(now_ns);
   for (Connection* connection : AllConnections()) connection->Sweep(dispatcher_.now_ms());
+  if (returned_ns_ != 0 && now_ns - returned_ns_ > kMaxRetransmissionNs) {
+    returned_ns_ = 0;
+    for (Connection* connection : AllConnections()) {
+      server::Session* session = connection->session();
+      session->absences = std::max<uint64_t>(session->absences, dispatcher_.batches().absences());
+    }
+  }
   if (!server::IsCutOff(*server_)) return;
   // A client that comes back to this node waits as long as the others did, instead of spinning.
   const int64_t connected_by_ms = dispatcher_.now_ms() - server::CutOffAfterMs(*server_);

@@ -160,6 +160,11 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   // What maxmemory-clients says.
   void LimitMemory() REQUIRES(role_);
   void Tick() REQUIRES(role_);
+  // These two do the loop's part of replica/intake/README.md.
+  void NoticeAbsence() REQUIRES(role_);
+  void ReportDrain() REQUIRES(role_);
+  // At shutdown. A pipeline that has begun to write may finish first, unless it takes too long.
+  void FinishConnections() REQUIRES(role_);
   bool Drained() const REQUIRES(role_);
   bool TakeEvents(const engine::CommitEvents& events) REQUIRES(role_);
   void TakeSent(const Sent& sent) REQUIRES(role_);
@@ -176,6 +181,8 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   server::LoopStats* const stats_;
   server::Dispatcher dispatcher_;
   ThreadRole role_;
+  replica::Intake::Loop& intake_ = server_->replica().intake().loops.emplace_back();
+  int64_t returned_ns_ = 0;  // from the last absence
   event_base* base_;
   int wake_fd_;
   struct event wake_event_;
@@ -214,6 +221,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   std::atomic<bool> woken_here_{false};
 
   bool stopping_ GUARDED_BY(role_) = false;
+  int64_t cut_pipelines_ns_ GUARDED_BY(role_) = 0;
   int64_t stop_deadline_ns_ GUARDED_BY(role_) = 0;
   std::unique_ptr<Listener> listener_;
   std::unique_ptr<HttpServer> http_;

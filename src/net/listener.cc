@@ -6,6 +6,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -128,6 +129,20 @@ Result<int> OpenUnixSocket(const std::string& path, mode_t mode, int backlog) {
   return Status::IoError("cannot listen on " + path + ": " + ::strerror(reason));
 }
 
+bool HasHungUp(int fd) {
+  pollfd watched = {fd, POLLRDHUP, 0};
+  return ::poll(&watched, 1, 0) > 0;
+}
+
+void DropAcceptQueue(int listening_fd) {
+  constexpr int kLongestQueue = 1 << 16;
+  for (int i = 0; i < kLongestQueue; ++i) {
+    const int fd = ::accept4(listening_fd, nullptr, nullptr, SOCK_CLOEXEC);
+    if (fd < 0 && errno != ECONNABORTED) return;
+    if (fd >= 0) ::close(fd);
+  }
+}
+
 Listener::Listener(server::Server* server, IoLoop* home, std::vector<IoLoop*> loops,
                    const std::vector<int>& sockets, const std::vector<int>& tls_sockets)
     : server_(server),
@@ -160,6 +175,12 @@ Listener::~Listener() {
   if (reserve_fd_ >= 0) ::close(reserve_fd_);
 }
 
+void Listener::EmptyQueues() {
+  for (auto& socket : sockets_) {
+    if (!Accept(socket.get())) DropAcceptQueue(socket->fd);
+  }
+}
+
 void Listener::Stop() {
   event_del(&rest_event_);
   for (auto& socket : sockets_) {
@@ -189,14 +210,14 @@ void Listener::Rest() {
   CHECK_EQ(event_add(&rest_event_, &rest), 0);
 }
 
-void Listener::Accept(Socket* socket) {
+bool Listener::Accept(Socket* socket) {
   for (int i = 0; i < kMaxAcceptsPerTurn; ++i) {
     int fd = ::accept4(socket->fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd >= 0) {
       Welcome(fd, socket->tls, socket->sentinel);
       continue;
     }
-    if (errno == EAGAIN || errno == EWOULDBLOCK) return;
+    if (errno == EAGAIN || errno == EWOULDBLOCK) return true;
     if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
       log::warn("cannot accept a client: {}", ::strerror(errno));
       home_->stats().connections_rejected.Add(1);
@@ -206,10 +227,12 @@ void Listener::Accept(Socket* socket) {
         if (refused >= 0) ::close(refused);
         reserve_fd_ = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
       }
-      return Rest();
+      Rest();
+      return false;
     }
     // ECONNABORTED and the network's errors concern one client that is gone.
   }
+  return false;
 }
 
 void Listener::Welcome(int fd, bool by_tls, bool by_sentinel_port) {
@@ -248,6 +271,8 @@ void Listener::Welcome(int fd, bool by_tls, bool by_sentinel_port) {
   }
   session->local_address = LocalAddress(fd);
   session->fd = fd;
+  session->has_hung_up = &HasHungUp;
+  if (!by_sentinel_port) session->absences = home_->dispatcher().batches().absences();
   session->by_tls = by_tls;
   session->by_sentinel_port = by_sentinel_port;
   session->came_early = !server_->knows_users;

@@ -33,6 +33,11 @@ Result<std::vector<int>> OpenListeningSockets(const std::vector<std::string>& bi
 // killed.
 Result<int> OpenUnixSocket(const std::string& path, mode_t mode, int backlog);
 
+// Whether the peer has closed the connection or its sending half, even if input is unread.
+bool HasHungUp(int fd);
+// Closes the connections that wait to be accepted.
+void DropAcceptQueue(int listening_fd);
+
 class Listener {
  public:
   // Owns the sockets. `loops` includes the accepting loop, `home`.
@@ -42,6 +47,8 @@ class Listener {
 
   // Takes over the sockets of sentinel-port.
   void AddSentinelSockets(const std::vector<int>& sockets, bool tls);
+  // Accepts or closes every client that has connected so far.
+  void EmptyQueues();
   // Closes the sockets.
   void Stop();
 
@@ -55,7 +62,8 @@ class Listener {
   };
   static void OnAcceptable(evutil_socket_t, short, void* socket);
   static void OnRested(evutil_socket_t, short, void* self);
-  void Accept(Socket* socket);
+  // True: the queue is empty.
+  bool Accept(Socket* socket);
   void Add(int fd, bool tls, bool sentinel = false);
   void Welcome(int fd, bool by_tls, bool by_sentinel_port);
   void Rest();

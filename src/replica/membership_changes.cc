@@ -94,6 +94,7 @@ bool MembershipChanges::PumpChange(Change& change, int64_t now_ns) {
 bool MembershipChanges::PumpLeaderChange(Change& change) {
   if (change.change.transfer) {
     if (*change.change.transfer == node_.id()) return true;  // it leads
+    if (!drain_()) return false;
     Status status = node_.TransferLeadership(*change.change.transfer);
     change.result.status = status;
     change.handed_over = status.ok();

@@ -4,6 +4,8 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
+#include <utility>
 #include <vector>
 
 #include "machine/membership_change.h"
@@ -21,10 +23,15 @@ class ChangeOutputs {
 
 class MembershipChanges {
  public:
-  // All three outlive the object.
+  // The pointers outlive the object. A transfer waits until `drain` returns true.
   MembershipChanges(raft::Node* node, const Pace* pace, ChangeOutputs* peers, int64_t timeout_ns,
-                    size_t limit)
-      : node_(*node), pace_(*pace), peers_(peers), timeout_ns_(timeout_ns), limit_(limit) {}
+                    size_t limit, std::function<bool()> drain)
+      : node_(*node),
+        pace_(*pace),
+        peers_(peers),
+        timeout_ns_(timeout_ns),
+        limit_(limit),
+        drain_(std::move(drain)) {}
 
   void Add(raft::NodeId origin, uint64_t ticket, MembershipChange change, int64_t now_ns);
   void OnAnswer(uint64_t ticket, const ChangeResult& result);
@@ -53,6 +60,7 @@ class MembershipChanges {
   ChangeOutputs* const peers_;
   const int64_t timeout_ns_;
   const size_t limit_;
+  const std::function<bool()> drain_;
   std::vector<Change> changes_;
 };
 

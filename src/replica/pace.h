@@ -22,7 +22,9 @@ class Pace {
   // The window holds what the cluster delivers in this time and three rounds.
   static constexpr int64_t kQueueNs = 500'000'000;
 
-  explicit Pace(int64_t request_timeout_ns) : request_timeout_ns_(request_timeout_ns) {}
+  explicit Pace(int64_t request_timeout_ns, int64_t cut_off_timeout_ns = INT64_MAX)
+      : request_timeout_ns_(request_timeout_ns),
+        cut_off_timeout_ns_(std::min(cut_off_timeout_ns, request_timeout_ns)) {}
 
   void OnSync(int64_t took_ns, int64_t now_ns) {
     syncs_ns_[syncs_++ % kSyncs] = std::min(took_ns, kMaxSyncNs);
@@ -39,11 +41,20 @@ class Pace {
 
   void OnProgress(int64_t now_ns) { progress_ns_ = now_ns; }
   int64_t progress_ns() const { return progress_ns_; }
-  // Requests whose deadline is not after this have timed out.
-  int64_t OverdueNs(int64_t now_ns) const {
-    const int64_t overdue_ns = now_ns - slack_ns();
-    return progress_ns_ + request_timeout_ns_ <= overdue_ns ? overdue_ns : INT64_MIN;
+  // Without a majority there is no failover to wait for, and the error should reach a client
+  // before its library times out and silently repeats the command.
+  void set_cut_off(bool is_cut_off) { is_cut_off_ = is_cut_off; }
+  int64_t TimeoutNs() const {
+    const bool is_short = is_cut_off_ && cut_off_timeout_ns_ < request_timeout_ns_;
+    return is_short ? cut_off_timeout_ns_ + 3 * round_ns_ : request_timeout_ns_ + slack_ns();
   }
+  // Requests that began by this time have timed out.
+  int64_t TimedOutNs(int64_t now_ns) const {
+    const int64_t began_ns = now_ns - TimeoutNs();
+    return progress_ns_ <= began_ns ? began_ns : INT64_MIN;
+  }
+  // The same for their deadlines.
+  int64_t OverdueNs(int64_t now_ns) const { return TimedOutNs(now_ns) + request_timeout_ns_; }
 
   // This node's batches of that size were applied.
   void OnDelivered(size_t bytes) { delivered_bytes_ += bytes; }
@@ -66,6 +77,8 @@ class Pace {
   }
 
   const int64_t request_timeout_ns_;
+  const int64_t cut_off_timeout_ns_;
+  bool is_cut_off_ = false;
   std::array<int64_t, kSyncs> syncs_ns_ = {};
   size_t syncs_ = 0;
   int64_t synced_ns_ = 0;

@@ -90,20 +90,36 @@ void Pending::ExpireAll(std::vector<ExpiredBatch>* expired) {
 void Pending::Expire(int64_t now_ns, std::vector<ExpiredBatch>* expired) {
   while (unexpired_ < batches_.size() && batches_[unexpired_].deadline_ns <= now_ns) {
     Batch& batch = batches_[unexpired_];
-    bytes_ -= batch.bytes.size();
     if (batch.seq == 0) {
+      bytes_ -= batch.bytes.size();
       expired->push_back({batch.lane, batch.ticket, 0, BatchOutcome::kNotApplied});
       batches_.erase(batches_.begin() + static_cast<ptrdiff_t>(unexpired_));
       continue;
     }
     expired->push_back({batch.lane, batch.ticket, batch.seq, BatchOutcome::kUnknown});
     batch.answered = true;
-    batch.count = 0;
-    batch.bytes =
-        EncodeBatch({node_, incarnation_, batch.seq, batch.lane, batch.ticket, batch.count}, {});
-    bytes_ += batch.bytes.size();
+    MakeEmpty(&batch);
     ++unexpired_;
   }
+}
+
+void Pending::Withdraw(std::vector<ExpiredBatch>* dropped) {
+  for (size_t i = unexpired_; i < batches_.size(); ++i) {
+    if (batches_[i].lane < kNoLane && batches_[i].seq != 0) MakeEmpty(&batches_[i]);
+  }
+  std::erase_if(batches_, [this, dropped](const Batch& batch) {
+    if (batch.lane >= kNoLane || batch.seq != 0) return false;
+    bytes_ -= batch.bytes.size();
+    dropped->push_back({batch.lane, batch.ticket, 0, BatchOutcome::kNotApplied});
+    return true;
+  });
+}
+
+void Pending::MakeEmpty(Batch* batch) {
+  bytes_ -= batch->bytes.size();
+  batch->count = 0;
+  batch->bytes = EncodeBatch({node_, incarnation_, batch->seq, batch->lane, batch->ticket, 0}, {});
+  bytes_ += batch->bytes.size();
 }
 
 }  // namespace metastore::replica

@@ -58,6 +58,10 @@ class Pending {
   // keeps its place in the sequence, so that a later hand-over cannot apply it.
   void Expire(int64_t now_ns, std::vector<ExpiredBatch>* expired);
 
+  // Takes back the clients' uncommitted batches. One that a leader was given becomes an empty
+  // batch, and the state machine answers it according to which of the two it applies.
+  void Withdraw(std::vector<ExpiredBatch>* dropped);
+
   // Everything unanswered, at shutdown.
   void ExpireAll(std::vector<ExpiredBatch>* expired);
 
@@ -79,6 +83,8 @@ class Pending {
     int64_t deadline_ns = 0;
     std::string bytes;  // the body until it has a seq, the encoded batch from then on
   };
+
+  void MakeEmpty(Batch* batch);
 
   const raft::NodeId node_;
   const uint64_t incarnation_;

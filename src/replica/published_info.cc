@@ -30,10 +30,11 @@ ReplicaInfo PublishedInfo::Get() const {
   return info_;
 }
 
-void PublishedInfo::AwaitEndOfLead(std::chrono::nanoseconds timeout) const {
+void PublishedInfo::Await(const std::function<bool()>& done,
+                          std::chrono::nanoseconds timeout) const {
   const auto deadline = std::chrono::steady_clock::now() + timeout;
   MutexLock lock(mutex_);
-  while (info_.role == raft::Role::kLeader && published_.WaitUntil(mutex_, deadline)) {
+  while (!done() && published_.WaitUntil(mutex_, deadline)) {
   }
 }
 
@@ -89,7 +90,7 @@ void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& st
   info_.pending_bytes = driver.pending().bytes();
   info_.snapshots_sent = snapshots_sent_;
   info_.snapshots_failed = snapshots_failed_;
-  info_.transferring_leadership = status.transferring_leadership;
+  info_.transferring_leadership = driver.IsTransferring();
   info_.snapshots_installed = snapshots_installed_;
   info_.leader_changes = driver.leader_changes();
   info_.joint = raft::IsJoint(membership);

@@ -4,6 +4,7 @@
 
 #include <chrono>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -23,8 +24,8 @@ class PublishedInfo {
 
   // --- any thread ------------------------------------------------------------------------------
   ReplicaInfo Get() const;
-  // Returns when this node does not lead, or after `timeout`.
-  void AwaitEndOfLead(std::chrono::nanoseconds timeout) const;
+  // Returns when `done` holds, which is asked after each Publish, or after `timeout`.
+  void Await(const std::function<bool()>& done, std::chrono::nanoseconds timeout) const;
   // Returns what it replaces.
   std::shared_ptr<const ClusterState> SetCluster(std::shared_ptr<const ClusterState> state);
 

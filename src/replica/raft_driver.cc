@@ -191,6 +191,13 @@ void RaftDriver::Submit(Lane lane, uint64_t ticket, std::string body, uint32_t c
   pending_.Add(lane, ticket, std::move(body), count, now_ns_ + options_.request_timeout_ns);
 }
 
+void RaftDriver::Withdraw() {
+  std::vector<ExpiredBatch> dropped;
+  pending_.Withdraw(&dropped);
+  AnswerExpired(dropped, false);
+  Resend();
+}
+
 void RaftDriver::RequestRead(Lane lane, uint64_t ticket) {
   unasked_.push_back({lane, ticket, now_ns_ + options_.request_timeout_ns});
 }
@@ -268,6 +275,9 @@ void RaftDriver::OnCompacted(raft::Index upto) {
 }
 
 void RaftDriver::TransferLeadership(raft::NodeId target) {
+  transferee_ = target;
+  if (node_.role() == raft::Role::kLeader && !out_->DrainClients()) return;
+  transferee_.reset();
   // Refused when this node does not lead: then there is nothing to hand over.
   (void)node_.TransferLeadership(target).ok();
 }
@@ -278,6 +288,7 @@ void RaftDriver::PumpChanges() {
     ExpireReads();
     if (node_.role() == raft::Role::kLeader) WatchPeers();
   }
+  if (transferee_) TransferLeadership(*transferee_);
   changes_.Pump(now_ns_);
 }
 

@@ -49,6 +49,7 @@ struct DriverOptions {
   uint64_t incarnation = 0;
   int64_t tick_ns = 10'000'000;
   int64_t request_timeout_ns = 5'000'000'000;
+  int64_t cut_off_timeout_ns = INT64_MAX;  // replaces it while this node reaches no majority
   // The log keeps this much behind what is applied, for followers that fell back.
   uint64_t log_retain_bytes = 64 << 20;
   // An entry counts for at least this much: the log pads each write to a physical sector.
@@ -127,6 +128,8 @@ class DriverOutputs {
   // The newest version of the state machine that all members know, taking `unheard` for those
   // that have not said.
   virtual uint8_t MachineVersion(uint8_t unheard) const = 0;
+  // See Handover::Drain.
+  virtual bool DrainClients() { return true; }
 };
 
 class RaftDriver {
@@ -163,6 +166,7 @@ class RaftDriver {
   void OnForwardLinkDown(raft::NodeId peer) { linked_since_ns_.erase(peer); }
   // See Pace.
   void SetRound(int64_t round_ns);
+  void SetCutOff(bool is_cut_off) { pace_.set_cut_off(is_cut_off); }
   // Something that commits may be waiting for has advanced here: a large frame, or a voter that is
   // catching up.
   void OnActivity();
@@ -176,6 +180,12 @@ class RaftDriver {
   void SubmitUnlessPending(std::string body) {
     if (!pending_.Holds(body)) Submit(kNoLane, 0, std::move(body), 1);
   }
+  // The leader has dropped what this node forwarded.
+  void Resend() {
+    if (node_.role() != raft::Role::kLeader) pending_.Rewind();
+  }
+  // The same, and the clients' batches may be too old to run (Pending::Withdraw).
+  void Withdraw();
   void RequestRead(Lane lane, uint64_t ticket);
   void OnPersisted(uint64_t persist_number);
   // `seq`: what the state machine holds of this node's session.
@@ -189,6 +199,8 @@ class RaftDriver {
   // The state machine is durable up to `flushed`. Entries behind `keep_after` are needed still.
   void OnFlushed(raft::Position flushed, raft::Index keep_after);
   void OnCompacted(raft::Index upto);
+  // Includes the time in which the clients' writes are drained.
+  bool IsTransferring() const { return transferee_ || node_.GetStatus().transferring_leadership; }
   // See raft::Node for these four.
   void TransferLeadership(raft::NodeId target);
   void SetSuccessor(raft::NodeId successor) { node_.SetSuccessor(successor); }
@@ -300,7 +312,7 @@ class RaftDriver {
   int64_t last_tick_ns_;
   int64_t ask_reads_ns_ = 0;  // not before then, after a refusal
 
-  Pace pace_{options_.request_timeout_ns};
+  Pace pace_{options_.request_timeout_ns, options_.cut_off_timeout_ns};
   raft::Index scanned_ = options_.raft.applied_index;  // OnCommitted has seen the entries up to it
   int64_t committed_ns_ = 0;
   int64_t active_ns_ = 0;
@@ -318,8 +330,11 @@ class RaftDriver {
   bool has_entered_;
   bool may_found_ = true;
 
-  MembershipChanges changes_{&node_, &pace_, peers_, options_.request_timeout_ns,
-                             options_.limits.changes};
+  MembershipChanges changes_{
+      &node_, &pace_, peers_, options_.request_timeout_ns, options_.limits.changes, [this] {
+        return out_->DrainClients();
+      }};
+  std::optional<raft::NodeId> transferee_;  // until the clients are drained
   std::optional<raft::Membership> told_membership_;
   // A peer has caught up if it holds `caught_up_at_`, which was committed at least two rounds ago.
   raft::Index caught_up_at_ = 0;

@@ -23,6 +23,7 @@
 #include "machine/topology.h"
 #include "raft/types.h"
 #include "replica/freshness.h"
+#include "replica/intake/intake.h"
 #include "replica/placement.h"
 #include "script/arena.h"
 
@@ -105,6 +106,7 @@ struct ReplicaInfo {
   uint64_t proposals_not_applied = 0;
   uint64_t proposals_unknown = 0;
   uint64_t leader_changes = 0;
+  uint64_t absences = 0;  // see Intake
   uint64_t expired_keys = 0;
   uint64_t expired_fields = 0;
   raft::Index state_compared_index = 0;  // the last one at which a peer had the same state
@@ -146,6 +148,7 @@ class Replica {
   SpaceLimit& space_limit() const { return SpaceLimit::Of(interest_); }
   // How far the visible state may be behind the cluster.
   Freshness& freshness() { return freshness_; }
+  Intake& intake() { return intake_; }
 
   // What took this node too long.
   LatencyEvents& latency_events() { return latency_events_; }
@@ -158,6 +161,12 @@ class Replica {
   // the order of their Submits unless an outcome is not kApplied. The caller limits the bytes it
   // has under way (its share of max-inflight-bytes); Submit never blocks and never refuses.
   virtual void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count) = 0;
+  // The same for the commands of connections. The batch is refused unless the loop has dealt with
+  // all absences of this node (Intake).
+  virtual void SubmitAfter(uint64_t /*absences*/, Lane lane, uint64_t ticket, std::string body,
+                           uint32_t count) {
+    Submit(lane, ticket, std::move(body), count);
+  }
 
   // True: a View taken from now on is linearizable for every read that arrived before the call
   // (lease held, and what is applied and visible has reached the commit index). Costs a few atomic
@@ -224,6 +233,7 @@ class Replica {
  private:
   engine::Interest interest_;
   Freshness freshness_;
+  Intake intake_;
   LatencyEvents latency_events_;
 };
 

@@ -45,6 +45,9 @@ class ReplyRouter {
   // An answer to a request that has timed out is dropped.
   void Deliver(Lane lane, BatchReply reply);
   void Deliver(Lane lane, ReadPermission permission);
+  void Refuse(Lane lane, uint64_t ticket) {
+    if (open_writes_.Close(lane, ticket)) Fail(lane, ticket, BatchOutcome::kNotApplied);
+  }
   // To all lanes.
   void Deliver(const std::shared_ptr<const engine::CommitEvents>& events);
   // Answers like a batch of one command.

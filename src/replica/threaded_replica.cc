@@ -9,12 +9,14 @@
 #include <variant>
 
 #include "base/strand.h"
+#include "machine/cluster_topology.h"
 #include "machine/presence/status.h"
 #include "replica/catch_up.h"
 #include "replica/freshness_probe.h"
 #include "replica/full_disk.h"
 #include "replica/jobs/all_jobs.h"
 #include "replica/jobs/job_thread.h"
+#include "replica/patience.h"
 #include "replica/peers/peer_calls.h"
 #include "replica/peers/snapshot_transfer.h"
 #include "replica/roles/apply_role.h"
@@ -26,6 +28,8 @@ namespace metastore::replica {
 namespace {
 
 constexpr int64_t kWorkPerSlowReadNs = 5'000'000;
+// At shutdown, for draining the clients and again for the transfer.
+constexpr int64_t kHandoverStepNs = 1'000'000'000;
 
 // --- what comes to the raft role -----------------------------------------------------------------
 struct SubmitEvent {
@@ -33,6 +37,7 @@ struct SubmitEvent {
   uint64_t ticket;
   std::string body;
   uint32_t count;
+  uint64_t absences = UINT64_MAX;
 };
 struct ReadEvent {
   Lane lane;
@@ -109,8 +114,12 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   // --- Replica, io role ------------------------------------------------------------------------
   void SetLane(Lane lane, LaneSink* sink) override { replies_.SetLane(lane, sink); }
   void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count) override {
+    SubmitAfter(UINT64_MAX, lane, ticket, std::move(body), count);
+  }
+  void SubmitAfter(uint64_t absences, Lane lane, uint64_t ticket, std::string body,
+                   uint32_t count) override {
     if (!replies_.OpenWrite(lane, ticket)) return;
-    raft_.Add(SubmitEvent{lane, ticket, std::move(body), count});
+    raft_.Add(SubmitEvent{lane, ticket, std::move(body), count, absences});
   }
   void LogTime(Lane lane, uint64_t ticket) override {
     BatchBuilder batch;
@@ -239,9 +248,15 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
 
   void HandOver() override {
     const ReplicaInfo info = role_.Info();
-    if (info.role != raft::Role::kLeader || info.peers.empty()) return;
-    Post([this] { driver().TransferLeadership(raft::kNoNode); });
-    role_.published().AwaitEndOfLead(std::chrono::seconds(1));
+    if (info.peers.empty()) return;
+    // The flag outlives this call if the raft role is slow.
+    const auto has_begun = std::make_shared<std::atomic<bool>>(false);
+    Post([this, has_begun] {
+      driver().TransferLeadership(raft::kNoNode);
+      *has_begun = true;
+    });
+    role_.published().Await([&] { return *has_begun && intake().handover == HandoverPhase::kNone; },
+                            std::chrono::nanoseconds(2 * PatienceNs(*this, kHandoverStepNs)));
   }
 
   void Stop() override {
@@ -407,7 +422,9 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
                 });
   }
 
-  void On(SubmitEvent& e) { role_.Submit(e.lane, e.ticket, std::move(e.body), e.count); }
+  void On(SubmitEvent& e) {
+    role_.Submit(e.lane, e.ticket, std::move(e.body), e.count, e.absences);
+  }
   void On(ReadEvent& e) { driver().RequestRead(e.lane, e.ticket); }
   void On(PersistedEvent& e) { driver().OnPersisted(e.persist_number); }
   void On(AppliedEvent& e) { driver().OnApplied(e.position, e.own_seq); }
@@ -437,6 +454,8 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     log_role_.Write(persist_number, std::move(write));
   }
   void Apply(std::vector<raft::Entry> entries) override {
+    current_term_.term.store(driver().leader_changes() == 0 ? UINT64_MAX : driver().node().term(),
+                             std::memory_order_relaxed);
     apply_role_.SetMade(driver().pending().last_seq());
     apply_role_.Apply(std::move(entries));
   }
@@ -514,11 +533,12 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   engine::Engine* const engine_;
   engine::LogStore* const log_;
   Transport* const transport_;
+  CurrentTerm& current_term_ = interest().Shared<CurrentTerm>();
   bool running_ = false;  // main thread
 
   ScriptSupervisor scripts_{MakeSupervisorOptions(), clock_};
   Strand<RaftEvent> raft_;
-  RaftRole role_{options_, clock_, transport_, this, &interest().sentinels()};
+  RaftRole role_{options_, clock_, transport_, this, &intake(), &interest().sentinels()};
   ReplyRouter& replies_ = role_.replies();
   PeerCalls peer_calls_{{.first_call = options_.driver.seed,
                          .post = [this](auto work) { Post(std::move(work)); },

@@ -259,6 +259,7 @@ class FaultTest(unittest.TestCase):
             self.nodes[paused].process.send_signal(signal.SIGSTOP)
             self.write(paused + 1)
             self.nodes[paused].process.send_signal(signal.SIGCONT)
+            until(lambda: connect(self.nodes[paused]).set("back", 1), ignoring=redis.RedisError)
             self.write(paused)
 
             for node in self.nodes:

@@ -299,7 +299,9 @@ class ClusterTest(NodesTest):
             self.assertEqual(next_in_line.read(), ["k", "a"])
             until(lambda: self.client("PUBSUB", "NUMSUB", "away")[1] == 0)
             self.assertEqual(self.client("LLEN", "k"), 1)
-        self.assertEqual(silent.read(), ["k", "b"])
+        # Its worker may have given up long ago, so it takes nothing.
+        self.assertRaises(redis.ConnectionError, silent.read)
+        self.assertEqual(self.client("LLEN", "k"), 1)
         until(lambda: self.client("PUBSUB", "NUMSUB", "away")[1] == 1)
 
     def test_timeouts_and_subscriptions_need_no_quorum(self):

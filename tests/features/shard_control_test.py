@@ -288,8 +288,8 @@ class Security(ShardTest):
         with socket.create_connection((HOST, port), 60, (source, 0)) as link:
             link.sendall(f"SHARDLINK 0 {token}\r\nDBSIZE\r\n".encode())
             with link.makefile("rb") as replies:
-                self.assertEqual([replies.readline()[:7] for _ in range(3)],
-                                 [b"$0\r\n", b"\r\n", error])
+                self.assertRegex(b"".join(replies.readline() for _ in range(3)),
+                                 rb"^\$\d+\r\n\d+\r\n" + error)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,6 @@
 """Bounds that depend on time, on three servers whose clocks move only when the test says so."""
 
+import concurrent.futures
 import os
 import pathlib
 import random
@@ -78,19 +79,33 @@ class ExpiryTest(StoppedClockCase):
 
 
 class HandOverTest(StoppedClockCase):
+    def within(self, milliseconds, call):
+        """Moves the clocks by no more than that while `call` waits, and returns its result."""
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            result = pool.submit(call)
+            for _ in range(4):
+                if not concurrent.futures.wait([result], timeout=1).done:
+                    self.advance(milliseconds // 4)
+            return result.result()
+
     def test_sigterm_hands_leadership_over_before_an_election_is_due(self):
         self.client.set("key", 1)
         self.assertEqual([client.incr("key") for client in self.clients], [2, 3, 4])
         self.leader.process.terminate()
-        successor = leader_of([node for node in self.nodes if node is not self.leader])
+        others = [node for node in self.nodes if node is not self.leader]
+        successor = self.within(120, lambda: leader_of(others))
         self.assertEqual(servers.ask(successor.port, "INCR key"), ":5")
 
-    def test_a_transfer_waits_for_no_timer(self):
+    def test_a_transfer_waits_only_for_the_old_leaders_clients(self):
         self.assertEqual([client.incr("key") for client in self.clients], [1, 2, 3])
         target = (self.nodes.index(self.leader) + 1) % 3
-        self.assertEqual(servers.ask(self.leader.port, f"RAFT TRANSFER {target + 1}", 60), "+OK")
+        transfer = f"RAFT TRANSFER {target + 1}"
+        self.assertEqual(self.within(120, lambda: servers.ask(self.leader.port, transfer)), "+OK")
         self.assertIs(leader_of(self.nodes), self.nodes[target])
-        self.assertEqual([client.incr("key") for client in self.clients], [4, 5, 6])
+        self.assertEqual([each.incr("key") for each in self.clients if each is not self.client],
+                         [4, 5])
+        self.assertEqual(self.client.get("key"), b"5")
+        self.assertEqual(self.within(600, lambda: self.client.incr("key")), 6)
 
 
 class IdlePollsTest(StoppedClockCase):

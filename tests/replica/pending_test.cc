@@ -39,6 +39,26 @@ class PendingTest : public testing::Test {
   Pending pending_{kNode, kIncarnation};
 };
 
+TEST_F(PendingTest, WithdrawingEmptiesWhatALeaderHasAndDropsTheRest) {
+  for (const uint64_t ticket : {10, 11, 12}) Add(ticket);
+  Hand();
+  Hand();
+  ASSERT_TRUE(pending_.OnCommitted(1));
+  std::vector<ExpiredBatch> dropped;
+  pending_.Withdraw(&dropped);
+  ASSERT_EQ(dropped.size(), 1u);
+  EXPECT_EQ(dropped[0].ticket, 12u);
+  EXPECT_EQ(dropped[0].outcome, BatchOutcome::kNotApplied);
+  pending_.Rewind();
+  const BatchHeader empty = Hand();
+  EXPECT_EQ(empty.seq, 2u);
+  EXPECT_EQ(empty.count, 0u);
+  EXPECT_EQ(Hand().seq, 0u);
+  EXPECT_EQ(Expire(100).at(0).outcome, BatchOutcome::kUnknown);
+  Applied(2);
+  EXPECT_EQ(pending_.bytes(), 0u);
+}
+
 TEST_F(PendingTest, BatchesGetTheirSequenceNumbersWhenTheyAreHandedOver) {
   Add(10);
   Add(11);

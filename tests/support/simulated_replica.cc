@@ -79,7 +79,7 @@ void SimulatedReplica::Start(RaftRoleOptions options) {
   options.driver.seed = disk_->Session() << 20;  // no two runs share the ticket of a change
   options.find_command = find_command_;
   role_.emplace(options, static_cast<Clock*>(this), static_cast<Transport*>(this),
-                static_cast<RaftHost*>(this));
+                static_cast<RaftHost*>(this), &intake_);
   role_->replies().SetLane(kClientLane, this);
   role_->Adopt(state_machine_.membership(), Cluster());
   reported_membership_ = state_machine_.membership().index;
@@ -132,10 +132,10 @@ void SimulatedReplica::Abandon(uint64_t seq, Lane lane, BatchReply reply) {
   to_abandon_.emplace_back(seq, LaneReply{lane, std::move(reply)});
 }
 
-void SimulatedReplica::SubmitBatch(uint64_t ticket, BatchBuilder* batch) {
+void SimulatedReplica::SubmitBatch(uint64_t ticket, BatchBuilder* batch, uint64_t absences) {
   if (!role_->replies().OpenWrite(kClientLane, ticket)) return;
   const uint32_t count = batch->count();
-  role_->Submit(kClientLane, ticket, batch->Take(), count);
+  role_->Submit(kClientLane, ticket, batch->Take(), count, absences);
 }
 
 void SimulatedReplica::AskToRead(uint64_t ticket) {

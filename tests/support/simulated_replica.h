@@ -94,6 +94,7 @@ class SimulatedReplica : protected RaftHost,
 
   SimulatedReplica(raft::NodeId id, SimulatedDisk* disk, CommandFinder find_command);
 
+  Intake& intake() { return intake_; }
   RaftRole& role() { return *role_; }
   RaftDriver& driver() const { return role_->driver(); }
   bool leads() const { return driver().node().role() == raft::Role::kLeader; }
@@ -124,7 +125,7 @@ class SimulatedReplica : protected RaftHost,
   // Adds what the disk holds to the options.
   void Start(RaftRoleOptions options);
   // LaneSink::Deliver gets the answers to these two.
-  void SubmitBatch(uint64_t ticket, BatchBuilder* batch);
+  void SubmitBatch(uint64_t ticket, BatchBuilder* batch, uint64_t absences = UINT64_MAX);
   void AskToRead(uint64_t ticket);
 
   virtual void SendFrame(raft::NodeId to, std::string frame) = 0;
@@ -165,6 +166,7 @@ class SimulatedReplica : protected RaftHost,
                          .rewind_interval_ns = INT64_MAX}),
       [this](size_t job, jobs::Step step) { StartStep(job, std::move(step)); }};
   StateMachine state_machine_;
+  Intake intake_;
   std::optional<RaftRole> role_;
 
  private:

@@ -54,6 +54,7 @@ void FitnessWatch::Assess(RaftDriver* driver, int64_t step_ns) {
   const int64_t stall_ns =
       std::max(kLeastStallNs, 2 * timeout_ns) + 2 * options_.round_trip_ns() + driver->grace_ns();
   const Links links = probes_.Judge(node.membership(), stall_ns, now_ns_);
+  options_.on_links(links, stall_ns);
   const Diagnosis diagnosis = Diagnose(node.membership(), links,
                                        {.self = status.id,
                                         .leader = status.leader,
@@ -87,7 +88,7 @@ void FitnessWatch::Assess(RaftDriver* driver, int64_t step_ns) {
   Fitness own = report_;
   own.condition = std::max(report_.condition, std::min(diagnosis.condition, Condition::kSick));
   driver->SetDeferral(Succession::DeferralOf(own, candidates));
-  if (!status.transferring_leadership) transferee_ = raft::kNoNode;
+  if (!driver->IsTransferring()) transferee_ = raft::kNoNode;
   const auto transferee = std::ranges::find(candidates, transferee_, &Candidate::id);
   if (transferee != candidates.end() && transferee->is_ready) {
     // The entries in flight may need longer than a transfer usually gets. With new ones between the

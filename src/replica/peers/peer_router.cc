@@ -1,6 +1,7 @@
 #include "replica/peers/peer_router.h"
 
 #include "base/log.h"
+#include "replica/intake/absence_watch.h"
 #include "replica/peer.pb.h"
 
 namespace metastore::replica {
@@ -57,6 +58,7 @@ bool PeerRouter::OnForward(raft::NodeId from, std::string_view body) {
   ExpectWrite(body.size());
   peer::Forward forward;
   if (!forward.ParseFromArray(body.data(), static_cast<int>(body.size()))) return false;
+  if (forward.has_absences() && !absences_->Admits(from, forward.absences())) return true;
   for (std::string& batch : *forward.mutable_batches()) {
     const Status status = CheckForwardedBatch(batch, from, options_.find_command);
     if (!status.ok()) {
@@ -105,6 +107,7 @@ bool PeerRouter::MayForward(raft::NodeId leader, size_t bytes) {
 
 void PeerRouter::SendForward(raft::NodeId leader, std::vector<std::string> batches) {
   peer::Forward forward;
+  forward.set_absences(absences_->own_count());
   for (std::string& batch : batches) *forward.add_batches() = std::move(batch);
   transport_->Send(leader, Channel::kForward, wire::MakeFrame(FrameType::kForward, forward));
 }

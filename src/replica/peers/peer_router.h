@@ -16,6 +16,8 @@
 
 namespace metastore::replica {
 
+class AbsenceWatch;
+
 using ChangeDone = std::function<void(const ChangeResult&)>;
 
 class PeerRouter : public PeerOutputs {
@@ -35,7 +37,10 @@ class PeerRouter : public PeerOutputs {
       : options_(std::move(options)), transport_(transport) {}
 
   // Both come before the first frame.
-  void Attach(RaftDriver* driver) { driver_ = driver; }
+  void Attach(RaftDriver* driver, AbsenceWatch* absences) {
+    driver_ = driver;
+    absences_ = absences;
+  }
   void Handle(std::initializer_list<wire::FrameType> types, const Handler& handler);
 
   // See TransportHandler::OnFrame.
@@ -58,6 +63,7 @@ class PeerRouter : public PeerOutputs {
   const Options options_;
   Transport* const transport_;
   RaftDriver* driver_ = nullptr;
+  AbsenceWatch* absences_ = nullptr;
   std::map<wire::FrameType, Handler> handlers_;
   uint64_t next_change_ = options_.first_change_ticket;
   std::map<uint64_t, ChangeDone> changes_;

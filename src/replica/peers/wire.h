@@ -55,6 +55,7 @@ enum class FrameType : uint8_t {
   kScripts = 24,    // the body is a message of replica/scripts/supervisor.h
   kPeerCall = 28,   // the body is a message of replica/peers/peer_calls.h
   kProbe = 29,
+  kAbsences = 30,
 };
 
 // A whole frame around `body`.

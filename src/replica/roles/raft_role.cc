@@ -19,11 +19,12 @@ constexpr int64_t kLeastStuckAlarmNs = 5'000'000'000;
 }  // namespace
 
 RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport* transport,
-                   RaftHost* host, engine::SentinelDirectory* sentinels)
+                   RaftHost* host, Intake* intake, engine::SentinelDirectory* sentinels)
     : options_(options),
       clock_(clock),
       transport_(transport),
       host_(host),
+      intake_(intake),
       info_(options.driver.raft.id, options.topology.own.name, transport),
       peers_({.self = options.driver.raft.id,
               .first_change_ticket = options.driver.seed,
@@ -50,21 +51,26 @@ RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport
                 .self = options.driver.raft.id,
                 .commands_per_s = options.commands_per_s,
                 .on_activity = [this] { driver_->OnProgress(); }}),
-      fitness_({.election_timeout_ns = options.driver.raft.election_ticks * options.driver.tick_ns,
-                .placement = options.placement,
-                .round_trip_ns = [this] { return reports_.RoundTripNs(); },
-                .is_disk_full =
-                    [this](raft::NodeId id) {
-                      return id == options_.driver.raft.id
-                                 ? host_->OwnDiskNearlyFull()
-                                 : reports_.disks().IsNearlyFull(id, now_ns_);
-                    }},
-               options.driver, transport),
+      fitness_(
+          {.election_timeout_ns = options.driver.raft.election_ticks * options.driver.tick_ns,
+           .placement = options.placement,
+           .round_trip_ns = [this] { return reports_.RoundTripNs(); },
+           .is_disk_full =
+               [this](raft::NodeId id) {
+                 return id == options_.driver.raft.id ? host_->OwnDiskNearlyFull()
+                                                      : reports_.disks().IsNearlyFull(id, now_ns_);
+               },
+           .on_links = [this](const Links& links,
+                              int64_t stall_ns) { absences_->Assess(links, stall_ns, now_ns_); }},
+          options.driver, transport),
       promise_(host->GetRecord(kPromiseRecord), options.driver.raft.election_ticks),
       history_watch_(options.driver.raft.id, options.require_all_founders, clock->BootNs()) {
   using enum wire::FrameType;
   peers_.Handle({kStateDigest, kDiskState, kCopies}, [this](auto from, const wire::Frame& frame) {
     return reports_.OnFrame(from, frame, now_ns_);
+  });
+  peers_.Handle({kAbsences}, [this](auto from, const wire::Frame& frame) {
+    return absences_->OnFrame(from, frame.body, clock_->BootNs());
   });
   peers_.Handle({kProbe}, [this](auto from, const wire::Frame& frame) {
     return fitness_.probes().OnProbe(from, frame.body, driver_->node().leader(), clock_->BootNs());
@@ -89,7 +95,9 @@ Status RaftRole::Start(
   known_peers_.ReadAddition(&options);
   DriverOutputs* const out = this;
   driver_ = std::make_unique<RaftDriver>(options, log, now_ns_, out, &peers_, host_);
-  peers_.Attach(driver_.get());
+  absences_ = std::make_unique<AbsenceWatch>(driver_.get(), transport_, intake_,
+                                             options.incarnation, now_ns_);
+  peers_.Attach(driver_.get(), absences_.get());
   joins_ = {.cluster = options_.cluster,
             .election_timeout_ns = options.raft.election_ticks * options.tick_ns,
             .driver = driver_.get(),
@@ -109,7 +117,9 @@ void RaftRole::ReadClock() {
   driver_->OnTime(now_ns_, clock_->WallMs());
 }
 
-void RaftRole::Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count) {
+void RaftRole::Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count,
+                      uint64_t absences) {
+  if (absences < intake_->absences) return replies_.Refuse(lane, ticket);
   peers_.ExpectWrite(body.size());
   driver_->Submit(lane, ticket, std::move(body), count);
 }
@@ -119,6 +129,8 @@ void RaftRole::Turn() {
   if (now_ns_ - last_topology_ns_ >= kTopologyIntervalNs) ProposeTopology();
   driver_->Pump();
   if (fitness_.OnTurn(driver_.get(), now_ns_)) driver_->Pump();
+  absences_->OnTurn(now_ns_);
+  handover_.OnTurn(*driver_, now_ns_);
   const raft::Node& node = driver_->node();
   transport_->AcceptForwards(driver_->WantsForwards());
   if (now_ns_ - last_info_ns_ >= kInfoIntervalNs) {
@@ -155,7 +167,7 @@ void RaftRole::WatchApply() {
       (pace.progress_ns() >= last_apply_watch_ns_ && host_->AwaitsVerdict());
   last_apply_watch_ns_ = now_ns_;
   const int64_t stalled_ns = apply_stall_.Sample(now_ns_, host_->ApplyCpuNs(), advances);
-  const int64_t patience_ns = options_.driver.request_timeout_ns + pace.slack_ns();
+  const int64_t patience_ns = pace.TimeoutNs();
   // Later than the driver, which may know that a write was not applied.
   if (stalled_ns >= patience_ns) replies_.TimeOut(now_ns_ - patience_ns - kApplyWatchIntervalNs);
   if (stalled_ns < std::max(patience_ns, kLeastStuckAlarmNs)) return apply_alarm_.reset();
@@ -196,7 +208,8 @@ ReplicaInfo RaftRole::Info() const {
   ReplicaInfo info = info_.Get();
   info.has_lease = gate_.ReadIndex().has_value();
   info.failover_pending = failover_.pending();
-  info.proposals_not_applied = replies_.not_applied();
+  info.proposals_not_applied = replies_.not_applied() + intake_->timeouts;
+  info.absences = intake_->absences;
   info.proposals_unknown = replies_.unknown();
   info.state_compared_index = reports_.state_compared_index();
   info.state_differs = reports_.state_differs();
@@ -217,7 +230,11 @@ void RaftRole::ChangeMembership(MembershipChange change, ChangeDone done) {
 }
 
 void RaftRole::OnAppliedTopology(const std::shared_ptr<const ClusterState>& state) {
-  host_->Post([this, state] { topology_watch_.OnApplied(state); });
+  host_->Post([this, state] {
+    topology_watch_.OnApplied(state);
+    if (state->topology.term >= driver_->node().term())
+      handover_.OnAnnounced(leads_, now_ns_, round_ns());
+  });
   const std::shared_ptr<const ClusterState> before = info_.SetCluster(state);
   if (std::optional<std::string> moved = SwitchMasterMessage(before->topology, state->topology)) {
     log::info("the leader's client address changed: {}", *moved);
@@ -242,6 +259,7 @@ void RaftRole::OnLinkUp(raft::NodeId peer, wire::Channel channel) {
   if (channel != wire::Channel::kRaft) return;
   info_.OnLinkUp(peer, clock_->WallMs());
   topology_watch_.OnConnected(peer);
+  absences_->SendCounts(peer);
   reports_.OnLinkUp(peer, host_->OwnDiskNearlyFull());
 }
 
@@ -302,6 +320,8 @@ void RaftRole::OnRoleChange(raft::Role role, raft::Term term, raft::NodeId leade
             role == raft::Role::kPreCandidate ? "pre-candidate" : raft::RoleName(role), term,
             detail);
   host_->OnLeadership(leads);
+  absences_->OnRoleChange(now_ns_);
+  handover_.OnRoleChange(leads, now_ns_, round_ns());
   // This joins the term's first writes, so a client whose write succeeded can find the leader.
   if (leads) ProposeTopology();
   Publish();

@@ -15,6 +15,8 @@
 #include "base/thread_role.h"
 #include "replica/failover.h"
 #include "replica/fitness/fitness_watch.h"
+#include "replica/intake/absence_watch.h"
+#include "replica/intake/handover.h"
 #include "replica/lease_promise.h"
 #include "replica/peers/history_watch.h"
 #include "replica/peers/join_responder.h"
@@ -67,7 +69,7 @@ class RaftHost : public WorkOutputs {
 class RaftRole final : public TransportHandler, private DriverOutputs {
  public:
   RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport* transport, RaftHost* host,
-           engine::SentinelDirectory* sentinels = nullptr);
+           Intake* intake, engine::SentinelDirectory* sentinels = nullptr);
 
   // Before Start: the membership and the topology that the state machine holds.
   void Adopt(AppliedMembership membership, std::shared_ptr<const ClusterState> cluster);
@@ -81,7 +83,9 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   int64_t now_ns() const { return now_ns_; }  // as of ReadClock
 
   void ReadClock();
-  void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count);
+  // See Replica::SubmitAfter for `absences`.
+  void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count,
+              uint64_t absences = UINT64_MAX);
   // Does what has become possible, and the periodic duties that are due.
   void Turn();
   // Only the first of those, for a thread other than the transport's.
@@ -135,6 +139,7 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   }
   void PublishLease(int64_t lease_until_ns) override { gate_.PublishLease(lease_until_ns); }
   void OnMembership() override;
+  bool DrainClients() override { return handover_.Drain(now_ns_, round_ns()); }
   void OnRoleChange(raft::Role role, raft::Term term, raft::NodeId leader) override;
   uint8_t MachineVersion(uint8_t unheard) const override {
     return known_peers_.MachineVersion(membership(), unheard);
@@ -153,6 +158,7 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   const Clock* const clock_;
   Transport* const transport_;
   RaftHost* const host_;
+  Intake* const intake_;
   ThreadRole thread_;
   ReadGate gate_{clock_};
   ReplyRouter replies_{clock_, options_.driver.limits.overdue_requests};
@@ -167,6 +173,8 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   TopologyWatch topology_watch_{options_.topology};
   JoinResponder joins_;
   std::unique_ptr<RaftDriver> driver_;
+  std::unique_ptr<AbsenceWatch> absences_;
+  Handover handover_{intake_, options_.driver.request_timeout_ns};
   int64_t now_ns_ = 0;
   int64_t started_ns_ = 0;
   int64_t last_info_ns_ = 0;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <unordered_map>
 #include <utility>
 
 #include "base/check.h"
@@ -9,11 +10,15 @@
 #include "replica/catch_up.h"
 #include "resp/value.h"
 #include "resp/writer.h"
+#include "server/dispatch/late_writes.h"
 
 namespace metastore::server {
 namespace {
 
 using replica::BatchOutcome;
+
+const std::string kWasAwayReply = "-" + std::string(kWasAwayError) + "\r\n";
+const std::string kUnknownOutcomeReply = "-" + std::string(kUnknownOutcomeError) + "\r\n";
 
 // The reply, with the parts that are on disk in place of their placeholders.
 OutputBuffer WithSpilledParts(const replica::BatchReply& batch, std::string_view reply,
@@ -87,6 +92,12 @@ void BatchReplies::Handle(replica::BatchReply reply) {
     if (IsTry(*target.session, target.slot)) continue;
     AddToLogs(server_, *target.session, std::move(slow.command));
   }
+  // "Not applied" has to cover a client's later commands, so it cannot be told that while some are
+  // in another batch.
+  std::unordered_map<const Session*, uint32_t> unanswered;
+  if (reply.outcome == BatchOutcome::kNotApplied) {
+    for (const Batches::Target& target : batch.targets) ++unanswered[target.session];
+  }
   size_t begin = 0;
   for (uint32_t i = 0; i < count; ++i) {
     Batches::Target& target = batch.targets[i];
@@ -98,6 +109,9 @@ void BatchReplies::Handle(replica::BatchReply reply) {
       CHECK_LE(end, reply.bytes.size());
       bytes = bytes.substr(begin, end - begin);
       begin = end;
+    } else if (!unanswered.empty()) {
+      if (session->absences < server_->replica().intake().absences) bytes = kWasAwayReply;
+      if (session->in_log > unanswered[session]--) bytes = kUnknownOutcomeReply;
     }
     const replica::Routed routed = applied ? reply.ends[i].routed : replica::Routed::kRan;
     if (routed == replica::Routed::kHeld) [[unlikely]] {
@@ -128,6 +142,7 @@ void BatchReplies::Handle(replica::BatchReply reply) {
     }
     if (!target.queued.empty()) CountQueued(target, bytes);
     batches_->Answered(target);
+    if (!batch.is_write) session->RefuseWritesAfter(bytes);
     if (applied && reply.ends[i].wakes && !bytes.empty()) presence_->AwaitRounds(session);
     Answer(target, reply, bytes, count == 1 ? &reply.bytes : nullptr);
     sessions_->Release(session);
@@ -175,6 +190,7 @@ void BatchReplies::Answer(const Batches::Target& target, const replica::BatchRep
     return;
   }
   group_commit_->Answered(&session->pace);
+  if (batch.outcome != BatchOutcome::kApplied) session->RefuseWritesAfter(reply);
   if (session->closed()) return;
   if (session->transaction == nullptr || !session->transaction->ExecutesAt(target.slot)) {
     return Fill(target, batch, reply, whole);

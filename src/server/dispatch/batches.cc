@@ -217,7 +217,7 @@ void Batches::Submit(replica::BatchBuilder* items, bool vouches) {
     count += first.count();
     body.insert(0, first.Take());
   }
-  replica_->Submit(lane_, batch.ticket, std::move(body), count);
+  replica_->SubmitAfter(absences_, lane_, batch.ticket, std::move(body), count);
 }
 
 bool Batches::Settle(Batch* batch, replica::BatchOutcome outcome) {

@@ -90,6 +90,13 @@ class Batches {
   void AddAgain(const replica::Item& item, uint64_t bytes, Target&& target);
   // The batches from now on name a new round (machine/routing/fences.h).
   void BeginRound() { ++round_; }
+  // The absences of this node that the loop has dealt with (replica/intake/intake.h).
+  uint64_t absences() const { return absences_; }
+  void set_absences(uint64_t absences) { absences_ = absences; }
+  // Whether the client connected before the last of them, and so may have given up on its input.
+  bool IsOutdated(const Session& session) const { return session.absences < absences_; }
+  // Whether no write is open or unanswered.
+  bool is_idle() const { return builder_.count() == 0 && write_batches_ == 0; }
   bool has_round() const { return round_ != 0; }
   bool has_writes_in_flight() const { return write_batches_ > 0; }
   // Submits items of kPresence at once, ahead of the open batch.
@@ -152,6 +159,7 @@ class Batches {
   uint64_t next_ticket_ = 1;
   uint64_t last_write_ticket_ = 0;
   uint64_t round_ = 0;
+  uint64_t absences_ = 0;
   size_t write_batches_ = 0;  // unanswered ones
   std::vector<std::vector<Target>> spare_targets_;
   uint32_t reads_ = 0;

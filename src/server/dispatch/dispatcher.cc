@@ -68,6 +68,15 @@ void Dispatcher::BeginTurn() {
   group_commit_.TurnBegins(turn_.boot_ns());
   TakeLimits();
   router_.Refresh();
+  late_writes_.BeginTurn();
+}
+
+void Dispatcher::OnAbsence(uint64_t absences) {
+  BeginTurn();
+  batches_.Flush();  // with the old count, so that the replica refuses it
+  // This loop's next batch confirms the waits of all loops.
+  server_->clients().CancelWaitsBefore(absences);
+  batches_.set_absences(absences);
 }
 
 void Dispatcher::TakeLimits() {
@@ -96,7 +105,9 @@ void Dispatcher::EndOfTurn() {
   BeginTurn();
   router_.EndOfTurn();
   waits_.EndOfTurn();
-  for (const Waiter* waiter : waits_.TakeReady()) Try(*waiter);
+  if (late_writes_.phase() != LateWrites::Phase::kHolding) {
+    for (const Waiter* waiter : waits_.TakeReady()) Try(*waiter);
+  }
   presence_.ReportSubscribers();
   batches_.EndOfTurn();
   TakeLimits();  // a CONFIG SET of this turn is in front of its reads

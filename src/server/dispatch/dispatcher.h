@@ -31,6 +31,7 @@
 #include "server/dispatch/batch_replies.h"
 #include "server/dispatch/batches.h"
 #include "server/dispatch/executor.h"
+#include "server/dispatch/late_writes.h"
 #include "server/dispatch/permissions.h"
 #include "server/dispatch/presence_reporter.h"
 #include "server/dispatch/pushes.h"
@@ -138,6 +139,11 @@ class Dispatcher {
   // The client is gone: unregisters it. Answers that are still due are dropped when they come.
   void Close(std::unique_ptr<Session> session);
 
+  // This node was away. Clients that connected before may write no more.
+  void OnAbsence(uint64_t absences);
+  const Batches& batches() const { return batches_; }
+  replica::HandoverPhase handover_phase() const { return late_writes_.phase(); }
+
   // Commands handed over or waiting for a View, of all sessions.
   size_t outstanding() const { return batches_.commands() + reads_.commands(); }
   size_t streams() const { return reads_.streams().size(); }
@@ -154,6 +160,10 @@ class Dispatcher {
   static constexpr uint64_t kUnpacedBytes = 64 << 10;
 
   bool IsWindowFull();
+  // Whether the cause of Session::waits_for still holds.
+  bool MustWait(Session* session);
+  // For a session that is outdated or has a refusal. True: the command is not to run.
+  bool RefuseLate(Session* session, const Command& command, bool writes);
   void BeginTurn();
   void TakeLimits();
   void StoreDeclaredSettings();
@@ -225,6 +235,7 @@ class Dispatcher {
 
   WriteGate write_gate_{&server_->replica().space_limit(), &server_->replica().job_board(),
                         &server_->replica()};
+  LateWrites late_writes_{&server_->replica(), &turn_};
   LoopSessions sessions_;
   Batches batches_;
   PresenceReporter presence_;

@@ -112,7 +112,7 @@ void PresenceReporter::EndOfTurn() {
   ReportSubscribers();
   if (wants_barrier_ && !server_->subscriptions().invalid()) Submit({});
   if (server_->pause_mode() == PauseMode::kNone) {
-    Confirm();
+    if (server_->replica().intake().handover != replica::HandoverPhase::kHolding) Confirm();
   } else {
     ExtendPause();
   }

@@ -11,6 +11,7 @@
 #include "replica/roles/apply_backlog.h"
 #include "resp/writer.h"
 #include "server/dispatch/batch_replies.h"
+#include "server/dispatch/late_writes.h"
 #include "server/dispatch/local_reads.h"
 
 namespace metastore::server {
@@ -337,6 +338,10 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
     return true;
   }
   const size_t reply_bytes = out->size() - start;
+  // A script can return any error of its own.
+  if ((*out)[start] == '-' && (read.command->spec->categories & commands::kAclScripting) == 0) {
+    session->RefuseWritesAfter(std::string_view(*out).substr(start));
+  }
   if (direct) {
     if (session->Drops(read.slot)) out->resize(start);
     session->output().Appended();
@@ -355,6 +360,7 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
 void Reads::ServeTrial(const engine::View& view, const QueuedRead& trial, int64_t* clock_ns) {
   Session* session = trial.session;
   const Command& command = *trial.command;
+  if (batches_->IsOutdated(*session)) return RefuseWith(trial, kWasAwayError);
   // A trial is never parked.
   const engine::SlotStates* states = engine::SlotStatesOf(view);
   const bool runs =
@@ -431,6 +437,7 @@ void Reads::RefuseWith(const QueuedRead& read, std::string_view why,
   if ((read.command->spec->flags & commands::kExecutes) != 0) executor_->DropTransaction(session);
   const bool goes_on = is_try && waits_->TryEnded(session, outcome, error);
   if (!goes_on && !session->closed()) {
+    session->RefuseWritesAfter(error);
     session->Fill(read.slot, std::string_view(error));
     sessions_->MarkDirty(session);
   }

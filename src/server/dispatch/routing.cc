@@ -11,6 +11,7 @@
 #include "resp/parser.h"
 #include "resp/writer.h"
 #include "server/dispatch/dispatcher.h"
+#include "server/dispatch/local_reads.h"
 #include "server/dispatch/sealed_args.h"
 #include "server/dispatch/sync_arguments.h"
 #include "server/dispatch/write_pause.h"
@@ -32,50 +33,84 @@ constexpr size_t kMaxFramingBytes = 32;
 
 constexpr size_t kMaxTrialBytes = 64 << 10;
 
+// Whether taking the command would start a write. Inside MULTI, only EXEC does.
+bool StartsWrite(const Session& session, const commands::CommandSpec& spec) {
+  if (OpenTransactions::IsOpen(session)) {
+    return (spec.flags & commands::kExecutes) != 0 && session.transaction->writes() > 0;
+  }
+  return spec.handler.write != nullptr || (spec.flags & commands::kWrite) != 0;
+}
+
 }  // namespace
 
 bool Dispatcher::MayServe(Session* session) {
-  if (session->close_after_reply || !session->HasRoomForReplies()) return false;
-  if (session->slot_count() >= kMaxSlots || session->reads_parked) return false;
-  if (session->stream() != nullptr || session->waiter != nullptr) return false;
-  if (session->hold == Session::Hold::kAll) return false;
-  switch (session->waits_for) {
-    case WaitsFor::kNothing:
-      return true;
-    case WaitsFor::kReads:
-      if (session->has_reads()) return false;
-      break;
-    case WaitsFor::kSpace:
-      if (AwaitsSpace()) return false;
-      break;
-    case WaitsFor::kRoomInLog:
-      if (LacksRoomInLog(*session)) return false;
-      break;
-    case WaitsFor::kSettings:
-      if (session->in_log > 0 || write_gate_.HoldsAfterChange(
-                                     turn_.wall_ms() - session->last_command_ms, turn_.boot_ns())) {
-        return false;
-      }
-      break;
-    case WaitsFor::kLog:
-      if (session->in_log > 0) return false;
-      break;
-    case WaitsFor::kPause:
-      if (server_->pause_mode() != PauseMode::kNone) return false;
-      server_->blocked_clients.fetch_sub(1);
-      break;
-    case WaitsFor::kReplies:
-      if (session->has_slots()) return false;
-      break;
-    case WaitsFor::kSlots:
-      if (router_.Stalls(*session)) return false;
-      break;
-    case WaitsFor::kUsers:
-      if (AwaitsUsers() || versions_.waiting()) return false;
-      break;
+  if (session->close_after_reply || !session->HasRoomForReplies() ||
+      session->slot_count() >= kMaxSlots || session->stream() != nullptr ||
+      session->waiter != nullptr || session->hold == Session::Hold::kAll) {
+    session->waits_since_ns = 0;
+    return false;
   }
+  if (session->waits_for == WaitsFor::kNothing) return !session->reads_parked;
+  if (session->reads_parked || MustWait(session)) {
+    if (session->waits_since_ns == 0) session->waits_since_ns = turn_.boot_ns();
+    return false;
+  }
+  late_writes_.OnResume(session);
+  if (session->waits_for == WaitsFor::kPause) server_->blocked_clients.fetch_sub(1);
   session->waits_for = WaitsFor::kNothing;
   return true;
+}
+
+bool Dispatcher::MustWait(Session* session) {
+  switch (session->waits_for) {
+    case WaitsFor::kNothing:
+      break;
+    case WaitsFor::kReads:
+      return session->has_reads();
+    case WaitsFor::kSpace:
+      return AwaitsSpace();
+    case WaitsFor::kRoomInLog:
+      return LacksRoomInLog(*session);
+    case WaitsFor::kSettings:
+      return session->in_log > 0 ||
+             write_gate_.HoldsAfterChange(turn_.wall_ms() - session->last_command_ms,
+                                          turn_.boot_ns());
+    case WaitsFor::kLog:
+      return session->in_log > 0;
+    case WaitsFor::kPause:
+      return server_->pause_mode() != PauseMode::kNone;
+    case WaitsFor::kReplies:
+      return session->has_slots();
+    case WaitsFor::kSlots:
+      return router_.Stalls(*session);
+    case WaitsFor::kUsers:
+      return AwaitsUsers() || versions_.waiting();
+    case WaitsFor::kIntake:
+      BeginTurn();
+      return session->refusal.empty() && late_writes_.Holds(*session) &&
+             !late_writes_.HasTimedOut(*session);
+  }
+  return false;
+}
+
+bool Dispatcher::RefuseLate(Session* session, const Command& command, bool writes) {
+  const commands::CommandSpec& spec = *command.spec;
+  const bool administers = (spec.flags & commands::kAdmin) != 0 && !session->sync.is_streaming;
+  if (batches_.IsOutdated(*session) && (writes || administers)) {
+    if (session->kind() == SessionKind::kHttp) {
+      return Reroute(session, command, errors::Custom(kWasAwayError));
+    }
+    // As after a restart, a library reconnects and sends again what it still waits for.
+    session->close_after_reply = true;
+    sessions_.MarkDirty(session);
+    return true;
+  }
+  // Such a read would only wait for a timeout of its own.
+  const bool is_futile = !late_writes_.is_open() && spec.handler.local == nullptr &&
+                         !OpenTransactions::IsOpen(*session) &&
+                         AcceptedStaleness(*session, spec, limits_) == kLinearizable;
+  return !session->refusal.empty() && (writes || is_futile) &&
+         Reroute(session, command, errors::Custom(session->refusal));
 }
 
 bool Dispatcher::Dispatch(Session* session, Args args) {
@@ -93,9 +128,17 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
     }
     return true;
   }
+  const bool starts_write = StartsWrite(*session, *command->spec);
+  if (!session->refusal.empty() || batches_.IsOutdated(*session)) [[unlikely]] {
+    if (RefuseLate(session, *command, starts_write)) return true;
+  }
   if (router_.active()) {
     const Status routed = router_.Route(session, *command, args);
     if (!routed.ok()) return Reroute(session, *command, routed);
+  }
+  if (starts_write) {
+    if (late_writes_.Holds(*session)) return Postpone(session, WaitsFor::kIntake);
+    session->has_written = session->in_write_pipeline = true;
   }
   const commands::Handler& handler = command->spec->handler;
   const uint32_t flags = command->spec->flags;
@@ -374,6 +417,9 @@ void Dispatcher::Try(const Waiter& waiter) {
     const Status allowed = permissions_.Check(session, *waiter.command, args);
     if (!allowed.ok()) return waits_.Refuse(session, allowed);
   }
+  if (batches_.IsOutdated(*session) && waiter.command->spec->handler.write != nullptr) {
+    return waits_.Refuse(session, errors::Custom(kWasAwayError));
+  }
   if (waits_.AnswerIfRead(session)) return;
   session->argument_bytes = ArgumentBytes(args);
   if (waiter.command->spec->handler.write == nullptr) {
@@ -411,6 +457,7 @@ void Dispatcher::ReplyError(Session* session, const Status& status) {
   resp::Writer writer(&line, session->protocol);
   commands::WriteError(status, writer);
   stats_->CountError(line);
+  session->RefuseWritesAfter(line);
   Answer(session, line);
 }
 

@@ -247,6 +247,7 @@ void Waits::Answer(Session* session, std::string_view reply) {
   const uint64_t slot = session->waiter->slot;
   if (session->waiter->for_lock()) LeaveLockQueue(*session->waiter);
   End(session, owned);
+  session->RefuseWritesAfter(owned);
   session->Fill(slot, std::string_view(owned));
   sessions_->MarkDirty(session);
 }
@@ -274,6 +275,7 @@ void Waits::Stop(Waiter* waiter, Waiter::End end) {
   }
   if (waiter->wait_id() != 0) return queued_.Leave(waiter);
   if (end == Waiter::End::kInputEnded) return;
+  if (end == Waiter::End::kClosing) return Answer(waiter->session, "");
   if (end == Waiter::End::kCutOff) return Answer(waiter->session, kCutOffError);
   Answer(waiter->session,
          end == Waiter::End::kError ? kUnblockedError : std::string_view(waiter->timeout_reply));

@@ -113,6 +113,14 @@ bool ClientRegistry::Unblock(uint64_t id, bool with_error) {
   return true;
 }
 
+void ClientRegistry::CancelWaitsBefore(uint64_t absences) {
+  MutexLock lock(mutex_);
+  for (const auto& [id, client] : clients_) {
+    if (client.session->absences >= absences) continue;
+    wait_ids_->CancelEarly(client.session->queued_wait_id.exchange(0));
+  }
+}
+
 // The loop is woken first, or it could see the wait end without a reason and queue it again.
 void ClientRegistry::Interrupt(const Client& client) {
   const uint64_t wait_id = client.session->queued_wait_id.exchange(0);

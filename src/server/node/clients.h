@@ -63,6 +63,8 @@ class ClientRegistry {
   // Ends the wait of a client as its timeout would, or with an error. False: there is no such
   // client, or it does not wait.
   bool Unblock(uint64_t id, bool with_error);
+  // Keeps later batches from serving the clients that connected before that many absences.
+  void CancelWaitsBefore(uint64_t absences);
 
   void SetName(Session* session, std::string_view name);
   void SetUser(Session* session, std::string_view name);

@@ -111,6 +111,8 @@ void RaftSection(const Source& s, Report* out) {
   out->Field("raft_proposals_failed", info.proposals_not_applied + info.proposals_unknown);
   out->Field("raft_leader_changes", info.leader_changes)
       .Counter("Changes of leader seen.", "raft_leader_changes_total");
+  out->Field("raft_absences", info.absences)
+      .Counter("Times this node dropped waiting writes after being away.", "raft_absences_total");
   out->Field("raft_state_machine_version", info.machine_version)
       .Gauge("Newest version that all members support.");
   out->Field("raft_state_compared_index", info.state_compared_index);

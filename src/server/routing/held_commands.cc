@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "machine/routing/gate.h"
+#include "server/dispatch/late_writes.h"
 
 namespace metastore::server {
 namespace {
@@ -50,7 +51,13 @@ void HeldCommands::Release(Queue* queue, int64_t now_ns) {
     Held& held = queue->begin()->second;
     std::string_view encoded = held.item;
     CHECK_OK(TakeItem(&encoded, &item));
-    const bool abandoned = IsAbandonedTry(held.target);
+    const Session& session = *held.target.session;
+    if (held.first_since_ns == 0) held.first_since_ns = now_ns;
+    const bool has_left =
+        now_ns - held.first_since_ns > kLongWaitNs &&
+        (session.closed() || (session.has_hung_up != nullptr && session.has_hung_up(session.fd)));
+    const bool abandoned = has_left || IsAbandonedTry(held.target) ||
+                           batches_->IsOutdated(session) || !session.refusal.empty();
     if (!abandoned && !MustWait(held.target, item)) {
       batches_->AddAgain(item, held.item.size(), std::move(held.target));
     } else if (abandoned || now_ns >= held.deadline_ns) {

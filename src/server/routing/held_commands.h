@@ -44,6 +44,7 @@ class HeldCommands {
     Batches::Target target;
     std::string item;
     int64_t deadline_ns = 0;
+    int64_t first_since_ns = 0;  // in its queue
   };
   using Queue = std::map<uint64_t, Held>;  // by reply slot, which is the order of arrival
 

@@ -20,6 +20,15 @@ Session::Session(uint64_t id, SessionKind kind, int64_t now_ms) : id_(id), kind_
 
 Session::~Session() = default;
 
+void Session::RefuseWritesAfter(std::string_view reply) {
+  if (!refusal.empty()) return;
+  if (reply.starts_with("-CLUSTERDOWN ") || reply.starts_with("-UNKNOWNOUTCOME ")) {
+    refusal = "CLUSTERDOWN an earlier command of the pipeline failed; the command was not applied";
+  } else if (reply.starts_with("-TRYAGAIN ")) {
+    refusal = "TRYAGAIN an earlier command of the pipeline failed; the command was not applied";
+  }
+}
+
 uint64_t Session::AddSlot(bool drop) {
   if (slot_count_ == slots_.size()) {
     std::vector<Slot> larger(slots_.empty() ? kFirstSlots : slots_.size() * 2);

@@ -140,6 +140,7 @@ class Session {
   std::string peer_address;
   std::string local_address;
   int fd = -1;
+  bool (*has_hung_up)(int fd) = nullptr;  // whether the client has closed, even behind unread input
   bool by_tls = false;
   bool by_unix_socket = false;
   bool by_sentinel_port = false;
@@ -195,12 +196,23 @@ class Session {
     kSpace,
     kRoomInLog,
     kSettings,
-    kSlots
+    kSlots,
+    kIntake
   };
   WaitsFor waits_for = WaitsFor::kNothing;
   bool input_is_drained = false;  // nothing has arrived after the command that is offered
   GroupCommit::Client pace;       // how soon it comes back
   bool dirty = false;             // LoopSessions has it among those with something to send
+
+  // See LateWrites.
+  int64_t waits_since_ns = 0;                // 0: no command is postponed
+  Published<uint64_t> absences{UINT64_MAX};  // that this node had had when the client connected
+  bool has_written = false;
+  bool in_write_pipeline = false;  // more input follows a write that was taken
+  // Unless it is empty, the error for all writes that have arrived. The connection clears it.
+  std::string_view refusal;
+  // Libraries repeat a whole pipeline after some errors, so its later writes must not run.
+  void RefuseWritesAfter(std::string_view reply);
 
   // Set by HeldReplies: nothing is sent to the client, and with kAll no command is taken either.
   enum class Hold : uint8_t { kNone, kOutput, kAll };

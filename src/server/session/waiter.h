@@ -61,7 +61,8 @@ using State = std::variant<Trying, Watching, Untried, Unqueued, Joining, Queued,
 
 struct Waiter {
   // With kInputEnded there is no reply: the connection is closed.
-  enum class End : uint8_t { kNone, kTimeout, kError, kCutOff, kInputEnded };
+  // With kClosing, the connection is closed without a reply.
+  enum class End : uint8_t { kNone, kTimeout, kError, kCutOff, kClosing, kInputEnded };
 
   template <class... States>
   bool Is() const {

@@ -17,6 +17,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
+// For how long a change of users, options or code may be on its way to another shard.
+constexpr int64_t kChangeLifetimeMs = 2000;
 // The log gives up sooner, after request-timeout, unless apply is busy.
 constexpr int64_t kProposeTimeoutMs = 600'000;
 // How soon a wait notices the end of its tenure.
@@ -133,7 +135,11 @@ Port::CallId NodePort::Send(ShardId to, std::string message) {
     call.link = std::make_shared<LinkCall>();
     call.link->to = to;
     call.link->caller = number_;
-    const bool is_write = AsLogMessage(message).has_value();
+    const std::optional<LogMessage> item = AsLogMessage(message);
+    const bool is_write = item.has_value();
+    if (is_write && item->kind == shards::kSharedStateItem) {
+      call.link->expires_ms = now_ns() / 1'000'000 + kChangeLifetimeMs + RoundMs(to);
+    }
     call.link->message = std::move(message);
     const auto reply = std::make_shared<std::promise<Result<std::string>>>();
     call.reply = reply->get_future();

@@ -167,13 +167,15 @@ void Service::Receive(std::string_view message, replica::Lane lane, uint64_t tic
   replica.Submit(lane, ticket, batch->Take(), 1);
 }
 
-std::function<void()> Service::Call(ShardId to, std::string message, Done done) {
+std::function<void()> Service::Call(ShardId to, std::string message, Done done,
+                                    int64_t expires_ms) {
   if (const auto map = parts_->map(); map != nullptr && map->own == to) {
     parts_->Answer(message, done);
     return [] {};
   }
   const auto call = std::make_shared<LinkCall>();
   call->to = to;
+  call->expires_ms = expires_ms;
   call->caller = ++parts_->base.ports;
   call->message = std::move(message);
   call->done = [self = call.get(), done = std::move(done)](Result<std::string> reply) {

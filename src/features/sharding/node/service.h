@@ -57,7 +57,7 @@ class Service {
   // Like Port::Call for a message that is not for the log, without a thread that waits. A message
   // that was never sent fails with Code::kBusy. The result abandons the call, at the caller's
   // timeout; `done` may still run afterwards.
-  std::function<void()> Call(ShardId to, std::string message, Done done);
+  std::function<void()> Call(ShardId to, std::string message, Done done, int64_t expires_ms);
   // Lets an upper tier answer a method. Main thread, before the loops run.
   void SetReceiver(Method method, Receiver receiver);
 

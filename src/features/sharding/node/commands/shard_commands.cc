@@ -172,11 +172,16 @@ Status ShardLink(server::LocalContext& ctx, Args args, resp::Writer& reply) {
     service->Post([name = std::string(args[2])](Port& port) { RecallCluster(port, name); });
   }
   RETURN_IF_ERROR(CheckLinkToken(map.get(), args[1], args[2]));
-  if (args.size() > 4) return Status(Code::kSyntax);
+  int64_t deadline_ms = INT64_MAX;
+  if (args.size() > 5 || (args.size() == 5 && !ParseInt64(args[4], &deadline_ms))) {
+    return Status(Code::kSyntax);
+  }
+  const int64_t now_ms = ctx.server().clock().BootNs() / 1'000'000;
+  if (now_ms > deadline_ms) return {Code::kReply, "CLUSTERDOWN the write arrived too late"};
   ctx.session().is_shard = true;
   ctx.session().no_evict = true;
   if (args.size() == 3) {
-    reply.Bulk("");
+    reply.BulkInteger(now_ms);
     return Status::Ok();
   }
   // A forwarded HTTP write needs room in the log, so its message must not take that room.
@@ -257,7 +262,7 @@ constexpr CommandSpec kShardSubcommands[] = {
 constexpr CommandSpec kShardTable[] = {
     server::ContainerSpec("shard", "cluster", "0.1.0", "Manages shards.", kShardSubcommands)
         .Since(engine::kSharding),
-    ShardRow("shardlink shard:integer token [message]", -3,
+    ShardRow("shardlink shard:integer token [message] [deadline:integer]", -3,
              server::kAnyTime | commands::kAdmin | commands::kNoMulti | commands::kSkipMonitor |
                  commands::kSkipSlowlog,
              ShardLink, "Carries a message of another shard; internal.", "Depends on the message.")

@@ -27,6 +27,7 @@ class ForwardedRequests::Request final : public net::HttpCaller {
         message_(std::move(message)),
         decoded_(ForwardedRequest::Decode(message_)),
         answer_(std::move(answer)) {
+    absences = owner->loop_->dispatcher().batches().absences();
     if (decoded_ && net::SplitTarget(request().target).is_key()) {
       exchange_.emplace(owner->loop_, owner->http_, this, owner->calls_);
     }

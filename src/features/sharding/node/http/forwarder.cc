@@ -62,7 +62,8 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
         slot_(slot),
         is_read_(request.is_read()),
         may_repeat_(is_read_ || request.idempotency_key),
-        deadline_ms_(calls->now_ms() + calls->request_timeout_ms()),
+        deadline_ms_(calls->now_ms() +
+                     (may_repeat_ ? calls->request_timeout_ms() : calls->write_lifetime_ms())),
         message_(std::move(message)),
         done_(std::move(done)) {}
 
@@ -70,9 +71,12 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
 
  private:
   void Send(shards::ShardId to) {
-    calls_->Call(to, message_, [self = shared_from_this(), to](Result<std::string> reply) {
-      reply.ok() ? self->OnReply(to, std::move(*reply)) : self->OnFailure(to, reply.status());
-    });
+    calls_->Call(
+        to, message_,
+        [self = shared_from_this(), to](Result<std::string> reply) {
+          reply.ok() ? self->OnReply(to, std::move(*reply)) : self->OnFailure(to, reply.status());
+        },
+        is_read_ ? 0 : deadline_ms_);
   }
 
   void OnReply(shards::ShardId from, std::string reply) {

@@ -6,6 +6,7 @@
 #include "features/sharding/node/service.h"
 #include "machine/shards/items.h"
 #include "net/io_loop.h"
+#include "replica/patience.h"
 
 namespace metastore::sharding {
 namespace {
@@ -13,6 +14,9 @@ namespace {
 // The other shard answers within its own request timeout, and a large value takes time to send.
 constexpr int64_t kTimeoutsPerCall = 2;
 constexpr size_t kSlowestBytesPerMs = 10'000;
+constexpr int64_t kLeastPauseMs = 1200;
+// After a pause, the connections that have waited are accepted within this time.
+constexpr int64_t kAcceptMs = 50;
 
 }  // namespace
 
@@ -58,9 +62,9 @@ bool ShardCalls::HasSlot(int slot) {
          state == engine::SlotState::kUnverified;
 }
 
-void ShardCalls::Call(shards::ShardId to, std::string message, Done done) {
+void ShardCalls::Call(shards::ShardId to, std::string message, Done done, int64_t expires_ms) {
   queues_[to].waiting.push_back(
-      {std::move(message), std::move(done), now_ms() + request_timeout_ms()});
+      {std::move(message), std::move(done), now_ms() + request_timeout_ms(), expires_ms});
   SendWaiting(to);
 }
 
@@ -77,8 +81,9 @@ void ShardCalls::SendWaiting(shards::ShardId to) {
         End(to, id, std::move(reply));
       });
     };
-    queue.in_flight[id] = {server_->Find<Service>()->Call(to, std::move(call.message), answer),
-                           std::move(call.done), deadline_ms};
+    queue.in_flight[id] = {
+        server_->Find<Service>()->Call(to, std::move(call.message), answer, call.expires_ms),
+        std::move(call.done), deadline_ms};
   }
 }
 
@@ -89,7 +94,18 @@ void ShardCalls::End(shards::ShardId to, uint64_t id, Result<std::string> reply)
   call.mapped().done(std::move(reply));
 }
 
+void ShardCalls::NoticePause() {
+  const int64_t now = now_ms();
+  if (now - std::exchange(ran_ms_, now) > kLeastPauseMs) resumed_ms_ = now + kAcceptMs;
+}
+
+bool ShardCalls::WasPausedSince(int64_t since_ms) {
+  NoticePause();
+  return since_ms <= resumed_ms_;
+}
+
 void ShardCalls::Tick() {
+  NoticePause();
   for (auto& [to, queue] : queues_) {
     while (!queue.waiting.empty() && queue.waiting.front().deadline_ms <= now_ms()) {
       const Done done = std::move(queue.waiting.front().done);
@@ -108,6 +124,10 @@ void ShardCalls::Tick() {
 }
 
 int64_t ShardCalls::now_ms() const { return server_->clock().BootNs() / 1'000'000; }
+
+int64_t ShardCalls::write_lifetime_ms() const {
+  return replica::PatienceMs(server_->replica(), server_->config().CutOffTimeoutMs());
+}
 
 int64_t ShardCalls::request_timeout_ms() const { return server_->PatienceMs(); }
 

@@ -54,12 +54,17 @@ class ShardCalls {
   // Whether this shard serves the slot, is about to, or did before it was restored.
   bool HasSlot(int slot);
 
-  void Call(shards::ShardId to, std::string message, Done done);
+  // See LinkCall for `expires_ms`.
+  void Call(shards::ShardId to, std::string message, Done done, int64_t expires_ms = 0);
   void AtNextTick(std::function<void()> task) { later_.push_back(std::move(task)); }
   void Tick();
 
   int64_t now_ms() const;  // monotonic
   int64_t request_timeout_ms() const;
+  // For how long a client's write may be on its way to its shard.
+  int64_t write_lifetime_ms() const;
+  // Whether this node has been paused since that time. The other shards have served meanwhile.
+  bool WasPausedSince(int64_t since_ms);
   const std::shared_ptr<LoopDoor>& door() const { return door_; }
 
  private:
@@ -67,6 +72,7 @@ class ShardCalls {
     std::string message;
     Done done;
     int64_t deadline_ms;
+    int64_t expires_ms;
   };
   struct Sent {
     std::function<void()> abandon;
@@ -79,12 +85,15 @@ class ShardCalls {
   };
 
   void Refresh();
+  void NoticePause();
   void SendWaiting(shards::ShardId to);
   void End(shards::ShardId to, uint64_t id, Result<std::string> reply);
 
   server::Server* const server_;
   const std::shared_ptr<LoopDoor> door_;  // shared with calls in flight
   uint64_t next_id_ = 0;
+  int64_t ran_ms_ = now_ms();
+  int64_t resumed_ms_ = 0;
   uint64_t version_ = 0;
   std::shared_ptr<const shards::ShardMap> map_;
   engine::SlotStates::Pointer states_;

@@ -80,6 +80,10 @@ void ShardedExchange::LeaveShard(int slot) {
     return Finish(net::HttpResponse::OfCommandError(
         replica::WithActualCause(server::kUsersUnknownError, loop_->server().replica().Info())));
   }
+  if (!request_.is_read() && calls_->WasPausedSince(caller_->connected_ms)) {
+    caller_->must_reconnect = true;
+    return Finish(net::HttpResponse::OfCommandError(server::kWasAwayError));
+  }
   const std::string credential = CredentialOf(access_, loop_->dispatcher().limits().requirepass);
   Forward(calls_, slot, *caller_,
           {access_.user->name(), access_.user->id(), credential, max_staleness_, event_id_},

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/clock.h"
+#include "base/parse.h"
 #include "features/sharding/node/links/wire.h"
 #include "resp/writer.h"
 
@@ -21,7 +22,14 @@ constexpr int64_t kPatientDialMs = 3000;
 constexpr size_t kLinkWriteBytes = 64 << 10;
 constexpr size_t kLinkReadBytes = 16 << 10;
 
-Status Greet(client::Socket* socket, shards::ShardId to, const std::string& token) {
+// Deadlines allow for a link that is this slow, and for the round trips of connecting.
+constexpr int64_t kSlowLinkBytesPerMs = 1000;
+constexpr int64_t kDialRoundTrips = 3;
+constexpr int64_t kLongestRoundTripMs = 700;
+
+Status Greet(GreetedSocket* link, shards::ShardId to, const std::string& token) {
+  client::Socket* const socket = link->socket.get();
+  const int64_t sent_ms = SystemClock()->BootNs() / 1'000'000;
   std::string bytes;
   resp::Writer writer(&bytes, 2);
   writer.Array(3);
@@ -36,6 +44,11 @@ Status Greet(client::Socket* socket, shards::ShardId to, const std::string& toke
     std::string_view input = bytes.append(buffer.data(), *size);
     const std::optional<Result<std::string>> reply = TakeLinkReply(&input);
     if (!reply) continue;
+    if (int64_t theirs_ms = 0; reply->ok() && ParseInt64(**reply, &theirs_ms)) {
+      const int64_t now_ms = SystemClock()->BootNs() / 1'000'000;
+      link->deadline_offset_ms =
+          theirs_ms - now_ms + kDialRoundTrips * std::min(now_ms - sent_ms, kLongestRoundTripMs);
+    }
     if (reply->ok()) return Status::Ok();
     // A server that does not know the command quotes the token in its error.
     const std::string& error = reply->status().message();
@@ -44,22 +57,21 @@ Status Greet(client::Socket* socket, shards::ShardId to, const std::string& toke
   }
 }
 
-Result<std::unique_ptr<client::Socket>> Dial(shards::ShardId to, const std::string& token,
-                                             const std::string& reminder,
-                                             std::vector<client::Endpoint> members,
-                                             const client::Cancelled& cancelled) {
+Result<GreetedSocket> Dial(shards::ShardId to, const std::string& token,
+                           const std::string& reminder, std::vector<client::Endpoint> members,
+                           const client::Cancelled& cancelled) {
   Status first_failure = Status::IoError("none of its members has announced an address");
   const size_t count = members.size();
   for (size_t i = 0; i < members.size() && !cancelled(); ++i) {
     const bool is_quick = i + 1 < count;
     members[i].timeout_ms = is_quick ? kQuickDialMs : kPatientDialMs;
     const int64_t start_ns = SystemClock()->BootNs();
-    auto socket = std::make_unique<client::Socket>(members[i], cancelled);
-    Status greeted = socket->Connect();
-    if (greeted.ok()) greeted = Greet(socket.get(), to, token);
-    if (greeted.ok()) return socket;
+    GreetedSocket link = {std::make_unique<client::Socket>(members[i], cancelled), std::nullopt};
+    Status greeted = link.socket->Connect();
+    if (greeted.ok()) greeted = Greet(&link, to, token);
+    if (greeted.ok()) return link;
     if (!reminder.empty() && greeted.message().find("WRONGSHARD") != std::string::npos) {
-      std::ignore = Greet(socket.get(), to, reminder);
+      std::ignore = Greet(&link, to, reminder);
     }
     if (i == 0) first_failure = greeted;
     // It may only be far away, so it gets a patient attempt after the others.
@@ -97,6 +109,8 @@ Status Connection::Add(std::shared_ptr<LinkCall> call, int64_t now_ms) {
   }
   if (calls() == 0) last_progress_ms_ = now_ms;
   unsent_bytes_ += call->message.size();
+  const auto ahead_bytes = static_cast<int64_t>(unsent_bytes_ + output_.size() - written_);
+  if (call->expires_ms != 0) call->expires_ms += ahead_bytes / kSlowLinkBytesPerMs;
   unsent_.push_back(std::move(call));
   return Status::Ok();
 }
@@ -106,7 +120,8 @@ Status Connection::Advance(int64_t now_ms) {
     if (dialed_.wait_for(std::chrono::seconds(0)) != std::future_status::ready) return Status::Ok();
     Dialed dialed = dialed_.get();
     RETURN_IF_ERROR(dialed.status());
-    socket_ = std::move(*dialed);
+    socket_ = std::move(dialed->socket);
+    deadline_offset_ms_ = dialed->deadline_offset_ms;
     last_progress_ms_ = now_ms;
   }
   RETURN_IF_ERROR(Read(now_ms));
@@ -124,7 +139,10 @@ Status Connection::Write(int64_t now_ms) {
         const std::string message = std::move(unsent_.front()->message);
         unsent_bytes_ -= message.size();
         if (HasTimedOut(unsent_.front())) continue;
-        WriteLinkCommand(to_, token_, message, &output_);
+        const int64_t expires_ms = unsent_.front()->expires_ms;
+        const bool expires = expires_ms != 0 && deadline_offset_ms_;
+        WriteLinkCommand(to_, token_, message, &output_,
+                         expires ? expires_ms + *deadline_offset_ms_ : 0);
         unsent_.front()->was_sent = true;
         sent_.push_back(unsent_.front());
       }

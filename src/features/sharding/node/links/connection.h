@@ -8,6 +8,7 @@
 #include <functional>
 #include <future>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,10 +30,19 @@ struct LinkCall {
   shards::ShardId to = 0;
   uint64_t caller = 0;  // the calls of one caller share a connection while any is unanswered
   std::string message;
+  // On this node's monotonic clock, without the time that sending takes. The receiver refuses the
+  // message after it. 0: never.
+  int64_t expires_ms = 0;
   // Called at most once, usually on the thread of Links. It must not block.
   std::function<void(Result<std::string>)> done;
   std::atomic<bool> was_sent{false};  // at least in part
   std::atomic<Interest> interest{Interest::kAwaited};
+};
+
+struct GreetedSocket {
+  std::unique_ptr<client::Socket> socket;
+  // Converts LinkCall::expires_ms to a deadline, if the member takes one.
+  std::optional<int64_t> deadline_offset_ms;
 };
 
 class Connection {
@@ -69,10 +79,11 @@ class Connection {
   bool IsAwaited() const;
   // Whether its member has let a call time out, or could not answer one.
   bool is_suspect() const { return is_suspect_; }
+  int64_t opened_ms() const { return opened_ms_; }
   int64_t last_progress_ms() const { return last_progress_ms_; }
 
  private:
-  using Dialed = Result<std::unique_ptr<client::Socket>>;
+  using Dialed = Result<GreetedSocket>;
 
   Status Write(int64_t now_ms);
   Status Read(int64_t now_ms);
@@ -84,6 +95,7 @@ class Connection {
   const std::shared_ptr<std::atomic<bool>> closed_ = std::make_shared<std::atomic<bool>>(false);
   std::future<Dialed> dialed_;
   std::unique_ptr<client::Socket> socket_;
+  std::optional<int64_t> deadline_offset_ms_;
   std::deque<std::shared_ptr<LinkCall>> unsent_;
   size_t unsent_bytes_ = 0;
   std::deque<std::shared_ptr<LinkCall>> sent_;  // at least into output_
@@ -92,6 +104,7 @@ class Connection {
   std::string input_;
   bool is_suspect_ = false;
   int64_t last_progress_ms_;
+  const int64_t opened_ms_ = last_progress_ms_;
 };
 
 }  // namespace metastore::sharding

@@ -19,6 +19,8 @@ constexpr int64_t kRedialMs = 50;
 // and if it has none.
 constexpr int64_t kMaxSilenceMs = 5000;
 constexpr int64_t kMaxIdleMs = 300'000;
+// Deadlines rest on the clocks as they were at the greeting, and those drift apart.
+constexpr int64_t kMaxAgeMs = 600'000;
 
 }  // namespace
 
@@ -108,6 +110,7 @@ Status Route::Tend(Entry* entry, int64_t now_ms) {
   }
   RETURN_IF_ERROR(advanced);
 
+  if (now_ms - connection.opened_ms() > kMaxAgeMs) entry->is_retired = true;
   const int64_t silent_ms = now_ms - connection.last_progress_ms();
   const bool is_awaited = connection.IsAwaited();
   const bool hangs = connection.calls() > 0 && !is_awaited && silent_ms > kMaxSilenceMs;

@@ -51,13 +51,14 @@ Status CheckLinkToken(const shards::ShardMap* map, std::string_view shard, std::
 }
 
 void WriteLinkCommand(shards::ShardId to, std::string_view token, std::string_view message,
-                      std::string* out) {
+                      std::string* out, int64_t deadline_ms) {
   resp::Writer writer(out, 2);
-  writer.Array(4);
+  writer.Array(deadline_ms != 0 ? 5 : 4);
   writer.Bulk(kLinkCommand);
   writer.Bulk(std::to_string(to));
   writer.Bulk(token);
   writer.Bulk(message);
+  if (deadline_ms != 0) writer.BulkInteger(deadline_ms);
 }
 
 std::string EncodeLinkReply(const Result<std::string>& result) {

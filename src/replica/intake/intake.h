@@ -1,0 +1,40 @@
+// Intake: tells the I/O loops whether this node takes its clients' writes now. A write that waits
+// in its connection can still be withdrawn, unlike one in a log. README.md in this folder has the
+// rules. The raft role publishes, and any thread reads.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <deque>
+#include <functional>
+
+namespace metastore::replica {
+
+enum class HandoverPhase : uint8_t {
+  kNone,
+  kDraining,  // only pipelines that have begun to write may continue
+  kHolding,   // no write is taken, and no blocked client is served
+};
+
+struct Intake {
+  struct Loop {
+    std::function<void()> wake;
+    // The phase in which the loop has sent the replies to all writes that it took.
+    std::atomic<HandoverPhase> idle_in{HandoverPhase::kNone};
+  };
+
+  void WakeLoops() const {
+    for (const Loop& loop : loops) loop.wake();
+  }
+
+  std::deque<Loop> loops;  // complete before the replica starts
+  // A time and not a flag, because after a pause a loop may run before the raft role does.
+  std::atomic<int64_t> open_until_ns{INT64_MAX};
+  std::atomic<HandoverPhase> handover{HandoverPhase::kNone};
+  std::atomic<uint64_t> absences{0};             // how often this run of the node has been away
+  std::atomic<int64_t> cut_off_ns{0};            // when it last had no majority to work with
+  std::atomic<int64_t> timed_out_ns{INT64_MIN};  // writes that have waited since then fail
+  std::atomic<uint64_t> timeouts{0};             // of such writes; the loops count them
+};
+
+}  // namespace metastore::replica

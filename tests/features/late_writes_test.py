@@ -1,0 +1,283 @@
+"""A write whose client has given up does not run later, wherever it has waited."""
+
+import contextlib
+import os
+import pathlib
+import select
+import socket
+import time
+import unittest
+from unittest import mock
+
+from distance import Distance
+from leadership_test import read_until, stopped
+from live_import_test import info, run
+from servers import HOST, Servers, ask, end_on_signals, metastore_binary
+from shard_support import SLOTS, Sharded, tag_in
+from waiting import PATIENCE_S, leader_of, until
+
+HANGING_DISK = pathlib.Path(metastore_binary()).parent / "tests/hanging_disk.so"
+# The length of a fault. It is well above the time after which a node counts as away.
+AWAY_S = 2.5
+
+
+def put(key):
+    return f"PUT /{key} HTTP/1.1\r\nHost: h\r\nContent-Length: 4\r\n\r\nlate"
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.servers = self.enterContext(Servers())
+
+    def start(self, *options):
+        self.nodes = self.servers.metastore(3, extra=["--io-threads", "4", *options])
+        self.leader = leader_of(self.nodes)
+        self.first, self.second = (node for node in self.nodes if node is not self.leader)
+
+    def send(self, port, text, awaiting=None):
+        client = self.enterContext(socket.create_connection((HOST, port), timeout=PATIENCE_S))
+        client.sendall(text.encode())
+        if awaiting:
+            self.assertIn(awaiting, read_until(client, awaiting))
+        return client
+
+    def lines(self, client, count):
+        with client.makefile("r") as replies:
+            return [replies.readline().split()[0] for _ in range(count)]
+
+    def await_end(self, *clients):
+        for client in clients:
+            with contextlib.suppress(ConnectionError):
+                read_until(client, b"applied")
+
+    def await_writes(self, node):
+        until(lambda: ask(node.port, "SET ready 1") == "+OK", ignoring=ConnectionError)
+
+    def serve_without_it(self, survivor):
+        self.await_writes(survivor)
+        time.sleep(AWAY_S)
+
+
+class AbsenceTest(Case):
+    def check_pause(self, node, survivor):
+        writer = self.send(node.port, "SET a 1\r\n", b"+OK")
+        pipeline, retransmitter = (self.send(node.port, "PING\r\n", b"+PONG") for _ in range(2))
+        transaction = self.send(node.port, "MULTI\r\nSET late:multi 1\r\n", b"+QUEUED")
+        http = self.send(node.http_port, "GET /-/live HTTP/1.1\r\nHost: h\r\n\r\n", b"\nlive")
+        subscriber = self.send(node.port, "SUBSCRIBE news\r\n", b":1\r\n")
+        worker = self.send(node.port, "BLPOP jobs 0\r\n")
+        until(lambda: info(node, "clients")["blocked_clients"] == 1)
+        with stopped(node):
+            os.waitpid(node.pid, os.WUNTRACED)
+            writer.sendall(b"SET late:socket 1\r\n")
+            pipeline.sendall(b"GET a\r\nSET late:postponed 1\r\n")
+            transaction.sendall(b"EXEC\r\n")
+            http.sendall(put("late:http").encode())
+            queued = [self.send(node.port, "SET late:queue 1\r\n"),
+                      self.send(node.http_port, put("late:http-queue"))]
+            self.serve_without_it(survivor)
+            run(survivor, "PUBLISH", "news", "missed")
+        self.await_end(writer, pipeline, transaction, http, worker, *queued)
+        retransmitter.sendall(b"SET late:retransmitted 1\r\n")
+        self.await_end(retransmitter)
+        self.await_writes(node)
+        run(node, "RPUSH", "jobs", "job")
+        self.assertEqual(run(node, "KEYS", "late:*"), [])
+        self.assertEqual(run(node, "LLEN", "jobs"), 1)
+        self.assertIn(b"missed", read_until(subscriber, b"missed"))
+        self.assertGreater(info(node, "raft")["raft_absences"], 0)
+
+    def test_a_paused_leader_runs_nothing_that_waited(self):
+        self.start()
+        self.check_pause(self.leader, self.first)
+
+    def test_a_paused_follower_runs_nothing_that_waited(self):
+        self.start()
+        self.check_pause(self.first, self.leader)
+
+    def test_the_next_leader_knows_of_the_absence(self):
+        self.start()
+        with stopped(self.first):
+            os.waitpid(self.first.pid, os.WUNTRACED)
+            client = self.send(self.first.port, "SET late 1\r\n")
+            self.serve_without_it(self.leader)
+            self.servers.kill(self.leader)
+        self.await_end(client)
+        self.await_writes(self.first)
+        self.assertIsNone(run(self.first, "GET", "late"))
+
+    def test_an_absence_counts_even_if_the_quorum_is_lost_soon_after_it_begins(self):
+        self.start()
+        with stopped(self.first):
+            os.waitpid(self.first.pid, os.WUNTRACED)
+            client = self.send(self.first.port, "SET order paid\r\n")
+            time.sleep(0.6)  # the client's timeout
+            run(self.leader, "SET", "order", "shipped")
+            with stopped(self.second):
+                time.sleep(AWAY_S)
+        self.await_end(client)
+        self.await_writes(self.first)
+        self.assertEqual(run(self.first, "GET", "order"), b"shipped")
+
+    def test_a_write_that_waited_for_a_hung_disk_does_not_run(self):
+        self.start("--request-timeout", "60000")
+        flag = self.servers.directory / "hangs"
+        self.servers.stop([self.first])
+        with mock.patch.dict(os.environ, LD_PRELOAD=str(HANGING_DISK.resolve(strict=True)),
+                             DISK_HANGS_WHILE=str(flag)):
+            node = self.servers.restart(self.first)
+        self.await_writes(node)
+        flag.touch()
+        run(self.leader, "SET", "a", 1)
+        client = self.send(node.port, "GET a\r\nSET late 1\r\n")
+        self.serve_without_it(self.leader)
+        flag.unlink()
+        self.await_end(client)
+        self.await_writes(node)
+        self.assertIsNone(run(node, "GET", "late"))
+
+    def test_a_single_node_runs_its_input_after_a_pause(self):
+        (node,) = self.servers.metastore()
+        with stopped(node):
+            self.send(node.port, "INCR n\r\nGET n\r\nINCR n\r\n").close()
+            time.sleep(AWAY_S)
+        until(lambda: run(node, "GET", "n") == b"2")
+
+    def test_a_client_of_a_healthy_cluster_may_send_and_close(self):
+        self.start()
+        for node in self.nodes:
+            self.send(node.port, "INCR n\r\n").close()
+            client = self.send(node.port, "GET missing\r\nINCR n\r\n")
+            client.shutdown(socket.SHUT_WR)
+            self.assertRegex(read_until(client, None), rb"^\$-1\r\n:\d\r\n$")
+        until(lambda: run(self.leader, "GET", "n") == b"6")
+
+
+class LostQuorumTest(Case):
+    @contextlib.contextmanager
+    def without_quorum(self):
+        with stopped(self.first, self.second):
+            until(lambda: info(self.leader, "raft")["raft_role"] != "leader")
+            yield
+
+    def test_only_the_attempt_whose_client_stays_runs(self):
+        self.start("--request-timeout", "60000")
+        with self.without_quorum():
+            for text in ("INCR n\r\n", "GET n\r\nINCR n\r\n", "MULTI\r\nINCR n\r\nEXEC\r\n"):
+                self.send(self.leader.port, text).shutdown(socket.SHUT_WR)
+            self.send(self.leader.http_port, put("late")).close()
+            patient = self.send(self.leader.port, "INCR n\r\n")
+            time.sleep(AWAY_S)  # beyond the timeout that applies unless one is set
+        self.assertEqual(self.lines(patient, 1), [":1"])
+        self.await_writes(self.leader)
+        self.assertEqual(run(self.leader, "MGET", "n", "late"), [b"1", None])
+
+    def test_an_error_covers_the_rest_of_its_pipeline_and_no_more(self):
+        self.start()
+        with self.without_quorum():
+            client = self.send(self.leader.port, "GET n\r\n")
+            client.sendall(b"INCR n\r\n" * 5000 + b"MULTI\r\nINCR n\r\nEXEC\r\n")
+            select.select([client], [], [], PATIENCE_S)
+        self.assertEqual(self.lines(client, 5004),
+                         ["-CLUSTERDOWN"] * 5001 + ["+OK", "+QUEUED", "-CLUSTERDOWN"])
+        self.await_writes(self.leader)
+        client.sendall(b"INCR n\r\n")
+        self.assertEqual(self.lines(client, 1), [":1"])
+
+    def test_client_pause_withdraws_the_write_of_a_client_that_leaves(self):
+        (node,) = self.servers.metastore()
+        run(node, "CLIENT", "PAUSE", 600_000, "WRITE")
+        leaving, staying = (self.send(node.port, "INCR n\r\n") for _ in range(2))
+        until(lambda: info(node, "clients")["blocked_clients"] == 2)
+        leaving.shutdown(socket.SHUT_WR)
+        run(node, "CLIENT", "UNPAUSE")
+        self.assertEqual(self.lines(leaving, 1) + self.lines(staying, 1), ["-CLUSTERDOWN", ":1"])
+
+
+class HandoverTest(Case):
+    # The large read makes the second write wait for the first one's commit.
+    PIPELINE = "INCR n\r\nHGETALL missing\r\nINCR n\r\n"
+
+    def write_until_switch(self, events, port, event):
+        """As go-redis does, it drops its connections at the message. Returns the completed calls."""
+        pool = {self.send(port, self.PIPELINE): b"" for _ in range(8)}
+        calls, ready = 0, []
+        while events not in ready:
+            ready = select.select([events, *pool], [], [], PATIENCE_S)[0]
+            self.assertTrue(ready)
+            for client in pool.keys() & ready:
+                pool[client] += client.recv(4096)
+                if pool[client].count(b"\n") == 3:
+                    calls, pool[client] = calls + 1, b""
+                    client.sendall(self.PIPELINE.encode())
+                    if calls == 50:
+                        event()
+        for client in pool:
+            client.close()
+        return calls
+
+    def test_transfers_and_sigterm_run_no_write_that_they_do_not_answer(self):
+        self.start()
+        calls = 0
+        for stops in (False, False, False, True):
+            leader = leader_of(self.nodes)
+            other = next(node for node in self.nodes if node is not leader)
+            events = self.send(other.port, "SUBSCRIBE +switch-master\r\n", b":1\r\n")
+            calls += self.write_until_switch(
+                events, leader.port, leader.process.terminate if stops
+                else lambda: self.send(other.port, "SENTINEL FAILOVER mymaster\r\n"))
+            leader.process.wait() if stops else self.await_writes(leader)
+            self.assertEqual(int(run(other, "GET", "n")), 2 * calls)
+
+    def test_a_node_that_catches_up_announces_only_the_current_leader(self):
+        self.start()
+        self.servers.kill(self.second)
+        # This backlog keeps the node from applying the transfers before the client subscribes.
+        for _ in range(30):
+            run(self.leader, "EVAL", "for i = 1, 3e6 do end return redis.call('INCR', 'n')", 0)
+        for node in (self.first, self.leader):
+            run(node, "RAFT", "TRANSFER", self.nodes.index(node) + 1)
+            until(lambda: leader_of([self.first, self.leader]) is node)
+            self.await_writes(node)
+        node = self.servers.restart(self.second)
+        events = self.send(node.port, "SUBSCRIBE +switch-master end\r\n")
+        heard = read_until(events, b":2\r\n")
+        run(self.leader, "PUBLISH", "end", "done")
+        self.assertNotIn(f" {self.first.port}\r\n".encode(), heard + read_until(events, b"done"))
+
+
+class ShardTest(Case):
+    def setUp(self):
+        super().setUp()
+        self.distance = self.enterContext(Distance())
+        cluster = Sharded(self.servers, shards=1)
+        (outer,) = self.servers.ports(1)
+        cluster.extra += ["--cluster-announce-port", str(outer)]
+        cluster.groups.append(cluster.new_group("far"))
+        self.near, self.far = cluster.live(0), cluster.live(1)
+        self.distance.forward(outer, self.far.port)
+        cluster.cli("add", cluster.url(1))
+        cluster.move(SLOTS // 2, SLOTS - 1, 1)
+        self.key = tag_in(SLOTS // 2, SLOTS - 1).strip("{}")
+        self.send(self.near.http_port, put(self.key), b" 204 ")
+        run(self.far, "SET", self.key, "newer")
+
+    def check_refused(self, client):
+        self.assertRegex(read_until(client, b"\r\n"), rb"^HTTP/1.1 50[34]")
+        self.assertEqual(run(self.far, "GET", self.key), b"newer")
+
+    def test_a_write_that_is_delayed_between_shards_expires(self):
+        self.distance.round_trip_s = 2 * AWAY_S
+        self.check_refused(self.send(self.near.http_port, put(self.key)))
+
+    def test_a_paused_node_forwards_no_write_that_waited(self):
+        with stopped(self.near):
+            os.waitpid(self.near.pid, os.WUNTRACED)
+            client = self.send(self.near.http_port, put(self.key))
+            time.sleep(AWAY_S)
+        self.check_refused(client)
+
+
+if __name__ == "__main__":
+    end_on_signals()
+    unittest.main()
