@@ -7,7 +7,6 @@
 #include <tuple>
 
 #include "base/log.h"
-#include "commands/core/command_table.h"
 #include "replica/may_stop.h"
 #include "tests/liveness/sickness.h"
 #include "tests/liveness/timed_node.h"
@@ -137,19 +136,9 @@ class Liveness final : public World {
   }
 
   void DrawMachines() {
-    RaftRoleOptions options;
-    raft::Config& raft = options.driver.raft;
-    raft.election_ticks = 55;
-    raft.heartbeat_ticks = 5;
-    raft.lease_ticks = 45;
-    raft.promise_ticks = raft::ShortPromiseTicks(raft);
+    RaftRoleOptions options = DefaultOptions();
     DrawLimits(random, &options.driver);
     if (random.OneIn(2)) options.driver.log_retain_bytes = DrawSize(random, 64 << 10);
-    raft::Membership members;
-    for (const raft::NodeId id : Ids()) {
-      members.voters.push_back(id);
-      members.peers.push_back({id, "http://node:" + std::to_string(id), false, {}});
-    }
     const int64_t sync_ms = random.OneIn(16) ? 2000 : Draw(2000);
     const int64_t apply_ns_per_byte = Draw(100'000);
     const int64_t script_ms = Draw(12'000);
@@ -157,11 +146,7 @@ class Liveness final : public World {
     const bool has_priorities = random.OneIn(2);
     for (const raft::NodeId id : Ids()) {
       Machine& drawn = machine(id);
-      drawn.disk.membership = members;
-      drawn.disk.number = id;
-      drawn.options = options;
-      drawn.options.topology.own = {id, std::string(kNodeNameSize, static_cast<char>('a' + id)),
-                                    "host", 1, false};
+      Configure(id, options);
       const Placement placement = {has_priorities ? static_cast<uint32_t>(50 * random.Uniform(3))
                                                   : 100};
       drawn.options.placement = [placement] { return Placement(placement); };
@@ -463,15 +448,7 @@ class Liveness final : public World {
     node.SubmitBatch(ticket, &batch);
   }
 
-  int64_t CounterAt(raft::NodeId id) {
-    const std::unique_ptr<engine::View> view = machine(id).disk.engine.NewView(0);
-    commands::ReadContext context(*view, 0, /*seed=*/0);
-    std::string reply;
-    resp::Writer writer(&reply, 2);
-    CHECK_OK(server::FindCommandSpec("GET")->handler.read(
-        context, std::vector<std::string_view>{"GET", "n"}, writer));
-    return reply == "$-1\r\n" ? 0 : std::stoll(reply.substr(reply.find('\n') + 1));
-  }
+  int64_t CounterAt(raft::NodeId id) { return std::stoll("0" + node(id)->Get("n")); }
 
   void OnAnswer(raft::NodeId id, uint64_t ticket, const BatchReply* reply, bool failed) override {
     Clients& clients = clients_[id];

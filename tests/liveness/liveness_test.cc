@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "tests/liveness/retries.h"
 #include "tests/support/sanitized.h"
 
 namespace metastore::replica {
@@ -80,6 +81,39 @@ TEST(LivenessSimulationTest, SplitVotesAndBackloggedLinksCauseNoErrors) {
     EXPECT_EQ(RunLivenessSimulation(seed).violations, std::set<std::string>()) << seed;
   }
   CHECK_OK(log::SetLevel("info"));
+}
+
+RetryResults RunRetrySeeds(uint64_t first, uint64_t count, bool is_unprotected) {
+  CHECK_OK(log::SetLevel(count == 1 ? "info" : "critical"));
+  RetryResults results;
+  for (uint64_t seed = first; seed < first + count; ++seed) {
+    RunRetrySimulation(seed, is_unprotected, &results);
+  }
+  CHECK_OK(log::SetLevel("info"));
+  for (const auto& [event, sum] : results) {
+    fmt::print("{:<16} {:>5} times: {:>6} attempts abandoned, {:>5} writes doubled, {:>4} late\n",
+               event, sum.runs, sum.abandoned, sum.doubled, sum.late);
+  }
+  return results;
+}
+
+TEST(RetrySimulationTest, NoAbandonedAttemptTakesEffectBeyondTheBound) {
+  const uint64_t count = Setting("SEEDS", test::kSanitized ? 30 : 180);
+  for (const auto& [event, sum] : RunRetrySeeds(Setting("FIRST", 1), count, false)) {
+    EXPECT_EQ(sum.violations, std::set<std::string>()) << event;
+    if (event == "transfer" || event == "lost quorum") {
+      EXPECT_EQ(sum.doubled, 0) << event;
+    }
+  }
+}
+
+TEST(RetrySimulationTest, ItFindsLateAndDoubledWritesWithoutTheProtection) {
+  RetryResults results = RunRetrySeeds(1, 90, /*is_unprotected=*/true);
+  for (const char* event : {"paused leader", "paused follower", "partition", "held forwards"}) {
+    EXPECT_GT(results[event].late, 0) << event;
+  }
+  for (const char* event : {"transfer", "lost quorum"})
+    EXPECT_GT(results[event].doubled, 0) << event;
 }
 
 }  // namespace

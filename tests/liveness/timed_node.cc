@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "commands/core/command_table.h"
+#include "replica/peer.pb.h"
 
 namespace metastore::replica::timed {
 namespace {
@@ -29,7 +30,45 @@ std::string DescribeFrame(std::string_view bytes) {
                      message.entries.size(), message.commit_index, message.reject ? " reject" : "");
 }
 
+// False: nothing remains of the frame.
+bool RemoveAbsences(std::string* bytes) {
+  std::string_view rest = *bytes;
+  size_t wanted = 0;
+  const wire::Frame frame = *wire::TakeFrame(&rest, &wanted);
+  if (frame.type == wire::FrameType::kForward) {
+    peer::Forward forward;
+    CHECK(forward.ParseFromString(std::string(frame.body)));
+    forward.clear_absences();
+    *bytes = wire::MakeFrame(frame.type, forward);
+  }
+  return frame.type != wire::FrameType::kAbsences;
+}
+
 }  // namespace
+
+RaftRoleOptions DefaultOptions() {
+  RaftRoleOptions options;
+  options.driver.cut_off_timeout_ns = 2 * kSecond;
+  raft::Config& raft = options.driver.raft;
+  raft.election_ticks = 55;
+  raft.heartbeat_ticks = 5;
+  raft.lease_ticks = 45;
+  raft.promise_ticks = raft::ShortPromiseTicks(raft);
+  return options;
+}
+
+void World::Configure(raft::NodeId id, const RaftRoleOptions& options) {
+  Machine& founder = machine(id);
+  for (raft::NodeId member = 1; member <= size(); ++member) {
+    founder.disk.membership.voters.push_back(member);
+    founder.disk.membership.peers.push_back(
+        {member, "http://node:" + std::to_string(member), false, {}});
+  }
+  founder.disk.number = id;
+  founder.options = options;
+  founder.options.topology.own = {id, std::string(kNodeNameSize, static_cast<char>('a' + id)),
+                                  "host", 1, false};
+}
 
 void World::Start(raft::NodeId id) {
   Machine& started = machine(id);
@@ -96,11 +135,22 @@ void World::At(raft::NodeId id, int64_t after_ns, std::function<void(Node&)> eve
     const int64_t phase_ns = (time.now_ns() + after_ns) % period_ns;
     if (phase_ns >= kSliceNs) after_ns += period_ns - phase_ns;
   }
-  time.After(after_ns, [this, id, turns, run = machine(id).disk.runs, event = std::move(event)] {
+  auto happen = [this, id, turns, run = machine(id).disk.runs, event = std::move(event)] {
     if (node(id) == nullptr || machine(id).disk.runs != run) return;
     if (turns) node(id)->role().ReadClock();
     event(*node(id));
     if (turns) node(id)->Turn();
+  };
+  time.After(after_ns, [&missed = machine(id).missed, happen = std::move(happen)] {
+    missed ? missed->push_back(happen) : happen();
+  });
+}
+
+void World::Pause(raft::NodeId id, int64_t for_ns) {
+  machine(id).missed.emplace();
+  time.After(for_ns, [this, id] {
+    const auto missed = std::exchange(machine(id).missed, std::nullopt);
+    for (const auto& event : *missed) event();
   });
 }
 
@@ -119,6 +169,17 @@ Node::Node(World* world, raft::NodeId id)
 void Node::Read(uint64_t ticket) {
   if (!role().gate().MayReadNow(*this)) return AskToRead(ticket);
   Deliver(ReadPermission{ticket, true});
+}
+
+std::string Node::Get(std::string_view key) const {
+  const std::unique_ptr<engine::View> view = disk_->engine.NewView(0);
+  commands::ReadContext context(*view, 0, /*seed=*/0);
+  std::string reply;
+  resp::Writer writer(&reply, 2);
+  CHECK_OK(server::FindCommandSpec("GET")->handler.read(
+      context, std::vector<std::string_view>{"GET", key}, writer));
+  reply.erase(0, reply.find('\n') + 1);
+  return reply.substr(0, reply.rfind('\r'));
 }
 
 void Node::Turn() {
@@ -197,6 +258,7 @@ void Node::Send(raft::NodeId to, wire::Channel channel, std::string frame,
   if (!link.up || link.cut || world_->node(to) == nullptr) return;
   const bool is_probe = static_cast<wire::FrameType>(frame[1]) == wire::FrameType::kProbe;
   if ((is_probe && world_->drops_probes) || IsLost(to, channel, frame.size())) return;
+  if (world_->drops_absences && !RemoveAbsences(&frame)) return;
   int64_t wait_ns = 0;
   const bool fits = channel == wire::Channel::kRaft ||
                     QueueTo(to, channel).bytes < link.max_queue_bytes + kSocketBufferBytes;
@@ -205,8 +267,9 @@ void Node::Send(raft::NodeId to, wire::Channel channel, std::string frame,
               frame.size(), fits ? "" : ", dropped");
   }
   if (!fits) return;
+  const int64_t held_ns = link.held_until_ns[static_cast<size_t>(channel)] - BootNs();
   // A probe is sent only on an idle connection, whose socket takes it at once.
-  if (channel != wire::Channel::kRaft && !is_probe) {
+  if (channel != wire::Channel::kRaft && !is_probe && held_ns <= 0) {
     Link::Queue& queue = QueueTo(to, channel);
     if (!queue.frames.empty()) wait_ns = queue.frames.back().first - BootNs();
     const int64_t takes_ns = static_cast<int64_t>(frame.size()) * link.ns_per_byte;
@@ -229,7 +292,7 @@ void Node::Send(raft::NodeId to, wire::Channel channel, std::string frame,
   }
   // Nothing follows from a probe before the next periodic turn, and turns are what a seed costs.
   world_->At(
-      to, wait_ns + link.latency_ns,
+      to, std::max(wait_ns + link.latency_ns, held_ns),
       [&link, channel, is_probe, epoch = link.epoch, from = id_,
        frame = std::move(frame)](Node& node) {
         if (link.epoch != epoch) return;
@@ -274,7 +337,8 @@ void Node::SendState(raft::NodeId to, const raft::SnapshotMetadata& snapshot) {
 void Node::StartSync() {
   if (unsynced_writes() == 0 || std::exchange(syncing_, true)) return;
   const auto half_ns = static_cast<uint64_t>(machine_.sync_ns / 2);
-  world_->At(id_, static_cast<int64_t>(half_ns + world_->random.Uniform(half_ns + 1)),
+  const auto took_ns = static_cast<int64_t>(half_ns + world_->random.Uniform(half_ns + 1));
+  world_->At(id_, std::max(took_ns, machine_.disk_hangs_until_ns - BootNs()),
              [count = unsynced_writes()](Node& node) {
                node.syncing_ = false;
                node.Sync(count);

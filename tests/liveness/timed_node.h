@@ -51,6 +51,7 @@ struct Link {
   uint64_t epoch = 0;                 // what was sent in an earlier one is lost
   size_t max_frame_bytes = SIZE_MAX;  // a larger one is lost, and stalls its connection
   uint32_t blocked = 0;               // the channels that never deliver
+  std::array<int64_t, wire::kChannels> held_until_ns = {};  // frames arrive only then
   struct Queue {
     std::deque<std::pair<int64_t, size_t>> frames;  // when each has left, and its size
     size_t bytes = 0;
@@ -73,8 +74,13 @@ struct Machine {
   int64_t apply_ns_per_byte = 0;
   int64_t script_ns = 0;
   int64_t period_ns = 0;  // if set, it runs only at the start of each such period
+  int64_t disk_hangs_until_ns = 0;
+  std::optional<std::vector<std::function<void()>>> missed;  // the events of a pause
   std::unique_ptr<Node> run;
 };
+
+// With the server's default timers.
+RaftRoleOptions DefaultOptions();
 
 // The machines and the links between them. Node IDs start at 1.
 class World {
@@ -88,9 +94,12 @@ class World {
   Node* node(raft::NodeId id) { return machine(id).run.get(); }
   Link& link(raft::NodeId from, raft::NodeId to) { return links_[from - 1][to - 1]; }
 
+  // Makes the machine a founder of the cluster.
+  void Configure(raft::NodeId id, const RaftRoleOptions& options);
   void Start(raft::NodeId id);
   // Without `closes`, as after a power loss, the peers notice only the silence.
   void Crash(raft::NodeId id, bool closes);
+  void Pause(raft::NodeId id, int64_t for_ns);
   void SetCut(raft::NodeId from, raft::NodeId to, bool cut);
   // Runs `event` and then a turn of the node, unless this run of it has ended by then.
   void At(raft::NodeId id, int64_t after_ns, std::function<void(Node&)> event, bool turns = true);
@@ -104,7 +113,8 @@ class World {
   Random random;
   Timeline time;
   int64_t snapshot_ns = 0;
-  bool drops_probes = false;  // as between nodes of a release without them
+  bool drops_probes = false;    // as between nodes of a release without them
+  bool drops_absences = false;  // likewise
   const bool traces = std::getenv("TRACE") != nullptr;  // logs every frame
 
  private:
@@ -123,6 +133,8 @@ class Node final : public SimulatedReplica {
   raft::NodeId id() const { return id_; }
   using SimulatedReplica::SubmitBatch;
   void Read(uint64_t ticket);
+  // From the visible state; empty if the key is missing.
+  std::string Get(std::string_view key) const;
   // A turn of the raft role, which also starts the disk and apply if they have work.
   void Turn();
   // Flushes the state and truncates the log, as far as snapshots in flight allow.
