@@ -161,8 +161,12 @@ TEST(DiskTest, ANodeWithAFullDiskHandsOverWaitsAndCatchesUpWhileTheOthersGoOn) {
   EXPECT_NE(cluster.WaitLeader(), 0);
 
   disk.MakeRoom();
-  EXPECT_TRUE(WaitFor([&] { return full.Run({"SET", "d", "5"}).ok(); })) << "it does not heal";
-  EXPECT_EQ(full.Run({"GET", "k199"}).text.size(), 100'000u);
+  // If its log has waited for long, the node counts as away and closes `full`.
+  const int port = node.redis_port();
+  EXPECT_TRUE(WaitFor([&] {
+    return Client(port).Run({"SET", "d", "5"}).ok();
+  })) << "it does not heal";
+  EXPECT_EQ(Client(port).Run({"GET", "k199"}).text.size(), 100'000u);
   EXPECT_TRUE(node.Running());
 }
 
