@@ -35,3 +35,12 @@ def leader_of(nodes):
         return leaders[0] if len(leaders) == 1 else None
 
     return until(sole_leader)
+
+
+def until_writable(node):
+    """Waits until a node that was paused takes a write, to the key `probe:write`.
+
+    By then it has learned of its absence, and does not close the connections that are made later.
+    """
+    until(lambda: servers.ask(node.port, "SET probe:write 1") == "+OK", ignoring=ConnectionError,
+          explain=node.log_tail)

@@ -8,7 +8,7 @@ import backup_support
 import redis
 import servers
 from runaway_scripts_test import KILLED, RunawayCase, client, running
-from waiting import leader_of, until
+from waiting import leader_of, until, until_writable
 
 MEMBERS = 20_000
 UNION = ("ZUNIONSTORE", "half", 100_000, *["z"] * 100_000)
@@ -74,6 +74,7 @@ class ClusterTest(LongCase):
               and client(leader).info("raft")["raft_log_first"] > verdict_at)
         behind.process.send_signal(signal.SIGCONT)
         until(lambda: client(behind).info("raft")["raft_snapshots_installed"] > 0)
+        until_writable(behind)
         self.assertEqual(client(behind).incr("ready"), 2)
 
     def test_the_reads_of_a_transaction_are_killed_from_another_node(self):

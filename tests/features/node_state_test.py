@@ -7,7 +7,7 @@ import unittest
 
 import redis
 import servers
-from waiting import leader_of, until
+from waiting import leader_of, until, until_writable
 
 EVENTS = "notify-keyspace-events"
 
@@ -133,6 +133,7 @@ class PropagatedOptionsTest(NodeStateCase):
                 "CONFIG SET", "timeout", 200, "tcp-keepalive", 200)
         finally:
             os.kill(self.nodes[0].process.pid, signal.SIGCONT)
+        until_writable(self.nodes[0])
         self.await_values(EVENTS, ["xE"] * 3)
         self.await_values("timeout", ["200"] * 3)
         self.await_values("tcp-keepalive", ["200"] * 3)

@@ -8,7 +8,7 @@ import urllib.request
 import backup_support
 import redis
 import servers
-from waiting import leader_of, until
+from waiting import leader_of, until, until_writable
 
 ENDLESS = "redis.call('SET', 'half', 'done') while true do redis.call('GET', 'ready') end"
 ENDLESS_READ = "while true do redis.call('GET', 'ready') end"
@@ -131,6 +131,7 @@ class ClusterTest(RunawayCase):
               and client(leader).info("raft")["raft_log_first"] > verdict_at)
         behind.process.send_signal(signal.SIGCONT)
         until(lambda: client(behind).info("raft")["raft_snapshots_installed"] > 0)
+        until_writable(behind)
         client(behind).set("ready", 2)
         self.assertEqual(client(behind).mget("ready", "half"), ["2", None])
 
