@@ -626,7 +626,10 @@ void RaftDriver::OnCommitted(const raft::Entry& entry) {
   scanned_ = entry.index;
   committed_ns_ = now_ns_;
   OnProgress();
+  const bool knew_no_entry = stamper_.logged().machine_version == 0;
   stamper_.OnCommitted(entry);
+  // A time that was guessed without the log must be corrected before the next entry is stamped.
+  if (knew_no_entry) stamper_.Update(node_.membership());
   if (pending_.size() == 0 || entry.type != raft::EntryType::kNormal) return;
   EntryReader reader(entry.Data());
   if (entry.Data().empty() || !reader.ReadHeader().ok()) return;
