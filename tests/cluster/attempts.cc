@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <limits>
+#include <set>
 #include <string_view>
 
 namespace metastore::cluster_test {
@@ -21,6 +22,24 @@ std::map<int64_t, int64_t> EarliestAcknowledgements(const std::vector<Attempt>& 
   }
   return earliest;
 }
+
+// The time between the two in which nothing was acknowledged for more than `least_ms` on end.
+int64_t OutagesMs(const std::vector<Attempt>& attempts, int64_t from_ms, int64_t to_ms,
+                  int64_t least_ms) {
+  std::set<int64_t> replies_ms;
+  for (const Attempt& attempt : attempts) {
+    if (attempt.outcome == Attempt::Outcome::kAcknowledged) replies_ms.insert(attempt.reply_ms);
+  }
+  int64_t sum_ms = 0;
+  for (auto it = replies_ms.upper_bound(from_ms); it != replies_ms.end() && from_ms < to_ms;
+       from_ms = *it++) {
+    if (*it - from_ms > least_ms) sum_ms += std::min(*it, to_ms) - from_ms;
+  }
+  return sum_ms;
+}
+
+// Longer than the election that replaces a silent leader.
+constexpr int64_t kOutageMs = 1200;
 
 }  // namespace
 
@@ -47,7 +66,9 @@ AttemptReport CheckAttempts(const std::vector<Attempt>& attempts,
     ++times_applied[id];
     effect_ms = std::max(effect_ms, attempt.send_begin_ms);
     const auto overtaken = acknowledgements.upper_bound(attempt.send_end_ms);
-    if (overtaken != acknowledgements.end() && effect_ms > overtaken->second + bound_ms) {
+    if (overtaken != acknowledgements.end() && effect_ms > overtaken->second + bound_ms &&
+        effect_ms > overtaken->second + bound_ms +
+                        OutagesMs(attempts, overtaken->second, effect_ms, kOutageMs)) {
       violation(attempt, "took effect at least " + std::to_string(effect_ms - overtaken->second) +
                              " ms after it was overtaken");
     }

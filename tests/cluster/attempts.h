@@ -33,7 +33,8 @@ struct AttemptReport {
 // `effects` holds attempt IDs in the order in which they took effect. The rules are:
 // - An acknowledged attempt takes effect once, a refused one never, and any other at most once.
 // - An attempt is overtaken when one that was sent after it is acknowledged. It is never ordered
-//   after an attempt that was sent more than `bound_ms` after that moment.
+//   after an attempt that was sent more than `bound_ms` after that moment. Outages of the whole
+//   cluster do not count, since no client can go on during them.
 // The attempts of one write must be listed in the order in which they were sent.
 AttemptReport CheckAttempts(const std::vector<Attempt>& attempts,
                             const std::vector<std::string>& effects, int64_t bound_ms);

@@ -57,6 +57,13 @@ TEST(AttemptsTest, AnAttemptIsNotOvertakenWhileItIsBeingSent) {
   EXPECT_THAT(Violations(attempts, {"b", "c", "a"}), IsEmpty());
 }
 
+TEST(AttemptsTest, AnOutageOfTheWholeClusterDoesNotCount) {
+  const std::vector<Attempt> attempts = {Unanswered("a", 0), Answered("b", 10, 20),
+                                         Answered("c", 5000, 5010), Answered("d", 5200, 5210)};
+  EXPECT_THAT(Violations(attempts, {"b", "c", "a", "d"}), IsEmpty());
+  EXPECT_EQ(Violations(attempts, {"b", "c", "d", "a"}).size(), 1U);
+}
+
 TEST(AttemptsTest, EffectsMustMatchTheReplies) {
   const std::vector<Attempt> attempts = {
       Answered("a", 0, 1), Answered("b", 2, 3, Attempt::Outcome::kRefused), Unanswered("c", 4)};

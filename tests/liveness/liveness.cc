@@ -56,6 +56,9 @@ struct Clients {
   size_t bytes = 0;
   int burst = 0;  // the writes that the loader has yet to send
   std::tuple<raft::Index, raft::Index, int64_t> progress;  // at the last tick
+  bool was_cut_off = false;
+  uint64_t absences = 0;
+  int64_t returned_ns = 0;  // when the node heard that it had been away before the healing
   bool has_failed = false;  // with an excuse, and no later write has succeeded
 };
 
@@ -228,6 +231,7 @@ class Liveness final : public World {
         leader != nullptr && random.OneIn(2) ? leader->id() : 1 + random.Uniform(size());
     if (node(id) == nullptr) return Start(id);
     if (!random.OneIn(3)) return Kill(id);
+    clients_[id].was_cut_off = true;
     const bool both = random.OneIn(2);
     for (const raft::NodeId peer : Ids()) {
       SetCut(id, peer, true);
@@ -397,7 +401,17 @@ class Liveness final : public World {
     Serve();
   }
 
+  // Only a node that was cut off may drop its writes, and only when its links come back.
+  void NoteAbsences(Node& node) {
+    Clients& clients = clients_[node.id()];
+    const uint64_t absences = node.intake().absences;
+    if (std::exchange(clients.absences, absences) == absences || !clients.was_cut_off) return;
+    if (healed_ns_ && now_ns() < *healed_ns_ + kSecond + 6 * round_trip_ns_)
+      clients.returned_ns = now_ns();
+  }
+
   void OnTick(Node& node) override {
+    NoteAbsences(node);
     Clients& clients = clients_[node.id()];
     const std::tuple progress(node.applied(), machine(node.id()).disk.last_index(),
                               node.LastSlowFrameNs());
@@ -460,7 +474,9 @@ class Liveness final : public World {
     const bool counts = healed_ns_ && request.began_ns >= *healed_ns_ && majority_.contains(id);
     if (reply != nullptr ? reply->outcome != BatchOutcome::kApplied : failed) {
       unknown_ += reply != nullptr && reply->outcome == BatchOutcome::kUnknown;
-      if (!counts || request.began_ns <= SnapshotsEndNs()) {
+      NoteAbsences(*node(id));
+      const bool was_dropped = reply != nullptr && request.began_ns <= clients.returned_ns;
+      if (!counts || was_dropped || request.began_ns <= SnapshotsEndNs()) {
         clients.has_failed = true;
         return;
       }

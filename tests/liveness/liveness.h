@@ -6,7 +6,8 @@
 // read, write, pipeline bulk loads and start long scripts, while nodes crash and links are cut.
 // A majority is then healed, and its leader may be killed once more. From then on:
 //   - every request is answered, also while the other clients keep the cluster busy;
-//   - no request gets an error, unless a node of the majority needed a snapshot meanwhile;
+//   - no request gets an error, unless a node of the majority needed a snapshot meanwhile, or it
+//     is a write that a node took before it heard that it had been away;
 //   - /-/may-stop refuses while another voter receives a snapshot;
 //   - when the clients stop, every backlog drains and no alarm remains.
 //

@@ -117,7 +117,10 @@ class Retries final : public World {
         link(peer, to).held_until_ns.fill(until_ns);
       }
     }
+    const int64_t abandoned = result_.abandoned;
     Pass(ns);
+    if (event_ == "lost quorum" && result_.abandoned > abandoned)
+      Violate("an error comes too late");
     cut(false);
   }
 
@@ -195,11 +198,12 @@ class Retries final : public World {
     }
   }
 
+  void Violate(std::string_view what) {
+    result_.violations.insert(fmt::format("seed {}: {}", seed_, what));
+  }
+
   void Judge() {
     ++result_.runs;
-    const auto violate = [this](std::string_view what) {
-      result_.violations.insert(fmt::format("seed {}: {}", seed_, what));
-    };
     // For each attempt, when the first one that was sent after it was acknowledged.
     std::vector<int64_t> overtaken_ns(attempts_.size(), INT64_MAX);
     for (size_t id = attempts_.size() - 1; id > 0; --id) {
@@ -211,21 +215,21 @@ class Retries final : public World {
     std::istringstream order(node(master_)->Get("order"));
     for (size_t id = 0; order >> id;) {
       const Attempt& attempt = attempts_.at(id);
-      if (!applied.insert(id).second || attempt.is_refused) violate("a refused or repeated effect");
+      if (!applied.insert(id).second || attempt.is_refused) Violate("a refused or repeated effect");
       result_.doubled += !writes.insert(attempt.write).second;
       newest_ns = std::max(newest_ns, attempt.sent_ns);
       if (newest_ns - overtaken_ns[id] <= kLateBoundNs) continue;
       log::warn("an attempt from {} ms follows one from {} ms", attempt.sent_ns / kMs,
                 newest_ns / kMs);
       ++result_.late;
-      violate("a late write");
+      Violate("a late write");
     }
     for (size_t id = 0; id < attempts_.size(); ++id) {
       if (attempts_[id].acknowledged_ns != INT64_MAX && !applied.contains(id))
-        violate("a lost write");
+        Violate("a lost write");
     }
     for (const Caller& caller : callers_) {
-      if (caller.attempt) violate("a client is not answered");
+      if (caller.attempt) Violate("a client is not answered");
     }
   }
 

@@ -475,7 +475,9 @@ class Simulation {
       paused_until_ns_[paused] = 0;
       if (runs_[paused]) WakeUp(paused);
     }
-    for (int deliveries = 0; deliveries < 4 && !network_.empty(); ++deliveries) {
+    // The heartbeats and probes of five nodes alone fill the lower capacity.
+    const int capacity = healing_ ? 16 : 4;
+    for (int deliveries = 0; deliveries < capacity && !network_.empty(); ++deliveries) {
       size_t at = random_.Uniform(network_.size());
       if (network_[at].due_ns > now_ns_ || Paused(network_[at].to - 1)) continue;
       Packet packet = std::move(network_[at]);
