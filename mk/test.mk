@@ -88,7 +88,7 @@ $(FEATURE_RUNS): run-feature-%:
 	$(PYTHON_TEST) tests/features/$*_test.py -v
 run-feature-stopped_clock: $(BUILD)/tests/stopped_clock.so
 run-feature-local_reads run-feature-shard_state: $(BUILD)/tests/shifted_clock.so
-run-feature-late_writes: $(BUILD)/tests/hanging_disk.so
+run-feature-late_writes: $(BUILD)/tests/hanging_disk.so $(BUILD)/tests/slow_reads.so
 run-feature-backlog: $(BUILD)/tests/small_machine.so
 $(filter run-feature-slow_disk_%,$(FEATURE_RUNS)): $(BUILD)/tests/slow_reads.so
 

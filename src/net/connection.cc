@@ -34,6 +34,8 @@ constexpr size_t kMinSpillBytes = 16 << 10;
 // input is discarded for this long first.
 constexpr int64_t kLingerMs = 2000;
 constexpr size_t kLargeCommandBytes = 1 << 20;
+// The rest of a failed pipeline may still be in the client's send buffer, which can be this large.
+constexpr uint64_t kRefusedAheadBytes = 4 << 20;
 constexpr int kMaxPieces = 64;
 // While memory is short, a client needs its turn to hold more of a request than this.
 constexpr size_t kSmallRequestBytes = 4 << 10;
@@ -232,8 +234,8 @@ void Connection::Receive() {
     size_t consumed = Parse(bytes);
     if (closed()) return;
     if (!session_->close_after_reply) input_.Append(bytes.substr(consumed));
-    // All that had arrived is parsed. On a busy connection, Flush may never find that.
-    if (input_.empty() && bytes.size() < kMinInputBytes / 8) session_->refusal = {};
+    // On a busy connection, Flush may never find the socket empty.
+    if (!session_->refusal.empty()) ReviewRefusal(bytes.size() < kSmallRequestBytes);
   }
   if (is_short && !in_turns_) input_.Shrink();
   Publish();
@@ -331,9 +333,18 @@ void Connection::ReceiveWhileStalled() {
   Publish();
 }
 
-bool Connection::HasUnreadInput() const {
+uint64_t Connection::BytesInSocket() const {
   int bytes = 0;
-  return ::ioctl(fd_, FIONREAD, &bytes) == 0 && bytes > 0;
+  return ::ioctl(fd_, FIONREAD, &bytes) == 0 ? static_cast<uint64_t>(bytes) : 0;
+}
+
+void Connection::ReviewRefusal(bool socket_was_emptied) {
+  const uint64_t unread = socket_was_emptied ? 0 : BytesInSocket();
+  const uint64_t unparsed = input_.size() + backlog_.bytes();
+  if (refusal_ends_at_ == 0) refusal_ends_at_ = session_->bytes_in + unread + kRefusedAheadBytes;
+  if (unread + unparsed > 0 && session_->bytes_in - unparsed < refusal_ends_at_) return;
+  session_->refusal = {};
+  refusal_ends_at_ = 0;
 }
 
 void Connection::DiscardInput() {
@@ -441,7 +452,6 @@ size_t Connection::Parse(std::string_view bytes) {
           return done;
         }
         done += consumed;
-        if (session_->input_is_drained) session_->in_write_pipeline = false;
         break;
     }
   }
@@ -559,9 +569,7 @@ void Connection::Flush(std::string_view read_back) {
   if (closed()) return;
   const int64_t now_ms = loop_->dispatcher().now_ms();
   // Before the errors leave, because the client may answer them with a new attempt.
-  if (!session_->refusal.empty() && input_.empty() && backlog_.empty() && !HasUnreadInput()) {
-    session_->refusal = {};
-  }
+  if (!session_->refusal.empty()) ReviewRefusal(/*socket_was_emptied=*/false);
   const bool held = session_->hold != server::Session::Hold::kNone;
   if (unread_bytes() > 0 && !held &&
       !Send(set_aside_.empty() ? &session_->output() : &set_aside_, read_back)) {
@@ -605,7 +613,7 @@ void Connection::CloseIfDone() {
   if (session_->has_slots() || unread_bytes() > 0) return;
   if (input_ended_ || session_->commands == 0) return Close();
   if (lingers_since_ms_ >= 0) return;
-  if (!has_discarded_ && !HasUnreadInput()) return Close();
+  if (!has_discarded_ && BytesInSocket() == 0) return Close();
   lingers_since_ms_ = loop_->dispatcher().now_ms();
   loop_->server().lingering_sockets.fetch_add(1);
   loop_->dispatcher().Unregister(session_.get());
@@ -693,6 +701,7 @@ void Connection::Sweep(int64_t now_ms) {
 }
 
 void Connection::Publish() {
+  if (input_.empty() && backlog_.empty()) session_->in_write_pipeline = false;
   if (in_turns_) [[unlikely]] {
     ReviewTurn(loop_->dispatcher().now_ms());
   }

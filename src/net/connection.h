@@ -121,7 +121,9 @@ class Connection {
   void ReviewTurn(int64_t now_ms);
   void LeaveTurns();
   void DiscardInput();
-  bool HasUnreadInput() const;
+  uint64_t BytesInSocket() const;
+  // Ends Session::refusal once the input that it covers has been answered.
+  void ReviewRefusal(bool socket_was_emptied);
   void Release(server::Waiter::End end);
   bool WaitsForReader() const;
   bool MustReadAhead() const;
@@ -173,6 +175,7 @@ class Connection {
   uint64_t progress_bytes_ = 0;  // Session::bytes_in at that time
   uint64_t commands_before_turn_ = 0;
   uint64_t ticket_ = 0;
+  uint64_t refusal_ends_at_ = 0;      // in Session::bytes_in; 0: not known yet
   bool holds_segment_ = false;        // the last send asked the kernel to wait for more
   bool has_discarded_ = false;        // input that came after the last command was taken
   int64_t lingers_since_ms_ = -1;     // everything is sent, and the client is about to close

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "raft/membership.h"
+
 namespace metastore::replica {
 
 void MembershipChanges::Add(raft::NodeId origin, uint64_t ticket, MembershipChange change,
@@ -94,8 +96,10 @@ bool MembershipChanges::PumpChange(Change& change, int64_t now_ns) {
 bool MembershipChanges::PumpLeaderChange(Change& change) {
   if (change.change.transfer) {
     if (*change.change.transfer == node_.id()) return true;  // it leads
-    if (!drain_()) return false;
-    Status status = node_.TransferLeadership(*change.change.transfer);
+    const raft::NodeId target = *change.change.transfer;
+    const bool is_valid = target == raft::kNoNode || raft::IsVoter(node_.membership(), target);
+    if (is_valid && node_.membership().voters.size() > 1 && !drain_()) return false;
+    Status status = node_.TransferLeadership(target);
     change.result.status = status;
     change.handed_over = status.ok();
     return !status.ok();

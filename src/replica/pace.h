@@ -54,7 +54,10 @@ class Pace {
     return progress_ns_ <= began_ns ? began_ns : INT64_MIN;
   }
   // The same for their deadlines.
-  int64_t OverdueNs(int64_t now_ns) const { return TimedOutNs(now_ns) + request_timeout_ns_; }
+  int64_t OverdueNs(int64_t now_ns) const {
+    const int64_t began_ns = TimedOutNs(now_ns);
+    return began_ns == INT64_MIN ? began_ns : began_ns + request_timeout_ns_;
+  }
 
   // This node's batches of that size were applied.
   void OnDelivered(size_t bytes) { delivered_bytes_ += bytes; }

@@ -9,6 +9,7 @@
 #include <variant>
 
 #include "base/strand.h"
+#include "engine/reads/hung_reads.h"
 #include "machine/cluster_topology.h"
 #include "machine/presence/status.h"
 #include "replica/catch_up.h"
@@ -393,6 +394,8 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   }
 
   void Take(std::vector<RaftEvent>& events) {
+    const uint64_t hung_reads = engine::HungReads();
+    if (std::exchange(hung_reads_, hung_reads) != hung_reads) role_.OnHungRead();
     for (RaftEvent& event : events) {
       std::visit([this](auto& e) { On(e); }, event);
     }
@@ -557,6 +560,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
                       {.engine = engine_, .interest = &interest(), .seed = options_.driver.seed})};
 
   // raft role
+  uint64_t hung_reads_ = engine::HungReads();
   SnapshotSender sender_{engine_,
                          transport_,
                          &worker_,

@@ -13,7 +13,7 @@ import unittest
 import redis
 
 import servers
-from waiting import until
+from waiting import until, until_writable
 
 sys.path.insert(0, str(servers.ROOT / "examples"))
 from mirror import Mirror, sequence  # noqa: E402
@@ -259,7 +259,7 @@ class FaultTest(unittest.TestCase):
             self.nodes[paused].process.send_signal(signal.SIGSTOP)
             self.write(paused + 1)
             self.nodes[paused].process.send_signal(signal.SIGCONT)
-            until(lambda: connect(self.nodes[paused]).set("back", 1), ignoring=redis.RedisError)
+            until_writable(self.nodes[paused])
             self.write(paused)
 
             for node in self.nodes:

@@ -12,9 +12,10 @@ from unittest import mock
 from distance import Distance
 from leadership_test import read_until, stopped
 from live_import_test import info, run
-from servers import HOST, Servers, ask, end_on_signals, metastore_binary
+from servers import HOST, Servers, end_on_signals, metastore_binary
 from shard_support import SLOTS, Sharded, tag_in
-from waiting import PATIENCE_S, leader_of, until
+from slow_reads import SlowDisk
+from waiting import PATIENCE_S, leader_of, until, until_writable
 
 HANGING_DISK = pathlib.Path(metastore_binary()).parent / "tests/hanging_disk.so"
 # The length of a fault. It is well above the time after which a node counts as away.
@@ -50,11 +51,8 @@ class Case(unittest.TestCase):
             with contextlib.suppress(ConnectionError):
                 read_until(client, b"applied")
 
-    def await_writes(self, node):
-        until(lambda: ask(node.port, "SET ready 1") == "+OK", ignoring=ConnectionError)
-
     def serve_without_it(self, survivor):
-        self.await_writes(survivor)
+        until_writable(survivor)
         time.sleep(AWAY_S)
 
 
@@ -74,16 +72,18 @@ class AbsenceTest(Case):
             transaction.sendall(b"EXEC\r\n")
             http.sendall(put("late:http").encode())
             queued = [self.send(node.port, "SET late:queue 1\r\n"),
+                      self.send(node.port, "CONFIG SET notify-keyspace-events KEA\r\n"),
                       self.send(node.http_port, put("late:http-queue"))]
             self.serve_without_it(survivor)
             run(survivor, "PUBLISH", "news", "missed")
         self.await_end(writer, pipeline, transaction, http, worker, *queued)
         retransmitter.sendall(b"SET late:retransmitted 1\r\n")
         self.await_end(retransmitter)
-        self.await_writes(node)
+        until_writable(node)
         run(node, "RPUSH", "jobs", "job")
         self.assertEqual(run(node, "KEYS", "late:*"), [])
         self.assertEqual(run(node, "LLEN", "jobs"), 1)
+        self.assertEqual(run(node, "CONFIG", "GET", "notify-keyspace-events")[1], b"")
         self.assertIn(b"missed", read_until(subscriber, b"missed"))
         self.assertGreater(info(node, "raft")["raft_absences"], 0)
 
@@ -103,7 +103,22 @@ class AbsenceTest(Case):
             self.serve_without_it(self.leader)
             self.servers.kill(self.leader)
         self.await_end(client)
-        self.await_writes(self.first)
+        until_writable(self.first)
+        self.assertIsNone(run(self.first, "GET", "late"))
+
+    def test_an_absence_counts_after_the_others_have_forgotten_earlier_ones(self):
+        self.start()
+        with stopped(self.first):
+            time.sleep(2 * AWAY_S)
+        until_writable(self.first)
+        others = [self.leader, self.second]
+        with stopped(self.first):
+            for node in others:
+                self.servers.kill(node)
+            client = self.send(self.first.port, "SET late 1\r\n")
+            self.serve_without_it([self.servers.restart(node) for node in others][0])
+        self.await_end(client)
+        until_writable(self.first)
         self.assertIsNone(run(self.first, "GET", "late"))
 
     def test_an_absence_counts_even_if_the_quorum_is_lost_soon_after_it_begins(self):
@@ -116,7 +131,7 @@ class AbsenceTest(Case):
             with stopped(self.second):
                 time.sleep(AWAY_S)
         self.await_end(client)
-        self.await_writes(self.first)
+        until_writable(self.first)
         self.assertEqual(run(self.first, "GET", "order"), b"shipped")
 
     def test_a_write_that_waited_for_a_hung_disk_does_not_run(self):
@@ -126,14 +141,33 @@ class AbsenceTest(Case):
         with mock.patch.dict(os.environ, LD_PRELOAD=str(HANGING_DISK.resolve(strict=True)),
                              DISK_HANGS_WHILE=str(flag)):
             node = self.servers.restart(self.first)
-        self.await_writes(node)
+        until_writable(node)
+        worker = self.send(node.port, "BLMOVE jobs taken LEFT LEFT 0\r\n")
+        until(lambda: info(node, "clients")["blocked_clients"] == 1)
         flag.touch()
-        run(self.leader, "SET", "a", 1)
+        run(self.leader, "RPUSH", "jobs", "job")
         client = self.send(node.port, "GET a\r\nSET late 1\r\n")
         self.serve_without_it(self.leader)
         flag.unlink()
+        self.await_end(client, worker)
+        until_writable(node)
+        self.assertEqual(run(node, "EXISTS", "late", "taken"), 0)
+
+    def test_a_write_that_waited_for_a_hung_read_does_not_run(self):
+        self.start()
+        disk = SlowDisk.create(self.servers.directory / "disk")
+        self.servers.stop([self.first])
+        self.first.command[:0] = disk.prefix
+        node = self.servers.restart(self.first)
+        run(node, "SET", "cold", 1)
+        run(node, "DEBUG", "RELOAD")
+        disk.hang_next, disk.delay_us = 1000, 1
+        client = self.send(node.port, "GET cold\r\nSET late 1\r\n")
+        until(lambda: disk.hanging)
+        self.serve_without_it(self.leader)
+        disk.release()
         self.await_end(client)
-        self.await_writes(node)
+        until_writable(node)
         self.assertIsNone(run(node, "GET", "late"))
 
     def test_a_single_node_runs_its_input_after_a_pause(self):
@@ -169,7 +203,7 @@ class LostQuorumTest(Case):
             patient = self.send(self.leader.port, "INCR n\r\n")
             time.sleep(AWAY_S)  # beyond the timeout that applies unless one is set
         self.assertEqual(self.lines(patient, 1), [":1"])
-        self.await_writes(self.leader)
+        until_writable(self.leader)
         self.assertEqual(run(self.leader, "MGET", "n", "late"), [b"1", None])
 
     def test_an_error_covers_the_rest_of_its_pipeline_and_no_more(self):
@@ -180,9 +214,19 @@ class LostQuorumTest(Case):
             select.select([client], [], [], PATIENCE_S)
         self.assertEqual(self.lines(client, 5004),
                          ["-CLUSTERDOWN"] * 5001 + ["+OK", "+QUEUED", "-CLUSTERDOWN"])
-        self.await_writes(self.leader)
+        until_writable(self.leader)
         client.sendall(b"INCR n\r\n")
         self.assertEqual(self.lines(client, 1), [":1"])
+
+    def test_a_client_that_never_pauses_is_served_again(self):
+        self.start()
+        # Every part ends inside a command, so the node never finds the input empty.
+        part = b"\r\nSET k " + b"v" * 30_000
+        with self.without_quorum():
+            client = self.send(self.leader.port, "SET k 1\r\nSET k ", b"applied\r\n")
+        until_writable(self.leader)
+        client.sendall(b"1" + part * 200)
+        self.assertEqual(self.lines(client, 200)[-1], "+OK")
 
     def test_client_pause_withdraws_the_write_of_a_client_that_leaves(self):
         (node,) = self.servers.metastore()
@@ -226,8 +270,14 @@ class HandoverTest(Case):
             calls += self.write_until_switch(
                 events, leader.port, leader.process.terminate if stops
                 else lambda: self.send(other.port, "SENTINEL FAILOVER mymaster\r\n"))
-            leader.process.wait() if stops else self.await_writes(leader)
+            leader.process.wait() if stops else until_writable(leader)
             self.assertEqual(int(run(other, "GET", "n")), 2 * calls)
+
+    def test_a_client_may_send_and_close_during_a_transfer(self):
+        self.start()
+        run(self.leader, "RAFT", "TRANSFER")
+        self.send(self.leader.port, "SELECT 0\r\nINCR n\r\n").shutdown(socket.SHUT_WR)
+        until(lambda: run(self.first, "GET", "n") == b"1")
 
     def test_a_node_that_catches_up_announces_only_the_current_leader(self):
         self.start()
@@ -238,7 +288,7 @@ class HandoverTest(Case):
         for node in (self.first, self.leader):
             run(node, "RAFT", "TRANSFER", self.nodes.index(node) + 1)
             until(lambda: leader_of([self.first, self.leader]) is node)
-            self.await_writes(node)
+            until_writable(node)
         node = self.servers.restart(self.second)
         events = self.send(node.port, "SUBSCRIBE +switch-master end\r\n")
         heard = read_until(events, b":2\r\n")

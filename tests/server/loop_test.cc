@@ -56,7 +56,10 @@ bool LoopTest::Client::Send(const test::Words& words) {
 
 bool LoopTest::Client::Send(std::string_view line) { return Send(WordsOf(line)); }
 
-std::string LoopTest::Client::Received() { return session_->output().TakeAll(); }
+std::string LoopTest::Client::Received() {
+  session_->refusal = {};  // as a connection does that has no further input
+  return session_->output().TakeAll();
+}
 
 std::string LoopTest::Client::Run(const test::Words& words) {
   EXPECT_TRUE(Send(words));

@@ -15,6 +15,7 @@
 
 #include "engine/read_watch.h"
 #include "engine/reads/disk_wait.h"
+#include "engine/reads/hung_reads.h"
 
 namespace metastore::engine {
 namespace {
@@ -33,6 +34,11 @@ constexpr std::chrono::seconds kDistrustTime(5);
 constexpr uint64_t kMaxSequentialGapBytes = 16 << 10;
 constexpr off_t kReadAheadBytes = 512 << 10;
 
+// Larger reads are those of compactions and large values, which a busy disk may delay for long.
+constexpr size_t kMaxBlockBytes = 256 << 10;
+constexpr std::chrono::milliseconds kHungRead(1500);
+
+constinit std::atomic<uint64_t> hung_reads = 0;
 constinit std::atomic<int64_t> pretended_read_ns = 0;
 constinit thread_local int slow_attempts = 0;
 constinit thread_local SteadyClock::time_point distrusted_until;
@@ -85,6 +91,7 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
     const uint64_t previous_end = last_end_.exchange(offset + n, std::memory_order_relaxed);
     if (const int64_t pretended = pretended_read_ns;
         pretended > 0 ? !IsReadAhead(offset) : WasSlow(start, kSlowRead, n)) {
+      if (n <= kMaxBlockBytes && WasSlow(start, kHungRead, n)) ++hung_reads;
       ++SlowReads::OfThread().count;
       SlowReads::OfThread().ns += pretended > 0 ? pretended : (SteadyClock::now() - start).count();
       if (offset >= previous_end && offset - previous_end <= kMaxSequentialGapBytes) {
@@ -153,6 +160,8 @@ class TableFiles final : public rocksdb::FileSystemWrapper {
 };
 
 }  // namespace
+
+uint64_t HungReads() { return hung_reads; }
 
 void PretendSlowDisk(int64_t read_ns) { pretended_read_ns = read_ns; }
 bool IsSlowDiskPretended() { return pretended_read_ns > 0; }

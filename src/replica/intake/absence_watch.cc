@@ -24,7 +24,6 @@ bool AbsenceWatch::Hears(raft::NodeId id, int64_t within_ns, int64_t now_ns) con
 
 void AbsenceWatch::Assess(const Links& links, int64_t stall_ns, int64_t now_ns) {
   const raft::Node& node = driver_->node();
-  const bool leads = node.role() == raft::Role::kLeader;
   const int64_t slack_ns = 2 * driver_->pace().round_ns();
   was_paused_ = now_ns - std::exchange(assessed_ns_, now_ns) > std::max(stall_ns, stall_ns_) / 2;
   stall_ns_ = stall_ns;
@@ -40,30 +39,40 @@ void AbsenceWatch::Assess(const Links& links, int64_t stall_ns, int64_t now_ns) 
   is_cut_off_ = !raft::IsOnlyVoter(node.membership(), node.id()) && (!has_majority || disk_hangs_);
   // After a pause, the peers' messages may only be unread.
   driver_->SetCutOff(is_cut_off_ && has_served() && !was_paused_);
-  for (const auto& [id, link] : links) {
-    Member& peer = members_[id];
-    // The connections of a member that returns recover one after the other.
-    if (std::exchange(peer.is_silent, link.is_silent()) && !peer.is_silent) {
-      peer.due_ns = now_ns + stall_ns + slack_ns;
-    }
-    const bool is_due = now_ns >= std::max(peer.due_ns, steady_since_ns_ + stall_ns);
-    // The quorum may be lost after the member's clients have gone on, and before it is found away.
-    const bool was_left_behind = steady_since_ns_ == now_ns && peer.missed_ns != 0 &&
-                                 now_ns - peer.missed_ns >= stall_ns &&
-                                 peer.counted_ns < peer.missed_ns;
-    if ((leads && is_due && !link.lets_lead()) || was_left_behind) Count(id, now_ns);
-    const int64_t contact_ns = transport_->LastContactNs(id);
-    peer.missed_ns = served_ns_ - contact_ns > stall_ns / 8 + slack_ns ? contact_ns : 0;
+  const bool reaches_majority = raft::IsQuorum(node.membership(), [&](raft::NodeId id) {
+    return id == node.id() || links.at(id).lets_lead();
+  });
+  for (const auto& [id, link] : links) WatchPeer(id, link, reaches_majority, now_ns);
+}
+
+void AbsenceWatch::WatchPeer(raft::NodeId id, const LinkState& link, bool reaches_majority,
+                             int64_t now_ns) {
+  const int64_t slack_ns = 2 * driver_->pace().round_ns();
+  Member& peer = members_[id];
+  // The connections of a member that returns recover one after the other.
+  if (std::exchange(peer.is_silent, link.is_silent()) != link.is_silent()) {
+    peer.due_ns = peer.is_silent ? 0 : std::max(peer.due_ns, now_ns + stall_ns_ + slack_ns);
   }
+  if (link.lets_lead()) peer.reached_ns = now_ns;
+  // If only this node's messages are lost, the fault may be its own. The other members then report
+  // the same a moment later, and nothing is committed.
+  const bool others_are_served = reaches_majority && (now_ns - served_ns_ < stall_ns_ / 3 ||
+                                                      now_ns - peer.reached_ns > stall_ns_ / 2);
+  const bool is_away = driver_->node().role() == raft::Role::kLeader && !link.lets_lead() &&
+                       (link.stalled_in != 0 || others_are_served) &&
+                       now_ns >= std::max(peer.due_ns, steady_since_ns_ + stall_ns_);
+  // The quorum may be lost after the member's clients have gone on, and before it is found away.
+  const bool was_left_behind = steady_since_ns_ == now_ns && peer.counted_ns < peer.missed_ns &&
+                               now_ns - peer.missed_ns >= stall_ns_;
+  if (is_away || was_left_behind) Count(id, now_ns);
+  const int64_t contact_ns = transport_->LastContactNs(id);
+  peer.missed_ns = served_ns_ - contact_ns > stall_ns_ / 8 + slack_ns ? contact_ns : 0;
 }
 
 // The leader hears such a node, which can therefore see for itself that the others go on.
 void AbsenceWatch::WatchOwnDisk(const Links& links, int64_t now_ns) {
   const raft::Node& node = driver_->node();
-  if (driver_->SyncingNs() <= stall_ns_ + 2 * driver_->pace().round_ns()) {
-    if (std::exchange(disk_hangs_, false)) Count(node.id(), now_ns);
-    return;
-  }
+  if (!IsSyncOverdue()) return NoticeEndOfHang(now_ns);
   const raft::Index applied = node.GetStatus().applied_index;
   const auto goes_on = [&](raft::NodeId id) {
     if (id == node.id()) return false;
@@ -71,6 +80,17 @@ void AbsenceWatch::WatchOwnDisk(const Links& links, int64_t now_ns) {
     return fitness.applied_index > applied && 2 * fitness.delays_ns[kSyncs] < driver_->SyncingNs();
   };
   if (!was_paused_ && raft::IsQuorum(node.membership(), goes_on)) disk_hangs_ = true;
+}
+
+void AbsenceWatch::NoticeEndOfHang(int64_t now_ns) {
+  if (!disk_hangs_ || IsSyncOverdue()) return;
+  disk_hangs_ = false;
+  Count(driver_->node().id(), now_ns);
+}
+
+void AbsenceWatch::OnHungRead(int64_t now_ns) {
+  const raft::Node& node = driver_->node();
+  if (!is_cut_off_ && !raft::IsOnlyVoter(node.membership(), node.id())) Count(node.id(), now_ns);
 }
 
 // Sentinel clients leave a silent leader as soon as it is replaced, which can be before its
@@ -93,17 +113,19 @@ void AbsenceWatch::OnTurn(int64_t now_ns) {
   int64_t until_ns = INT64_MAX;
   if (node.role() != raft::Role::kLeader || !raft::IsOnlyVoter(node.membership(), node.id())) {
     const bool is_led = node.leader() == node.id() ? !is_cut_off_ : node.leader() != raft::kNoNode;
-    until_ns = is_led && !was_paused_ && !disk_hangs_ ? now_ns + stall_ns_ : 0;
+    until_ns = is_led && !was_paused_ && !disk_hangs_ ? now_ns + stall_ns_ / 2 : 0;
     if (until_ns == 0 && (is_cut_off_ || (was_paused_ && has_served())))
       intake_->cut_off_ns = now_ns;
   }
+  intake_->is_resuming = until_ns == 0 && was_paused_ && has_served();
   intake_->timed_out_ns = until_ns == 0 ? driver_->pace().TimedOutNs(now_ns) : INT64_MIN;
   if (intake_->open_until_ns.exchange(until_ns) <= now_ns && until_ns != 0) intake_->WakeLoops();
 }
 
 void AbsenceWatch::Count(raft::NodeId id, int64_t now_ns) {
   Member& member = members_[id];
-  ++member.count;
+  // Counts are not stored. The term keeps them rising after the others have restarted.
+  member.count = std::max(member.count, driver_->node().term() << 32) + 1;
   member.counted_ns = now_ns;
   member.counted_incarnation = member.heard_incarnation;
   member.due_ns = now_ns + stall_ns_;
@@ -124,7 +146,8 @@ bool AbsenceWatch::OnFrame(raft::NodeId from, std::string_view body, int64_t now
   const raft::Node& node = driver_->node();
   const int64_t slack_ns = driver_->pace().slack_ns();
   if (std::exchange(members_[from].heard_incarnation, told.incarnation()) != told.incarnation()) {
-    members_[from].due_ns = now_ns + stall_ns_ + slack_ns;
+    // The others redial a member that was down only twice a second.
+    members_[from].due_ns = now_ns + stall_ns_ * 3 / 2 + slack_ns;
   }
   bool is_news = false;
   for (const peer::Absences::Member& member : told.members()) {

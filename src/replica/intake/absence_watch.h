@@ -27,6 +27,9 @@ class AbsenceWatch {
   // After each assessment of the links. A connection is stalled after `stall_ns` without a byte.
   void Assess(const Links& links, int64_t stall_ns, int64_t now_ns);
   void OnRoleChange(int64_t now_ns);
+  // Before a batch is taken: it may come from a client that a hung disk has just released.
+  void NoticeEndOfHang(int64_t now_ns);
+  void OnHungRead(int64_t now_ns);
   // Opens or closes the Intake.
   void OnTurn(int64_t now_ns);
   // False: the frame is malformed.
@@ -42,6 +45,7 @@ class AbsenceWatch {
     uint64_t count = 0;
     uint64_t counted_incarnation = 0;
     uint64_t heard_incarnation = 0;
+    int64_t reached_ns = 0;  // when its connections last worked
     int64_t counted_ns = 0;
     int64_t due_ns = 0;     // no further absence is counted before then
     int64_t missed_ns = 0;  // when it fell silent, if this node has committed without it since
@@ -49,6 +53,10 @@ class AbsenceWatch {
   };
 
   bool Hears(raft::NodeId id, int64_t within_ns, int64_t now_ns) const;
+  bool IsSyncOverdue() const {
+    return driver_->SyncingNs() > stall_ns_ + 2 * driver_->pace().round_ns();
+  }
+  void WatchPeer(raft::NodeId id, const LinkState& link, bool reaches_majority, int64_t now_ns);
   void WatchOwnDisk(const Links& links, int64_t now_ns);
   void Count(raft::NodeId id, int64_t now_ns);
   bool has_served() const { return last_leader_ != raft::kNoNode; }

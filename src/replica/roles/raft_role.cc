@@ -119,6 +119,7 @@ void RaftRole::ReadClock() {
 
 void RaftRole::Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count,
                       uint64_t absences) {
+  absences_->NoticeEndOfHang(now_ns_);
   if (absences < intake_->absences) return replies_.Refuse(lane, ticket);
   peers_.ExpectWrite(body.size());
   driver_->Submit(lane, ticket, std::move(body), count);

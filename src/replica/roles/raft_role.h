@@ -90,6 +90,8 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   void Turn();
   // Only the first of those, for a thread other than the transport's.
   void TurnBriefly();
+  // A read from the disk has returned after a hang. Call it before the next Submit.
+  void OnHungRead() { absences_->OnHungRead(now_ns_); }
   void OnAppliedMembership(const AppliedMembership& applied);
   void OnInstalled(const raft::SnapshotMetadata& snapshot, uint64_t own_seq,
                    const engine::View& state);

@@ -34,6 +34,10 @@ class LateWrites {
     if (phase_ == Phase::kHolding) handover_ns_ = turn_->boot_ns();
   }
   bool is_open() const { return is_open_; }
+  // Whether the node has been paused, and may not have heard yet that it was away.
+  bool IsResuming() const {
+    return !is_open_ && (intake_->open_until_ns != 0 || intake_->is_resuming);
+  }
   Phase phase() const { return phase_; }
 
   // A library repeats a whole pipeline, so a handover lets one finish that has begun to write.
@@ -58,8 +62,10 @@ class LateWrites {
     if (since_ns == 0 || session->has_hung_up == nullptr) return;
     const bool was_long = turn_->boot_ns() - since_ns > replica::PatienceNs(*replica_, kLongWaitNs);
     const bool has_peers = intake_->open_until_ns != INT64_MAX;
+    // A Sentinel client has had replies to its handshake, unlike one that only sends and closes.
+    const bool may_have_switched = since_ns <= handover_ns_ && session->had_replies;
     const bool was_held = cause == kPause || since_ns <= intake_->cut_off_ns ||
-                          (cause == kIntake && (was_long || since_ns <= handover_ns_)) ||
+                          (cause == kIntake && (was_long || may_have_switched)) ||
                           (was_long && (cause == kSlots || (cause == kReads && has_peers)));
     if (was_held && session->has_hung_up(session->fd)) session->refusal = kClientLeftError;
   }

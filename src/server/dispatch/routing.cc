@@ -85,6 +85,8 @@ bool Dispatcher::MustWait(Session* session) {
       return router_.Stalls(*session);
     case WaitsFor::kUsers:
       return AwaitsUsers() || versions_.waiting();
+    case WaitsFor::kResumption:
+      return late_writes_.IsResuming();
     case WaitsFor::kIntake:
       BeginTurn();
       return session->refusal.empty() && late_writes_.Holds(*session) &&
@@ -137,8 +139,13 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
     if (!routed.ok()) return Reroute(session, *command, routed);
   }
   if (starts_write) {
-    if (late_writes_.Holds(*session)) return Postpone(session, WaitsFor::kIntake);
+    if (late_writes_.Holds(*session)) {
+      session->had_replies = session->bytes_out > 0;
+      return Postpone(session, WaitsFor::kIntake);
+    }
     session->has_written = session->in_write_pipeline = true;
+  } else if (late_writes_.IsResuming() && (command->spec->flags & commands::kAdmin) != 0) {
+    return Postpone(session, WaitsFor::kResumption);
   }
   const commands::Handler& handler = command->spec->handler;
   const uint32_t flags = command->spec->flags;

@@ -197,7 +197,8 @@ class Session {
     kRoomInLog,
     kSettings,
     kSlots,
-    kIntake
+    kIntake,
+    kResumption
   };
   WaitsFor waits_for = WaitsFor::kNothing;
   bool input_is_drained = false;  // nothing has arrived after the command that is offered
@@ -208,6 +209,7 @@ class Session {
   int64_t waits_since_ns = 0;                // 0: no command is postponed
   Published<uint64_t> absences{UINT64_MAX};  // that this node had had when the client connected
   bool has_written = false;
+  bool had_replies = false;        // when its write was held
   bool in_write_pipeline = false;  // more input follows a write that was taken
   // Unless it is empty, the error for all writes that have arrived. The connection clears it.
   std::string_view refusal;

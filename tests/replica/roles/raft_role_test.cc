@@ -25,7 +25,7 @@ class RaftRoleTest : public testing::Test, public RaftHost, public Transport, ra
     options.cluster = "ours";
     options.driver.raft.id = 1;
     options.driver.raft.membership = {{1}, {}, {}, {{1, "http://node:1", false, {}}}};
-    role_.emplace(options, &clock_, this, this);
+    role_.emplace(options, &clock_, this, this, &intake_);
     role_->Adopt({}, std::make_shared<ClusterState>());
     CHECK_OK(role_->Start(this, *engine_.NewView(0), [](auto&, auto&) { return Status::Ok(); }));
     role_->Enter();
@@ -114,6 +114,7 @@ class RaftRoleTest : public testing::Test, public RaftHost, public Transport, ra
   std::optional<peer::JoinAnswer> answer_;
   Status listening_;
   bool log_is_full_ = false;
+  Intake intake_;
   std::optional<RaftRole> role_;
 };
 

@@ -61,7 +61,10 @@ class TransactionTest : public testing::Test, public replica::LaneSink {
     for (std::string& word : words) word.assign(word.size(), '!');
     return taken;
   }
-  static std::string Replies(Session* session) { return session->output().TakeAll(); }
+  static std::string Replies(Session* session) {
+    session->refusal = {};  // as a connection does that has no further input
+    return session->output().TakeAll();
+  }
   // Each command alone in its turn, answered before the next.
   std::string Run(Session* session, const std::string& line) {
     EXPECT_TRUE(Offer(session, line)) << line;

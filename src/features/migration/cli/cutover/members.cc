@@ -73,7 +73,8 @@ bool Members::ClosesLate() const {
     std::this_thread::sleep_for(kRetryDelay);
     if (!has_resumed || !node.Call({"DBSIZE"}).ok()) continue;
     const Result<std::string> closed = node.Option("read-only");
-    return closed.ok() && *closed == "yes";
+    // A node that was away closes its older connections at such a command.
+    if (closed.ok() || closed.code() == Code::kReply) return closed.ok() && *closed == "yes";
   }
   return false;
 }
