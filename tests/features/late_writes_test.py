@@ -243,7 +243,7 @@ class HandoverTest(Case):
     PIPELINE = "INCR n\r\nHGETALL missing\r\nINCR n\r\n"
 
     def write_until_switch(self, events, port, event):
-        """As go-redis does, it drops its connections at the message. Returns the completed calls."""
+        """As go-redis does, it drops its connections at the message. Returns the calls done."""
         pool = {self.send(port, self.PIPELINE): b"" for _ in range(8)}
         calls, ready = 0, []
         while events not in ready:
