@@ -158,7 +158,8 @@ bool AbsenceWatch::OnFrame(raft::NodeId from, std::string_view body, int64_t now
     known.counted_incarnation = member.incarnation();
     is_news = true;
     if (member.id() != node.id()) continue;
-    const bool is_starting = now_ns - started_ns_ < kStartingNs + slack_ns;
+    // A pause can inflate the slack, so it counts only until this run has known a leader.
+    const bool is_starting = now_ns - started_ns_ < kStartingNs + (has_served() ? 0 : slack_ns);
     is_starting&& member.incarnation() != incarnation_ ? driver_->Resend() : Return();
   }
   if (is_news) Broadcast();
