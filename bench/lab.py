@@ -62,12 +62,12 @@ class Lab(servers.Servers):
             label = f"{name}-{len(self.all)}"
             return Driver([self.redis(label, [*DURABLE, *options], str(PEERS[name]))])
 
-    def replicated(self) -> Driver:
+    def replicated(self, wrapper: Sequence[str] = ()) -> Driver:
         """Redis and two replicas. All sync every write, but the primary does not wait for them."""
         options = ("--repl-diskless-sync", "no", "--client-output-buffer-limit", "replica 0 0 0")
-        primary = self.peer(REDIS, *options)
-        replicas = [self.peer(REDIS, "--replicaof", servers.HOST, str(primary.port))
-                    for _ in range(2)]
+        primary = self.peer(REDIS, *options, wrapper=wrapper)
+        replicas = [self.peer(REDIS, "--replicaof", servers.HOST, str(primary.port),
+                              wrapper=wrapper) for _ in range(2)]
         # A replica starts a new AOF after its first copy.
         ready = {"master_link_status": "up", "aof_enabled": "1", "aof_rewrite_scheduled": "0",
                  "aof_rewrite_in_progress": "0"}
@@ -112,6 +112,7 @@ class Setup:
     plain: Path  # the binary of a plain `make`
     large: bool = False  # sizes that take too long for the usual run
     sizes: Mapping[str, int] = field(default_factory=dict)  # from --size
+    rows: Sequence[str] = ()  # of the section `applications`; none means all
     labs: list[Lab] = field(default_factory=list)  # those that are open
 
     def sized(self, full: Mapping[str, int]) -> dict[str, int]:

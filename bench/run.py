@@ -2,7 +2,8 @@
 """Measures every published figure, and writes docs/bench/results.md and the README's tables.
 
 Each section is published when it finishes, and the page keeps the other sections. With --quick,
-the page is written to build/bench/quick instead. The raw figures go to build/bench/results.json.
+the page is written to build/bench/quick instead, and with --rows to build/bench/rows. The raw
+figures go to build/bench/results.json.
 METASTORE names the binary that is measured (build/pgo/metaStore), and METASTORE_PLAIN the one that
 the section `types` compares it with (build/release/metaStore).
 """
@@ -22,6 +23,7 @@ from pathlib import Path
 from typing import Any
 
 import measure
+from applications.drive import ROWS
 from driver import ROOT, servers
 from lab import PEERS, Setup
 from page import Page
@@ -132,6 +134,14 @@ def parse_size(text: str) -> tuple[str, int]:
     return name, int(count)
 
 
+def parse_rows(text: str) -> list[str]:
+    rows = text.split(",")
+    if unknown := [name for name in rows if name not in ROWS]:
+        raise argparse.ArgumentTypeError(f"there is no row {unknown[0]}; choose from "
+                                         f"{', '.join(ROWS)}")
+    return rows
+
+
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("sections", nargs="*", metavar="SECTION",
@@ -141,6 +151,8 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--large", action="store_true", help="for modules, shards and vectors")
     parser.add_argument("--size", type=parse_size, action="append", default=[], metavar="NAME=N",
                         help=f"instead of {', '.join(f'{n}={size}' for n, size in SIZES.items())}")
+    parser.add_argument("--rows", type=parse_rows, default=[], metavar="ROW,...",
+                        help=f"only these rows of the section applications: {', '.join(ROWS)}")
     parser.add_argument("--publish", action="store_true", help="write even a quick run to docs/")
     parser.add_argument("--render", action="store_true", help="publish the stored figures again")
     parser.add_argument("--busy", action="store_true", help="start even if the machine is busy")
@@ -148,6 +160,11 @@ def parse_options() -> argparse.Namespace:
     options = parser.parse_args()
     if unknown := [name for name in options.sections if name not in SECTIONS]:
         parser.error(f"there is no section {unknown[0]}; choose from {', '.join(SECTIONS)}")
+    if options.rows:
+        if options.publish or set(options.sections) - {"applications"}:
+            parser.error("--rows measures a part of the section applications, and cannot be "
+                         "combined with --publish or other sections")
+        options.sections = ["applications"]
     return options
 
 
@@ -163,8 +180,10 @@ def main() -> int:
         if not os.access(binary, os.X_OK):
             raise SystemExit(f"{binary} is missing. Run `make bench`, or name the binaries in "
                              "METASTORE and METASTORE_PLAIN.")
-    setup = Setup(options.quick, options.dir.resolve(), plain, options.large, dict(options.size))
-    store = ROOT / ("build/bench/quick" if options.quick else "build/bench") / "results.json"
+    setup = Setup(options.quick, options.dir.resolve(), plain, options.large, dict(options.size),
+                  options.rows)
+    trial = "rows" if options.rows else "quick" if options.quick else ""
+    store = ROOT / "build/bench" / trial / "results.json"
     store.parent.mkdir(parents=True, exist_ok=True)
     results: Results = json.loads(store.read_text()) if store.exists() else {}
     # Figures without "cores" are from an older benchmark, in another format.
@@ -172,7 +191,7 @@ def main() -> int:
     if options.render and (missing := set(options.sections) - set(results)):
         raise SystemExit(f"{store} has no figures for {', '.join(sorted(missing))}. Run without "
                          "--render to measure them.")
-    publish = options.publish or not options.quick
+    publish = options.publish or not trial
     directory = ROOT / "docs/bench" if publish else store.parent
     readme = ROOT / "README.md" if publish else None
     failed = []
@@ -180,7 +199,7 @@ def main() -> int:
         try:
             if not options.render:
                 # Later sections only record other work, so that a long run is not given up.
-                insist_on_idle = not (index or options.busy or options.quick)
+                insist_on_idle = not (index or options.busy or trial)
                 results[name] = run_section(name, setup, insist_on_idle)
                 store.write_text(json.dumps(results, indent=1))
             write(name, results[name], directory, readme)

@@ -5,7 +5,7 @@
 # The load tools: ours, and one for etcd, which is compared where Debian's packages of it can be had. And
 # a server that does no more than write and replicate.
 ETCD_PACKAGES := etcd-server golang-go golang-etcd-server-dev
-$(BUILD)/bench/load $(BUILD)/bench/bare: %: %.o
+$(BUILD)/bench/load $(BUILD)/bench/callers $(BUILD)/bench/bare: %: %.o
 	@$(CXX) -o $@ $<
 $(BUILD)/bench/own_disk.so: bench/own_disk.cc
 	@mkdir -p $(@D)
@@ -23,6 +23,32 @@ build/bullmq/installed: bench/queues/package.json
 	@mkdir -p $(@D) && cp $< $(@D)
 	@(cd $(@D) && npm install --silent) && touch $@ || echo "BullMQ is left out: it needs npm"
 
+# The libraries of the section `applications`. One that cannot be installed is left out.
+APPLICATIONS := $(patsubst %,build/applications/%/installed,java go node python)
+build/applications/java/installed: $(wildcard bench/applications/java/*)
+	@rm -rf $(@D) && mkdir -p $(@D) && cp bench/applications/java/pom.xml $(@D)
+	@(cd $(@D) && mvn -B -q dependency:copy-dependencies -DoutputDirectory=lib) && \
+	  javac -proc:none -cp '$(@D)/lib/*' -d $(@D)/classes $(filter %.java,$^) && touch $@ || \
+	  echo "Spring Session and Redisson are left out: they need Maven and JDK 17"
+build/applications/go/installed: $(wildcard bench/applications/rueidis/*)
+	@rm -rf $(@D) && mkdir -p $(@D)
+	@(cd $(<D) && go build -buildvcs=false -o $(abspath $(@D))/rueidis) && touch $@ || \
+	  echo "rueidis is left out: it needs Go 1.26"
+build/applications/node/installed: bench/applications/package.json
+	@rm -rf $(@D) && mkdir -p $(@D) && cp $< $(@D)
+	@(cd $(@D) && npm install --silent --ignore-scripts) && touch $@ || \
+	  echo "The rate limiter is left out: it needs npm and Node.js 20"
+# Django needs a newer Python than Debian 12 has.
+build/applications/python/installed: bench/applications/requirements.txt
+	@rm -rf $(@D)
+	@micromamba create -q -y -p $(abspath $(@D)) --override-channels -c conda-forge python=3.13 pip && \
+	  $(@D)/bin/python -m pip install -q -r $< && touch $@ || \
+	  echo "Django is left out: it needs micromamba"
+.PHONY: bench-applications-deps
+bench-applications-deps:
+	+@$(AGAIN) $(addprefix $(BUILD)/bench/,load callers own_disk.so)
+	+@$(AGAIN) -j1 build/peers/redis $(APPLICATIONS)
+
 .PHONY: bench-tools bench-scale soak
 bench-tools: test-deps
 	+@$(AGAIN) bench-deps
@@ -35,6 +61,7 @@ bench: bench-tools
 	+@$(AGAIN) $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so $(BUILD)/tests/slow_reads.so \
 	  $(BUILD)/tests/small_machine.so
 	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey build/peers/kvrocks build/bullmq/installed
+	+@$(AGAIN) bench-applications-deps
 	METASTORE=build/pgo/metaStore METASTORE_PLAIN=$(or $(PREBUILT),$(BUILD)/metaStore) \
 	  /usr/bin/python3 bench/run.py $(ARGS)
 

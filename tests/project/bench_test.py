@@ -10,6 +10,7 @@ import measure  # noqa: E402
 from lab import Setup, run_loads  # noqa: E402
 from page import Page, spread, versus  # noqa: E402
 from publish import ResultsPage  # noqa: E402
+from sections import SECTIONS, applications  # noqa: E402
 from type_loads import Load  # noqa: E402
 
 SETUP = Setup(quick=False, directory=Path(), plain=Path())
@@ -96,6 +97,41 @@ class PublishTest(unittest.TestCase):
         self.assertIn("busy machine: a.", self.readme.read_text())
         self.publish("a", "x")
         self.assertNotIn("busy", self.readme.read_text())
+
+
+class ApplicationsTest(unittest.TestCase):
+    def render(self, **ratios):
+        """Each row has a ratio for one node, the leader, a follower and a node down."""
+        sides = (applications.REDIS, applications.REPLICATED, *applications.OURS)
+        page = Page()
+        applications.render({"rows": {
+            key: {side: {"rps": [1000.0 * ratio] * 3, "p99": [1.0] * 3}
+                  for side, ratio in zip(sides, (1, 0.5, *row))}
+            for key, row in ratios.items()}}, page)
+        return page
+
+    def test_libraries_have_a_geometric_mean_and_a_worst_row(self):
+        page = self.render(spring=(2, 1, 1, 1), redisson=(0.5, 0.5, 0.5, 0.004))
+        self.assertEqual([result for _, result in page.headlines], [
+            "one node 1.00, worst 0.50 (Redisson's lock); "
+            "three nodes 0.32, worst 0.004 (Redisson's lock, one node down)"])
+
+    def test_each_side_has_its_own_worst_mix(self):
+        page = self.render(get=(1, 0.5, 0.1, 1), mget=(0.8, 0.6, 0.2, 1))
+        self.assertEqual([result for _, result in page.headlines],
+                         ["one node 0.80 (MGET); leader 0.50 (GET); follower 0.10 (GET)"])
+
+    def test_the_section_leads_a_page_that_did_not_have_it(self):
+        directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        titles = {name: section.TITLE for name, section in SECTIONS.items()}
+        types = Page()
+        types.headline("Speed", "1")
+        every_row = self.render(**dict.fromkeys(applications.ROWS, (1, 1, 1, 1)))
+        for name, section in (("types", types), ("applications", every_row)):
+            page = ResultsPage(directory, titles)
+            page.replace(name, section, [""] * 7)
+            page.write("Conditions.")
+        self.assertEqual(list(ResultsPage(directory, titles).headlines), ["applications", "types"])
 
 
 if __name__ == "__main__":

@@ -1,0 +1,1 @@
+"""Real client libraries, and generated callers on one connection. drive.py runs them."""
