@@ -126,10 +126,10 @@ JAVA = ("java", "-cp", f"{INSTALLED}/java/classes:{INSTALLED}/java/lib/*")
 LIBRARIES = {
     "spring": Library(
         "Spring Session", "threads on one Lettuce connection each find, change and save a session",
-        100, "java", [*JAVA, "SpringSessions"], warm_up_s=8),
+        100, "java", [*JAVA, "SpringSessions"], warm_up_s=15),
     "redisson": Library(
         "Redisson's lock", "threads each take and release an RLock of their own",
-        16, "java", [*JAVA, "RedissonLocks"], warm_up_s=8, waits=True),
+        16, "java", [*JAVA, "RedissonLocks"], warm_up_s=10, waits=True),
     "rueidis": Library(
         "rueidis's cache", "goroutines read 1,000 keys with DoCache, and 10% of the calls are SET",
         100, "go", [INSTALLED / "go/rueidis"]),
