@@ -230,6 +230,18 @@ class EngineImpl final : public Engine {
 
   Txn& txn() override { return txn_; }
 
+  std::unique_ptr<View> NewTxnView() override {
+    if (history_ == nullptr) {
+      history_ = std::make_shared<TxnHistory>();
+      // RocksDB then holds all that was sealed, which may be more than other Views show.
+      writer_.Finish();
+      below_history_ = std::make_shared<const SharedSnapshot>(database_, sealed_, DatabaseMap());
+    }
+    txn_.AddChangesTo(history_.get());
+    auto below = std::make_unique<SnapshotView>(below_history_, TxnTime(), /*now_ms=*/0);
+    return TxnHistory::NewView(history_, std::move(below), txn_);
+  }
+
   bool Commit(bool may_wait) override {
     if (txn_.empty() && staged_bytes_ == 0) return true;
     if (!writer_.Finish(may_wait)) return false;
@@ -331,6 +343,7 @@ class EngineImpl final : public Engine {
     std::shared_ptr<Database> database = Share(std::move(*opened), reaper_);
     writer_.Attach(database.get());
     staged_bytes_ = 0;
+    EndHistory();
     txn_.Attach(database.get());
     std::shared_ptr<const SharedSnapshot> old_snapshot;
     {
@@ -404,6 +417,11 @@ class EngineImpl final : public Engine {
   void Seal() {
     staged_bytes_ += std::max<size_t>(1, txn_.bytes());
     txn_.Seal(++sealed_);
+    EndHistory();
+  }
+  void EndHistory() {
+    history_.reset();
+    below_history_.reset();
   }
 
   // Views get the state of the last Commit until the next one has succeeded.
@@ -465,6 +483,9 @@ class EngineImpl final : public Engine {
   size_t staged_bytes_ = 0;
   BatchWriter writer_;
   TxnImpl txn_;
+  // Null until the first NewTxnView after a Seal.
+  std::shared_ptr<TxnHistory> history_;
+  std::shared_ptr<const SharedSnapshot> below_history_;
 };
 
 // RocksDB's own choice is up to 64 shards, which may be as small as 512 KB. The filter of one table

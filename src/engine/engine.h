@@ -70,6 +70,9 @@ class Engine {
 
   // The write side; the same object for the engine's life. Apply role.
   virtual Txn& txn() = 0;
+  // The state as the Txn has it now, for another thread. Later writes do not change it. No save
+  // point may be open. Apply role.
+  virtual std::unique_ptr<View> NewTxnView() { return nullptr; }
   // Writes what the Txn gathered, atomically, and empties it. Visible to new Views on return. False
   // only when the thread `may_wait` for no disk and would have to: then the writes stay staged.
   virtual bool Commit(bool may_wait = true) = 0;

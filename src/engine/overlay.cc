@@ -78,6 +78,7 @@ int64_t Overlay::Replace(uint32_t position, std::optional<std::string>&& value) 
     write.saved_for = levels_.back().number;
   }
   write.value = std::move(value);
+  changed_.Mark(position);
   return growth;
 }
 
@@ -148,6 +149,7 @@ void Overlay::Clear() {
 
 void Overlay::ResetIndex(size_t removed) {
   order_.reset();
+  changed_.Clear();
   if (slots_.capacity() > kKeptSlots) {
     std::vector<uint64_t>().swap(slots_);  // `= {}` would keep the memory
     std::vector<Write>().swap(writes_);

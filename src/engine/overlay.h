@@ -13,6 +13,8 @@
 #include <utility>
 #include <vector>
 
+#include "engine/change_marks.h"
+
 namespace metastore::engine {
 
 // Bytes that live until Clear, at addresses that do not move.
@@ -85,6 +87,12 @@ class Overlay {
   // In the order in which the keys were first written, which is the same on every replica.
   const std::vector<Write>& writes() const { return writes_; }
 
+  // Visits the writes that have changed since the last call. No KeepReplaced may be open.
+  template <class Visit>
+  void TakeChanges(Visit visit) {
+    changed_.Take(writes_.size(), [&](size_t position) { visit(writes_[position]); });
+  }
+
   // Positions in writes() in byte order. Kept up to date by later Sets.
   struct KeyLess {
     using is_transparent = void;
@@ -118,6 +126,7 @@ class Overlay {
   std::vector<Write> writes_;
   std::vector<uint64_t> slots_;  // a power of two, at most half full
   mutable std::optional<Order> order_;
+  ChangeMarks changed_;
   // A command writes the key that it has read, and a pipeline often works on one collection.
   mutable uint32_t last_found_ = UINT32_MAX;
 

@@ -1,6 +1,7 @@
 #include "engine/txn_impl.h"
 
 #include <algorithm>
+#include <functional>
 #include <optional>
 #include <span>
 
@@ -31,6 +32,8 @@ class TxnIterator final : public Iterator {
         lower_(lower),
         upper_(upper),
         skips_(skips) {}
+  // Keeps the overlay alive.
+  void Own(std::unique_ptr<Overlay> overlay) { owned_ = std::move(overlay); }
 
   bool Valid() const override { return place_ != Place::kNone; }
   void Seek(std::string_view key) override {
@@ -119,6 +122,7 @@ class TxnIterator final : public Iterator {
   }
 
   std::unique_ptr<Iterator> base_;
+  std::unique_ptr<Overlay> owned_;
   const Overlay* overlay_;
   const Overlay::Order& order_;
   Overlay::Order::const_iterator next_;
@@ -130,6 +134,15 @@ class TxnIterator final : public Iterator {
 };
 
 }  // namespace
+
+// Without a save point in the overlay, no skipped row is counted.
+std::unique_ptr<Iterator> LayOver(std::unique_ptr<Iterator> below, std::unique_ptr<Overlay> changes,
+                                  std::string_view lower, std::string_view upper) {
+  if (changes->empty()) return below;
+  auto both = std::make_unique<TxnIterator>(std::move(below), changes.get(), lower, upper, nullptr);
+  both->Own(std::move(changes));
+  return both;
+}
 
 void TxnImpl::Attach(const Database* database) {
   CHECK(empty());
@@ -413,6 +426,17 @@ void TxnImpl::GatherCounters() {
     CHECK_GE(counts_[i].spread, 0);
     system.Set(CountsKey(static_cast<uint8_t>(i)), EncodeCounts(counts_[i]));
   }
+}
+
+void TxnImpl::AddChangesTo(TxnHistory* history) {
+  CHECK(!in_save_point());
+  GatherCounters();
+  for (size_t i = 0; i < overlays_.size(); ++i) {
+    overlays_[i].TakeChanges([&](const Overlay::Write& write) {
+      history->AddRow(static_cast<Family>(i), write.key, write.value);
+    });
+  }
+  pages_.TakeChanges(std::bind_front(&TxnHistory::AddPage, history));
 }
 
 void TxnImpl::UpdateCaches(uint64_t number) {

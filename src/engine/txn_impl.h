@@ -21,8 +21,13 @@
 #include "engine/overlay.h"
 #include "engine/pages/page_writes.h"
 #include "engine/prefetched_records.h"
+#include "engine/txn_history.h"
 
 namespace metastore::engine {
+
+// Iterates over `below` with the changes applied. Both are limited to [lower, upper).
+std::unique_ptr<Iterator> LayOver(std::unique_ptr<Iterator> below, std::unique_ptr<Overlay> changes,
+                                  std::string_view lower, std::string_view upper);
 
 class TxnImpl final : public Txn {
  public:
@@ -62,6 +67,8 @@ class TxnImpl final : public Txn {
   bool databases_changed() const { return databases_changed_; }
   const Overlay& records() const { return overlay(Family::kMeta); }
   bool changes_pages() const { return !pages_.empty(); }
+  // Adds what has changed since the last call. There is one history from each Seal to the next.
+  void AddChangesTo(TxnHistory* history);
   // Moves everything gathered to the caches, as commit `number`, and to the writer's next batch.
   // No batch may be pending.
   void Seal(uint64_t number);

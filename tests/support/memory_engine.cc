@@ -253,6 +253,17 @@ void MemoryTxn::Commit() {
   Clear();
 }
 
+Tables MemoryTxn::Merged() const {
+  Tables tables = **tables_;
+  for (size_t f = 0; f < gathered_.size(); ++f) {
+    for (const auto& [key, value] : gathered_[f]) {
+      tables.families[f].erase(key);
+      if (value) tables.families[f].emplace(key, *value);
+    }
+  }
+  return tables;
+}
+
 void MemoryTxn::Restart() {
   Clear();
   std::string record;
@@ -284,6 +295,12 @@ MemoryEngine::~MemoryEngine() = default;
 
 std::unique_ptr<engine::View> MemoryEngine::NewView(int64_t now_ms) const {
   return std::make_unique<MemoryView>(tables_, std::max(now_ms, txn_.now_ms()));
+}
+
+std::unique_ptr<engine::View> MemoryEngine::NewTxnView() {
+  auto view = std::make_unique<MemoryView>(std::make_shared<Tables>(txn_.Merged()), txn_.now_ms());
+  view->ExpireByEstimate();
+  return view;
 }
 
 bool MemoryEngine::Commit(bool /*may_wait*/) {

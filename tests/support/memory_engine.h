@@ -87,6 +87,8 @@ class MemoryTxn : public MemoryReader<engine::Txn> {
   size_t bytes() const override { return bytes_; }
 
   void Commit();
+  // The tables as a Commit would leave them.
+  Tables Merged() const;
   // Forgets what was gathered; the tables were replaced.
   void Restart();
 
@@ -118,6 +120,7 @@ class MemoryEngine : public engine::Engine {
 
   std::unique_ptr<engine::View> NewView(int64_t now_ms) const override;
   engine::Txn& txn() override { return txn_; }
+  std::unique_ptr<engine::View> NewTxnView() override;
   bool Commit(bool /*may_wait*/ = true) override;
   std::optional<std::string> ReadFlushed(std::string_view system_key) const override;
   Status ReclaimSpace() override { return Status::Ok(); }

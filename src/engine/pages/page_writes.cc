@@ -71,6 +71,7 @@ PageWrites::Change& PageWrites::Touch(const PageId& id) {
     return added;
   }
   Change& change = changes_[*position];
+  changed_.Mark(*position);
   if (!save_points_.empty() && change.saved_for != save_points_.back().serial) {
     change.saved_for = save_points_.back().serial;
     undo_.push_back({*position, change.edits.size(), change.deleted});
@@ -184,6 +185,7 @@ void PageWrites::Clear() {
     undo_.shrink_to_fit();
   }
   positions_.Clear();
+  changed_.Clear();
   decoded_.clear();
   decoded_bytes_ = 0;
 }

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "engine/change_marks.h"
 #include "engine/commit/batch_writer.h"
 #include "engine/commit/sealed_writes.h"
 #include "engine/core/page.h"
@@ -49,6 +50,16 @@ class PageWrites {
   void PopSavePoint() {
     save_points_.pop_back();
     if (save_points_.empty()) undo_.clear();
+  }
+
+  // Visits the ID, the edits and the deletion of each page that has changed since the last call.
+  // No save point may be open.
+  template <class Visit>
+  void TakeChanges(Visit visit) {
+    changed_.Take(changes_.size(), [&](size_t position) {
+      const Change& change = changes_[position];
+      visit(change.id, change.edits, change.deleted);
+    });
   }
 
   size_t size() const { return changes_.size(); }
@@ -95,6 +106,7 @@ class PageWrites {
   // they stay current across commits.
   std::array<Branch, 64> branches_;
   std::vector<Change> changes_;
+  ChangeMarks changed_;
   PageTable<size_t> positions_;  // in changes_
   std::vector<size_t> decoded_;  // since the last DropDecoded
   size_t decoded_bytes_ = 0;
