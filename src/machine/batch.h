@@ -80,8 +80,9 @@ enum class BatchOutcome : uint8_t {
   kUnknown,     // UNKNOWNOUTCOME: may have been applied, or may still be
 };
 
-// Whether a command ran. Otherwise its slot was not served here (machine/routing).
-enum class Routed : uint8_t { kRan, kMoved, kHeld };
+// Whether a command ran. With kMoved and kHeld, its slot was not served here (machine/routing).
+// With kDeferred it is a read that the I/O thread must run (machine/logged_reads.h).
+enum class Routed : uint8_t { kRan, kMoved, kHeld, kDeferred };
 
 struct BatchReply {
   // Of each command of the batch.
@@ -107,6 +108,8 @@ struct BatchReply {
   std::vector<commands::CallStats> script_calls;
   // Replies on disk, for which `bytes` has placeholders (reply_keeper.h).
   std::vector<std::shared_ptr<const SpilledBytes>> spilled;
+  // For each deferred read, the state at its place. `bytes` has its item instead of a reply.
+  std::vector<std::shared_ptr<const engine::View>> views;
 };
 
 // What concerns the commands of this node's clients alone: no replica's state depends on it.

@@ -64,6 +64,8 @@ class ReplyKeeper {
 
   // `batch` is null for a batch of another node. It outlives the calls for its commands.
   void BeginBatch(Lane lane, BatchReply* batch);
+  // Whether an I/O thread takes the batch's replies.
+  bool has_lane() const { return lane_ != nullptr; }
   // The reply of a command in a transaction is in *replies from `start` on.
   void KeepElement(size_t start, std::string* replies);
   // The reply of a command or transaction is in the batch's bytes from `start` on.

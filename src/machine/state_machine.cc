@@ -317,6 +317,8 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
   std::string* const bytes = own ? &reply->bytes : &unsent_;
   if (own) reply->ends.reserve(header.count);
   reply_keeper_.BeginBatch(header.lane, reply);
+  logged_reply_bytes_ = 0;
+  batch_node_ = header.node;
   uint32_t count = 0;
   DroppedCommands::Command command = {header.node, header.incarnation, header.lane, header.ticket};
   EntryReader ahead = *reader;
@@ -365,8 +367,13 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
     const size_t start = bytes->size();
     const uint64_t changes = statistics_.changes;
     RunItem(item_, own, bytes);
-    reply_keeper_.Keep(start, item_.kind == ItemKind::kTransaction);
-    reply->ends.push_back({bytes->size()});
+    if (deferred_ != nullptr) [[unlikely]] {
+      reply->views.push_back(std::move(deferred_));
+      reply->ends.push_back({.at = bytes->size(), .routed = Routed::kDeferred});
+    } else {
+      reply_keeper_.Keep(start, item_.kind == ItemKind::kTransaction);
+      reply->ends.push_back({bytes->size()});
+    }
     reply->ends.back().changed = statistics_.changes != changes;
     reply->ends.back().wakes = host_.Settle();
     statistics_.timer.EndItem(reply);
@@ -384,6 +391,8 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
   // The scope of an item that is not a command covers the keys that it deletes or imports.
   const types::UseRecorder::Scope uses(host_.uses, /*counts=*/true);
   for (Feature* watcher : host_.item_watchers) watcher->BeforeItem(item);
+  if (item.kind == ItemKind::kRead && reply_keeper_.has_lane())
+    return RunOrDefer(item, **spec, out);
   if (*spec != nullptr) return RunCommand(item, **spec, own, /*earlier_bytes=*/0, out);
   if (item.kind == ItemKind::kTransaction) return RunGuardedTransaction(item, own, out);
   features_.Find(item.kind)->feature->Apply(item, own, out);

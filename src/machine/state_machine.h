@@ -20,9 +20,11 @@
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
 #include "machine/batch.h"
+#include "machine/contention.h"
 #include "machine/divergence.h"
 #include "machine/feature.h"
 #include "machine/item_check.h"
+#include "machine/logged_reads.h"
 #include "machine/proposal.h"
 #include "machine/reply_keeper.h"
 #include "machine/topology.h"
@@ -86,6 +88,7 @@ class StateMachine {
   void set_interest(const engine::Interest* interest) {
     engine_->txn().events().set_interest(interest);
     engine_->txn().events().PublishMachineVersion(settings_.machine_version);
+    contention_ = interest == nullptr ? nullptr : &interest->Shared<Contention>();
     if (interest == nullptr) return;
     for (Feature* feature : features_) feature->ShareWith(*interest);
   }
@@ -198,9 +201,14 @@ class StateMachine {
   // Replaces the reply that begins at `start` by the error.
   void Fail(const Status& status, size_t start, std::string* out);
 
+  // These are in logged_reads.cc. The first sets deferred_ if it does not answer the read.
+  void RunOrDefer(const Item& item, const commands::CommandSpec& spec, std::string* out);
+  bool RunIfBrief(const Item& item, const commands::CommandSpec& spec, std::string* out);
+
   // These are in transactions.cc.
   bool HasCommandWith(uint32_t flag, const Item& transaction) const;
   void RunTransaction(const Item& item, bool own, std::string* out);
+  bool WatchesHold(std::string_view keys);
   // After an error, all commands are rolled back.
   Status RunQueuedCommands(std::string_view items, bool own, resp::Writer& reply);
   // Whether all replicas run this read of the current transaction.
@@ -231,6 +239,11 @@ class StateMachine {
   // Of this node's own reads in the log. They must not draw from the entry's chance: other replicas
   // skip them, and the writes behind them would draw something else there.
   Random read_seeds_;
+  raft::NodeId batch_node_ = 0;
+  Contention* contention_ = nullptr;
+  BriefRead brief_read_;
+  size_t logged_reply_bytes_ = 0;  // of the batch
+  std::unique_ptr<engine::View> deferred_;
 
   raft::Position applied_;
   int64_t entry_time_ms_ = 0;

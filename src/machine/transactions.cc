@@ -59,13 +59,7 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
   if (commands::RulesOf(txn).out_of_memory && HasCommandWith(commands::kDenyOom, transaction)) {
     return reply.Error(std::string(kDiscarded).append(engine::kOutOfMemoryError));
   }
-  std::vector<types::Watched> watched;
-  std::string_view keys = transaction.args[0];
-  for (WatchedKeyView key; TakeWatchedKey(&keys, &key).ok();) {
-    watched.push_back({key.db, key.version, key.key});
-  }
-  if (!watched.empty()) types::JournalRemovals(txn);
-  if (!types::AreUnchanged(txn, watched)) return reply.NullArray();
+  if (!WatchesHold(transaction.args[0])) return reply.NullArray();
   const commands::EntryBudget budget = budget_;
   const uint64_t changes = statistics_.changes;
   const uint64_t shared_reads = shared_reads_;
@@ -80,6 +74,24 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
   statistics_.changes = changes;
   scripting_.ForgetCompiled();
   reply.Error(std::string(kDiscarded) + status.message());
+}
+
+bool StateMachine::WatchesHold(std::string_view keys) {
+  if (keys.empty()) return true;
+  engine::Txn& txn = engine_->txn();
+  std::vector<types::Watched> watched;
+  for (WatchedKeyView key; TakeWatchedKey(&keys, &key).ok();) {
+    watched.push_back({key.db, key.version, key.key});
+  }
+  types::JournalRemovals(txn);
+  const bool holds = types::AreUnchanged(txn, watched);
+  if (contention_ == nullptr || membership_.membership.peers.size() <= 1) return holds;
+  bool is_contended = false;
+  for (size_t i = 0; i < std::min(watched.size(), Contention::kMaxKeys); ++i) {
+    is_contended |= contention_->OnRace(watched[i].key, batch_node_, holds, clock_->BootNs());
+  }
+  if (is_contended) txn.events().Progress();
+  return holds;
 }
 
 Status StateMachine::RunQueuedCommands(std::string_view items, bool own, resp::Writer& reply) {

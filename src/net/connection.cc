@@ -1,8 +1,6 @@
 #include "net/connection.h"
 
 #include <errno.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -49,17 +47,6 @@ bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
 
 bool RunsScript(const server::Session& session) {
   return session.job != nullptr && session.job->runs_script();
-}
-
-// Whether a pipelined read has waited for the writes that are now answered. Its reply follows soon,
-// and one segment for all replies saves both sides a pass through the network stack and a wake-up.
-bool ReadFollows(const server::Session& session) {
-  if (session.waits_for != server::Session::WaitsFor::kLog || session.in_log > 0) return false;
-  const server::Command* last = session.last_command;
-  if (last == nullptr || session.reply_mode != server::ReplyMode::kOn) return false;
-  // These commands hold up whatever follows them, which may be nothing.
-  return last->spec->handler.local == nullptr &&
-         (last->spec->flags & (commands::kChangesUsers | commands::kExecutes)) == 0;
 }
 
 }  // namespace
@@ -486,7 +473,6 @@ void Connection::Resume() {
     input_.Consume(Parse(input_.view()));
   }
   Publish();
-  if (session_->waits_for == server::Session::WaitsFor::kPause) ReleaseSegment();
   if (!backlog_.empty()) Stall();
   if (!input_ended_ && (!stalled_ || session_->close_after_reply)) {
     SetReading(true);
@@ -526,11 +512,9 @@ bool Connection::Send(server::OutputBuffer* output, std::string_view read_back) 
     ReadBack(*output);
     return true;
   }
-  const bool more = tls_ == nullptr && ReadFollows(*session_);
-  const ssize_t n = net::Send(fd_, tls_.get(), pieces, count, more);
+  const ssize_t n = net::Send(fd_, tls_.get(), pieces, count);
   if (n < 0 && !ShouldRetry()) Close();
   if (n <= 0) return !closed();
-  holds_segment_ = more;
   output->Consume(static_cast<size_t>(n));
   loop_->stats().CountSent(static_cast<uint64_t>(n));
   session_->bytes_out.Add(static_cast<uint64_t>(n));
@@ -539,15 +523,9 @@ bool Connection::Send(server::OutputBuffer* output, std::string_view read_back) 
   return true;
 }
 
-void Connection::ReleaseSegment() {
-  if (!std::exchange(holds_segment_, false)) return;
-  // Setting the option again sends what is pending. A Unix socket refuses, but it keeps nothing.
-  const int on = 1;
-  ::setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-}
-
 void Connection::CountUnsent() {
-  const size_t bytes = set_aside_.resident_bytes() + session_->output().resident_bytes();
+  const size_t bytes = set_aside_.resident_bytes() + session_->output().resident_bytes() +
+                       session_->resident_slot_bytes();
   loop_->AddUnsent(std::exchange(unsent_, bytes), bytes);
 }
 
@@ -575,8 +553,6 @@ void Connection::Flush(std::string_view read_back) {
       !Send(set_aside_.empty() ? &session_->output() : &set_aside_, read_back)) {
     return;
   }
-  // The read has begun without a reply, so it waits for another thread or for a stream.
-  if (holds_segment_ && !ReadFollows(*session_)) ReleaseSegment();
   CountUnsent();
   if (unsent_ >= kMinSpillBytes && loop_->TooMuchUnsent()) Spill();
   SetWriting(unread_bytes() > 0 && !held && reading_back_ == nullptr);
@@ -708,7 +684,8 @@ void Connection::Publish() {
   session_->query_bytes = input_.size() + backlog_.bytes();
   session_->query_capacity = input_.capacity() + backlog_.memory() + parser_.memory();
   session_->output_bytes = unread_bytes();
-  session_->output_memory = set_aside_.memory() + session_->output().memory();
+  session_->output_memory =
+      set_aside_.memory() + session_->output().memory() + session_->resident_slot_bytes();
   session_->outstanding_count = session_->slot_count();
   const uint64_t memory = session_->memory();
   loop_->AddMemory(memory_, memory);

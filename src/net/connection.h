@@ -139,8 +139,6 @@ class Connection {
   // Has a disk reader fetch the front of the buffer. Nothing is sent until that is done.
   void ReadBack(const server::OutputBuffer& output);
   void OnReadBack(std::string_view bytes);
-  // Has the kernel send what it has kept for the reply to a read.
-  void ReleaseSegment();
   void CountUnsent();
   size_t unread_bytes() const { return set_aside_.bytes() + session_->output().bytes(); }
   // Parses and dispatches from the front; returns the bytes consumed.
@@ -176,7 +174,6 @@ class Connection {
   uint64_t commands_before_turn_ = 0;
   uint64_t ticket_ = 0;
   uint64_t refusal_ends_at_ = 0;      // in Session::bytes_in; 0: not known yet
-  bool holds_segment_ = false;        // the last send asked the kernel to wait for more
   bool has_discarded_ = false;        // input that came after the last command was taken
   int64_t lingers_since_ms_ = -1;     // everything is sent, and the client is about to close
   int64_t input_full_since_ms_ = -1;  // and the client has read nothing

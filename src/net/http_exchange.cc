@@ -162,7 +162,9 @@ void HttpExchange::RouteStatus(std::string_view route) {
     });
   }
   const replica::ReplicaInfo info = server::InfoForProbes(loop_->server());
-  if (info.leader == 0 || FailsProbes(info)) return FinishProbe(false);
+  if (info.leader == 0 || FailsProbes(info) || (route == kLeaderRoute && info.leader != info.id)) {
+    return FinishProbe(false);
+  }
   deadline_ms_ = http_->NowMs() + replica::PatienceMs(loop_->server().replica(), kHealthTimeoutMs);
   // WATCH looks a key up as any read does, but counts no miss and sends no notification.
   Run(Step::kProbe, {"WATCH", kHealthRoute});
@@ -550,7 +552,12 @@ void HttpExchange::OnValue(std::string reply, bool is_document) {
     response = HttpResponse::Text(failure, failure == 304 ? "" : kConditionFailed);
   }
   if (!tag.empty()) response.AddHeader("ETag", tag);
-  if (token_.empty()) return Finish(std::move(response));
+  if (token_.empty()) {
+    if (!request_.is_read() && exists && request_.if_match) {
+      loop_->dispatcher().ReportLostRace(*session_);
+    }
+    return Finish(std::move(response));
+  }
   // The first attempt of this request may be what changed the key. EXEC looks the token up before
   // it checks the watch, so it returns either that attempt's reply or null, and writes nothing.
   failed_condition_ = std::move(response);
@@ -598,8 +605,10 @@ bool HttpExchange::Require(std::initializer_list<std::string_view> command) {
 
 void HttpExchange::FinishProbe(bool read_succeeded) {
   const replica::ReplicaInfo info = server::InfoForProbes(loop_->server());
-  Finish(SplitTarget(request_.target).is_probe() ? ReadyResponse(info, read_succeeded)
-                                                 : HealthResponse(info, read_succeeded));
+  const HttpTarget target = SplitTarget(request_.target);
+  if (target.route() == kLeaderRoute) return Finish(LeaderResponse(info, read_succeeded));
+  Finish(target.is_probe() ? ReadyResponse(info, read_succeeded)
+                           : HealthResponse(info, read_succeeded));
 }
 
 }  // namespace metastore::net

@@ -46,4 +46,10 @@ HttpResponse ReadyResponse(const replica::ReplicaInfo& info, bool read_succeeded
       503, info.leader == raft::kNoNode ? "not ready: no leader" : "not ready: reads time out");
 }
 
+HttpResponse LeaderResponse(const replica::ReplicaInfo& info, bool read_succeeded) {
+  if (info.role != raft::Role::kLeader) return HttpResponse::Text(503, "not the leader");
+  const HttpResponse ready = ReadyResponse(info, read_succeeded);
+  return ready.status == 200 ? HttpResponse::Text(200, "leader") : ready;
+}
+
 }  // namespace metastore::net

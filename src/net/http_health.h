@@ -1,4 +1,4 @@
-// The responses of /-/health and /-/ready.
+// The responses of /-/health, /-/ready and /-/leader.
 #pragma once
 
 #include "net/http_response.h"
@@ -13,5 +13,6 @@ bool FailsProbes(const replica::ReplicaInfo& info);
 HttpResponse HealthResponse(const replica::ReplicaInfo& info, bool read_succeeded);
 // The same verdict as fixed text, for clients that are not authenticated in any way.
 HttpResponse ReadyResponse(const replica::ReplicaInfo& info, bool read_succeeded);
+HttpResponse LeaderResponse(const replica::ReplicaInfo& info, bool read_succeeded);
 
 }  // namespace metastore::net

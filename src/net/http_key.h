@@ -11,6 +11,7 @@ inline constexpr std::string_view kHealthRoute = "/-/health";
 inline constexpr std::string_view kMetricsRoute = "/-/metrics";
 inline constexpr std::string_view kLiveRoute = "/-/live";
 inline constexpr std::string_view kReadyRoute = "/-/ready";
+inline constexpr std::string_view kLeaderRoute = "/-/leader";
 inline constexpr std::string_view kMayStopRoute = "/-/may-stop";
 inline constexpr std::string_view kStatusRoute = "/-/status";
 inline constexpr std::string_view kKeysRoute = "/-/keys";
@@ -27,7 +28,8 @@ struct HttpTarget {
   bool is_key() const { return is_keys_api() || !route().starts_with("/-/"); }
   // Open to every client, so their responses reveal nothing but the verdict.
   bool is_probe() const {
-    return route() == kLiveRoute || route() == kReadyRoute || route() == kMayStopRoute;
+    return route() == kLiveRoute || route() == kReadyRoute || route() == kLeaderRoute ||
+           route() == kMayStopRoute;
   }
   // Monitoring routes, which answer without a quorum.
   bool is_status() const {

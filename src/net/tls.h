@@ -106,14 +106,12 @@ class TlsStream {
 inline ssize_t Receive(int fd, TlsStream* tls, char* to, size_t room) {
   return tls == nullptr ? ::recv(fd, to, room, 0) : tls->Receive(to, room);
 }
-// With `more`, the kernel keeps a partly filled TCP segment until the next send, but at most for
-// about 200 ms. TLS ignores it.
-inline ssize_t Send(int fd, TlsStream* tls, iovec* pieces, int count, bool more = false) {
+inline ssize_t Send(int fd, TlsStream* tls, iovec* pieces, int count) {
   if (tls != nullptr) return tls->Send(pieces, count);
   msghdr message = {};
   message.msg_iov = pieces;
   message.msg_iovlen = static_cast<size_t>(count);
-  return ::sendmsg(fd, &message, MSG_NOSIGNAL | (more ? MSG_MORE : 0));
+  return ::sendmsg(fd, &message, MSG_NOSIGNAL);
 }
 inline ssize_t Send(int fd, TlsStream* tls, std::string_view bytes) {
   iovec piece = {const_cast<char*>(bytes.data()), bytes.size()};

@@ -33,6 +33,10 @@ class PublishedInfo {
   void Publish(const RaftDriver& driver, const raft::NodeStatus& status,
                std::vector<raft::Index> copies, const std::vector<raft::NodeId>& behind,
                std::vector<Alarm> alarms, int64_t now_ns);
+  void SetCopies(const std::vector<raft::Index>& copies) {
+    const MutexLock lock(mutex_);
+    info_.copies = copies;
+  }
   void PublishSnapshots(const RaftDriver& driver, const SnapshotSender& sender,
                         const SnapshotReceiver& receiver);
   void PublishFitness(const std::map<raft::NodeId, Placement>& placements, int64_t unserved_ns);

@@ -211,6 +211,8 @@ class Replica {
   // Answers a ticket of LocalContext::AnswerLater with one encoded reply.
   virtual void Reply(Lane lane, uint64_t ticket, std::string_view reply) = 0;
   virtual ReplicaInfo Info() const = 0;
+  // Keeps ReplicaInfo::copies current for a while. Their next change sends an event of kProgress.
+  virtual void WatchCopies() {}
   // What one step of consensus takes at present: a round trip and a sync (pace.h).
   virtual int64_t RoundNs() const { return 0; }
   virtual engine::EngineStats EngineStats() const = 0;

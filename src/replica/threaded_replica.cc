@@ -188,6 +188,9 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     info.expired_fields = apply_role_.expired_fields();
     return info;
   }
+  void WatchCopies() override {
+    if (role_.WatchCopies()) transport_->Wake();
+  }
   engine::EngineStats EngineStats() const override { return engine_->Stats(); }
   bool DiskNearlyFull() const override {
     return worker_.disk_nearly_full() || role_.majority_nearly_full();

@@ -1,7 +1,5 @@
 """Large pipelines, and replies to writes that exceed output-memory, on running nodes."""
 
-import socket
-import struct
 import sys
 import unittest
 
@@ -14,12 +12,6 @@ import nodes as upgrade  # noqa: E402
 
 def job(number, size):
     return b"%d:" % number + b"j" * size
-
-
-def data_segments_received(connection):
-    """tcpi_data_segs_in of Linux's struct tcp_info."""
-    info = connection.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 156)
-    return struct.unpack_from("I", info, 152)[0]
 
 
 class PipelinesTest(unittest.TestCase):
@@ -48,18 +40,6 @@ class PipelinesTest(unittest.TestCase):
                     pipeline.set("key", job(number, 10_000)).get("key")
                     wanted += [True, job(number, 10_000)]
                 self.assert_same(pipeline.execute(), wanted)
-
-    def test_a_write_and_the_read_that_waits_for_it_are_answered_in_one_segment(self):
-        port = self.start(1).connection_pool.connection_kwargs["port"]
-        connection = self.enterContext(socket.create_connection((servers.HOST, port), 120))
-        replies = self.enterContext(connection.makefile("rb"))
-        rounds = 100
-        for number in range(rounds):
-            connection.sendall(b"HSET h f %02d\r\nHVALS h\r\n" % number)
-            wanted = b":%d\r\n*1\r\n$2\r\n%02d\r\n" % (number == 0, number)
-            self.assertEqual(replies.read(len(wanted)), wanted)
-        # A node that is stalled for 200 ms may split a round.
-        self.assertLess(data_segments_received(connection), 1.5 * rounds)
 
     def test_every_popped_job_is_delivered(self):
         pops = (("LPOP", "jobs"),

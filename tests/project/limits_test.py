@@ -78,6 +78,8 @@ def sources():
         "Wait [without": [option("request-timeout") / 1000],
         "Pipelined writes": of("replica/raft_driver.h", "least_window_bytes"),
         "Commands in flight": [auto("max_inflight_bytes")[1]],
+        "Reads that follow": of("server/dispatch/batches.h", "kMaxReadsInLog"),
+        "Copies of uncommitted": [],
         "Timed-out requests": of("replica/open_requests.h", "kMaxOverdueRequests"),
         "Writes waiting": of("server/node/held_writes.h", "kMaxHeldWrites", "kMaxHeldBytes"),
         "String": [string],

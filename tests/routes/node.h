@@ -78,6 +78,10 @@ class Node {
   // Returns the reply to each request, if the node is the accepting one.
   std::vector<replica::BatchReply> Apply(const raft::Entry& entry, bool commits = true);
   std::vector<replica::BatchReply> Apply(const Entry& entry) { return Apply(Encode(entry)); }
+  // Lets apply defer reads, until the next restart.
+  void SetLane(const replica::LaneSink* lane) {
+    machine_->set_lanes([lane](replica::Lane) { return lane; });
+  }
   void Restart();
   void InstallSnapshotOf(Node& other);
 

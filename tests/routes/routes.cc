@@ -17,7 +17,12 @@ void CheckRoute(std::string_view input) {
       {CheckWrappers, {.has_limits = false, .opening = EmptyWrapperScript()}},
       {CheckAborts, {}},
       {CheckRestarts, {}},
-      {CheckBusyReplica, {}, 3},
+      {[](PlainRun& plain) {
+         CheckBusyReplica(plain);
+         CheckDeferredReads(plain);
+       },
+       {},
+       3},
       {CheckStandby, {}},
   }};
   if (input.size() < kSetupBytes) return;

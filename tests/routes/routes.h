@@ -20,6 +20,10 @@ void CheckAborts(PlainRun& plain);
 void CheckRestarts(PlainRun& plain);
 void CheckBusyReplica(PlainRun& plain);
 void CheckStandby(PlainRun& plain);
+void CheckDeferredReads(PlainRun& plain);
+
+// Whether a command that has this reply in the log must have the same outside it.
+bool IsComparable(const Request& request, std::string_view reply);
 
 // The Shape::opening that CheckWrappers needs.
 Words EmptyWrapperScript();

@@ -52,6 +52,18 @@ void ExpectOnRoute(void (*check)(PlainRun&), const std::vector<std::string>& lin
   }
 }
 
+TEST(RoutesTest, ADeferredReadSeesTheStateAtItsPlaceInRocksDb) {
+  constexpr int kSequences = 60;
+  Random random(1);
+  size_t steps = 0;
+  for (int i = 0; i < kSequences; ++i) {
+    PlainRun plain(NewInput(random), {.storage = Node::Storage::kRocksDb});
+    CheckDeferredReads(plain);  // It aborts at a difference.
+    steps += plain.steps().size();
+  }
+  EXPECT_GT(steps, size_t{kSequences});
+}
+
 TEST(RoutesTest, AStoppedCommandOrTransactionLeavesNoToken) {
   const std::string large(5000, 'v');
   ExpectOnRoute(

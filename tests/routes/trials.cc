@@ -102,6 +102,8 @@ bool MayHaveTrial(const Request& request, Node& node) {
          !eviction::IsOutOfMemory(node.engine().txn());
 }
 
+}  // namespace
+
 // The limits of apply are not those of an I/O thread, and a script may draw other random elements.
 bool IsComparable(const Request& request, std::string_view reply) {
   return reply.find("-memory") == std::string_view::npos &&
@@ -110,8 +112,6 @@ bool IsComparable(const Request& request, std::string_view reply) {
           !DependsOnNode(
               Request::Command({}, {request.calls[0].words, request.calls[0].spec, true})));
 }
-
-}  // namespace
 
 void CheckTrials(PlainRun& plain) {
   Node node(plain.storage());

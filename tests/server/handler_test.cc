@@ -45,6 +45,11 @@ std::string HandlerTest::Raw(const test::Words& words) {
     out.clear();
     commands::WriteError(status, writer);
   }
+  if (std::optional<CopiesWait> wait = context.TakeCopiesWait()) {  // as if its time were up
+    const replica::ReplicaInfo info = server_.replica().Info();
+    wait->index = info.applied_index;
+    wait->WriteReply(info, writer);
+  }
   return out;
 }
 

@@ -84,6 +84,9 @@ Clients::Outcome Clients::Write(Key* key, const Words& words, resp::Value* reply
     case replica::Routed::kHeld:
       ++counts_.held;
       break;
+    case replica::Routed::kDeferred:
+      world_.Fail(words[0] + " is a write, but was deferred");
+      break;
   }
   return Outcome::kNotRun;
 }

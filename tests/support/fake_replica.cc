@@ -136,6 +136,13 @@ void FakeReplica::Tell(const std::shared_ptr<const engine::CommitEvents>& events
   for (replica::LaneSink* sink : sinks_) sink->Deliver(events);
 }
 
+void FakeReplica::SetCopies(std::vector<raft::Index> synced) {
+  copies = std::move(synced);
+  engine::Events events;
+  events.Progress();
+  Tell(events.Take(0));
+}
+
 void FakeReplica::ApplyAll() {
   while (!batches_.empty()) Apply();
 }
@@ -220,6 +227,8 @@ replica::ReplicaInfo FakeReplica::Info() const {
   info.has_lease = may_read_now;
   info.applied_index = applied;
   info.copies = copies;
+  info.peers = peers;
+  info.leader_changes = 1;
   return info;
 }
 

@@ -43,6 +43,7 @@ class FakeReplica : public replica::Replica, public backup::BackupControl {
   // Of ReplicaInfo.
   raft::Index applied = 0;
   std::vector<raft::Index> copies;
+  std::vector<replica::PeerInfo> peers;
   std::vector<replica::MembershipChange> changes;
   replica::ChangeResult change_result;
 
@@ -57,6 +58,8 @@ class FakeReplica : public replica::Replica, public backup::BackupControl {
   void Apply();
   // A write of another node's client: no reply, but its events.
   void ApplyElsewhere(std::initializer_list<std::string_view> args, int db = 0);
+  // Changes `copies`, and tells the loops.
+  void SetCopies(std::vector<raft::Index> synced);
   // As after a commit of other nodes' commands, or of a snapshot.
   void Tell(const std::shared_ptr<const engine::CommitEvents>& events) override;
   replica::LaneSink* sink(replica::Lane lane) { return sinks_[lane]; }

@@ -161,7 +161,7 @@ const server::CommandTable& TestCommands() {
   static const server::CommandTable table({commands::StringCommands(), commands::HashCommands(),
                                            commands::ListCommands(), commands::GenericCommands(),
                                            LocalCommands(), server::TransactionCommands(),
-                                           server::PubSubCommands()});
+                                           server::PubSubCommands(), commands::ScriptCommands()});
   return table;
 }
 

@@ -81,6 +81,18 @@ Status RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int pr
   return status;
 }
 
+bool TransactionReplies::GrowTo(size_t bytes) {
+  bool fits = true;
+  MemoryBudget::Exchange(&budget_);
+  try {
+    MemoryBudget::Hold(MemoryBudget::kReplyCopies * bytes - budget_.charges().held_bytes);
+  } catch (const unwind::MemoryExceeded&) {
+    fits = false;
+  }
+  MemoryBudget::Exchange(nullptr);
+  return fits;
+}
+
 void DropLongReply(size_t start, size_t other_bytes, std::string* out) {
   if (out->size() - start <= kShortBytes ||
       other_bytes < MemoryBudget::MostReadBytes() / MemoryBudget::kReplyCopies)

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <string>
 
+#include "base/memory_budget.h"
 #include "commands/core/command_spec.h"
 
 namespace metastore::commands {
@@ -25,6 +26,19 @@ bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int pr
 // the size of the replies before it in its transaction.
 Status RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
                 size_t earlier_bytes, std::string* out);
+
+// Charges the replies of a transaction outside the log to the memory that all reads share, from its
+// first read to its last. Charging them for each read would make the node look for room each time.
+class TransactionReplies {
+ public:
+  // No other budget may be in force. This one is only while it grows.
+  TransactionReplies() { MemoryBudget::Exchange(nullptr); }
+  // False: replies of this total size exceed command-memory.
+  bool GrowTo(size_t bytes);
+
+ private:
+  MemoryBudget budget_ = MemoryBudget::ForRead();
+};
 
 // For a local command in a transaction, whose reply is in *out from `start` on. An error replaces a
 // long reply if the transaction's other replies, of `other_bytes`, already fill command-memory.

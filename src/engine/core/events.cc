@@ -10,7 +10,7 @@ namespace metastore::engine {
 void Events::Add(EventKind kind, int db, std::string_view key, std::string_view message) {
   if (gathered_ == nullptr) gathered_ = std::make_shared<CommitEvents>();
   of_state_ |= kind != EventKind::kMessage && kind != EventKind::kShardMessage &&
-               kind != EventKind::kWaitEnded;
+               kind != EventKind::kWaitEnded && kind != EventKind::kReported;
   std::string& bytes = gathered_->bytes_;
   const size_t begin = bytes.size();
   bytes += key;

@@ -157,6 +157,8 @@ enum class EventKind : uint8_t {
   kWaitEnded,     // the wait `key` (be64) left its queue: `message` is its reply, if it was served
   kPresence,      // replica::PresenceStatus has changed
   kSlotStates,    // the states of slots have changed (slot_states.h)
+  kReported,      // the batch of `origin` has reported subscribers at this place in the log
+  kProgress,      // something else that commands wait for has changed, such as the copies of WAIT
 };
 
 struct Event {
@@ -253,10 +255,16 @@ class Events {
   bool WantsCalls() const { return IsOwn() && interest_->monitors() && bytes() < kMaxTraceBytes; }
   void Read(std::string_view key);
   void Call(int db, std::span<const std::string_view> args);
-  // These three are never dropped. The caller bounds them.
+  // These are never dropped. The caller bounds them.
   void WaitEnded(uint64_t id, std::string_view reply);
   void PresenceChanged() { Add(EventKind::kPresence, 0, {}, {}); }
   void SlotStatesChanged() { Add(EventKind::kSlotStates, 0, {}, {}); }
+  void Reported(const Origin& batch) {
+    const Origin command = std::exchange(origin_, batch);
+    Add(EventKind::kReported, 0, {}, {});
+    origin_ = command;
+  }
+  void Progress() { Add(EventKind::kProgress, 0, {}, {}); }
   // Any key may be another one, and messages are missing: a snapshot has replaced the state.
   void Replaced();
 

@@ -171,6 +171,7 @@ void Presence::OnTouch(int db, std::string_view key) {
 void Presence::BeginBatch(const BatchHeader& header) {
   batch_node_ = header.node;
   batch_incarnation_ = header.incarnation;
+  batch_origin_ = {.lane = header.lane, .ticket = header.ticket};
   vouches_ = false;
   const auto run = runs_.find(header.node);
   if (run == runs_.end() || run->second == header.incarnation) return;
@@ -205,7 +206,12 @@ bool Presence::AddWait(Wait wait) {
 
 void Presence::Apply(const Item& item, bool own, std::string* reply) {
   if (item.kind == ItemKind::kWait) return RunOrQueue(item, own, reply);
-  ApplyReport(*DecodeReport(item.args));
+  const PresenceReport report = *DecodeReport(item.args);
+  ApplyReport(report);
+  const engine::Interest* const interest = txn().events().listeners();
+  if (own && report.op == PresenceOp::kSubscribers && interest != nullptr && interest->messages()) {
+    txn().events().Reported(batch_origin_);
+  }
 }
 
 bool Presence::Expand(WaitRequest* request, std::vector<std::string_view>* args) const {

@@ -84,6 +84,7 @@ class Presence final : public Feature, public shards::Participant, private engin
 
   uint64_t batch_node_ = 0;
   uint64_t batch_incarnation_ = 0;
+  engine::Origin batch_origin_;
   bool vouches_ = false;
 };
 

@@ -46,6 +46,8 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
     if (options_.on_report) {
       options_.on_report(from, wall_ms, report.command_memory_bytes());
     }
+    // The next report renews it, unless the last WAIT was before this one.
+    if (report.wants_copies()) peers_want_copies_until_ns_ = now_ns + 3 * kReportIntervalNs;
     if (report.active() && options_.on_activity) options_.on_activity();
   } else if (frame.type == wire::FrameType::kStateDigest) {
     peer::StateDigest report;
@@ -106,6 +108,7 @@ std::string PeerReports::MakeReport(bool disk_nearly_full) const {
   }
   report.set_sync_ns(own_sync_ns_);
   report.set_active(is_active_);
+  report.set_wants_copies(WantsCopies(clock_->BootNs()));
   report.set_sent_ns(clock_->BootNs());
   if (options_.commands_per_s) report.set_commands_per_s(options_.commands_per_s());
   for (const auto& [node, ns] : gauges_.Echoes(report.sent_ns())) {
@@ -166,7 +169,7 @@ void PeerReports::CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_
 void PeerReports::OnTurn(const raft::Node& node, bool disk_nearly_full, int64_t now_ns) {
   const bool is_due = now_ns - last_report_ns_ >= kReportIntervalNs;
   if (is_due) TellDisk(node, disk_nearly_full, now_ns);
-  if (std::exchange(has_new_budget_, false))
+  if (std::exchange(has_news_, false))
     SendToAll(node, wire::FrameType::kDiskState, MakeReport(disk_nearly_full));
   ReportNewNames(node, disk_nearly_full, now_ns);
   ForgetWhoLeft(node.membership());
@@ -241,16 +244,23 @@ void PeerReports::CompareDigests(const raft::Node& node) {
   state_differs_.store(verdict.differing.size());
 }
 
+std::vector<raft::Index> PeerReports::KnownCopies(const raft::NodeStatus& status) const {
+  std::vector<raft::Index> copies;
+  if (status.role != raft::Role::kLeader)
+    return copies_term_ == status.term ? told_copies_ : copies;
+  for (const raft::PeerStatus& peer : status.peers) copies.push_back(peer.match_index);
+  return copies;
+}
+
 std::vector<raft::Index> PeerReports::Copies(const raft::NodeStatus& status, int64_t now_ns,
                                              const std::vector<raft::NodeId>& behind) {
   if (status.role != raft::Role::kLeader) {
     sent_copies_.clear();
     if (copies_term_ != status.term || status.leader == raft::kNoNode)
       behind_ = raft::Members(membership_);
-    return copies_term_ == status.term ? told_copies_ : std::vector<raft::Index>();
+    return KnownCopies(status);
   }
-  std::vector<raft::Index> copies;
-  for (const raft::PeerStatus& peer : status.peers) copies.push_back(peer.match_index);
+  std::vector<raft::Index> copies = KnownCopies(status);
   if (copies != sent_copies_ || behind != behind_ ||
       now_ns - last_copies_ns_ >= kReportIntervalNs) {
     sent_copies_ = copies;

@@ -69,12 +69,21 @@ class PeerReports {
   // the peers that are `behind`.
   std::vector<raft::Index> Copies(const raft::NodeStatus& status, int64_t now_ns,
                                   const std::vector<raft::NodeId>& behind = {});
+  // The same without telling anybody.
+  std::vector<raft::Index> KnownCopies(const raft::NodeStatus& status) const;
+  // This node's clients use WAIT. That holds for kReportIntervalNs, and the peers hear of it.
+  void WantCopies(int64_t now_ns) {
+    has_news_ |= !WantsCopies(now_ns);
+    wants_copies_until_ns_ = now_ns + kReportIntervalNs;
+  }
+  bool WantsCopies(int64_t now_ns) const { return now_ns < wants_copies_until_ns_; }
+  bool PeersWantCopies(int64_t now_ns) const { return now_ns < peers_want_copies_until_ns_; }
   // As of the last Copies. A follower that has not heard them from its leader names all members.
   const std::vector<raft::NodeId>& behind() const { return behind_; }
   // The peers hear of it in the next turn.
   void SetCommandMemoryBytes(uint64_t bytes) {
     options_.command_memory_bytes = bytes;
-    has_new_budget_ = true;
+    has_news_ = true;
   }
   // For the next reports. Returns the length of a round (pace.h).
   int64_t SetOwnPace(int64_t sync_ns, bool active);
@@ -106,7 +115,7 @@ class PeerReports {
   const Clock* const clock_;
   const Send send_;
   PeerReportsOptions options_;
-  bool has_new_budget_ = false;
+  bool has_news_ = false;
   int64_t last_early_report_ns_ = 0;
   int64_t last_report_ns_ = 0;
   DiskReports disk_reports_;
@@ -127,6 +136,8 @@ class PeerReports {
   std::vector<raft::Index> sent_copies_;
   std::vector<raft::NodeId> behind_;
   int64_t last_copies_ns_ = 0;
+  int64_t wants_copies_until_ns_ = 0;
+  int64_t peers_want_copies_until_ns_ = 0;
 
   struct PeerPace {
     int64_t round_trip_ns = 0;

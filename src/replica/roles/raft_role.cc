@@ -141,6 +141,7 @@ void RaftRole::Turn() {
     }
     Publish();
   }
+  PublishCopies();
   reports_.OnTurn(node, host_->OwnDiskNearlyFull(), now_ns_);
   if (now_ns_ - last_apply_watch_ns_ >= kApplyWatchIntervalNs) WatchApply();
   if (auto record = promise_.NextRecord((now_ns_ - started_ns_) / options_.driver.tick_ns)) {
@@ -348,6 +349,25 @@ void RaftRole::ProposeTopology() {
   const ReplyAddress own = replies_.OwnWrite(
       [this](const BatchReply&) { host_->Post([this] { topology_watch_.OnAnswered(now_ns_); }); });
   driver_->Submit(own.lane, own.ticket, batch.Take(), static_cast<uint32_t>(items.size()));
+}
+
+// The leader's copies change with every entry, so it passes them on at once only while the clients
+// of some node use WAIT.
+void RaftRole::PublishCopies() {
+  if (copies_are_watched_) reports_.WantCopies(now_ns_);
+  copies_are_current_ = reports_.WantsCopies(now_ns_);
+  if (!copies_are_current_ && !reports_.PeersWantCopies(now_ns_)) return;
+  const raft::NodeStatus status = driver_->node().GetStatus();
+  if (leads_ && reports_.PeersWantCopies(now_ns_)) {
+    reports_.Copies(status, now_ns_, driver_->PeersBehind(status));
+  }
+  std::vector<raft::Index> copies = reports_.KnownCopies(status);
+  if (copies == watched_copies_) return;
+  info_.SetCopies(watched_copies_ = std::move(copies));
+  if (!copies_are_watched_.exchange(false)) return;
+  engine::Events events;
+  events.Progress();
+  replies_.Deliver(events.Take(0));
 }
 
 void RaftRole::Publish() {

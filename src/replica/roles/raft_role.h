@@ -106,6 +106,11 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   int64_t round_ns() const { return round_ns_.load(std::memory_order_relaxed); }
   uint64_t window_bytes() const { return window_bytes_.load(std::memory_order_relaxed); }
   ReplicaInfo Info() const;
+  // True: the copies may be old, and the role needs a turn.
+  bool WatchCopies() {
+    copies_are_watched_ = true;
+    return !copies_are_current_;
+  }
   void ChangeMembership(MembershipChange change, ChangeDone done);
   void OnAppliedTopology(const std::shared_ptr<const ClusterState>& state);
 
@@ -155,6 +160,7 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   void MeasurePace();
   void WatchApply();
   void Publish();
+  void PublishCopies();
 
   const RaftRoleOptions options_;
   const Clock* const clock_;
@@ -184,6 +190,9 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   int64_t slow_frame_ns_ = 0;
   std::atomic<int64_t> round_ns_{0};
   std::atomic<uint64_t> window_bytes_{UINT64_MAX};
+  std::atomic<bool> copies_are_watched_{false};
+  std::atomic<bool> copies_are_current_{false};
+  std::vector<raft::Index> watched_copies_;
   int64_t last_apply_watch_ns_ = 0;
   raft::Index watched_applied_ = 0;
   StallDetector apply_stall_;

@@ -120,7 +120,7 @@ Status PubsubNumPat(LocalContext& ctx, Args, Writer& reply) {
   return Status::Ok();
 }
 constexpr std::string_view kGroup = "pubsub";
-constexpr uint32_t kSubscribe = kPubsub | kNoscript | kAnyTime | kAfterReplies;
+constexpr uint32_t kSubscribe = kPubsub | kNoscript | kAnyTime;
 constexpr uint32_t kLook = kPubsub | kAnyTime;
 
 constexpr CommandSpec Row(Signature signature, int arity, LocalHandler handler,

@@ -211,11 +211,7 @@ Status Role(LocalContext& ctx, Args, Writer& reply) {
     return Status::Ok();
   }
   if (role == AnnouncedRole::kMaster) {
-    std::vector<NodeView> replicas;
-    if (info.role == raft::Role::kLeader) {
-      replicas = ReplicasOf(ViewCluster(info, SlotsMode::kEven, by_tls), info.id);
-    }
-    std::erase_if(replicas, [](const NodeView& node) { return node.down; });
+    const std::vector<NodeView> replicas = ConnectedReplicas(info, by_tls);
     reply.Array(3);
     reply.Bulk("master");
     reply.Integer(static_cast<int64_t>(info.commit_index));

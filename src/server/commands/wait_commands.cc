@@ -15,10 +15,13 @@ using errors::Custom;
 using resp::Writer;
 
 Status Start(LocalContext& ctx, CopiesWait wait, Writer& reply) {
+  if (!ctx.in_transaction()) {
+    ctx.WaitForCopies(wait);
+    return Status::Ok();
+  }
   const replica::ReplicaInfo info = ctx.replica().Info();
   wait.index = info.applied_index;
   wait.WriteReply(info, reply);
-  if (!ctx.in_transaction() && !wait.Reached(info)) ctx.WaitForCopies(wait);
   return Status::Ok();
 }
 
@@ -46,13 +49,12 @@ Status WaitAof(LocalContext& ctx, Args args, Writer& reply) {
 }
 
 constexpr CommandSpec kTable[] = {
-    LocalSpec("wait numreplicas timeout:integer", 3, kAfterReplies, kAclConnection, Wait, "generic",
-              "3.0.0", "O(1)",
-              "Waits until a number of other nodes hold the client's acknowledged writes.")
+    LocalSpec("wait numreplicas timeout:integer", 3, 0, kAclConnection, Wait, "generic", "3.0.0",
+              "O(1)", "Waits until a number of other nodes hold the client's acknowledged writes.")
         .InScripts(ScriptWait, engine::kCurrentRedis)
         .Tips("request_policy:all_shards response_policy:agg_min"),
-    LocalSpec("waitaof numlocal numreplicas timeout:integer", 4, kNoscript | kAfterReplies,
-              kAclConnection, WaitAof, "generic", "7.2.0", "O(1)",
+    LocalSpec("waitaof numlocal numreplicas timeout:integer", 4, kNoscript, kAclConnection, WaitAof,
+              "generic", "7.2.0", "O(1)",
               "Waits until a number of other nodes have synced the client's writes to disk.")
         .Tips("request_policy:all_shards response_policy:agg_min"),
 };

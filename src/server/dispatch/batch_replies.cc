@@ -11,12 +11,14 @@
 #include "resp/value.h"
 #include "resp/writer.h"
 #include "server/dispatch/late_writes.h"
+#include "server/dispatch/reads.h"
 
 namespace metastore::server {
 namespace {
 
 using replica::BatchOutcome;
 
+constexpr std::string_view kExecArgs[] = {"EXEC"};
 const std::string kWasAwayReply = "-" + std::string(kWasAwayError) + "\r\n";
 const std::string kUnknownOutcomeReply = "-" + std::string(kUnknownOutcomeError) + "\r\n";
 
@@ -99,6 +101,7 @@ void BatchReplies::Handle(replica::BatchReply reply) {
     for (const Batches::Target& target : batch.targets) ++unanswered[target.session];
   }
   size_t begin = 0;
+  auto view = reply.views.begin();
   for (uint32_t i = 0; i < count; ++i) {
     Batches::Target& target = batch.targets[i];
     Session* session = target.session;
@@ -114,6 +117,10 @@ void BatchReplies::Handle(replica::BatchReply reply) {
       if (session->in_log > unanswered[session]--) bytes = kUnknownOutcomeReply;
     }
     const replica::Routed routed = applied ? reply.ends[i].routed : replica::Routed::kRan;
+    if (routed == replica::Routed::kDeferred) {
+      Defer(&target, bytes, std::move(*view++));
+      continue;
+    }
     if (routed == replica::Routed::kHeld) [[unlikely]] {
       router_->Hold(std::move(target), bytes);
       continue;
@@ -155,6 +162,27 @@ void BatchReplies::Handle(replica::BatchReply reply) {
   batches_->Answered(&batch);
 }
 
+void BatchReplies::Defer(Batches::Target* target, std::string_view item,
+                         std::shared_ptr<const engine::View> view) {
+  replica::Item logged;
+  CHECK_OK(TakeItem(&item, &logged));
+  const auto own = std::make_shared<QueuedRead::Own>();
+  own->view = std::move(view);
+  commands::Args args = logged.args;
+  if ((target->command->spec->flags & commands::kExecutes) != 0) {
+    own->transaction = std::move(target->reads);
+    args = kExecArgs;
+  } else if (target->reads != nullptr) {
+    args = target->reads->at(0).args;
+  }
+  // Its keys have been remembered at its place in the log.
+  QueuedRead read = {target->session, target->slot,    target->command,
+                     logged.db,       logged.protocol, /*track=*/false};
+  read.own = own;
+  reads_->AddDeferred(std::move(read), args);
+  batches_->Answered(*target);
+}
+
 void BatchReplies::GiveUp(const Batches::Target& target, std::string_view error) {
   replica::BatchReply batch;
   batch.outcome = BatchOutcome::kNotApplied;
@@ -186,7 +214,10 @@ void BatchReplies::Answer(const Batches::Target& target, const replica::BatchRep
                           std::string_view reply, std::string* whole) {
   Session* session = target.session;
   if (IsTry(*session, target.slot) && waits_->TryEnded(session, batch.outcome, reply)) {
-    if (session->waiter != nullptr) group_commit_->Gone(&session->pace);
+    if (session->waiter == nullptr) return;
+    group_commit_->Gone(&session->pace);
+    session->ReleasePushes();
+    sessions_->MarkDirty(session);
     return;
   }
   group_commit_->Answered(&session->pace);
@@ -197,23 +228,19 @@ void BatchReplies::Answer(const Batches::Target& target, const replica::BatchRep
   }
   // The batch may be gone by the time that the local commands have run.
   const auto exec = std::make_shared<Batches::Target>(
-      Batches::Target{session, target.slot, target.command, target.argc, false, target.queued,
-                      false, target.after});
+      Batches::Target{session, target.slot, target.command, target.argc, false, target.queued});
   const auto parts = std::make_shared<replica::BatchReply>();
   parts->spilled = batch.spilled;
-  executor_->FinishTransaction(session, reply, [this, exec, parts](std::string joined) {
-    Fill(*exec, *parts, joined, &joined);
-  });
+  executor_->FinishTransaction(
+      session, target.slot, reply,
+      [this, exec, parts](std::string joined) { Fill(*exec, *parts, joined, &joined); });
 }
 
 void BatchReplies::Fill(const Batches::Target& target, const replica::BatchReply& batch,
                         std::string_view reply, std::string* whole) {
   Session* session = target.session;
   if (!batch.spilled.empty()) {
-    session->Fill(target.slot, WithSpilledParts(batch, reply, !target.queued.empty()),
-                  target.after);
-  } else if (!target.after.empty()) {
-    session->Fill(target.slot, reply, target.after);
+    session->Fill(target.slot, WithSpilledParts(batch, reply, !target.queued.empty()));
   } else if (whole != nullptr && reply.size() >= OutputBuffer::kMoveBytes) {
     session->Fill(target.slot, std::move(*whole));
   } else {

@@ -17,6 +17,8 @@
 
 namespace metastore::server {
 
+class Reads;
+
 inline constexpr std::string_view kNotAppliedError =
     "CLUSTERDOWN no quorum within the request timeout; the command was not applied";
 inline constexpr std::string_view kUnknownOutcomeError =
@@ -28,7 +30,7 @@ class BatchReplies {
   // The pointers outlive the object.
   BatchReplies(Server* server, const TurnClock* turn, GroupCommit* group_commit,
                LoopSessions* sessions, Batches* batches, PresenceReporter* presence, Waits* waits,
-               Executor* executor, SlotRouter* router, LoopStats* stats)
+               Executor* executor, Reads* reads, SlotRouter* router, LoopStats* stats)
       : server_(server),
         turn_(turn),
         group_commit_(group_commit),
@@ -37,6 +39,7 @@ class BatchReplies {
         presence_(presence),
         waits_(waits),
         executor_(executor),
+        reads_(reads),
         router_(router),
         stats_(stats) {}
 
@@ -46,6 +49,9 @@ class BatchReplies {
   void GiveUp(const Batches::Target& target, std::string_view error);
 
  private:
+  // Passes on a read that apply has deferred. `item` is what the log had of it.
+  void Defer(Batches::Target* target, std::string_view item,
+             std::shared_ptr<const engine::View> view);
   // For a command that has not run.
   void Refuse(const Batches::Target& target, const replica::BatchReply& batch,
               std::string_view error);
@@ -65,6 +71,7 @@ class BatchReplies {
   PresenceReporter* const presence_;
   Waits* const waits_;
   Executor* const executor_;
+  Reads* const reads_;
   SlotRouter* const router_;
   LoopStats* const stats_;
 };

@@ -5,7 +5,10 @@
 #include <utility>
 
 #include "base/check.h"
+#include "commands/core/keys.h"
 #include "commands/core/needs_user.h"
+#include "commands/core/notify.h"
+#include "machine/logged_reads.h"
 #include "machine/prefix.h"
 #include "machine/presence/items.h"
 #include "machine/routing/fences.h"
@@ -83,6 +86,23 @@ void Batches::Add(const Transaction& transaction, Target&& target) {
   Added(transaction.bytes(), std::move(target));
 }
 
+void Batches::AddPlaceholder(Target&& target) {
+  const Transaction& reads = *target.reads;
+  std::vector<std::string_view> args = {replica::kPlaceholderCommand, "", ""};
+  for (size_t i = 0; target.track && i < reads.size(); ++i) {
+    const Transaction::Queued read = reads.at(i);
+    if (!commands::ReadsItsKeys(*read.command->spec)) continue;
+    for (const commands::KeyUse& use : commands::FindKeys(*read.command->spec, read.args)) {
+      args.push_back(read.args[static_cast<size_t>(use.position)]);
+    }
+  }
+  const std::string keys = std::to_string(args.size() - replica::kPlaceholderKeysAt);
+  args[replica::kPlaceholderKeysAt - 1] = keys;
+  Open(reads.bytes());
+  builder_.Add(ItemKind::kRead, target.session->protocol, target.session->db, args);
+  Added(reads.bytes(), std::move(target));
+}
+
 void Batches::AddWait(const replica::WaitRequest& request, Target&& target) {
   const Session& session = *target.session;
   std::string head;
@@ -104,13 +124,18 @@ void Batches::Report(const std::vector<std::string>& items, bool vouches,
                      std::function<void(bool applied)> done) {
   replica::BatchBuilder builder;
   for (const std::string& item : items) AddReport(item, &builder);
+  Report(&builder, vouches, std::move(done));
+}
+
+void Batches::Report(replica::BatchBuilder* items, bool vouches,
+                     std::function<void(bool applied)> done) {
   Batch& batch = batches_.emplace_back();
   batch.ticket = next_ticket_++;
   batch.is_write = false;
   batch.on_report = std::move(done);
-  batch.counted_bytes = builder.bytes() + kCommandOverheadBytes;
+  batch.counted_bytes = items->bytes() + kCommandOverheadBytes;
   bytes_ += batch.counted_bytes;
-  Submit(&builder, vouches);
+  Submit(items, vouches);
 }
 
 void Batches::DropScripts(const Session& session) {
@@ -171,6 +196,7 @@ void Batches::Count(uint64_t bytes, Target&& target, Batch* batch) {
   bytes_ += counted;
   target.counted_bytes = counted;
   target.session->bytes_in_log += counted;
+  target.session->logged_slots_end = std::max(target.session->logged_slots_end, target.slot + 1);
   batch->targets.push_back(std::move(target));
 }
 
@@ -186,6 +212,7 @@ bool Batches::IsWorthASync(uint32_t items) const {
 
 void Batches::Close() {
   if (builder_.count() == 0) return;
+  if (before_batch_) before_batch_();
   const uint64_t ticket = next_ticket_++;
   open_.ticket = last_write_ticket_ = ticket;
   group_commit_->Closed(/*alone=*/write_batches_ == 0);
@@ -250,14 +277,23 @@ Batches::Batch& Batches::Find(uint64_t ticket) {
   return batches_[at];
 }
 
-Batches::Target* Batches::Find(const engine::Origin& origin) {
+Batches::Batch* Batches::FindBatch(const engine::Origin& origin) {
   if (origin.lane != lane_ || batches_.empty() || origin.ticket < batches_.front().ticket) {
     return nullptr;
   }
   const uint64_t at = origin.ticket - batches_.front().ticket;
-  if (at >= batches_.size() || batches_[at].answered) return nullptr;
-  std::vector<Target>& targets = batches_[at].targets;
-  return origin.item < targets.size() ? &targets[origin.item] : nullptr;
+  return at >= batches_.size() || batches_[at].answered ? nullptr : &batches_[at];
+}
+
+Batches::Target* Batches::Find(const engine::Origin& origin) {
+  Batch* const batch = FindBatch(origin);
+  if (batch == nullptr || origin.item >= batch->targets.size()) return nullptr;
+  return &batch->targets[origin.item];
+}
+
+void Batches::OnReported(const engine::Origin& origin) {
+  const Batch* const batch = FindBatch(origin);
+  if (batch != nullptr && batch->on_report) batch->on_report(/*applied=*/true);
 }
 
 void Batches::Answered(const Target& target) {

@@ -37,7 +37,7 @@ inline constexpr uint32_t kMaxBatchItems = 4096;
 // overlap for different clients.
 inline constexpr uint32_t kEarlyBatchItems = 256;
 // Reads in the log that are under way, per loop.
-inline constexpr uint32_t kMaxReadsInLog = 256;
+inline constexpr uint32_t kMaxReadsInLog = 4096;
 // The pause before a failed report is sent again.
 inline constexpr int64_t kReportRetryNs = 100'000'000;
 
@@ -56,8 +56,9 @@ class Batches {
       uint32_t argc;
     };
     std::vector<Queued> queued = {};
-    bool track = false;      // the keys that it reads go into a client-side cache
-    std::string after = {};  // pushes that stand behind the reply
+    bool track = false;  // the keys that it reads go into a client-side cache
+    // What a placeholder stands for: the reads of an EXEC, or else the command itself.
+    std::unique_ptr<Transaction> reads = {};
     std::unique_ptr<ProfiledRequest> profiled = {};     // while the KeyProfile is active
     std::unique_ptr<commands::SlowCommand> asked = {};  // from Ask, for the command logs
     uint64_t counted_bytes = 0;
@@ -84,6 +85,8 @@ class Batches {
   void Add(commands::Args args, Target&& target);
   // Of the transaction's commands those that run in the log, as one item.
   void Add(const Transaction& transaction, Target&& target);
+  // A placeholder for target.reads (machine/logged_reads.h).
+  void AddPlaceholder(Target&& target);
   // The try of a blocked client that may join the replicated queues.
   void AddWait(const replica::WaitRequest& request, Target&& target);
   // Moves a command that apply has held from its answered batch to the open one.
@@ -102,9 +105,13 @@ class Batches {
   // Submits items of kPresence at once, ahead of the open batch.
   void Report(const std::vector<std::string>& items, bool vouches,
               std::function<void(bool applied)> done);
+  // The same for any items. Their replies are dropped.
+  void Report(replica::BatchBuilder* items, bool vouches, std::function<void(bool applied)> done);
   // Asks all replicas to skip the session's commands in the log, from its first script on. That
   // takes effect only while they wait behind a long script (machine/verdicts/referee.h).
   void DropScripts(const Session& session);
+  // `report` is called before each batch is submitted, and may submit reports.
+  void set_before_batch(std::function<void()> report) { before_batch_ = std::move(report); }
   // Submits the open batch.
   void Flush() { Close(); }
   // What is answered like a batch of one write: LocalContext::AnswerLater.
@@ -126,6 +133,8 @@ class Batches {
   Batch& Find(uint64_t ticket);
   // Null: no such command is under way on this loop.
   Target* Find(const engine::Origin& origin);
+  // For an event of kReported: tells the report's callback early that it is applied.
+  void OnReported(const engine::Origin& origin);
   // Comes first when a batch is answered. True: it was a report, and is done with.
   bool Settle(Batch* batch, replica::BatchOutcome outcome);
   // The command is not under way any more: for each one of a batch, and then for that.
@@ -133,6 +142,7 @@ class Batches {
   void Answered(Batch* batch);
 
  private:
+  Batch* FindBatch(const engine::Origin& origin);
   // Before an item of so many bytes is added, and after it.
   void Open(uint64_t bytes);
   void Added(uint64_t bytes, Target&& target);
@@ -148,6 +158,7 @@ class Batches {
   GroupCommit* const group_commit_;
   LoopStats* const stats_;
   QueuedWaitIds* const wait_ids_;
+  std::function<void()> before_batch_;
   // Vouching batches of unknown outcome. They are settled when a later one is applied.
   size_t doubtful_ = 0;
   uint64_t last_doubtful_ticket_ = 0;

@@ -25,7 +25,7 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       bytes_of_reads_(&server->bytes_of_reads, kInflightStepBytes),
       turn_(&server->clock()),
       batches_(&server->replica(), lane, &turn_, &group_commit_, stats, &server->queued_wait_ids),
-      presence_(server, lane, &turn_, &sessions_, &batches_),
+      presence_(server, lane, &turn_, &sessions_, &batches_, &pubsub_),
       pushes_(server, &batches_, &sessions_),
       pubsub_(
           &server->subscriptions(), &server->replica().interest(), &limits_,
@@ -49,14 +49,17 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       reads_(server, lane, &limits_, &turn_, &group_commit_, &sessions_, &waits_, &executor_,
              &batches_, &router_.slots(), stats),
       batch_replies_(server, &turn_, &group_commit_, &sessions_, &batches_, &presence_, &waits_,
-                     &executor_, &router_, stats) {
+                     &executor_, &reads_, &router_, stats) {
   AddListener(&permissions_);
+  AddListener(&presence_);
   AddListener(&pubsub_);
   AddListener(&tracking_);
   AddListener(&waits_);
+  AddListener(&races_);
   AddListener(&router_);
   AddListener(&pushes_);
   pubsub_.set_on_change([this](Session* session) { presence_.OnSubscriptionsChanged(session); });
+  batches_.set_before_batch([this] { presence_.ReportSubscribers(); });
   BeginTurn();
   turn_.End();
 }
@@ -105,10 +108,10 @@ void Dispatcher::EndOfTurn() {
   BeginTurn();
   router_.EndOfTurn();
   waits_.EndOfTurn();
+  races_.EndOfTurn();
   if (late_writes_.phase() != LateWrites::Phase::kHolding) {
     for (const Waiter* waiter : waits_.TakeReady()) Try(*waiter);
   }
-  presence_.ReportSubscribers();
   batches_.EndOfTurn();
   TakeLimits();  // a CONFIG SET of this turn is in front of its reads
   const size_t commands_in_log = batches_.commands();
@@ -116,6 +119,7 @@ void Dispatcher::EndOfTurn() {
   if (batches_.commands() > commands_in_log) batches_.EndOfTurn();  // trials have failed
   tracking_.EndOfTurn();
   presence_.EndOfTurn();
+  waits_.AnswerCopies();
   if (permissions_.KnowsUsers()) StoreDeclaredSettings();  // otherwise it asks in time
   stats_->blocking_keys = waits_.keys();
   stats_->group_blocking_keys = waits_.group_keys();

@@ -5,7 +5,7 @@
 // is taken before the turn's last recv, so every read of the turn is linearizable with one check.
 //
 // The order within a session is kept without waiting where that is possible:
-//   write, then read    the read rides in the log behind the write (ItemKind::kRead);
+//   write, then read    the read follows the write into the log (machine/logged_reads.h);
 //   read, then write    the write is not taken until the reads are answered, which without a
 //                       round trip is the end of this turn.
 // A write that is likely to change nothing is taken as a read, a trial. Because it may still enter
@@ -27,6 +27,7 @@
 #include <vector>
 
 #include "base/shared_total.h"
+#include "machine/logged_reads.h"
 #include "server/dispatch/admission.h"
 #include "server/dispatch/batch_replies.h"
 #include "server/dispatch/batches.h"
@@ -35,6 +36,7 @@
 #include "server/dispatch/permissions.h"
 #include "server/dispatch/presence_reporter.h"
 #include "server/dispatch/pushes.h"
+#include "server/dispatch/races.h"
 #include "server/dispatch/reads.h"
 #include "server/dispatch/waits.h"
 #include "server/dispatch/write_gate.h"
@@ -55,6 +57,8 @@ namespace metastore::server {
 inline constexpr uint32_t kMaxReadsQueued = 256;
 // Commands of one client that may be unanswered.
 inline constexpr size_t kMaxSlots = 16 << 10;
+// A larger transaction that only reads waits for its client's writes, and the next command for it.
+inline constexpr size_t kMaxPipelinedTransactionBytes = 256 << 10;
 // What events may put into outputs, which may be those of many clients, before these are sent.
 inline constexpr size_t kMaxEventOutputBytes = 16 << 20;
 
@@ -107,6 +111,7 @@ class Dispatcher {
   int64_t next_deadline_ns() const {
     return std::min({waits_.next_deadline_ns(), group_commit_.deadline_ns(),
                      write_gate_.deadline_ns(turn_.boot_ns()), router_.next_deadline_ns(),
+                     races_.next_deadline_ns(),
                      turn_.boot_ns() < window_poll_ns_ ? window_poll_ns_ : INT64_MAX});
   }
   // CLIENT UNBLOCK was said of the session.
@@ -141,6 +146,8 @@ class Dispatcher {
 
   // This node was away. Clients that connected before may write no more.
   void OnAbsence(uint64_t absences);
+  // For a session that finds a watched key changed, and so sends no EXEC.
+  void ReportLostRace(const Session& session) { races_.ReportLoss(session); }
   const Batches& batches() const { return batches_; }
   replica::HandoverPhase handover_phase() const { return late_writes_.phase(); }
 
@@ -195,6 +202,22 @@ class Dispatcher {
   bool IsWorthATrial(const Session& session, IdleWrites::Signature signature, commands::Args args);
   bool TakeUserChange(Session* session, const Command* command, commands::Args args);
   bool TakeRead(Session* session, const Command* command, commands::Args args);
+  // Every client may have one read in flight, so the parked reads of others cannot hold it up.
+  bool LacksRoomForRead(const Session& session) {
+    return session.reads_queued >= kMaxReadsQueued ||
+           (session.has_reads() && IsOverLimit(&bytes_of_reads_, reads_.counted_bytes()));
+  }
+  // Whether a read may follow its session's writes into the log now.
+  bool MayLogRead() {
+    return batches_.HasRoomForRead() && !reads_avoid_log_ && !overloaded() &&
+           !replica::DeferredReadsHoldMuch();
+  }
+  // Older members may not know the command of a placeholder.
+  bool MayLogPlaceholder() {
+    return MayLogRead() && server_->replica().interest().machine_version() >= engine::kBacklogs;
+  }
+  void AddPlaceholder(Session* session, const Command* command, commands::Args args,
+                      std::unique_ptr<Transaction> reads, bool track);
   bool TakeExec(Session* session, const Command* command, commands::Args args);
   // A command inside MULTI: QUEUED, or an error that breaks the transaction.
   void Enqueue(Session* session, const Command* command, commands::Args args);
@@ -238,6 +261,7 @@ class Dispatcher {
   LateWrites late_writes_{&server_->replica(), &turn_};
   LoopSessions sessions_;
   Batches batches_;
+  Races races_{&server_->replica(), &turn_, &batches_};
   PresenceReporter presence_;
   Pushes pushes_;
   PubSub pubsub_;

@@ -49,6 +49,7 @@ struct Executor::Unfinished {
   }
 
   std::unique_ptr<Transaction> transaction;
+  uint64_t slot = 0;
   size_t next = 0;
   std::string joined;     // the reply up to that command
   std::string replies;    // of reads and writes
@@ -283,10 +284,11 @@ void Executor::RunHere(LocalContext* context, const Transaction::Queued& queued,
 }
 
 ReadResults Executor::RunQueuedReads(const engine::View& view, const QueuedRead& exec) {
-  const Transaction& open = *exec.session->transaction;
+  const Transaction& open = TransactionOf(exec);
   ReadResults results;
   results.holds = open.Holds(view);
   std::string& replies = results.replies;
+  commands::TransactionReplies charged;
   Random seeds(exec.seed);
   for (size_t i = 0; results.holds && !slice_.expired() && i < open.size(); ++i) {
     const Transaction::Queued queued = open.at(i);
@@ -298,8 +300,10 @@ ReadResults Executor::RunQueuedReads(const engine::View& view, const QueuedRead&
     context.set_user(exec.session->restricted_user());
     const int64_t start_ns = server_->clock().BootNs();
     ReadForEffects(context, *queued.command->spec, queued.args, *limits_);
-    results.over_budget = commands::IsOverBudget(commands::RunWhole(
-        *queued.command->spec, context, queued.args, exec.protocol, replies.size(), &replies));
+    results.over_budget =
+        !charged.GrowTo(replies.size()) ||
+        commands::IsOverBudget(commands::RunWhole(*queued.command->spec, context, queued.args,
+                                                  exec.protocol, /*earlier_bytes=*/0, &replies));
     if (results.over_budget) break;
     results.ends.push_back({replies.size(), server_->clock().BootNs() - start_ns});
   }
@@ -318,11 +322,17 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, const Queue
     TakeTrace(view, &results);
     if (MoveToJob(exec, {}, cold)) return Outcome::kInJob;
   }
-  if (results.over_budget) return Outcome::kNeedsLog;
+  if (results.over_budget && exec.transaction() == nullptr) return Outcome::kNeedsLog;
   if (results.met_overdue && !time_is_logged) return Outcome::kMetOverdue;
+  if (results.over_budget) {
+    BeforeStream(view, exec);
+    return Outcome::kLarge;
+  }
   EndTrace(exec, results);
 
-  std::unique_ptr<Transaction> transaction = transactions_->Take(exec.session);
+  const Transaction* const transaction = &TransactionOf(exec);
+  std::unique_ptr<Transaction> of_session;
+  if (exec.transaction() == nullptr) of_session = transactions_->Take(exec.session);
   if (!results.holds) {
     resp::Writer(out, exec.protocol).NullArray();
     return Outcome::kReplied;
@@ -359,7 +369,8 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, const Queue
     taken = (end++)->at;
   }
   if (later == nullptr) return Outcome::kReplied;
-  later->transaction = std::move(transaction);
+  later->transaction = std::move(of_session);
+  later->slot = exec.slot;
   later->joined = out->substr(begin, split - begin);
   later->rest = later->replies = out->substr(split);
   later->done = [this, exec](std::string reply) {
@@ -371,6 +382,15 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, const Queue
   out->resize(begin);
   Suspend(&local, later);
   return Outcome::kLater;
+}
+
+void Executor::BeforeStream(const engine::View& view, const QueuedRead& exec) {
+  stats_->Count(*exec.command, /*argc=*/1, /*reply=*/"");
+  for (size_t i = 0; i < exec.transaction()->size(); ++i) {
+    const Transaction::Queued queued = exec.transaction()->at(i);
+    Count(*exec.session, *queued.command, queued.args, /*reply=*/"", /*ns=*/0);
+    NotifyMisses(view, queued.db, *queued.command, queued.args);
+  }
 }
 
 void Executor::SubmitTransaction(Batches::Target target) {
@@ -389,8 +409,10 @@ void Executor::SubmitTransaction(Batches::Target target) {
   if (transaction->locals() == 0) transactions_->End(session);
 }
 
-void Executor::FinishTransaction(Session* session, std::string_view replies, Done done) {
+void Executor::FinishTransaction(Session* session, uint64_t slot, std::string_view replies,
+                                 Done done) {
   const auto exec = std::make_shared<Unfinished>();
+  exec->slot = slot;
   exec->transaction = transactions_->Take(session);
   if (!EnterReplies(&replies)) return done(std::string(replies));
   resp::Writer(&exec->joined, 2).Array(exec->transaction->size());
@@ -415,14 +437,13 @@ void Executor::Continue(Session* session, const std::shared_ptr<Unfinished>& exe
     exec->EndLocal(start);
   }
   exec->done(std::move(exec->joined));
-  session->ReleasePushes();
 }
 
 void Executor::Suspend(LocalContext* context, const std::shared_ptr<Unfinished>& exec) {
   // Until now the replies may have belonged to the caller.
   if (exec->replies.empty()) exec->rest = exec->replies = exec->rest;
   Session* session = &context->session();
-  session->HoldPushes();
+  session->PushesFollow(exec->slot);  // its reads have run
   const Transaction::Queued queued = exec->transaction->at(exec->next);
   Await(context, *queued.command, queued.args, [this, session, exec](const std::string& reply) {
     if (session->closed()) return;

@@ -77,8 +77,8 @@ class Executor {
   void Count(const Session& session, const Command& command, commands::Args args,
              std::string_view reply, int64_t ns);
   // To be said before the read runs on that View, or its stream begins.
-  void Remember(const QueuedRead& read, commands::Args args) {
-    if (read.track) tracking_->Remember(read.session, *read.command->spec, args);
+  void Remember(const QueuedRead& read, const Command& command, commands::Args args) {
+    if (read.track) tracking_->Remember(read.session, *command.spec, args);
   }
   // Of keys that the read has not found, where clients of this node want to know of them. They are
   // told when all reads of the View have run.
@@ -94,7 +94,7 @@ class Executor {
   // Makes the reply of a transaction that ran in the log. `replies` are those of the commands that
   // did, as an array; the local ones run now, and theirs take their places among the others. If one
   // of them answers later, so does `done`, unless the client leaves first.
-  void FinishTransaction(Session* session, std::string_view replies, Done done);
+  void FinishTransaction(Session* session, uint64_t slot, std::string_view replies, Done done);
   // Its EXEC was refused.
   void DropTransaction(Session* session) { transactions_->End(session); }
 
@@ -105,7 +105,7 @@ class Executor {
   void Suspend(LocalContext* context, const std::shared_ptr<Unfinished>& exec);
   // What the log has no part in: a local command, or one that is refused.
   void RunHere(LocalContext* context, const Transaction::Queued& queued, std::string* out);
-  // Unless kReplied, the transaction is still open.
+  // Unless kReplied or kLater, the transaction is still there.
   Outcome RunTransaction(const engine::View& view, const QueuedRead& exec, bool time_is_logged,
                          std::optional<ReadResults> from_job, std::string* out);
   // False: the reply is too large, and incomplete.
@@ -114,6 +114,8 @@ class Executor {
   // After a run on this thread: starts a job if the run was `cold` or its script too slow.
   bool MoveToJob(const QueuedRead& read, commands::Args args, bool cold);
   ReadResults RunQueuedReads(const engine::View& view, const QueuedRead& exec);
+  // The effects of a transaction's reads that are about to be streamed.
+  void BeforeStream(const engine::View& view, const QueuedRead& exec);
   bool HasTrace() { return scripting_.trace().has_stats() || script_events_.size() > 0; }
   // Collects what the reads that have just run on the View leave besides their replies.
   void TakeTrace(const engine::View& view, ReadResults* results);

@@ -21,6 +21,34 @@ void HeldReplies::AwaitReport(Session* session, uint64_t report) {
   Begin(session, kMaxReportHoldNs).report = report;
 }
 
+void HeldReplies::AwaitReport(Session* session, uint64_t slot, uint64_t report) {
+  gates_.push_back(
+      {session, slot, report, turn_->boot_ns() + replica::PatienceNs(*replica_, kMaxReportHoldNs)});
+}
+
+void HeldReplies::OnReached(uint64_t report) {
+  for (; !gates_.empty() && gates_.front().report <= report; gates_.pop_front()) {
+    const Gate& gate = gates_.front();
+    gate.session->PushesFollow(gate.slot + 1);
+    gate.session->Fill(gate.slot, std::string_view());
+    sessions_->MarkDirty(gate.session);
+  }
+}
+
+uint64_t HeldReplies::OverdueReport() const {
+  uint64_t report = 0;
+  for (const Gate& gate : gates_) {
+    if (gate.deadline_ns > turn_->boot_ns()) break;
+    report = gate.report;
+  }
+  return report;
+}
+
+void HeldReplies::Close(Session* session) {
+  holds_.erase(session);
+  std::erase_if(gates_, [session](const Gate& gate) { return gate.session == session; });
+}
+
 void HeldReplies::EndOfTurn(uint64_t oldest_round, uint64_t answered_report) {
   for (auto it = holds_.begin(); it != holds_.end();) {
     const auto& [session, hold] = *it;

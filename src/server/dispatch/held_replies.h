@@ -1,10 +1,12 @@
 // HeldReplies: clients whose output is kept back until the cluster has caught up with their last
 // command: until the clients that it woke are served, or its subscription is counted. Holding the
-// whole output keeps replies and pushes in order. Every hold has a deadline, because the command
-// itself has succeeded. Owning loop only.
+// whole output keeps replies and pushes in order. SUBSCRIBE and related commands hold only their
+// own reply and what follows it, with an empty slot before it, so their client's next commands can
+// run. Every hold has a deadline, because the command itself has succeeded. Owning loop only.
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <unordered_map>
 
 #include "replica/patience.h"
@@ -26,7 +28,13 @@ class HeldReplies {
   void AwaitRounds(Session* session, uint64_t index);
   // Until the loop's report of this number has been answered.
   void AwaitReport(Session* session, uint64_t report);
-  void Close(Session* session) { holds_.erase(session); }
+  // The same for the replies after that slot, which is then filled with nothing.
+  void AwaitReport(Session* session, uint64_t slot, uint64_t report);
+  // Fills the slots that wait for the reports up to this one.
+  void OnReached(uint64_t report);
+  // The last report whose slots are overdue; 0: none.
+  uint64_t OverdueReport() const;
+  void Close(Session* session);
 
   // Releases the clients whose conditions hold. The others get no further command taken, so that a
   // pipeline cannot extend its hold forever.
@@ -38,12 +46,19 @@ class HeldReplies {
     uint64_t report = 0;
     int64_t deadline_ns = 0;
   };
+  struct Gate {
+    Session* session;
+    uint64_t slot;
+    uint64_t report;
+    int64_t deadline_ns;
+  };
   Hold& Begin(Session* session, int64_t at_most_ns);
 
   const replica::Replica* const replica_;
   const TurnClock* const turn_;
   LoopSessions* const sessions_;
   std::unordered_map<Session*, Hold> holds_;
+  std::deque<Gate> gates_;  // in the order of their reports
 };
 
 }  // namespace metastore::server

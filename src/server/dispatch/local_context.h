@@ -73,8 +73,7 @@ class LocalContext {
   bool answers_later() const { return ask_ != nullptr; }
   bool waits() const { return copies_.has_value(); }
   Ask TakeAsk() { return std::exchange(ask_, nullptr); }
-  // The handler has written the reply of now; the client is to wait for that of later. It is not
-  // inside a transaction.
+  // The handler writes no reply, and is not inside a transaction.
   void WaitForCopies(const CopiesWait& wait) { copies_ = wait; }
   std::optional<CopiesWait> TakeCopiesWait() { return std::exchange(copies_, {}); }
   // The state now, without the wait that makes a read linearizable: for INFO and the like.

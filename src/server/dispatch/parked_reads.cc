@@ -39,7 +39,7 @@ bool ParkedReads::MayRun(const ReadGroup& parked) const {
   // What was queued before they were parked, in this turn, runs into the park first.
   return session.IsFirst(first.slot) && session.reads_waiting == 0 &&
          session.reads_queued == parked.size() && session.stream() == nullptr &&
-         session.output().bytes() <= kMaxReplyBytes / 2;
+         (session.output().bytes() <= kMaxReplyBytes / 2 || first.is_deferred());
 }
 
 bool ParkedReads::HasRunnable() const {
@@ -67,7 +67,9 @@ void ParkedReads::Unpark(ReadGroup* unparked, ReadGroup* permitted, int64_t now_
     }
     session->reads_parked = false;
     bytes_ -= group.counted_bytes();
-    (session->job != nullptr && IsLinearizable(group) ? permitted : unparked)->Add(group, now_ns);
+    const bool is_permitted =
+        group.at(0).is_deferred() || (session->job != nullptr && IsLinearizable(group));
+    (is_permitted ? permitted : unparked)->Add(group, now_ns);
     it = parked_.erase(it);
   }
 }

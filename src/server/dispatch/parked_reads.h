@@ -19,10 +19,13 @@ class ParkedReads {
   // `streams` outlives the object.
   explicit ParkedReads(ReplyStreams* streams) : streams_(streams) {}
 
-  // Whether a read of the session is to be parked in place of running.
-  static bool HoldsUp(const Session& session) {
-    return session.reads_parked || session.stream() != nullptr ||
-           session.output().bytes() >= kMaxReplyBytes;
+  // Whether the read is to be parked in place of running. A deferred read holds a View, so it does
+  // not wait for its client, and its reply may go to disk like that of a write.
+  static bool HoldsUp(const QueuedRead& read) {
+    const Session& session = *read.session;
+    if (session.reads_parked || session.stream() != nullptr) return true;
+    if (!session.IsFirst(read.slot)) return session.reply_bytes() >= kMaxReplyBytes;
+    return session.output().bytes() >= kMaxReplyBytes && !read.is_deferred();
   }
   // The read stays under way; a later View serves it as well, since it is taken later.
   void Park(const QueuedRead& read, commands::Args args, int64_t now_ns);
@@ -36,7 +39,7 @@ class ParkedReads {
   // Whether some may run now.
   bool HasRunnable() const;
   // Moves to *group the reads of clients that have room again, and of those that are gone. Those
-  // that waited for a job and need no new permission go to *permitted instead.
+  // that are deferred, or waited for a job, and need no new permission go to *permitted instead.
   void Unpark(ReadGroup* group, ReadGroup* permitted, int64_t now_ns);
 
   uint64_t counted_bytes() const { return bytes_; }

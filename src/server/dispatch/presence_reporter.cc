@@ -20,11 +20,12 @@ constexpr int64_t kPauseRenewalNs = replica::kPauseLeaseMs * 1'000'000 / 4;
 }  // namespace
 
 PresenceReporter::PresenceReporter(Server* server, replica::Lane lane, const TurnClock* turn,
-                                   LoopSessions* sessions, Batches* batches)
+                                   LoopSessions* sessions, Batches* batches, PubSub* pubsub)
     : server_(server),
       lane_(lane),
       turn_(turn),
       batches_(batches),
+      pubsub_(pubsub),
       status_(server->replica().presence()),
       held_(&server->replica(), turn, sessions) {
   if (status_ != nullptr) seen_resets_ = summary().resets;
@@ -44,7 +45,8 @@ const replica::PresenceStatus::Summary& PresenceReporter::summary() {
 }
 
 const replica::ReplicaInfo& PresenceReporter::Cluster() {
-  if (turn_->boot_ns() >= cluster_valid_until_ns_) {
+  // Reports must resume as soon as writes do.
+  if (turn_->boot_ns() >= cluster_valid_until_ns_ || cluster_.leader == 0) {
     cluster_ = server_->replica().Info();
     cluster_valid_until_ns_ = turn_->boot_ns() + kClusterInfoValidNs;
   }
@@ -57,12 +59,67 @@ void PresenceReporter::AwaitBarrier(Session* session) {
 }
 
 // Without peers, every later command follows the report in this node's own session.
-void PresenceReporter::OnSubscriptionsChanged(Session* session) {
+bool PresenceReporter::OthersMustKnow() {
   if (status_ == nullptr || (!active() && Cluster().machine_version < engine::kCurrentRedis))
-    return;
+    return false;
   // A node that has just started may know neither the leader nor the version yet.
   const bool is_starting = !Cluster().peers.empty() && Cluster().leader_changes == 0;
-  if (is_starting || HasPeersAndLeader()) AwaitBarrier(session);
+  return is_starting || HasPeersAndLeader();
+}
+
+void PresenceReporter::OnSubscriptionsChanged(Session* session) {
+  if (has_changed_ != nullptr) {
+    *has_changed_ = true;
+  } else if (OthersMustKnow()) {
+    AwaitBarrier(session);
+  }
+}
+
+bool PresenceReporter::ChangeSubscriptions(Session* session, const std::function<void()>& run) {
+  const bool is_pending = session->subscriptions_report > barriers_answered_;
+  const bool follows_log = session->in_log > 0 || is_pending;
+  if (follows_log && !MayReport()) return false;
+  if (follows_log) batches_->Flush();
+  const uint64_t report = barriers_sent_ + 1;
+  const uint64_t gate = session->AddSlot(/*drop=*/false);
+  // In RESP2, a client would take a push before its first confirmation for a reply.
+  if (!follows_log || (session->protocol == 2 && session->subscriptions() == 0 && !is_pending)) {
+    session->PushesFollow(gate + 1);
+  }
+  bool has_changed = false;
+  has_changed_ = &has_changed;
+  pubsub_->ApplyChangesAt(follows_log ? report : 0);
+  run();
+  pubsub_->ApplyChangesAt(0);
+  has_changed_ = nullptr;
+  if (!follows_log && !(has_changed && OthersMustKnow())) {
+    session->Fill(gate, std::string_view());
+    return true;
+  }
+  wants_barrier_ = true;
+  held_.AwaitReport(session, gate, report);
+  if (follows_log) {
+    session->subscriptions_report = report;
+    SubmitBarrier();
+  }
+  return true;
+}
+
+size_t PresenceReporter::Handle(const engine::Event& event) {
+  if (event.kind == engine::EventKind::kReported) batches_->OnReported(event.origin);
+  return 0;
+}
+
+void PresenceReporter::SubmitBarrier() {
+  ReportSubscribers();
+  if (wants_barrier_ && !server_->subscriptions().invalid()) Submit({});
+}
+
+void PresenceReporter::OnReached(uint64_t barrier) {
+  if (barrier <= barriers_answered_) return;
+  barriers_answered_ = barrier;
+  pubsub_->OnReached(barrier);
+  held_.OnReached(barrier);
 }
 
 bool PresenceReporter::CatchUp(Session* session) {
@@ -77,7 +134,7 @@ bool PresenceReporter::CatchUp(Session* session) {
 void PresenceReporter::ReportSubscribers() {
   Subscriptions& subscriptions = server_->subscriptions();
   if (!subscriptions.changed()) return;
-  if (!active() || Cluster().leader == 0 || turn_->boot_ns() < retry_at_ns_) {
+  if (!MayReport()) {
     if (!subscriptions.invalid()) subscriptions.Invalidate();
     return;
   }
@@ -96,7 +153,7 @@ void PresenceReporter::Submit(const Subscriptions::Report& report) {
     const bool is_barrier = next == report.counts.end() && std::exchange(wants_barrier_, false);
     const uint64_t barrier = is_barrier ? ++barriers_sent_ : 0;
     batches_->Report(items, /*vouches=*/false, [this, barrier](bool applied) {
-      barriers_answered_ = std::max(barriers_answered_, barrier);
+      OnReached(barrier);
       if (applied) return;
       retry_at_ns_ = turn_->boot_ns() + kReportRetryNs;
       server_->subscriptions().Invalidate();
@@ -108,9 +165,15 @@ void PresenceReporter::Submit(const Subscriptions::Report& report) {
 void PresenceReporter::EndOfTurn() {
   if (status_ == nullptr) return;
   if (lane_ == 0 && turn_->boot_ns() >= maintain_at_ns_) Maintain();
-  if (!active()) return held_.EndOfTurn(summary().oldest_round, barriers_answered_);
-  ReportSubscribers();
-  if (wants_barrier_ && !server_->subscriptions().invalid()) Submit({});
+  if (const uint64_t overdue = held_.OverdueReport()) {
+    barriers_sent_ = std::max(barriers_sent_, overdue);  // it may never have been submitted
+    OnReached(overdue);
+  }
+  if (!active()) {
+    ReportSubscribers();
+    return held_.EndOfTurn(summary().oldest_round, barriers_answered_);
+  }
+  SubmitBarrier();
   if (server_->pause_mode() == PauseMode::kNone) {
     if (server_->replica().intake().handover != replica::HandoverPhase::kHolding) Confirm();
   } else {

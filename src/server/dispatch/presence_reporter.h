@@ -4,12 +4,15 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "machine/presence/status.h"
 #include "server/dispatch/batches.h"
 #include "server/dispatch/held_replies.h"
 #include "server/node/server.h"
+#include "server/pubsub/pubsub.h"
+#include "server/session/event_listener.h"
 
 namespace metastore::server {
 
@@ -19,11 +22,11 @@ inline constexpr int64_t kRoundPatienceNs = 250'000'000;
 inline constexpr int64_t kForgetNodeAfterMs = 2000;
 inline constexpr size_t kMaxReportBytes = 256 << 10;
 
-class PresenceReporter {
+class PresenceReporter : public EventListener {
  public:
   // The pointers outlive the object.
   PresenceReporter(Server* server, replica::Lane lane, const TurnClock* turn,
-                   LoopSessions* sessions, Batches* batches);
+                   LoopSessions* sessions, Batches* batches, PubSub* pubsub);
 
   // Whether the cluster's state-machine version records clients.
   bool active() const;
@@ -32,21 +35,29 @@ class PresenceReporter {
 
   // Holds the client's output until the rounds that are open now have ended.
   void AwaitRounds(Session* session) { held_.AwaitRounds(session, summary().newest_round); }
-  // Holds it until every node can know of the client's changed subscriptions.
+  // Calls `run` for SUBSCRIBE or a related command, and holds its reply until every node can know
+  // of the change. False: the command has to wait for the client's earlier ones.
+  bool ChangeSubscriptions(Session* session, const std::function<void()>& run);
+  // After each change. Outside ChangeSubscriptions, it holds the client's whole output.
   void OnSubscriptionsChanged(Session* session);
   // Whether this node knows the subscriptions that were confirmed before the client's command
   // arrived, as far as it can. If not, the client is held until it does.
   bool CatchUp(Session* session);
   void Close(Session* session) { held_.Close(session); }
 
-  // Comes before the turn's batch, whose scripts then see the turn's subscriptions.
+  // Comes before each batch, whose scripts then see the subscriptions so far.
   void ReportSubscribers();
+  size_t Handle(const engine::Event& event) override;
   void EndOfTurn();
 
  private:
   const replica::ReplicaInfo& Cluster();
   bool HasPeersAndLeader() { return !Cluster().peers.empty() && Cluster().leader != 0; }
+  bool MayReport() { return active() && Cluster().leader != 0 && turn_->boot_ns() >= retry_at_ns_; }
+  bool OthersMustKnow();
   void AwaitBarrier(Session* session);
+  void SubmitBarrier();
+  void OnReached(uint64_t barrier);
   void Submit(const Subscriptions::Report& report);
   void Confirm();
   void ExtendPause();
@@ -62,6 +73,7 @@ class PresenceReporter {
   const replica::Lane lane_;
   const TurnClock* const turn_;
   Batches* const batches_;
+  PubSub* const pubsub_;
   const replica::PresenceStatus* const status_;
   HeldReplies held_;
 
@@ -70,6 +82,7 @@ class PresenceReporter {
   replica::ReplicaInfo cluster_;
   int64_t cluster_valid_until_ns_ = 0;
 
+  bool* has_changed_ = nullptr;  // while ChangeSubscriptions runs a command
   bool wants_barrier_ = false;
   uint64_t barriers_sent_ = 0;
   uint64_t barriers_answered_ = 0;

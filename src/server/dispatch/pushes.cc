@@ -14,14 +14,8 @@ void Pushes::Deliver(Session* session, const Push& push) {
 
 void Pushes::PushMessage(Session* session, const engine::Origin& origin,
                          const std::shared_ptr<const std::string>& bytes) {
-  Batches::Target* own = batches_->Find(origin);
-  if (own != nullptr && own->session == session) {
-    session->last_own_message = origin;
-  } else {
-    own = batches_->Find(session->last_own_message);
-  }
-  if (own == nullptr) return PushTo(session, bytes);
-  own->after += *bytes;
+  if (OriginOf(origin) == session) PushesFollow(origin);
+  PushTo(session, bytes);
 }
 
 void Pushes::Show(const Session& session, int db, const Command& command, commands::Args args,
@@ -63,9 +57,9 @@ bool Pushes::IsTracked(const engine::Origin& origin) {
   return target != nullptr && target->track;
 }
 
-void Pushes::PushAfterReply(const engine::Origin& origin,
-                            const std::shared_ptr<const std::string>& bytes) {
-  batches_->Find(origin)->after += *bytes;
+void Pushes::PushesFollow(const engine::Origin& origin) {
+  const Batches::Target& target = *batches_->Find(origin);
+  target.session->PushesFollow(target.slot);
 }
 
 void Pushes::PushTo(Session* session, const std::shared_ptr<const std::string>& bytes) {

@@ -24,8 +24,8 @@ class Pushes : public Tracking::Loop, public EventListener {
 
   // In the form that the client understands.
   void Deliver(Session* session, const Push& push);
-  // What a subscriber gets. Behind the reply to its own command that caused it, as in Redis
-  // since 7.2, and what comes until then behind that.
+  // What a subscriber gets. It follows the reply to its own command that caused it, as in Redis
+  // since 7.2.
   void PushMessage(Session* session, const engine::Origin& origin,
                    const std::shared_ptr<const std::string>& bytes);
   // Shows the command, which runs in that database, to the clients in MONITOR mode.
@@ -39,8 +39,7 @@ class Pushes : public Tracking::Loop, public EventListener {
 
   Session* OriginOf(const engine::Origin& origin) override;
   bool IsTracked(const engine::Origin& origin) override;
-  void PushAfterReply(const engine::Origin& origin,
-                      const std::shared_ptr<const std::string>& bytes) override;
+  void PushesFollow(const engine::Origin& origin) override;
   void PushTo(Session* session, const std::shared_ptr<const std::string>& bytes) override;
   bool SendTo(uint64_t session_id, const Push& push) override;
 

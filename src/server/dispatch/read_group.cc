@@ -7,6 +7,7 @@ void ReadGroup::Add(const ReadGroup& other, int64_t now_ns) {
   const size_t bytes = bytes_.size();
   const size_t args = ends_.size();
   bytes_ += other.bytes_;
+  transaction_bytes_ += other.transaction_bytes_;
   for (size_t end : other.ends_) ends_.push_back(bytes + end);
   for (const Entry& entry : other.reads_)
     reads_.push_back({entry.read, entry.argc, args + entry.first_arg});
@@ -16,6 +17,7 @@ void ReadGroup::Clear() {
   reads_.clear();
   bytes_.clear();
   ends_.clear();
+  transaction_bytes_ = 0;
 }
 
 }  // namespace metastore::server

@@ -29,6 +29,7 @@ class ReadGroup {
     entry.read = read;
     entry.argc = args.size();
     entry.first_arg = first_arg;
+    if (read.transaction() != nullptr) transaction_bytes_ += read.transaction()->bytes();
   }
   void Add(const ReadGroup& other, int64_t now_ns);
 
@@ -49,7 +50,9 @@ class ReadGroup {
 
   int64_t start_ns() const { return start_ns_; }
   // What its reads count for as commands under way.
-  uint64_t counted_bytes() const { return bytes_.size() + reads_.size() * kCommandOverheadBytes; }
+  uint64_t counted_bytes() const {
+    return bytes_.size() + transaction_bytes_ + reads_.size() * kCommandOverheadBytes;
+  }
 
   // Forgets the reads and keeps the memory.
   void Clear();
@@ -63,6 +66,7 @@ class ReadGroup {
   };
 
   int64_t start_ns_ = 0;
+  size_t transaction_bytes_ = 0;
   std::vector<Entry> reads_;
   std::string bytes_;
   std::vector<size_t> ends_;  // where each argument ends in bytes_

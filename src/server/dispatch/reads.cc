@@ -58,8 +58,17 @@ void Reads::Add(QueuedRead read, commands::Args args) {
   ++reads_;
 }
 
+void Reads::AddDeferred(QueuedRead read, commands::Args args) {
+  read.seed = seeds_.Next();
+  deferred_.Add(read, args, turn_->boot_ns());
+  ++read.session->reads_queued;
+  ++reads_;
+}
+
 void Reads::EndOfTurn() {
   if (reads_ == 0) return streams_.Resume(&executor_->uses());
+  // They precede the other reads of their sessions.
+  if (!deferred_.empty()) Run(/*view=*/nullptr, std::exchange(deferred_, {}));
   const size_t added = next_.size();
   ReadGroup permitted;
   parked_.Unpark(&next_, &permitted, turn_->boot_ns());
@@ -221,8 +230,9 @@ void Reads::Handle(replica::ReadPermission permission) {
 void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group) {
   int64_t before_ns = server_->clock().BootNs();
   executor_->uses().Begin(before_ns);
+  const int64_t deferred_end_ns = before_ns + kStreamTurnNs;  // other clients get their turn then
   size_t ahead = 0;
-  const bool several = group.size() > 1;
+  const bool several = group.size() > 1 && view != nullptr;
   if (several) ReadAhead(*view, group, &ahead);
   for (size_t i = 0; i < group.size(); ++i) {
     if (several && i % commands::ReadAhead::kCommands == 0) {
@@ -241,15 +251,15 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
       Ended(session);
       continue;
     }
-    if (ParkedReads::HoldsUp(*session)) {
+    if (ParkedReads::HoldsUp(read) || (read.is_deferred() && before_ns >= deferred_end_ns)) {
       executor_->jobs().LoadAhead(&group.at(i), args_);
       parked_.Park(read, args_, turn_->boot_ns());
       continue;
     }
-    if (!Serve(view, read, &before_ns)) AwaitTime(read);
+    if (!Serve(read.is_deferred() ? read.own->view : view, read, &before_ns)) AwaitTime(read);
   }
   executor_->uses().Flush();
-  view->ReadAhead({});  // a stream may keep the View for long
+  if (view != nullptr) view->ReadAhead({});  // a stream may keep the View for long
   executor_->TellMisses();
   const int64_t elapsed_ns = std::max<int64_t>(0, before_ns - group.start_ns());
   stats_->read_latency.Record(static_cast<uint64_t>(elapsed_ns) / 1000, group.size());
@@ -262,7 +272,7 @@ void Reads::ReadAhead(const engine::View& view, const ReadGroup& group, size_t* 
   for (; *next < end && !ahead_.full(); ++*next) {
     const QueuedRead& read = group.at(*next);
     const Session& session = *read.session;
-    if (session.closed() || ParkedReads::HoldsUp(session) || session.job != nullptr) continue;
+    if (session.closed() || ParkedReads::HoldsUp(read) || session.job != nullptr) continue;
     group.GetArgs(*next, &args_);
     ahead_.Add(view, *read.command->spec, read.db, args_);
   }
@@ -277,17 +287,26 @@ void Reads::AwaitTime(QueuedRead read) {
   parked_.Park(read, args_, turn_->boot_ns());
 }
 
+Status Reads::CheckSlots(const engine::SlotStates& states, const QueuedRead& read) const {
+  const Transaction* const transaction = read.transaction();
+  if (transaction == nullptr) return slots_->CheckRead(states, *read.session, *read.command, args_);
+  for (size_t i = 0; i < transaction->size(); ++i) {
+    const Transaction::Queued queued = transaction->at(i);
+    RETURN_IF_ERROR(slots_->CheckRead(states, *read.session, *queued.command, queued.args));
+  }
+  return Status::Ok();
+}
+
 bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read,
                   int64_t* clock_ns) {
   Session* session = read.session;
   if (const engine::SlotStates* states = engine::SlotStatesOf(*view)) {
-    if (const Status routed = slots_->CheckRead(*states, *session, *read.command, args_);
-        !routed.ok()) {
+    if (const Status routed = CheckSlots(*states, read); !routed.ok()) {
       RefuseWith(read, routed.message(), replica::BatchOutcome::kApplied);
       return true;
     }
   }
-  executor_->Remember(read, args_);
+  executor_->Remember(read, *read.command, args_);
   // What a client that waits is replied may have to be dropped again.
   const bool is_try = IsTry(*session, read.slot);
   const bool direct = session->IsFirst(read.slot) && !is_try;
@@ -364,7 +383,7 @@ void Reads::ServeTrial(const engine::View& view, const QueuedRead& trial, int64_
   // A trial is never parked.
   const engine::SlotStates* states = engine::SlotStatesOf(view);
   const bool runs =
-      !session->closed() && !ParkedReads::HoldsUp(*session) &&
+      !session->closed() && !ParkedReads::HoldsUp(trial) &&
       (states == nullptr || slots_->CheckRead(*states, *session, command, args_).ok());
   std::string reply;
   const bool answered = runs && executor_->RunTrial(view, trial, args_, &reply);
@@ -404,13 +423,16 @@ void Reads::ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRe
       session->Fill(read.slot, std::string_view());
       return Ended(session);
     }
-    const bool has_place = !parked_.want_places() && streams_.TakePlace();
+    const bool has_place =
+        session->IsFirst(read.slot) && !parked_.want_places() && streams_.TakePlace();
     read.place = has_place ? Place::kTaken : Place::kWanted;
   }
-  // Whatever came before it in its session is answered: reads keep their order, and none is
-  // queued while something of the session is in the log.
-  CHECK(session->IsFirst(read.slot));
   if (read.place == Place::kWanted) return parked_.Park(read, args_, turn_->boot_ns());
+  CHECK(session->IsFirst(read.slot));
+  for (size_t i = 0; read.transaction() != nullptr && i < read.transaction()->size(); ++i) {
+    const Transaction::Queued queued = read.transaction()->at(i);
+    executor_->Remember(read, *queued.command, queued.args);
+  }
   streams_.Begin(read, args_, view);
   Ended(session);
 }
@@ -434,7 +456,9 @@ void Reads::RefuseWith(const QueuedRead& read, std::string_view why,
   session->job.reset();
   const bool is_try = IsTry(*session, read.slot);
   if (!is_try) stats_->Count(*read.command, 0, error);
-  if ((read.command->spec->flags & commands::kExecutes) != 0) executor_->DropTransaction(session);
+  if ((read.command->spec->flags & commands::kExecutes) != 0 && read.transaction() == nullptr) {
+    executor_->DropTransaction(session);
+  }
   const bool goes_on = is_try && waits_->TryEnded(session, outcome, error);
   if (!goes_on && !session->closed()) {
     session->RefuseWritesAfter(error);

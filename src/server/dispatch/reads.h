@@ -9,7 +9,8 @@
 // A read that meets a key which is due by the clock, but not by the log, is parked until an entry
 // has brought the log's time up to date. One that would wait for the disk is parked while a ReadJob
 // runs it. Local reads (server/dispatch/local_reads.h) leave the
-// group first, and run on a View of their own. Owning loop only.
+// group first, and run on a View of their own. So does each read that apply has deferred. Owning
+// loop only.
 #pragma once
 
 #include <cstddef>
@@ -51,6 +52,8 @@ class Reads {
 
   // The arguments are copied. The read gets the consistency that its session has chosen.
   void Add(QueuedRead read, commands::Args args);
+  // The same for a read that brings its own View.
+  void AddDeferred(QueuedRead read, commands::Args args);
   // Runs the reads of the turn, or asks for permission, and goes on with large replies.
   void EndOfTurn();
   void Handle(replica::ReadPermission permission);
@@ -68,8 +71,8 @@ class Reads {
   // Reads that are not answered, and what they count for.
   size_t commands() const { return reads_ + streams_.size(); }
   uint64_t counted_bytes() const {
-    return next_.counted_bytes() + waiting_bytes_ + parked_.counted_bytes() +
-           streams_.counted_bytes();
+    return next_.counted_bytes() + deferred_.counted_bytes() + waiting_bytes_ +
+           parked_.counted_bytes() + streams_.counted_bytes();
   }
 
  private:
@@ -89,7 +92,10 @@ class Reads {
   ReadGroup TakeNext();
   // The group does not wait for permission any more.
   ReadGroup TakeWaiting(std::deque<Waiting>::iterator waiting);
+  // `view` is null if all reads of the group are deferred.
   void Run(const std::shared_ptr<const engine::View>& view, ReadGroup group);
+  // With shards: the error if the View does not serve the read whose arguments are in args_.
+  Status CheckSlots(const engine::SlotStates& states, const QueuedRead& read) const;
   // Answers the read whose arguments are in args_, and advances *clock_ns from its start to its
   // end. False: it has to await the time, and had no effect.
   bool Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read,
@@ -126,6 +132,7 @@ class Reads {
   LoopStats* const stats_;
 
   ReadGroup next_;               // for the end of this turn
+  ReadGroup deferred_;           // likewise
   bool may_have_local_ = false;  // in next_
   std::deque<Waiting> waiting_;  // for permission, in order of tickets
   uint64_t waiting_bytes_ = 0;

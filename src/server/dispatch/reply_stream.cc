@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/memory_budget.h"
+#include "base/random.h"
 #include "base/unwind.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
@@ -53,33 +54,48 @@ void ReplyStream::Run() {
 }
 
 // The fiber's function.
-void ReplyStream::Write() {
-  resp::Writer writer(&chunk_, read_.protocol, this, kStreamChunkBytes);
-  commands::ReadContext context(*view_, read_.db, read_.seed);
+void ReplyStream::Write() try {
+  if (const Transaction* transaction = read_.transaction()) {
+    resp::Writer(&chunk_, read_.protocol).Array(transaction->size());
+    Random seeds(read_.seed);
+    for (size_t i = 0; i < transaction->size(); ++i) {
+      Take(&chunk_);
+      sent_ = false;
+      const Transaction::Queued queued = transaction->at(i);
+      WriteReply(*queued.command->spec, {*view_, queued.db, seeds.Next()}, queued.args);
+    }
+  } else {
+    WriteReply(*read_.command->spec, {*view_, read_.db, read_.seed}, args_);
+  }
+  reply_bytes_ += chunk_.size();
+  session_->output().Append(std::move(chunk_));
+} catch (const unwind::ReplyLeft&) {
+  chunk_.clear();
+}
+
+void ReplyStream::WriteReply(const commands::CommandSpec& spec, commands::ReadContext context,
+                             commands::Args args) {
+  // Other handlers may fail after they have begun to write.
+  resp::Writer writer = (spec.flags & commands::kLargeReply) != 0
+                            ? resp::Writer(&chunk_, read_.protocol, this, kStreamChunkBytes)
+                            : resp::Writer(&chunk_, read_.protocol);
   context.set_encoding_limits(&encoding_);
   // The session may get a newer copy of its user while the fiber is paused.
   const std::shared_ptr<const commands::User> user = session_->user;
   context.set_user(session_->restricted_user());
-  try {
-    Status status = commands::RunBudgetedRead(*read_.command->spec, context, args_, writer);
-    if (!status.ok() && sent_ && commands::IsOverBudget(status)) {
-      // RESP cannot retract the part that was sent.
-      log::warn("closing a client in the middle of a reply: {}", status.message());
-      session_->cut_off = true;
-      // The stream stays unfinished until the connection closes, so no later reply can follow it.
-      for (;;) Pause();
-    }
-    if (!status.ok()) {
-      // Nothing can be taken back, so handlers look for errors before they write.
-      CHECK_MSG(!sent_, "a command failed in the middle of its reply");
-      chunk_.clear();
-      commands::WriteError(status, writer);
-    }
-  } catch (const unwind::ReplyLeft&) {
-    return;
+  const Status status = commands::RunBudgetedRead(spec, context, args, writer);
+  if (status.ok()) return;
+  if (sent_ && commands::IsOverBudget(status)) {
+    // RESP cannot retract the part that was sent.
+    log::warn("closing a client in the middle of a reply: {}", status.message());
+    session_->cut_off = true;
+    // The stream stays unfinished until the connection closes, so no later reply can follow it.
+    for (;;) Pause();
   }
-  reply_bytes_ += chunk_.size();
-  session_->output().Append(std::move(chunk_));
+  // Nothing can be taken back, so handlers look for errors before they write.
+  CHECK_MSG(!sent_, "a command failed in the middle of its reply");
+  chunk_.clear();
+  commands::WriteError(status, writer);
 }
 
 void ReplyStream::Take(std::string* bytes) {

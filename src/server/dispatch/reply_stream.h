@@ -49,7 +49,10 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
   const Command& command() const { return *read_.command; }
   commands::Args args() const { return args_; }
   // As a command under way.
-  uint64_t counted_bytes() const { return bytes_.size() + kCommandOverheadBytes; }
+  uint64_t counted_bytes() const {
+    const size_t queued = read_.transaction() == nullptr ? 0 : read_.transaction()->bytes();
+    return bytes_.size() + queued + kCommandOverheadBytes;
+  }
 
   // Whether the client has taken enough for the stream to go on.
   bool MayRun() const;
@@ -75,6 +78,8 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
   void Take(std::string* bytes) override;
   void Step() override;
   void Write();
+  void WriteReply(const commands::CommandSpec& spec, commands::ReadContext context,
+                  commands::Args args);
   void Pause();
 
   Session* const session_;
@@ -86,7 +91,7 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
   const Clock* const clock_;
 
   std::string chunk_;
-  bool sent_ = false;  // part of the reply is in the output
+  bool sent_ = false;  // part of the command's reply is in the output
   bool left_ = false;  // the handler is to be left
   int64_t slice_end_ns_ = 0;
   int64_t paused_ns_ = 0;

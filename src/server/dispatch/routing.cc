@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "commands/blocking.h"
 #include "commands/core/errors.h"
+#include "commands/core/needs_user.h"
 #include "resp/parser.h"
 #include "resp/writer.h"
 #include "server/dispatch/dispatcher.h"
@@ -85,6 +86,9 @@ bool Dispatcher::MustWait(Session* session) {
       return router_.Stalls(*session);
     case WaitsFor::kUsers:
       return AwaitsUsers() || versions_.waiting();
+    case WaitsFor::kRace:
+      BeginTurn();
+      return session->transaction != nullptr && races_.Yields(*session);
     case WaitsFor::kResumption:
       return late_writes_.IsResuming();
     case WaitsFor::kIntake:
@@ -230,6 +234,9 @@ bool Dispatcher::TakeLocal(Session* session, const Command* command, Args args) 
   if ((command->spec->flags & commands::kAfterReplies) != 0 && session->has_slots()) {
     return Postpone(session, WaitsFor::kReplies);
   }
+  // MULTI, EXEC and related commands must find what a WATCH before them watches.
+  if (session->awaits_watch && session->has_reads()) return Postpone(session, WaitsFor::kReads);
+  session->awaits_watch = false;
   if (const uint8_t version = ClusterOptionsVersion(*command, args); version != 0) {
     if (session->has_slots()) return Postpone(session, WaitsFor::kReplies);
     // The handler refuses, unless the values stay as they are.
@@ -240,10 +247,16 @@ bool Dispatcher::TakeLocal(Session* session, const Command* command, Args args) 
   const bool counts_subscribers =
       command->parent != nullptr && (command->spec->flags & commands::kPubsub) != 0;
   if (counts_subscribers && !limits_.cluster_enabled && !presence_.CatchUp(session)) return false;
-  Taken(session, command, args);
-  RunLocal(session, command, args);
-  // Behind its own reply, and MONITOR is shown too.
-  Show(*session, *command, args);
+  const auto run = [&] {
+    Taken(session, command, args);
+    RunLocal(session, command, args);
+    // Behind its own reply, and MONITOR is shown too.
+    Show(*session, *command, args);
+  };
+  if (command->parent == nullptr && (command->spec->flags & commands::kPubsub) != 0) {
+    return presence_.ChangeSubscriptions(session, run) || Postpone(session, WaitsFor::kReplies);
+  }
+  run();
   return true;
 }
 
@@ -326,31 +339,31 @@ bool Dispatcher::TakeUserChange(Session* session, const Command* command, Args a
 }
 
 bool Dispatcher::TakeRead(Session* session, const Command* command, Args args) {
-  const uint32_t flags = command->spec->flags;
   if (session->in_log > 0) {
-    // Apply must not build a reply of any size.
-    const bool large = (flags & commands::kLargeReply) != 0;
-    // A read-only script would hold up apply for as long as it runs.
-    if ((command->spec->categories & commands::kAclScripting) != 0) {
+    if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
+    // Apply knows nothing of CLIENT NO-TOUCH, and must not run a script or a search for long.
+    const bool is_deferred = session->no_touch || commands::NeedsUser(*command->spec);
+    // Tracking needs the keys at the read's place in the log, but only a script's run reveals them.
+    const bool is_tracked_script = (command->spec->categories & commands::kAclScripting) != 0 &&
+                                   session->tracking && tracking_.WouldTake(*session);
+    if (!(is_deferred ? MayLogPlaceholder() : MayLogRead()) || is_tracked_script ||
+        command->spec->Has(commands::Trait::kSendsSnapshot)) {
       return Postpone(session, WaitsFor::kLog);
     }
-    // Nor does it know of CLIENT NO-TOUCH.
-    if (large || session->no_touch || !batches_.HasRoomForRead() || reads_avoid_log_ ||
-        overloaded())
-      return Postpone(session, WaitsFor::kLog);
     const bool track = Taken(session, command, args);
-    AddToBatch(session, command, args, /*read=*/true, track);
+    if (!is_deferred) {
+      AddToBatch(session, command, args, /*read=*/true, track);
+      return true;
+    }
+    auto read = std::make_unique<Transaction>();
+    read->Queue(command, args, /*databases=*/0);
+    AddPlaceholder(session, command, args, std::move(read), track);
     return true;
   }
-  // Every client may have one read in flight, so the parked reads of others cannot hold it up.
-  if (session->reads_queued >= kMaxReadsQueued ||
-      (session->has_reads() && IsOverLimit(&bytes_of_reads_, reads_.counted_bytes()))) {
-    return Postpone(session, WaitsFor::kReads);
-  }
+  if (LacksRoomForRead(*session)) return Postpone(session, WaitsFor::kReads);
   const bool track = Taken(session, command, args);
   AddRead(session, command, args, track);
-  // MULTI, EXEC and UNWATCH behind it must find what it watches.
-  if ((flags & commands::kWatches) != 0) session->waits_for = WaitsFor::kReads;
+  if ((command->spec->flags & commands::kWatches) != 0) session->awaits_watch = true;
   return true;
 }
 
@@ -377,9 +390,9 @@ void Dispatcher::RunLocal(Session* session, const Command* command, Args args) {
     return;
   }
   if (const std::optional<CopiesWait> wait = context.TakeCopiesWait()) {
-    std::string reply = out->substr(start);
-    out->resize(start);
-    return waits_.Begin(session, command, args, *wait, std::move(reply));
+    // A WAIT that is likely to time out holds up the next commands, as every WAIT does in Redis.
+    if (!waits_.Begin(session, command, args, *wait)) session->waits_for = WaitsFor::kReplies;
+    return;
   }
   transactions_.Changed(session);
   // SUBSCRIBE and related commands reply with pushes, which CLIENT REPLY does not silence.
@@ -410,6 +423,15 @@ void Dispatcher::AddToBatch(Session* session, const Command* command, Args args,
   target.track = track;
   target.signature = signature;
   batches_.Add(args, std::move(target));
+}
+
+void Dispatcher::AddPlaceholder(Session* session, const Command* command, Args args,
+                                std::unique_ptr<Transaction> reads, bool track) {
+  Batches::Target target = {session, session->AddSlot(), command,
+                            static_cast<uint32_t>(args.size()), /*read=*/true};
+  target.track = track;
+  target.reads = std::move(reads);
+  batches_.AddPlaceholder(std::move(target));
 }
 
 void Dispatcher::AddRead(Session* session, const Command* command, Args args, bool track) {

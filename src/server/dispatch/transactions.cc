@@ -141,11 +141,30 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
       (pause == PauseMode::kWrites && IsPausedAsWrite(server_->replica(), transaction))) {
     return HoldBack(session);
   }
-  if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
+  // Such a transaction is pipelined like a single read.
+  const bool is_read =
+      transaction.OnlyReads() && transaction.bytes() <= kMaxPipelinedTransactionBytes;
+  if (is_read && session->in_log == 0 ? LacksRoomForRead(*session) : session->has_reads()) {
+    return Postpone(session, WaitsFor::kReads);
+  }
   if (writes && AwaitsSpace()) return Postpone(session, WaitsFor::kSpace);
   if (writes && LacksRoomInLog(*session)) return Postpone(session, WaitsFor::kRoomInLog);
-  if (!writes && session->in_log > 0) return Postpone(session, WaitsFor::kLog);
+  if (!writes && session->in_log > 0 && !(is_read && MayLogPlaceholder())) {
+    return Postpone(session, WaitsFor::kLog);
+  }
+  using enum Races::Verdict;
+  const Races::Verdict race =
+      writes && !transaction.watched().empty() ? races_.Judge(session) : kSubmit;
+  if (race == kYield) return Postpone(session, WaitsFor::kRace);
   const bool track = Taken(session, command, args);
+  if (race == kLost) {
+    const std::string_view null = session->protocol == 2 ? "*-1\r\n" : "_\r\n";
+    executor_.Count(*session, *command, args, null, /*ns=*/0);
+    transactions_.End(session);
+    Answer(session, null);
+    Show(*session, *command, args);
+    return true;
+  }
   const bool is_monitored = server_->monitors().any();
   for (size_t i = 0; i < transaction.size(); ++i) {
     if (!is_monitored && !AuditLog::Watches(transaction.command(i))) continue;
@@ -155,6 +174,17 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
     pushes_.Show(*session, queued.db, *queued.command, queued.args, turn_.wall_ms());
   }
   Show(*session, *command, args);
+  if (is_read && session->in_log > 0) {
+    AddPlaceholder(session, command, args, transactions_.Take(session), track);
+    return true;
+  }
+  if (is_read) {
+    QueuedRead exec = {session, session->AddSlot(), command, session->db, session->protocol, track};
+    exec.own =
+        std::make_shared<QueuedRead::Own>(QueuedRead::Own{nullptr, transactions_.Take(session)});
+    reads_.Add(std::move(exec), args);
+    return true;
+  }
   // What follows may depend on what the transaction's local commands do.
   if (!writes) {
     AddRead(session, command, args, track);

@@ -34,13 +34,14 @@ Waits::Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Exec
                }),
       shapes_(&server->queued_wait_ids.stored_shapes) {}
 
-Waiter* Waits::NewWaiter(Session* session, const Command* command, Args args, int64_t timeout_ms) {
+Waiter* Waits::NewWaiter(Session* session, uint64_t slot, const Command* command, Args args,
+                         int64_t timeout_ms) {
   session->waiter = std::make_unique<Waiter>();
   Waiter* waiter = session->waiter.get();
   waiter->session = session;
   waiter->command = command;
   waiter->db = session->db;
-  waiter->slot = session->AddSlot();
+  waiter->slot = slot;
   waiter->args.assign(args.begin(), args.end());
   waiter->number = next_number_++;
   constexpr int64_t kNsPerMs = 1'000'000;
@@ -55,7 +56,7 @@ Waiter* Waits::NewWaiter(Session* session, const Command* command, Args args, in
 const Waiter* Waits::Begin(Session* session, const Command* command,
                            const commands::Blocking& blocking, int64_t timeout_ms, Args args,
                            bool track) {
-  Waiter* waiter = NewWaiter(session, command, args, timeout_ms);
+  Waiter* waiter = NewWaiter(session, session->AddSlot(), command, args, timeout_ms);
   waiter->blocking = &blocking;
   waiter->track = track;
   if (queued_.Accepts(*command->spec, args)) {
@@ -143,15 +144,6 @@ void Waits::TryAfterAll(Waiter* waiter) {
     return AwaitNextTry(waiter, /*stale=*/false);
   }
   to_try_.emplace(waiter->number, waiter);
-}
-
-void Waits::Begin(Session* session, const Command* command, Args args, const CopiesWait& wait,
-                  std::string reply) {
-  Waiter* waiter = NewWaiter(session, command, args, wait.timeout_ms);
-  waiter->state = wait;
-  waiter->timeout_reply = std::move(reply);
-  for_copies_.emplace(waiter->number, waiter);
-  CountAsBlocked(session);
 }
 
 void Waits::CountAsBlocked(Session* session) {
@@ -320,33 +312,18 @@ void Waits::Unlist(Waiter* waiter) {
 int64_t Waits::next_deadline_ns() const {
   return std::min({deadlines_.empty() ? INT64_MAX : deadlines_.begin()->first,
                    blocked_.next_refresh_ns(), queued_.next_deadline_ns(),
-                   claims_.next_deadline_ns(),
-                   for_copies_.empty() ? INT64_MAX : poll_copies_at_ns_});
+                   claims_.next_deadline_ns()});
 }
 
 void Waits::EndOfTurn() {
   const int64_t now_ns = turn_->boot_ns();
   blocked_.RefreshLockWaiters(now_ns);
-  if (!for_copies_.empty() && now_ns >= poll_copies_at_ns_) PollCopies();
   while (!deadlines_.empty() && deadlines_.begin()->first <= now_ns) {
     Stop(deadlines_.extract(deadlines_.begin()).value().second, Waiter::End::kTimeout);
   }
   if (!to_renew_.empty()) RenewWaits();
   if (now_ns >= claims_.next_deadline_ns()) WakeClaimers();
   queued_.EndOfTurn();
-}
-
-void Waits::PollCopies() {
-  poll_copies_at_ns_ = turn_->boot_ns() + kCopiesLookNs;
-  const replica::ReplicaInfo info = server_->replica().Info();
-  for (auto next = for_copies_.begin(); next != for_copies_.end();) {
-    Waiter* waiter = (next++)->second;  // Answer erases it.
-    const CopiesWait& wait = std::get<CopiesWait>(waiter->state);
-    waiter->timeout_reply.clear();
-    resp::Writer writer(&waiter->timeout_reply, waiter->session->protocol);
-    wait.WriteReply(info, writer);
-    if (wait.Reached(info)) Answer(waiter->session, waiter->timeout_reply);
-  }
 }
 
 void Waits::WakeClaimers() {
@@ -384,6 +361,7 @@ void Waits::Unblock(Session* session) {
 }
 
 void Waits::Close(Session* session) {
+  pipelined_.erase(session);
   Waiter* waiter = session->waiter.get();
   if (waiter == nullptr) return;
   if (waiter->for_lock()) LeaveLockQueue(*waiter);

@@ -7,12 +7,14 @@
 #pragma once
 
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <utility>
 #include <vector>
 
@@ -53,6 +55,7 @@ class Waits : public EventListener {
         Batches* batches, PresenceReporter* reporter, RequestRead request_read);
 
   size_t Handle(const engine::Event& event) override {
+    if (event.kind == engine::EventKind::kProgress) copies_changed_ = true;
     claims_.Handle(event, turn_->boot_ns());
     return blocked_.Handle(event) + queued_.Handle(event) + streams_.Handle(event);
   }
@@ -61,9 +64,14 @@ class Waits : public EventListener {
   // Returns the waiter if it is to have its first try at once, and otherwise null.
   const Waiter* Begin(Session* session, const Command* command, const commands::Blocking& blocking,
                       int64_t timeout_ms, commands::Args args, bool track);
-  // `reply` is what the client gets when the time is over now.
-  void Begin(Session* session, const Command* command, commands::Args args, const CopiesWait& wait,
-             std::string reply);
+  // For WAIT and WAITAOF, which take a slot and begin to wait when it is the first. Until then the
+  // client's next commands may run. False: they should not, because too few nodes keep up.
+  bool Begin(Session* session, const Command* command, commands::Args args, const CopiesWait& wait);
+  // Answers those of them that have their copies. It comes after all other answers of a turn.
+  void AnswerCopies() {
+    if (!pipelined_.empty() || !for_copies_.empty()) ReviewCopies();
+    cluster_.reset();
+  }
 
   // Answers a client whose XREAD has already run in apply. False: it needs a try.
   bool AnswerIfRead(Session* session);
@@ -99,7 +107,16 @@ class Waits : public EventListener {
   void Close(Session* session);
 
  private:
-  Waiter* NewWaiter(Session* session, const Command* command, commands::Args args,
+  struct PipelinedWait {
+    uint64_t slot;
+    uint64_t logged_slots_end;  // of its session, when it arrived
+    const Command* command;
+    std::vector<std::string> args;
+    CopiesWait wait;
+    bool has_index = false;
+  };
+
+  Waiter* NewWaiter(Session* session, uint64_t slot, const Command* command, commands::Args args,
                     int64_t timeout_ms);
   void AlignTimeout(Waiter* waiter, int64_t timeout_ms);
   bool MayRenew(const Waiter& waiter);
@@ -120,7 +137,10 @@ class Waits : public EventListener {
   // Ends the wait as soon as it is certain that the command has no effect.
   void Stop(Waiter* waiter, Waiter::End end);
   void WakeClaimers();
-  void PollCopies();
+  // These are in copies_waits.cc.
+  const replica::ReplicaInfo& Cluster();
+  void ReviewCopies();
+  void ReviewPipelined(Session* session, std::deque<PipelinedWait>* waits);
   void Unlist(Waiter* waiter);
   void OnLeftQueue(Waiter* waiter, std::string_view reply);
 
@@ -143,7 +163,9 @@ class Waits : public EventListener {
   // cover.
   std::map<uint64_t, uint64_t> renewal_reads_;
   uint64_t unasked_from_ = 0;  // the first number that none covers
-  int64_t poll_copies_at_ns_ = 0;
+  std::unordered_map<Session*, std::deque<PipelinedWait>> pipelined_;
+  std::optional<replica::ReplicaInfo> cluster_;  // read at most once a turn for new commands
+  bool copies_changed_ = false;
   uint64_t next_number_ = 1;
 };
 

@@ -62,10 +62,15 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
   // Cluster clients add up the counts of the nodes themselves.
   const std::atomic<bool>* cluster_enabled = &interest.Shared<commands::StrictViolations>().wanted;
   interest.SetReceiverCount([this, cluster_enabled](bool shard, std::string_view channel) {
-    const replica::PresenceStatus* others = *cluster_enabled ? nullptr : replica_->presence();
-    return subscriptions_.Receivers(shard, channel) +
-           (others != nullptr ? others->subscribers().Receivers(shard, channel, others->node())
-                              : 0);
+    int64_t own = subscriptions_.Receivers(shard, channel);
+    const replica::PresenceStatus* const logged = replica_->presence();
+    if (logged == nullptr) return own;
+    const int64_t others = logged->subscribers().Receivers(shard, channel, logged->node());
+    // Asked after `own`, which a change may be about to overtake.
+    if (subscriptions_.is_ahead_of_log() && channel.size() <= engine::kMaxCountedNameBytes) {
+      own = logged->subscribers().Receivers(shard, channel) - others;
+    }
+    return *cluster_enabled ? own : own + others;
   });
 }
 
@@ -206,6 +211,7 @@ void Server::Unpause() {
   MutexLock lock(mutex_);
   pause_mode_.store(PauseMode::kNone);
   replica_->interest().PauseExpiry(0);
+  replica_->intake().WakeLoops();
 }
 
 PauseMode Server::pause_mode() const {

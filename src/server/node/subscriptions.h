@@ -37,6 +37,11 @@ class Subscriptions {
   // In the order of their bytes; all if the pattern is empty.
   std::vector<std::string> Names(ChannelKind kind, std::string_view pattern) const;
 
+  // Counts the loops with changes that follow commands which apply has not reached. For such a
+  // command, only the replicated counts are right.
+  void AddAheadOfLog(int loops) { ahead_of_log_ += loops; }
+  bool is_ahead_of_log() const { return ahead_of_log_ > 0; }
+
   // The replicated counts follow these through reports. After Invalidate, changes are no longer
   // recorded and the next report is complete.
   struct Report {
@@ -64,6 +69,7 @@ class Subscriptions {
   bool ever_used_ GUARDED_BY(mutex_) = false;
   std::atomic<bool> changed_{false};
   std::atomic<bool> invalid_{false};
+  std::atomic<int> ahead_of_log_{0};
   std::array<Table, kChannelKinds> tables_ GUARDED_BY(mutex_);
 };
 

@@ -113,6 +113,17 @@ std::vector<NodeView> ReplicasOf(const ClusterView& view, raft::NodeId leader) {
   return replicas;
 }
 
+std::vector<NodeView> ConnectedReplicas(const replica::ReplicaInfo& info, bool by_tls) {
+  if (info.role != raft::Role::kLeader) return {};
+  std::vector<NodeView> replicas = ReplicasOf(ViewCluster(info, SlotsMode::kEven, by_tls), info.id);
+  std::erase_if(replicas, [&info](const NodeView& node) {
+    const replica::PeerInfo* peer = FindPeer(info, node.id);
+    return node.down || peer == nullptr || peer->linked_since_ms == 0 || peer->state == "down" ||
+           peer->state == "snapshot";
+  });
+  return replicas;
+}
+
 std::optional<ClientAddress> AddressOf(const replica::ReplicaInfo& info, raft::NodeId id,
                                        bool by_tls) {
   const TopologyNode* node = replica::FindNode(info.cluster->topology, id);

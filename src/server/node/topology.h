@@ -78,6 +78,8 @@ ClusterView ViewCluster(const replica::ReplicaInfo& info, SlotsMode mode, bool b
 
 // All nodes but the leader.
 std::vector<NodeView> ReplicasOf(const ClusterView& view, raft::NodeId leader);
+// Those of them that WAIT can reach, for INFO and ROLE. Only the leader has any.
+std::vector<NodeView> ConnectedReplicas(const replica::ReplicaInfo& info, bool by_tls);
 
 // The client address of a node; none where it has announced none.
 struct ClientAddress {

@@ -173,7 +173,10 @@ void ReadJob::RunReads() {
   engine::Events misses;
   misses.set_interest(&replica_->interest());
   Random seeds(input_.seed);
+  commands::TransactionReplies charged;
   for (const Read& read : input_.reads) {
+    results_->over_budget = !charged.GrowTo(results_->replies.size());
+    if (results_->over_budget) break;
     const types::UseRecorder::Scope scope(&uses, input_.counts_uses && !input_.only_loads);
     // The seeds are the I/O thread's, so that a load brings the elements that it will choose.
     commands::ReadContext context(*input_.view, read.db,
@@ -205,7 +208,7 @@ bool ReadJob::RunRead(const Read& read, commands::ReadContext& context, std::str
   ReadForEffects(context, spec, args, input_.limits);
   if (input_.is_transaction || runs_script_) {
     const Status status =
-        commands::RunWhole(spec, context, args, input_.protocol, out->size(), out);
+        commands::RunWhole(spec, context, args, input_.protocol, /*earlier_bytes=*/0, out);
     results_->over_budget = input_.is_transaction && commands::IsOverBudget(status);
     return true;
   }

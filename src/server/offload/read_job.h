@@ -61,7 +61,7 @@ class ReadJob {
     bool is_transaction = false;
     bool only_loads = false;  // the data is brought into the caches, and the results are dropped
     bool is_last = false;     // exceeding command-memory is an error, and no reason to start again
-    std::unique_ptr<const engine::View> view;
+    std::shared_ptr<const engine::View> view;  // a deferred read keeps its own
     std::vector<Read> reads;
     std::vector<replica::WatchedKey> watched;
     int protocol = 2;

@@ -68,6 +68,8 @@ void ReadJobs::LoadAhead(QueuedRead* read, commands::Args args) {
   read->loaded_ahead = true;
   ReadJob::Input input = MakeInput(*read, args);
   input.only_loads = true;
+  // The loop may use the read's own View before this job has ended.
+  if (read->is_deferred()) input.view = server_->replica().NewView();
   const auto job =
       std::make_shared<ReadJob>(std::move(input), &server_->replica(), &server_->clock());
   server_->disk_readers().Run([job] { job->Run(); });
@@ -77,8 +79,12 @@ ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) 
   const Session& session = *read.session;
   ReadJob::Input input;
   input.is_transaction = (read.command->spec->flags & commands::kExecutes) != 0;
-  input.view =
-      read.max_staleness == kLinearizable ? server_->replica().NewView() : NewLocalView(*server_);
+  if (read.is_deferred()) {
+    input.view = read.own->view;
+  } else {
+    input.view =
+        read.max_staleness == kLinearizable ? server_->replica().NewView() : NewLocalView(*server_);
+  }
   const auto add = [&](const commands::CommandSpec* spec, int db, commands::Args words) {
     input.reads.push_back({spec, db, {words.begin(), words.end()}});
     if (!spec->Has(commands::Trait::kScriptBySha)) return;
@@ -92,7 +98,7 @@ ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) 
   if (!input.is_transaction) {
     add(read.command->spec, read.db, args);
   } else {
-    const Transaction& open = *session.transaction;
+    const Transaction& open = TransactionOf(read);
     input.watched.assign(open.watched().begin(), open.watched().end());
     for (size_t i = 0; i < open.size(); ++i) {
       const Transaction::Queued queued = open.at(i);

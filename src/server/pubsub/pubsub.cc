@@ -38,6 +38,7 @@ PubSub::PubSub(Subscriptions* node, engine::Interest* interest, const Limits* li
       push_(std::move(push)) {}
 
 PubSub::~PubSub() {
+  OnReached(UINT64_MAX);
   for (const auto& [session, client] : clients_) {
     for (size_t kind = 0; kind < kChannelKinds; ++kind) {
       for (const auto& [name, subscription] : client[kind]) {
@@ -56,6 +57,24 @@ void PubSub::Publish(Session* session, const Client& client) {
   if (on_change_) on_change_(session);
 }
 
+void PubSub::ApplyChangesAt(uint64_t report) {
+  changes_at_ = report;
+  if (report == 0 || std::exchange(awaited_report_, report) != 0) return;
+  interest_->AddMessages(1);
+  node_->AddAheadOfLog(1);
+}
+
+void PubSub::OnReached(uint64_t report) {
+  reached_report_ = report;
+  for (; !endings_.empty() && endings_.front().report <= report; endings_.pop_front()) {
+    Remove(endings_.front().kind, endings_.front().node.mapped());
+  }
+  if (awaited_report_ == 0 || awaited_report_ > report) return;
+  awaited_report_ = 0;
+  interest_->AddMessages(-1);
+  node_->AddAheadOfLog(-1);
+}
+
 void PubSub::Subscribe(Session* session, ChannelKind kind, std::string_view name) {
   const auto [client, is_new] = clients_.try_emplace(session);
   if (is_new) interest_->AddMessages(1);
@@ -69,18 +88,16 @@ void PubSub::Subscribe(Session* session, ChannelKind kind, std::string_view name
     it = channels.emplace(std::string(name), std::move(channel)).first;
   }
   Channel* channel = it->second.get();
-  Subscription& subscription =
-      own.emplace(channel->name, Subscription{session, channel, channel->subscriptions.size()})
-          .first->second;
-  channel->subscriptions.push_back(&subscription);
+  const Subscription added = {session, channel, channel->subscriptions.size(), changes_at_};
+  channel->subscriptions.push_back(&own.emplace(channel->name, added).first->second);
   node_->Add(kind, name);
   session->standing_bytes.Add(name.size() + kSubscriptionBytes);
   Publish(session, client->second);
 }
 
-void PubSub::Remove(Channels* channels, ChannelKind kind, const Subscription& subscription) {
+void PubSub::Remove(ChannelKind kind, const Subscription& subscription) {
+  Channels* const channels = &channels_[IndexOf(kind)];
   Channel* channel = subscription.channel;
-  node_->Remove(kind, channel->name);
   std::vector<Subscription*>& all = channel->subscriptions;
   all[subscription.position] = all.back();
   all[subscription.position]->position = subscription.position;
@@ -95,9 +112,15 @@ void PubSub::Unsubscribe(Session* session, ChannelKind kind, std::string_view na
   const auto found = own.find(name);
   if (found == own.end()) return;
   // Its key is the name within the channel, which may go.
-  const auto node = own.extract(found);
+  auto node = own.extract(found);
   session->standing_bytes.Add(-(name.size() + kSubscriptionBytes));
-  Remove(&channels_[IndexOf(kind)], kind, node.mapped());
+  node_->Remove(kind, name);
+  node.mapped().has_ended = true;
+  if (changes_at_ == 0) {
+    Remove(kind, node.mapped());
+  } else {
+    endings_.push_back({changes_at_, kind, std::move(node)});
+  }
   Publish(session, client->second);
   if (session->subscriptions() > 0) return;
   clients_.erase(client);
@@ -127,6 +150,11 @@ std::vector<Session*> PubSub::SubscribersWithout(const MayListen& may_listen) co
 }
 
 void PubSub::Forget(Session* session) {
+  std::erase_if(endings_, [&](const Ending& ending) {
+    if (ending.node.mapped().session != session) return false;
+    Remove(ending.kind, ending.node.mapped());
+    return true;
+  });
   for (ChannelKind kind : {ChannelKind::kPlain, ChannelKind::kPattern, ChannelKind::kShard}) {
     for (const std::string& name : ChannelsOf(session, kind)) Unsubscribe(session, kind, name);
   }
@@ -136,8 +164,9 @@ size_t PubSub::DropShardChannels(const std::function<bool(std::string_view chann
   std::vector<std::pair<Session*, std::string>> dropped;
   for (const auto& [name, channel] : channels_[IndexOf(ChannelKind::kShard)]) {
     if (!has_moved(name)) continue;
-    for (const Subscription* each : channel->subscriptions)
-      dropped.emplace_back(each->session, name);
+    for (const Subscription* each : channel->subscriptions) {
+      if (!each->has_ended) dropped.emplace_back(each->session, name);
+    }
   }
   size_t bytes = 0;
   for (const auto& [session, name] : dropped) {
@@ -171,13 +200,14 @@ size_t PubSub::SendTo(const Channel& channel, const engine::Origin& origin,
   const std::shared_ptr<const std::string> resp2 = Encode(2, parts), resp3 = Encode(3, parts);
   size_t bytes = 0;
   for (const Subscription* subscription : channel.subscriptions) {
+    if (subscription->from_report > reached_report_) continue;
     bytes += Push(subscription->session, origin, resp2, resp3);
   }
   return bytes;
 }
 
 size_t PubSub::Handle(const Event& event) {
-  if (clients_.empty()) return 0;
+  if (clients_.empty() && endings_.empty()) return 0;
   if (event.kind == EventKind::kLost) {
     CloseAll();
     return 0;

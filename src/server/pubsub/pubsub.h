@@ -1,10 +1,15 @@
 // PubSub: the subscribers among one io loop's clients, and what is sent to them. Messages come from
-// the log (engine/core/events.h), so every node delivers them in the same order. io role.
+// the log (engine/core/events.h), so every node delivers them in the same order.
+//
+// A change of subscriptions counts at once. It also applies to messages at once, unless commands of
+// its client are still in the log. Then it applies from the place of its report in the log on, so
+// that a pipeline gets the messages that it would get one command at a time. io role.
 #pragma once
 
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <functional>
 #include <initializer_list>
 #include <map>
@@ -37,6 +42,11 @@ class PubSub : public EventListener {
   // Called after each change of a session's subscriptions.
   void set_on_change(std::function<void(Session*)> on_change) { on_change_ = std::move(on_change); }
 
+  // Changes apply to messages from the report of this number on; 0: at once. Numbers only rise.
+  void ApplyChangesAt(uint64_t report);
+  // The log has reached that report, or it has failed.
+  void OnReached(uint64_t report);
+
   // Nothing when it is subscribed already, or is not.
   void Subscribe(Session* session, ChannelKind kind, std::string_view channel);
   void Unsubscribe(Session* session, ChannelKind kind, std::string_view channel);
@@ -65,11 +75,20 @@ class PubSub : public EventListener {
     Session* session;
     Channel* channel;
     size_t position;  // in channel->subscriptions
+    uint64_t from_report;
+    bool has_ended = false;
   };
   using Channels = std::map<std::string, std::unique_ptr<Channel>, std::less<>>;
   // By the name within the Channel.
   using OfClient = std::map<std::string_view, Subscription>;
   using Client = std::array<OfClient, kChannelKinds>;
+
+  // A subscription that its client has ended, and that still gets the messages before a report.
+  struct Ending {
+    uint64_t report;
+    ChannelKind kind;
+    OfClient::node_type node;
+  };
 
   // `parts` of a push, the first one its type.
   size_t SendTo(const Channel& channel, const engine::Origin& origin,
@@ -77,7 +96,7 @@ class PubSub : public EventListener {
   size_t Push(Session* session, const engine::Origin& origin,
               const std::shared_ptr<const std::string>& resp2,
               const std::shared_ptr<const std::string>& resp3);
-  void Remove(Channels* channels, ChannelKind kind, const Subscription& subscription);
+  void Remove(ChannelKind kind, const Subscription& subscription);
   void Publish(Session* session, const Client& client);
   void CloseAll();
 
@@ -89,6 +108,10 @@ class PubSub : public EventListener {
   std::function<void(Session*)> on_change_;
   std::array<Channels, kChannelKinds> channels_;
   std::unordered_map<const Session*, Client> clients_;
+  std::deque<Ending> endings_;
+  uint64_t changes_at_ = 0;
+  uint64_t awaited_report_ = 0;  // the last one for which a change waits; 0: none does
+  uint64_t reached_report_ = 0;
 };
 
 }  // namespace metastore::server

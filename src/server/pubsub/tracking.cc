@@ -213,12 +213,17 @@ const TrackingOptions* Tracking::OptionsOf(const Session* session) const {
 bool Tracking::Takes(Session* session, const commands::CommandSpec& spec) {
   Client* client = Find(session);
   if (client == nullptr) return false;
-  const bool caching = std::exchange(client->caching, false);
-  const TrackingOptions& options = client->options;
   // EXEC and scripts stand for the reads that they contain.
   constexpr uint32_t kReads = commands::kReadonly | commands::kExecutes | commands::kRunsScript;
-  if ((spec.flags & kReads) == 0 || options.bcast) return false;
-  return options.optin ? caching : options.optout ? !caching : true;
+  const bool takes = (spec.flags & kReads) != 0 && WouldTake(*session);
+  client->caching = false;
+  return takes;
+}
+
+bool Tracking::WouldTake(const Session& session) const {
+  const Client& client = *Find(&session);
+  if (client.options.bcast) return false;
+  return client.options.optin ? client.caching : !client.options.optout || !client.caching;
 }
 
 bool Tracking::IsOverLimit(uint64_t own, int64_t total, uint64_t limit) const {
@@ -296,7 +301,7 @@ void Tracking::RememberLoggedRead(const Event& event) {
   if (!loop_->IsTracked(event.origin)) return;
   Client* client = Find(loop_->OriginOf(event.origin));
   if (client == nullptr) return;
-  client->last_read = event.origin;
+  loop_->PushesFollow(event.origin);
   told_all_ = false;
   Remember(client->session->id(), event.key);
 }
@@ -327,11 +332,9 @@ size_t Tracking::Send(Client& client, const Push& push, const Origin& origin) {
     bytes = std::move(broken);
   }
   if (session->protocol != 3) return 0;
-  if (loop_->OriginOf(origin) == session) {
-    loop_->PushAfterReply(origin, bytes);
-  } else if (loop_->OriginOf(client.last_read) == session) {
-    loop_->PushAfterReply(client.last_read, bytes);
-  } else if (session->queued_wait_id != 0) {
+  const bool is_own = loop_->OriginOf(origin) == session;
+  if (is_own) loop_->PushesFollow(origin);
+  if (!is_own && session->queued_wait_id != 0) {
     // This may be the effect of its own blocked command, whose reply is a later event.
     after_commit_.emplace_back(session->id(), bytes);
   } else {

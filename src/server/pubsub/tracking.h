@@ -49,9 +49,8 @@ class Tracking : public EventListener {
     virtual Session* OriginOf(const engine::Origin& origin) = 0;
     // Whether that command is one of this loop's, and the keys that it reads are to be remembered.
     virtual bool IsTracked(const engine::Origin& origin) = 0;
-    // Sends it behind the reply to that command.
-    virtual void PushAfterReply(const engine::Origin& origin,
-                                const std::shared_ptr<const std::string>& bytes) = 0;
+    // Later pushes to its client follow the reply to that command.
+    virtual void PushesFollow(const engine::Origin& origin) = 0;
     virtual void PushTo(Session* session, const std::shared_ptr<const std::string>& bytes) = 0;
     // False: there is no such client on this node.
     virtual bool SendTo(uint64_t session_id, const Push& push) = 0;
@@ -74,6 +73,8 @@ class Tracking : public EventListener {
   size_t keys() const { return keys_.size(); }
   // At the taking of a command: whether the keys that it reads are to be remembered.
   bool Takes(Session* session, const commands::CommandSpec& spec);
+  // The same for a read that is not taken yet.
+  bool WouldTake(const Session& session) const;
   // Called with the View that the command is run on at hand, and before any further event.
   void Remember(Session* session, const commands::CommandSpec& spec, commands::Args args);
   // The same for the events of a read-only script that has run on that View.
@@ -100,7 +101,6 @@ class Tracking : public EventListener {
     Session* session;
     TrackingOptions options;
     bool caching = false;
-    engine::Origin last_read = {};  // in the log; invalidations must follow its reply
     uint64_t changes_before_job = 0;
   };
   struct Key {

@@ -25,7 +25,6 @@ void SyncFields(const replica::ReplicaInfo& info, Report* out) {
 
 void ReplicationSection(const Source& s, Report* out) {
   const replica::ReplicaInfo& info = s.replica;
-  const bool leads = info.role == raft::Role::kLeader;
   const bool is_master =
       AnnouncedRoleOf(info, s.server, s.by_sentinel_port) == AnnouncedRole::kMaster;
   out->Field("role", is_master ? "master" : "slave");
@@ -48,18 +47,13 @@ void ReplicationSection(const Source& s, Report* out) {
     out->Field("replica_announced", 1);
   }
   // As in Redis only replicas that can be reached; not before they have announced their address.
-  std::vector<NodeView> replicas;
-  if (leads) replicas = ReplicasOf(ViewCluster(info, SlotsMode::kEven, s.by_tls), info.id);
+  const std::vector<NodeView> replicas = ConnectedReplicas(info, s.by_tls);
   out->Field("connected_slaves", replicas.size());
   for (size_t i = 0; i < replicas.size(); ++i) {
     const NodeView& node = replicas[i];
-    const replica::PeerInfo* peer = FindPeer(info, node.id);
-    std::string_view state = "online";
-    if (peer != nullptr && peer->state == "snapshot") state = "send_bulk";
-    if (node.down || node.last_contact_ms < 0) state = "offline";
-    out->Line(fmt::format("slave{}:ip={},port={},state={},offset={},lag={}", i, node.host,
-                          node.port, state, node.match_index,
-                          node.last_contact_ms < 0 ? -1 : node.last_contact_ms / 1000));
+    out->Line(fmt::format("slave{}:ip={},port={},state=online,offset={},lag={}", i, node.host,
+                          node.port, node.match_index,
+                          std::max<int64_t>(0, node.last_contact_ms) / 1000));
   }
   out->Field("master_failover_state", info.transferring_leadership ? "failover-in-progress"
                                       : info.failover_pending      ? "waiting-for-sync"

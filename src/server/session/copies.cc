@@ -19,6 +19,12 @@ int64_t CopiesOf(const replica::ReplicaInfo& info, raft::Index index) {
 
 }  // namespace
 
+bool CopiesWait::IsLikely(const replica::ReplicaInfo& info) const {
+  return copies <=
+         std::max<int64_t>(CopiesOf(info, UINT64_MAX),
+                           std::ranges::count(info.peers, false, &replica::PeerInfo::behind));
+}
+
 bool CopiesWait::Reached(const replica::ReplicaInfo& info) const {
   return CopiesOf(info, index) >= copies;
 }

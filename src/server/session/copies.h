@@ -18,11 +18,10 @@ struct CopiesWait {
   int64_t timeout_ms = 0;  // 0: without end
   bool aof = false;        // WAITAOF's form of reply
 
+  // Whether enough nodes are connected and keep up.
+  bool IsLikely(const replica::ReplicaInfo& info) const;
   bool Reached(const replica::ReplicaInfo& info) const;
   void WriteReply(const replica::ReplicaInfo& info, resp::Writer& reply) const;
 };
-
-// How often a loop whose clients wait looks again: what it sees is not newer.
-inline constexpr int64_t kCopiesLookNs = 20'000'000;
 
 }  // namespace metastore::server

@@ -2,15 +2,29 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 
 #include "config/staleness.h"
+#include "engine/core/view.h"
+#include "server/session/transaction.h"
 
 namespace metastore::server {
 
-struct Command;
 class Session;
 
 struct QueuedRead {
+  // What only a few reads have. Either may be null.
+  struct Own {
+    // Of a deferred read (machine/logged_reads.h). It runs on this View, and needs no permission.
+    std::shared_ptr<const engine::View> view;
+    // Of an EXEC that does not hold up its session (Transaction::OnlyReads).
+    std::unique_ptr<const Transaction> transaction;
+  };
+  bool is_deferred() const { return own != nullptr && own->view != nullptr; }
+  const Transaction* transaction() const {
+    return own == nullptr ? nullptr : own->transaction.get();
+  }
+
   Session* session;
   uint64_t slot;
   const Command* command;
@@ -30,6 +44,7 @@ struct QueuedRead {
   int64_t ran_ns = 0;         // before its reply turned out to be large
   bool timed = false;         // a blocking read is timed when its wait ends
   uint32_t trial = 0;         // the signature of a write on trial (server/polling/idle_writes.h)
+  std::shared_ptr<const Own> own = nullptr;  // a read is copied when it is parked
 };
 
 }  // namespace metastore::server

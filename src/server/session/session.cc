@@ -72,58 +72,49 @@ void Session::Fill(uint64_t number, std::string&& reply) {
   slot.reply = std::move(reply);
 }
 
-void Session::Fill(uint64_t number, std::string_view reply, std::string_view pushes) {
-  if (std::exchange(At(number).drop, false)) reply = {};
-  Fill(number, std::string(reply).append(pushes));
-}
-
-void Session::Fill(uint64_t number, OutputBuffer reply, std::string_view pushes) {
+void Session::Fill(uint64_t number, OutputBuffer reply) {
   CHECK_LT(number - first_slot_, slot_count_);
   Slot& slot = At(number);
   CHECK(!slot.ready);
   slot.ready = true;
   if (slot.drop) reply.Clear();
-  reply.Append(pushes);
-  if (number == first_slot_) {
-    output_.Splice(&reply);
-    return FirstIsReady();
-  }
   slot_bytes_ += reply.bytes();
-  slot.parts = std::make_unique<OutputBuffer>(std::move(reply));
+  spilled_slot_bytes_ += reply.bytes() - reply.resident_bytes();
+  if (slot.rest != nullptr) reply.Splice(slot.rest.get());
+  slot.rest = std::make_unique<OutputBuffer>(std::move(reply));
+  if (number == first_slot_) FirstIsReady();
 }
 
 void Session::Push(const std::shared_ptr<const std::string>& bytes) {
-  if (stream_ == nullptr && !holds_pushes_) return output_.Append(bytes);
-  if (held_ == nullptr) held_ = std::make_unique<OutputBuffer>();
-  held_->Append(bytes);
-}
-
-void Session::EndStream() {
-  stream_ = nullptr;
-  ReleasePushes();
+  if (pushes_from_ <= first_slot_ || slot_count_ == 0) return output_.Append(bytes);
+  CHECK_LE(pushes_from_, first_slot_ + slot_count_);
+  std::unique_ptr<OutputBuffer>& rest = At(pushes_from_ - 1).rest;
+  if (rest == nullptr) rest = std::make_unique<OutputBuffer>();
+  rest->Append(bytes);
+  slot_bytes_ += bytes->size();
 }
 
 void Session::ReleasePushes() {
-  holds_pushes_ = false;
-  if (held_ == nullptr) return;
-  output_.Append(held_->TakeAll());
-  held_.reset();
+  if (slot_count_ == 0 || pushes_from_ != first_slot_ + 1) return;
+  pushes_from_ = first_slot_;
+  if (At(first_slot_).rest != nullptr) MoveRestToOutput(&At(first_slot_));
+}
+
+void Session::MoveRestToOutput(Slot* slot) {
+  const std::unique_ptr<OutputBuffer> rest = std::move(slot->rest);
+  slot_bytes_ -= rest->bytes();
+  spilled_slot_bytes_ -= rest->bytes() - rest->resident_bytes();
+  output_.Splice(rest.get());
 }
 
 void Session::FirstIsReady() {
-  ++first_slot_;
-  --slot_count_;
-  while (slot_count_ > 0 && At(first_slot_).ready) {
-    Slot& slot = At(first_slot_);
-    slot_bytes_ -= slot.reply.size();
-    output_.Append(std::move(slot.reply));
-    slot.reply.clear();
-    if (const std::unique_ptr<OutputBuffer> parts = std::move(slot.parts)) {
-      slot_bytes_ -= parts->bytes();
-      output_.Splice(parts.get());
-    }
-    ++first_slot_;
-    --slot_count_;
+  for (Slot* slot = &At(first_slot_);;) {
+    if (slot->rest != nullptr) MoveRestToOutput(slot);
+    slot = &At(++first_slot_);
+    if (--slot_count_ == 0 || !slot->ready) break;
+    slot_bytes_ -= slot->reply.size();
+    output_.Append(std::move(slot->reply));
+    slot->reply.clear();
   }
   if (slot_count_ == 0 && slots_.size() > kKeptSlots) std::vector<Slot>().swap(slots_);
 }
@@ -134,7 +125,7 @@ void Session::Close() {
   output_.Clear();
   std::vector<Slot>().swap(slots_);
   slot_count_ = 0;
-  slot_bytes_ = 0;
+  slot_bytes_ = spilled_slot_bytes_ = 0;
 }
 
 }  // namespace metastore::server

@@ -5,8 +5,10 @@
 //
 // Replies leave in the order of the requests. When nothing is outstanding a reply is appended to
 // the output at once; otherwise each command has a slot, and slots are emptied from the front.
+// Pushes go before the replies that are still due, except those of commands that have taken effect.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -21,6 +23,7 @@
 #include "engine/core/events.h"
 #include "server/session/group_commit.h"
 #include "server/session/output_buffer.h"
+#include "server/session/queued_read.h"
 #include "server/session/transaction.h"
 #include "server/session/waiter.h"
 
@@ -183,7 +186,9 @@ class Session {
   uint32_t reads_waiting = 0;  // for permission, since earlier turns
   bool reads_parked = false;   // some of reads_queued wait until replies have drained
   bool has_reads() const { return reads_queued + reads_waiting > 0 || stream_ != nullptr; }
-  uint64_t bytes_in_log = 0;  // what they count for
+  uint64_t bytes_in_log = 0;      // what they count for
+  uint64_t logged_slots_end = 0;  // no later slot has been in the log
+  bool awaits_watch = false;      // one of its reads may be a WATCH
   bool has_commands() const { return in_log > 0 || has_reads(); }
   // Why its next command was not taken, as the Dispatcher found.
   enum class WaitsFor : uint8_t {
@@ -198,7 +203,8 @@ class Session {
     kSettings,
     kSlots,
     kIntake,
-    kResumption
+    kResumption,
+    kRace
   };
   WaitsFor waits_for = WaitsFor::kNothing;
   bool input_is_drained = false;  // nothing has arrived after the command that is offered
@@ -222,8 +228,8 @@ class Session {
   // The node has caught up with the log since bytes_in had this value.
   uint64_t caught_up_bytes_in = 0;
 
-  // The command that last sent a message to its own client: see Pushes::PushMessage.
-  engine::Origin last_own_message;
+  // The report at whose place in the log its last change of subscriptions takes effect.
+  uint64_t subscriptions_report = 0;
 
   // --- replies (owning loop) -------------------------------------------------------------------
   OutputBuffer& output() { return output_; }
@@ -232,9 +238,9 @@ class Session {
   bool has_slots() const { return slot_count_ != 0; }
   size_t slot_count() const { return slot_count_; }
   // Bytes of replies that wait behind an unanswered command, plus the output's.
-  size_t reply_bytes() const {
-    return slot_bytes_ + output_.bytes() + (held_ != nullptr ? held_->bytes() : 0);
-  }
+  size_t reply_bytes() const { return slot_bytes_ + output_.bytes(); }
+  // Those of the former that are in memory.
+  size_t resident_slot_bytes() const { return slot_bytes_ - spilled_slot_bytes_; }
   // False from kMaxReplyBytes on, until half of them are gone.
   bool HasRoomForReplies() {
     const size_t bytes = reply_bytes();
@@ -254,15 +260,18 @@ class Session {
   // Adds a slot at the back; `drop`: its reply is not sent. Returns its number.
   uint64_t AddSlot(bool drop);
   uint64_t AddSlot() { return AddSlot(TakeDrop()); }
-  // What the client is sent unasked: between replies, in front of those that are still due.
+  // What the client is sent unasked, between replies.
   void Push(const std::shared_ptr<const std::string>& bytes);
+  // The command of that slot has taken effect, so no later push may precede its reply.
+  void PushesFollow(uint64_t slot) { pushes_from_ = std::max(pushes_from_, slot + 1); }
+  // Takes that back for the first slot, whose command turns out to block.
+  void ReleasePushes();
   // The answer for a slot; moves what is ready at the front to the output.
   void Fill(uint64_t slot, std::string_view reply);
   void Fill(uint64_t slot, std::string&& reply);
-  // `pushes` stand behind the reply, and are sent also where that is not.
-  void Fill(uint64_t slot, std::string_view reply, std::string_view pushes);
   // The same for a reply of which parts are on disk.
-  void Fill(uint64_t slot, OutputBuffer reply, std::string_view pushes);
+  void Fill(uint64_t slot, OutputBuffer reply);
+  bool IsFilled(uint64_t slot) { return slot < first_slot_ || At(slot).ready; }
 
   // The reply for the first slot may also be written to the output itself, if that does not drop
   // it; then FirstIsReady is said in place of Fill.
@@ -271,12 +280,11 @@ class Session {
   void FirstIsReady();
   // A stream makes the reply of the first slot. What is pushed meanwhile comes behind it.
   const ReplyStream* stream() const { return stream_; }
-  void BeginStream(const ReplyStream* stream) { stream_ = stream; }
-  void EndStream();
-  // The same for a transaction that has run its reads and waits for a local command: no
-  // invalidation may precede its reply.
-  void HoldPushes() { holds_pushes_ = true; }
-  void ReleasePushes();
+  void BeginStream(const ReplyStream* stream) {
+    stream_ = stream;
+    PushesFollow(first_slot_);
+  }
+  void EndStream() { stream_ = nullptr; }
 
   // Its connection is gone: nothing is sent any more. It lives until no command is under way.
   void Close();
@@ -289,29 +297,34 @@ class Session {
  private:
   struct Slot {
     std::string reply;
-    std::unique_ptr<OutputBuffer> parts;  // in place of `reply`
+    std::unique_ptr<OutputBuffer> rest;  // follows `reply`: its parts on disk, and pushes
     bool ready = false;
     bool drop = false;
   };
   Slot& At(uint64_t number) { return slots_[number & (slots_.size() - 1)]; }
+  void MoveRestToOutput(Slot* slot);
 
   const uint64_t id_;
   const SessionKind kind_;
   OutputBuffer output_;
   bool output_full_ = false;  // until the replies have drained below half
-  bool holds_pushes_ = false;
   const ReplyStream* stream_ = nullptr;
-  std::unique_ptr<OutputBuffer> held_;  // pushes until the reply before them is whole
 
   // A ring; its size is 0 or a power of two. Slot numbers count up over the session's life.
   std::vector<Slot> slots_;
   uint64_t first_slot_ = 0;
   size_t slot_count_ = 0;
   size_t slot_bytes_ = 0;
+  size_t spilled_slot_bytes_ = 0;
+  uint64_t pushes_from_ = 0;  // the first slot that pushes may precede
 
   bool closed_ = false;
   void* owner_ = nullptr;
 };
+
+inline const Transaction& TransactionOf(const QueuedRead& exec) {
+  return exec.transaction() != nullptr ? *exec.transaction() : *exec.session->transaction;
+}
 
 // Whether the reply for that slot is the result of a try.
 inline bool IsTry(const Session& session, uint64_t slot) {

@@ -38,6 +38,7 @@ void Transaction::Queue(const Command* command, Args args, int databases) {
   may_grow_data_ =
       may_grow_data_ || (command->spec->flags & (commands::kDenyOom | commands::kRunsScript)) != 0;
   changes_users_ = changes_users_ || (command->spec->flags & commands::kChangesUsers) != 0;
+  has_script_ = has_script_ || (command->spec->categories & commands::kAclScripting) != 0;
 }
 
 void Transaction::Refuse(size_t i, const commands::Verdict& verdict) {

@@ -56,20 +56,30 @@ class Transaction {
   size_t reads() const { return reads_; }
   // What the loop answers itself behind the log's part: local commands and refused ones.
   size_t locals() const { return queue_.size() - writes_ - reads_; }
+  // Whether it is a sequence of plain reads that leaves the session as it is: without writes,
+  // scripts, local commands or watched keys.
+  bool OnlyReads() const { return reads_ == queue_.size() && !has_script_ && watched_.empty(); }
   bool may_grow_data() const { return may_grow_data_; }
   bool changes_users() const { return changes_users_; }
 
   // --- WATCH ----------------------------------------------------------------------------------
   void Watch(std::vector<replica::WatchedKey> keys);
   const std::vector<replica::WatchedKey>& watched() const { return watched_; }
-  // Makes EXEC fail as if the watched keys had changed. No key has version 1: log indexes start
-  // at 1.
+  // No key has it, because log indexes start at 1.
+  static constexpr uint64_t kNoVersion = 1;
+  // Makes EXEC fail as if the watched keys had changed.
   void FailWatches() {
-    for (replica::WatchedKey& key : watched_) key.version = 1;
+    for (replica::WatchedKey& key : watched_) key.version = kNoVersion;
   }
   void Unwatch() { watched_.clear(); }
   // Whether every watched key is the version that it was.
   bool Holds(const engine::View& view) const;
+
+  // While its EXEC yields to another node (server/dispatch/races.h).
+  struct Yield {
+    int64_t until_ns = 0;
+    uint64_t changes = 0;
+  } yield;
 
   // What a queued command and a watched key take beside their bytes, about.
   static constexpr size_t kOverheadBytes = 64;
@@ -90,6 +100,7 @@ class Transaction {
   bool broken_ = false;
   bool may_grow_data_ = false;
   bool changes_users_ = false;
+  bool has_script_ = false;
   std::optional<uint64_t> exec_slot_;
   int db_ = 0;
   std::vector<Place> queue_;

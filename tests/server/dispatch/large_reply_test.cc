@@ -207,17 +207,23 @@ TEST_F(LargeReplyTest, RepliesAroundALargeOneKeepTheOrderOfTheirCommands) {
   ExpectIdle();
 }
 
-TEST_F(LargeReplyTest, ItNeverRidesInTheLogButWaitsForTheSessionsWrites) {
+TEST_F(LargeReplyTest, ItFollowsTheSessionsWritesIntoTheLogAndIsStillStreamed) {
   auto session = NewSession();
   ASSERT_TRUE(Send(session, {"SET", "k", "v"}));
-  EXPECT_FALSE(Send(session, kShort));
-  EXPECT_FALSE(dispatcher_->MayServe(session.get()));
+  ASSERT_TRUE(Send(session, kLarge));
   dispatcher_->EndOfTurn();
-  EXPECT_EQ(replica_.Waiting(), std::vector<std::string>{"write SET k v"});
+  EXPECT_EQ(replica_.Waiting().size(), 2U);
   replica_.ApplyAll();
-  EXPECT_TRUE(Send(session, kShort));
-  dispatcher_->EndOfTurn();
-  EXPECT_EQ(Replies(session), "+OK\r\n" + Whole(kShort));
+  EXPECT_LT(LargeReads::elements * kElementBytes, 2 * kShortReplyBytes) << "built by apply";
+  const std::string wanted = "+OK\r\n" + Whole(kLarge);
+  std::string received;
+  for (int turn = 0; turn < 1000 && received.size() < wanted.size(); ++turn) {
+    dispatcher_->EndOfTurn();
+    EXPECT_LT(session->output().bytes(), kBound);
+    received += Replies(session);
+  }
+  EXPECT_TRUE(received == wanted);
+  ExpectIdle();
 }
 
 TEST_F(LargeReplyTest, ItNeedsPermissionLikeAnyRead) {

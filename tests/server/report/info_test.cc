@@ -132,9 +132,9 @@ TEST_F(InfoTest, ReplicationFollowsTheRole) {
   ClusterOf(&replica_.info).topology.nodes[2].down = true;
   std::string text = Info({"replication"});
   EXPECT_TRUE(Has(text, "role:master")) << text;
-  EXPECT_TRUE(Has(text, "connected_slaves:2")) << text;
+  EXPECT_TRUE(Has(text, "connected_slaves:1")) << text;
   EXPECT_TRUE(Has(text, "slave0:ip=10.0.0.2,port=6379,state=online,offset=7,lag=2")) << text;
-  EXPECT_TRUE(Has(text, "slave1:ip=10.0.0.3,port=6379,state=offline,offset=10,lag=1")) << text;
+  EXPECT_EQ(text.find("slave1:"), text.npos) << "WAIT cannot reach a node that is down";
   replica_.info = TestClusterInfo(2);
   text = Info({"replication"});
   EXPECT_TRUE(Has(text, "role:slave")) << text;

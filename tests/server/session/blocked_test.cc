@@ -191,18 +191,16 @@ TEST_F(BlockedTest, WaitIsAnsweredWhenEnoughOtherNodesHoldWhatWasAcknowledged) {
   replica_.copies = {10, 9};
   EXPECT_EQ(Run(one, "WAIT 1 0"), ":1\r\n");
   EXPECT_TRUE(two.Send("SET k v"));
-  EXPECT_FALSE(two.Send("WAIT 2 0"))
-      << "what it waits for is not known before the write is applied";
+  EXPECT_TRUE(two.Send("WAIT 2 0"));
   Settle();
   EXPECT_EQ(two.Received(), "+OK\r\n");
-  EXPECT_EQ(Run(two, "WAIT 2 0"), "");
   EXPECT_EQ(Run(aof, "WAITAOF 1 2 0"), "");
   EXPECT_EQ(server_.blocked_clients, 2);
   Advance(1000);
   EXPECT_EQ(two.Received(), "");
-  replica_.copies = {10, 10};
-  EXPECT_EQ(loops_[0]->dispatcher().next_deadline_ns(), clock_.BootNs() + kCopiesLookNs);
-  Advance(20);
+  EXPECT_EQ(loops_[0]->dispatcher().next_deadline_ns(), INT64_MAX) << "nothing polls";
+  replica_.SetCopies({10, 10});
+  EndOfTurn();
   EXPECT_EQ(two.Received(), ":2\r\n");
   EXPECT_EQ(aof.Received(), "*2\r\n:1\r\n:2\r\n");
   EXPECT_EQ(server_.blocked_clients, 0);

@@ -46,8 +46,12 @@ TEST(SessionTest, PushesBehindAReplyAreSentAlsoWhereThatIsNot) {
   Session session(1, SessionKind::kResp, 0);
   const uint64_t kept = session.AddSlot(false);
   const uint64_t dropped = session.AddSlot(true);
-  session.Fill(dropped, "no", ">push 2 ");
-  session.Fill(kept, "+OK ", ">push 1 ");
+  session.PushesFollow(kept);
+  session.Push(std::make_shared<const std::string>(">push 1 "));
+  session.PushesFollow(dropped);
+  session.Push(std::make_shared<const std::string>(">push 2 "));
+  session.Fill(dropped, std::string_view("no"));
+  session.Fill(kept, std::string_view("+OK "));
   EXPECT_EQ(session.output().TakeAll(), "+OK >push 1 >push 2 ");
 }
 

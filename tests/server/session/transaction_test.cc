@@ -86,6 +86,7 @@ class TransactionTest : public testing::Test, public replica::LaneSink {
     }
     dispatcher_->EndOfTurn();
     replica_.ApplyAll();
+    dispatcher_->EndOfTurn();  // runs the reads that apply has deferred
     return Replies(session);
   }
 

@@ -1,0 +1,88 @@
+// The part of StateMachine that tries and defers reads.
+#include "machine/logged_reads.h"
+
+#include "base/memory_budget.h"
+#include "base/unwind.h"
+#include "commands/core/bounded_read.h"
+#include "commands/core/errors.h"
+#include "commands/core/notify.h"
+#include "engine/txn_history.h"
+#include "machine/state_machine.h"
+
+namespace metastore::replica {
+namespace {
+
+// Matching a pattern polls without adding weight.
+constexpr int kMaxPolls = 32;
+
+uint64_t MaxDeferredBytes() { return MemoryBudget::MostReadBytes() / 2; }
+
+}  // namespace
+
+bool DeferredReadsHoldMuch() { return engine::TxnHistory::TotalBytes() > MaxDeferredBytes() / 4; }
+
+void BriefRead::OnPoll() {
+  if (weight() >= kPollWeight || ++polls_ > kMaxPolls) throw unwind::ReplyLeft();
+}
+
+void StateMachine::RunOrDefer(const Item& item, const commands::CommandSpec& spec,
+                              std::string* out) {
+  engine::Events& events = engine_->txn().events();
+  const size_t start = out->size();
+  const bool is_placeholder = spec.Has(commands::Trait::kCallsScript);
+  if (!is_placeholder && (spec.flags & commands::kLargeReply) == 0 &&
+      logged_reply_bytes_ < kMaxLoggedRepliesBytes) {
+    RunCommand(item, spec, /*own=*/true, /*earlier_bytes=*/0, out);
+    logged_reply_bytes_ += out->size() - start;
+    return;
+  }
+  if (is_placeholder && events.WantsReads()) {
+    for (size_t i = kPlaceholderKeysAt; i < item.args.size(); ++i) events.Read(item.args[i]);
+  }
+  commands::NotifyReads(spec, item.args, &events);
+  if (!is_placeholder && logged_reply_bytes_ < kMaxLoggedRepliesBytes &&
+      RunIfBrief(item, spec, out)) {
+    const size_t bytes = out->size() - start;
+    logged_reply_bytes_ += bytes;
+    return statistics_.timer.EndCommand(spec, item.args, static_cast<int64_t>(bytes), own_clients_);
+  }
+  out->resize(start);
+  if (engine::TxnHistory::TotalBytes() <= MaxDeferredBytes()) deferred_ = engine_->NewTxnView();
+  if (deferred_ == nullptr) {
+    return resp::Writer(out, item.protocol)
+        .Error(
+            "OOM pipelined reads that are not answered yet hold half of command-memory; send the "
+            "command again");
+  }
+  BatchBuilder again;
+  again.Add(item.kind, item.protocol, item.db, item.args);
+  *out += again.Take();
+}
+
+bool StateMachine::RunIfBrief(const Item& item, const commands::CommandSpec& spec,
+                              std::string* out) {
+  const types::UseRecorder::Scope uses(host_.uses, (spec.flags & commands::kAdmin) == 0);
+  commands::ReadContext context(engine_->txn(), item.db, read_seeds_.Next());
+  context.set_encoding_limits(&own_clients_.encoding_limits);
+  const size_t start = out->size();
+  Status status;
+  {
+    brief_read_.Begin(item.args.size());
+    const WorkWatch::Scope watched(&brief_read_);
+    if (!commands::RunBounded(spec, context, item.args, item.protocol, kMaxLoggedReplyBytes,
+                              /*in_a_moment=*/true, out, &status)) {
+      logged_reply_bytes_ += kMaxLoggedReplyBytes;
+      return false;
+    }
+  }
+  if (!status.ok()) {
+    out->resize(start);
+    resp::Writer reply(out, item.protocol);
+    commands::WriteError(status, reply);
+  }
+  const WorkWatch::Scope unwatched(nullptr);
+  commands::NotifyMisses(context, spec, item.args, &engine_->txn().events());
+  return true;
+}
+
+}  // namespace metastore::replica
