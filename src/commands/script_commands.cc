@@ -92,8 +92,9 @@ constexpr CommandSpec kSubcommands[] = {
               "O(N) in the scripts asked for.",
               "Reports, for each SHA-1, whether that script is cached.")
         .Tips("request_policy:all_shards response_policy:agg_logical_and"),
-    ScriptRow("flush [flush-type(ASYNC|SYNC)@6.2.0]", -2, kNoscript, ScriptFlush, "2.6.0",
-              "O(N) in the scripts known.", "Empties the script cache on all nodes.")
+    // The sources of read-only scripts are outside the state, so no View keeps them.
+    ScriptRow("flush [flush-type(ASYNC|SYNC)@6.2.0]", -2, kNoscript | kAfterReplies, ScriptFlush,
+              "2.6.0", "O(N) in the scripts known.", "Empties the script cache on all nodes.")
         .With(Trait::kAudited)
         .With(Trait::kCachesScripts)
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),

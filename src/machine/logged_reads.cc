@@ -30,24 +30,29 @@ void StateMachine::RunOrDefer(const Item& item, const commands::CommandSpec& spe
   engine::Events& events = engine_->txn().events();
   const size_t start = out->size();
   const bool is_placeholder = spec.Has(commands::Trait::kCallsScript);
-  if (!is_placeholder && (spec.flags & commands::kLargeReply) == 0 &&
-      logged_reply_bytes_ < kMaxLoggedRepliesBytes) {
+  const int64_t began_ns = clock_->BootNs();
+  const bool may_defer = engine::TxnHistory::TotalBytes() <= MaxDeferredBytes();
+  const bool should_try =
+      !is_placeholder && (!may_defer || (logged_reply_bytes_ < kMaxLoggedRepliesBytes &&
+                                         read_time_.HasRoom(began_ns)));
+  if (should_try && (spec.flags & commands::kLargeReply) == 0) {
     RunCommand(item, spec, /*own=*/true, /*earlier_bytes=*/0, out);
     logged_reply_bytes_ += out->size() - start;
-    return;
+    return read_time_.Ran(began_ns, clock_->BootNs());
   }
   if (is_placeholder && events.WantsReads()) {
     for (size_t i = kPlaceholderKeysAt; i < item.args.size(); ++i) events.Read(item.args[i]);
   }
   commands::NotifyReads(spec, item.args, &events);
-  if (!is_placeholder && logged_reply_bytes_ < kMaxLoggedRepliesBytes &&
-      RunIfBrief(item, spec, out)) {
+  const bool has_run = should_try && RunIfBrief(item, spec, out);
+  if (should_try) read_time_.Ran(began_ns, clock_->BootNs());
+  if (has_run) {
     const size_t bytes = out->size() - start;
     logged_reply_bytes_ += bytes;
     return statistics_.timer.EndCommand(spec, item.args, static_cast<int64_t>(bytes), own_clients_);
   }
   out->resize(start);
-  if (engine::TxnHistory::TotalBytes() <= MaxDeferredBytes()) deferred_ = engine_->NewTxnView();
+  if (may_defer) deferred_ = engine_->NewTxnView();
   if (deferred_ == nullptr) {
     return resp::Writer(out, item.protocol)
         .Error(

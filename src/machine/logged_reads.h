@@ -8,6 +8,7 @@
 // which every release accepts and other nodes skip. Its keys are those that the client caches.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string_view>
 
@@ -23,9 +24,26 @@ inline constexpr size_t kPlaceholderKeysAt = 3;
 inline constexpr size_t kMaxLoggedReplyBytes = 64 << 10;
 inline constexpr size_t kMaxLoggedRepliesBytes = 2 << 20;
 
-// Whether the Views of deferred reads hold so much memory that further reads should wait for their
-// connection's writes instead. At four times as much, apply refuses to defer. Any thread.
+// Whether the Views of deferred reads hold so much memory that further large reads should wait for
+// their connection's writes instead. At four times as much, apply refuses to defer. Any thread.
 bool DeferredReadsHoldMuch();
+
+// Limits slow reads to half of apply's time, however many batches they come in.
+class ReadTimeShare {
+ public:
+  bool HasRoom(int64_t now_ns) const { return repaid_ns_ - now_ns < kMaxDebtNs; }
+  void Ran(int64_t began_ns, int64_t ended_ns) {
+    if (ended_ns - began_ns < kSlowNs) return;
+    repaid_ns_ = std::max(repaid_ns_, began_ns) + 2 * (ended_ns - began_ns);
+    repaid_ns_ = std::min(repaid_ns_, ended_ns + 10 * kMaxDebtNs);  // it may have been suspended
+  }
+
+ private:
+  static constexpr int64_t kSlowNs = 50'000;
+  static constexpr int64_t kMaxDebtNs = 10'000'000;
+
+  int64_t repaid_ns_ = 0;
+};
 
 // Ends a read with unwind::ReplyLeft when it has worked for more than a moment.
 class BriefRead final : public WorkWatch {

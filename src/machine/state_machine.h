@@ -243,6 +243,7 @@ class StateMachine {
   Contention* contention_ = nullptr;
   BriefRead brief_read_;
   size_t logged_reply_bytes_ = 0;  // of the batch
+  ReadTimeShare read_time_;
   std::unique_ptr<engine::View> deferred_;
 
   raft::Position applied_;

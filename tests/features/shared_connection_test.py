@@ -1,6 +1,7 @@
 """Many callers share one connection, so any mix of commands arrives together."""
 
 import concurrent.futures
+import hashlib
 import os
 import random
 import socket
@@ -176,6 +177,36 @@ class SharedConnectionTest(Case):
         replies = client.run(("SET", "n", 1), ("MULTI",), *[("GET", "k")] * 20, ("GET", "n"),
                              ("EXEC",), ("DEL", "k", "n"))
         self.assertTrue(replies[-2:] == [(b"*", [value] * 20 + [b"1"]), (b":", b"2")])
+
+    def test_reads_between_writes_that_copy_much_stay_within_command_memory(self):
+        (node,) = self.enterContext(Servers()).metastore(extra=["--command-memory", "256mb"])
+        client = Connection(self, node)
+        client.run(("SET", "big", b"v" * 1_000_000))
+        call = [("COPY", "big", "copy", "REPLACE"), ("MULTI",), ("STRLEN", "copy"), ("EXEC",)]
+        self.assertEqual(client.run(*call * 400)[3::4], [(b"*", [b"1000000"])] * 400)
+
+    def test_a_client_that_never_reads_does_not_stop_others_from_sharing_commits(self):
+        (node,) = self.enterContext(Servers()).metastore(extra=["--command-memory", "256mb"])
+        client, stuck = Connection(self, node), Connection(self, node)
+        value = b"v" * 1_000_000
+        client.run(("SET", "big", value), ("RPUSH", "list", *[value] * 30))
+        call = [("COPY", "big", "copy", "REPLACE"), ("MULTI",), ("STRLEN", "copy"), ("EXEC",)]
+        stuck.send(("SET", "k", 1), ("LRANGE", "list", 0, -1), *call * 50, ("SET", "done", 1))
+        until(lambda: ask(node.port, "GET done") == "1")
+        offset = redis.Redis(HOST, node.port).info("replication")["master_repl_offset"]
+        client.run(*[("SET", "k", 1), ("GET", "k")] * 200)
+        client.run(("GET", "k"))
+        self.assertLess(redis.Redis(HOST, node.port).info("replication")["master_repl_offset"],
+                        offset + 10)
+
+    def test_script_flush_takes_effect_between_the_read_only_scripts_around_it(self):
+        (node,) = self.enterContext(Servers()).metastore()
+        client, write, flush = Connection(self, node), ("SET", "k", 1), ("SCRIPT", "FLUSH")
+        by_source = ("EVAL_RO", "return 7", 0)
+        by_sha = ("EVALSHA_RO", hashlib.sha1(b"return 7").hexdigest(), 0)
+        client.run(by_source)
+        self.assertEqual(client.run(write, by_sha, flush)[1], (b":", b"7"))
+        self.assertIn(b"NOSCRIPT", client.run(write, by_source, flush, by_sha)[3][1])
 
     def test_a_script_on_a_new_single_node_counts_each_confirmed_subscriber(self):
         (node,) = self.enterContext(Servers()).metastore()

@@ -162,6 +162,8 @@ void FakeReplica::Permit(bool granted) {
   sinks_[lane]->Deliver(replica::ReadPermission{ticket, granted});
 }
 
+void FakeReplica::SpendInApply(int64_t ms) { state_->clock.Advance(ms); }
+
 void FakeReplica::SetLane(replica::Lane lane, replica::LaneSink* sink) {
   if (sinks_.size() <= lane) sinks_.resize(lane + 1);
   sinks_[lane] = sink;

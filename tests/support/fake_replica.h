@@ -40,6 +40,9 @@ class FakeReplica : public replica::Replica, public backup::BackupControl {
   // Of at_once: what the answers say.
   std::atomic<replica::BatchOutcome> outcome{replica::BatchOutcome::kApplied};
 
+  // Moves the state machine's clock, as a slow command does.
+  void SpendInApply(int64_t ms);
+
   // Of ReplicaInfo.
   raft::Index applied = 0;
   std::vector<raft::Index> copies;

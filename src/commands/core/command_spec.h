@@ -51,8 +51,8 @@ enum Flag : uint32_t {
   kExecutes = 1 << 26,
   kWatches = 1 << 27,
   kNeedsCluster = 1 << 28,  // an error unless the option cluster-enabled is on
-  // Not Redis's, and not shown. A local command that changes what its client is sent unasked: it
-  // waits until all before it are answered, so that their replies stand in front of that.
+  // Not Redis's, and not shown. The command waits until all before it are answered, because it
+  // changes how they run, or what its client is sent unasked after their replies.
   kAfterReplies = 1 << 29,
   // Not shown. What it writes is up to its script.
   kRunsScript = 1 << 30,

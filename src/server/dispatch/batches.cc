@@ -296,7 +296,25 @@ void Batches::OnReported(const engine::Origin& origin) {
   if (batch != nullptr && batch->on_report) batch->on_report(/*applied=*/true);
 }
 
+bool Batches::HasRoomForRead() const {
+  // Apply may then be unable to defer them.
+  return reads_ < (replica::DeferredReadsHoldMuch() ? kMaxReadsInLog / 16 : kMaxReadsInLog);
+}
+
+bool Batches::TakeViewCredit(Session* session) {
+  if (session->view_credit == 0 || replica::DeferredReadsHoldMuch()) {
+    session->view_credit = 1;
+    return false;
+  }
+  --session->view_credit;
+  return true;
+}
+
 void Batches::Answered(const Target& target) {
+  // Three times what DeferredReadsHoldMuch allows is still less than what apply allows.
+  if (target.read && !replica::DeferredReadsHoldMuch()) {
+    target.session->view_credit = std::min(target.session->view_credit + 3, kMaxViewCredit);
+  }
   --target.session->in_log;
   target.session->bytes_in_log -= target.counted_bytes;
   --commands_;

@@ -38,6 +38,7 @@ inline constexpr uint32_t kMaxBatchItems = 4096;
 inline constexpr uint32_t kEarlyBatchItems = 256;
 // Reads in the log that are under way, per loop.
 inline constexpr uint32_t kMaxReadsInLog = 4096;
+inline constexpr uint32_t kMaxViewCredit = 1024;
 // The pause before a failed report is sent again.
 inline constexpr int64_t kReportRetryNs = 100'000'000;
 
@@ -124,7 +125,11 @@ class Batches {
   // The turn has handed over the writes of all clients that have sent anything lately.
   bool all_wait() const { return all_wait_; }
 
-  bool HasRoomForRead() const { return reads_ < kMaxReadsInLog; }
+  bool HasRoomForRead() const;
+  // For a read that apply is likely to defer. Nobody knows beforehand how much memory its View will
+  // hold, so a session's credit for such reads grows only while earlier ones turn out cheap. False:
+  // the read must wait until the session has nothing in the log.
+  static bool TakeViewCredit(Session* session);
   // Commands that are not answered, and what they count for.
   size_t commands() const { return commands_; }
   uint64_t counted_bytes() const { return bytes_; }

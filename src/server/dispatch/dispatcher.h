@@ -208,13 +208,14 @@ class Dispatcher {
            (session.has_reads() && IsOverLimit(&bytes_of_reads_, reads_.counted_bytes()));
   }
   // Whether a read may follow its session's writes into the log now.
-  bool MayLogRead() {
+  bool MayLogRead(Session* session, bool is_large) {
     return batches_.HasRoomForRead() && !reads_avoid_log_ && !overloaded() &&
-           !replica::DeferredReadsHoldMuch();
+           (!is_large || Batches::TakeViewCredit(session));
   }
   // Older members may not know the command of a placeholder.
-  bool MayLogPlaceholder() {
-    return MayLogRead() && server_->replica().interest().machine_version() >= engine::kBacklogs;
+  bool MayLogPlaceholder(Session* session) {
+    return server_->replica().interest().machine_version() >= engine::kBacklogs &&
+           MayLogRead(session, /*is_large=*/true);
   }
   void AddPlaceholder(Session* session, const Command* command, commands::Args args,
                       std::unique_ptr<Transaction> reads, bool track);

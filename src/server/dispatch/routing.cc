@@ -154,6 +154,9 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
   const commands::Handler& handler = command->spec->handler;
   const uint32_t flags = command->spec->flags;
   const bool in_multi = OpenTransactions::IsOpen(*session);
+  if ((flags & commands::kAfterReplies) != 0 && handler.write != nullptr && session->has_slots()) {
+    return Postpone(session, WaitsFor::kReplies);
+  }
   if (in_multi && (flags & commands::kExecutes) != 0) return TakeExec(session, command, args);
   if (in_multi && (flags & (commands::kNeverQueued | commands::kWatches)) == 0) {
     Enqueue(session, command, args);
@@ -346,8 +349,9 @@ bool Dispatcher::TakeRead(Session* session, const Command* command, Args args) {
     // Tracking needs the keys at the read's place in the log, but only a script's run reveals them.
     const bool is_tracked_script = (command->spec->categories & commands::kAclScripting) != 0 &&
                                    session->tracking && tracking_.WouldTake(*session);
-    if (!(is_deferred ? MayLogPlaceholder() : MayLogRead()) || is_tracked_script ||
-        command->spec->Has(commands::Trait::kSendsSnapshot)) {
+    const bool is_large = (command->spec->flags & commands::kLargeReply) != 0;
+    if (is_tracked_script || command->spec->Has(commands::Trait::kSendsSnapshot) ||
+        !(is_deferred ? MayLogPlaceholder(session) : MayLogRead(session, is_large))) {
       return Postpone(session, WaitsFor::kLog);
     }
     const bool track = Taken(session, command, args);

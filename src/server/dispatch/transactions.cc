@@ -149,7 +149,7 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
   }
   if (writes && AwaitsSpace()) return Postpone(session, WaitsFor::kSpace);
   if (writes && LacksRoomInLog(*session)) return Postpone(session, WaitsFor::kRoomInLog);
-  if (!writes && session->in_log > 0 && !(is_read && MayLogPlaceholder())) {
+  if (!writes && session->in_log > 0 && !(is_read && MayLogPlaceholder(session))) {
     return Postpone(session, WaitsFor::kLog);
   }
   using enum Races::Verdict;

@@ -188,6 +188,7 @@ class Session {
   bool has_reads() const { return reads_queued + reads_waiting > 0 || stream_ != nullptr; }
   uint64_t bytes_in_log = 0;      // what they count for
   uint64_t logged_slots_end = 0;  // no later slot has been in the log
+  uint32_t view_credit = 64;      // see Batches::TakeViewCredit
   bool awaits_watch = false;      // one of its reads may be a WATCH
   bool has_commands() const { return in_log > 0 || has_reads(); }
   // Why its next command was not taken, as the Dispatcher found.

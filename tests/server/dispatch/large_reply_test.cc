@@ -226,6 +226,23 @@ TEST_F(LargeReplyTest, ItFollowsTheSessionsWritesIntoTheLogAndIsStillStreamed) {
   ExpectIdle();
 }
 
+TEST_F(LargeReplyTest, ApplyDefersReadsOnceTheyHaveTakenTheirShareOfItsTime) {
+  constexpr int kReads = 50;
+  const Words read = {"LARGE", "1", "10"};
+  std::string wanted = "+OK\r\n";
+  for (int i = 0; i < kReads; ++i) wanted += Whole(read);
+  auto session = NewSession();
+  ASSERT_TRUE(Send(session, {"SET", "k", "v"}));
+  for (int i = 0; i < kReads; ++i) ASSERT_TRUE(Send(session, read));
+  dispatcher_->EndOfTurn();
+  LargeReads::elements = 0;
+  LargeReads::at_element = [this] { replica_.SpendInApply(/*ms=*/1); };
+  replica_.ApplyAll();
+  EXPECT_EQ(LargeReads::elements, 10U);
+  dispatcher_->EndOfTurn();
+  EXPECT_EQ(Replies(session), wanted);
+}
+
 TEST_F(LargeReplyTest, ItNeedsPermissionLikeAnyRead) {
   replica_.may_read_now = false;
   auto session = NewSession();

@@ -26,7 +26,7 @@ struct Exception {
 
 // The commands that may wait for the earlier ones of their connection, or hold up the later ones.
 // So may every command of the category @admin, which operators send and applications do not.
-constexpr std::array<Exception, 7> kExceptions = {{
+constexpr std::array<Exception, 8> kExceptions = {{
     {"Whether the next command may run depends on whether this one blocks.",
      "blpop brpop brpoplpush blmove blmpop bzpopmin bzpopmax bzmpop"},
     {"It changes how the connection's other commands are checked, run or answered, and libraries "
@@ -37,6 +37,7 @@ constexpr std::array<Exception, 7> kExceptions = {{
      "watch"},
     {"Its reply has many kilobytes, and a connection's unsent replies are limited.",
      "info command command|docs command|info command|list"},
+    {"It must not take the scripts from deferred reads before it.", "script|flush"},
     {"It talks to another server, and its connection waits for that.", "migrate"},
     {"It changes the connection, so that the write after it does not run as such.", "multi quit"},
     {"It reports on a whole shard, and only with cluster-enabled.", "cluster|slot-stats"},
