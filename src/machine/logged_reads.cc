@@ -8,6 +8,7 @@
 #include "commands/core/notify.h"
 #include "engine/txn_history.h"
 #include "machine/state_machine.h"
+#include "types/core/key_uses.h"
 
 namespace metastore::replica {
 namespace {
