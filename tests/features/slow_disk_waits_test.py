@@ -52,7 +52,7 @@ class SpilledRepliesTest(WaitsTest):
 
 
 class HeldRepliesTest(WaitsTest):
-    """A write's reply waits for that of the next read only while this is about to follow."""
+    """A write's reply does not wait for a read that apply has deferred."""
 
     def received_while_hanging(self, read):
         """If a background job meets the hang instead, this may be any part of the replies."""
@@ -66,7 +66,8 @@ class HeldRepliesTest(WaitsTest):
         return slow.recv(100) if select.select([slow], [], [], 0)[0] else b""
 
     def test_a_hung_read_does_not_hold_back_the_write_before_it(self):
-        for read in ["HGETALL hash", "MULTI\r\nHGET hash f77\r\nEXEC"]:
+        script = """EVAL_RO "return redis.call('hget', 'hash', 'f77')" 0"""
+        for read in [script, "MULTI\r\nHGET hash f77\r\nEXEC"]:
             with self.subTest(read):
                 queued = b"+OK\r\n+QUEUED\r\n" if "MULTI" in read else b""
                 until(lambda: self.received_while_hanging(read) == b"+OK\r\n" + queued)
