@@ -21,27 +21,21 @@ void HeldReplies::AwaitReport(Session* session, uint64_t report) {
   Begin(session, kMaxReportHoldNs).report = report;
 }
 
-void HeldReplies::AwaitReport(Session* session, uint64_t slot, uint64_t report) {
-  gates_.push_back(
-      {session, slot, report, turn_->boot_ns() + replica::PatienceNs(*replica_, kMaxReportHoldNs)});
+void HeldReplies::AwaitReport(Session* session, uint64_t slot, uint64_t report, bool follows_log) {
+  const int64_t deadline_ns = turn_->boot_ns() + replica::PatienceNs(*replica_, kMaxReportHoldNs);
+  gates_.push_back({session, slot, report, follows_log ? INT64_MAX : deadline_ns});
+}
+
+void HeldReplies::Open(const Gate& gate) {
+  gate.session->PushesFollow(gate.slot + 1);
+  gate.session->Fill(gate.slot, std::string_view());
+  sessions_->MarkDirty(gate.session);
 }
 
 void HeldReplies::OnReached(uint64_t report) {
   for (; !gates_.empty() && gates_.front().report <= report; gates_.pop_front()) {
-    const Gate& gate = gates_.front();
-    gate.session->PushesFollow(gate.slot + 1);
-    gate.session->Fill(gate.slot, std::string_view());
-    sessions_->MarkDirty(gate.session);
+    Open(gates_.front());
   }
-}
-
-uint64_t HeldReplies::OverdueReport() const {
-  uint64_t report = 0;
-  for (const Gate& gate : gates_) {
-    if (gate.deadline_ns > turn_->boot_ns()) break;
-    report = gate.report;
-  }
-  return report;
 }
 
 void HeldReplies::Close(Session* session) {
@@ -50,6 +44,11 @@ void HeldReplies::Close(Session* session) {
 }
 
 void HeldReplies::EndOfTurn(uint64_t oldest_round, uint64_t answered_report) {
+  for (auto it = gates_.begin(); it != gates_.end();) {
+    const bool is_overdue = it->deadline_ns <= turn_->boot_ns();
+    if (is_overdue) Open(*it);
+    it = is_overdue ? gates_.erase(it) : it + 1;
+  }
   for (auto it = holds_.begin(); it != holds_.end();) {
     const auto& [session, hold] = *it;
     const bool waits =

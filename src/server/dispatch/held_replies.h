@@ -2,7 +2,7 @@
 // command: until the clients that it woke are served, or its subscription is counted. Holding the
 // whole output keeps replies and pushes in order. SUBSCRIBE and related commands hold only their
 // own reply and what follows it, with an empty slot before it, so their client's next commands can
-// run. Every hold has a deadline, because the command itself has succeeded. Owning loop only.
+// run. Holds have a deadline, because the command itself has succeeded. Owning loop only.
 #pragma once
 
 #include <cstdint>
@@ -28,12 +28,11 @@ class HeldReplies {
   void AwaitRounds(Session* session, uint64_t index);
   // Until the loop's report of this number has been answered.
   void AwaitReport(Session* session, uint64_t report);
-  // The same for the replies after that slot, which is then filled with nothing.
-  void AwaitReport(Session* session, uint64_t slot, uint64_t report);
+  // The same for the replies after that slot, which is then filled with nothing. A report that
+  // follows the client's commands in the log marks a place among them, and so has no deadline.
+  void AwaitReport(Session* session, uint64_t slot, uint64_t report, bool follows_log);
   // Fills the slots that wait for the reports up to this one.
   void OnReached(uint64_t report);
-  // The last report whose slots are overdue; 0: none.
-  uint64_t OverdueReport() const;
   void Close(Session* session);
 
   // Releases the clients whose conditions hold. The others get no further command taken, so that a
@@ -53,6 +52,7 @@ class HeldReplies {
     int64_t deadline_ns;
   };
   Hold& Begin(Session* session, int64_t at_most_ns);
+  void Open(const Gate& gate);
 
   const replica::Replica* const replica_;
   const TurnClock* const turn_;

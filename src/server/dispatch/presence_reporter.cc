@@ -97,10 +97,11 @@ bool PresenceReporter::ChangeSubscriptions(Session* session, const std::function
     return true;
   }
   wants_barrier_ = true;
-  held_.AwaitReport(session, gate, report);
+  held_.AwaitReport(session, gate, report, follows_log);
   if (follows_log) {
     session->subscriptions_report = report;
-    SubmitBarrier();
+    ReportSubscribers();
+    if (wants_barrier_) Submit({});
   }
   return true;
 }
@@ -108,11 +109,6 @@ bool PresenceReporter::ChangeSubscriptions(Session* session, const std::function
 size_t PresenceReporter::Handle(const engine::Event& event) {
   if (event.kind == engine::EventKind::kReported) batches_->OnReported(event.origin);
   return 0;
-}
-
-void PresenceReporter::SubmitBarrier() {
-  ReportSubscribers();
-  if (wants_barrier_ && !server_->subscriptions().invalid()) Submit({});
 }
 
 void PresenceReporter::OnReached(uint64_t barrier) {
@@ -165,15 +161,12 @@ void PresenceReporter::Submit(const Subscriptions::Report& report) {
 void PresenceReporter::EndOfTurn() {
   if (status_ == nullptr) return;
   if (lane_ == 0 && turn_->boot_ns() >= maintain_at_ns_) Maintain();
-  if (const uint64_t overdue = held_.OverdueReport()) {
-    barriers_sent_ = std::max(barriers_sent_, overdue);  // it may never have been submitted
-    OnReached(overdue);
-  }
   if (!active()) {
     ReportSubscribers();
     return held_.EndOfTurn(summary().oldest_round, barriers_answered_);
   }
-  SubmitBarrier();
+  ReportSubscribers();
+  if (wants_barrier_ && !server_->subscriptions().invalid()) Submit({});
   if (server_->pause_mode() == PauseMode::kNone) {
     if (server_->replica().intake().handover != replica::HandoverPhase::kHolding) Confirm();
   } else {

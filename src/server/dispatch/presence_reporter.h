@@ -56,7 +56,6 @@ class PresenceReporter : public EventListener {
   bool MayReport() { return active() && Cluster().leader != 0 && turn_->boot_ns() >= retry_at_ns_; }
   bool OthersMustKnow();
   void AwaitBarrier(Session* session);
-  void SubmitBarrier();
   void OnReached(uint64_t barrier);
   void Submit(const Subscriptions::Report& report);
   void Confirm();

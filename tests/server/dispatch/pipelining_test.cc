@@ -243,6 +243,21 @@ TEST_F(PipeliningTest, ASubscriptionAppliesBetweenTheMessagesAroundIt) {
             ">3\r\n$11\r\nunsubscribe\r\n$1\r\nc\r\n:0\r\n:0\r\n");
 }
 
+TEST_F(PipeliningTest, ASubscriptionKeepsItsPlaceHoweverLongTheCommitTakes) {
+  Client client = NewClient();
+  Client other = NewClient();
+  Pipeline(client, {"HELLO 3"});
+  ASSERT_TRUE(client.Send("PUBLISH c 1"));
+  ASSERT_TRUE(client.Send("SUBSCRIBE c"));
+  ASSERT_TRUE(other.Send("SUBSCRIBE d"));
+  EndOfTurn();
+  clock_.Advance(2 * kMaxReportHoldNs / 1'000'000);
+  EndOfTurn();
+  EXPECT_EQ(other.Received(), "*3\r\n$9\r\nsubscribe\r\n$1\r\nd\r\n:1\r\n");
+  Pipeline(client, {});
+  EXPECT_EQ(replies_, ":0\r\n>3\r\n$9\r\nsubscribe\r\n$1\r\nc\r\n:1\r\n");
+}
+
 TEST_F(PipeliningTest, AWaitForMoreNodesThanKeepUpHoldsTheNextCommand) {
   Client client = NewClient();
   replica_.peers[1].behind = true;
