@@ -170,6 +170,22 @@ class AbsenceTest(Case):
         until_writable(node)
         self.assertIsNone(run(node, "GET", "late"))
 
+    def test_a_write_does_not_wait_out_the_backlog_of_a_node_that_was_away(self):
+        self.start()
+        with stopped(self.first):
+            end = time.monotonic() + 2 * AWAY_S
+            while time.monotonic() < end:
+                run(self.leader, "EVAL", "for i = 1, 3e6 do end redis.call('INCR', KEYS[1])", 1, "n")
+        until(lambda: info(self.first, "raft")["raft_absences"] > 0)
+        # The node may hear of several absences, and closes this connection at each of them.
+        time.sleep(0.3)
+        client = self.send(self.first.port, "GET n\r\nSET order paid\r\nQUIT\r\n")
+        time.sleep(AWAY_S)
+        run(self.leader, "SET", "order", "shipped")
+        self.await_end(client)
+        until_writable(self.first)
+        self.assertEqual(run(self.first, "GET", "order"), b"shipped")
+
     def test_a_single_node_runs_its_input_after_a_pause(self):
         (node,) = self.servers.metastore()
         with stopped(node):

@@ -36,6 +36,7 @@ void AbsenceWatch::Assess(const Links& links, int64_t stall_ns, int64_t now_ns) 
   });
   if (was_paused_ || !has_majority) steady_since_ns_ = now_ns;
   WatchOwnDisk(links, now_ns);
+  WatchCatchUp(links, now_ns);
   is_cut_off_ = !raft::IsOnlyVoter(node.membership(), node.id()) && (!has_majority || disk_hangs_);
   // After a pause, the peers' messages may only be unread.
   driver_->SetCutOff(is_cut_off_ && has_served() && !was_paused_);
@@ -80,6 +81,18 @@ void AbsenceWatch::WatchOwnDisk(const Links& links, int64_t now_ns) {
     return fitness.applied_index > applied && 2 * fitness.delays_ns[kSyncs] < driver_->SyncingNs();
   };
   if (!was_paused_ && raft::IsQuorum(node.membership(), goes_on)) disk_hangs_ = true;
+}
+
+// Any node lags now and then. Only a lag that goes back to an absence or to the start counts.
+void AbsenceWatch::WatchCatchUp(const Links& links, int64_t now_ns) {
+  if (std::exchange(has_returned_, false) || !has_served()) returning_ns_ = now_ns;
+  if (now_ns - returning_ns_ > stall_ns_ + 2 * driver_->pace().round_ns()) return;
+  const raft::Node& node = driver_->node();
+  const raft::Index applied = node.GetStatus().applied_index;
+  const auto is_ahead = [&](raft::NodeId id) {
+    return id != node.id() && links.at(id).fitness.value_or(Fitness()).applied_index > applied;
+  };
+  if (raft::IsQuorum(node.membership(), is_ahead)) intake_->catching_up_ns = returning_ns_ = now_ns;
 }
 
 void AbsenceWatch::NoticeEndOfHang(int64_t now_ns) {
@@ -135,6 +148,7 @@ void AbsenceWatch::Count(raft::NodeId id, int64_t now_ns) {
 
 void AbsenceWatch::Return() {
   log::warn("this node was away while the others served; dropping the writes that waited for it");
+  has_returned_ = true;
   ++intake_->absences;
   driver_->Withdraw();
   intake_->WakeLoops();

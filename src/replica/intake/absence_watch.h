@@ -58,6 +58,7 @@ class AbsenceWatch {
   }
   void WatchPeer(raft::NodeId id, const LinkState& link, bool reaches_majority, int64_t now_ns);
   void WatchOwnDisk(const Links& links, int64_t now_ns);
+  void WatchCatchUp(const Links& links, int64_t now_ns);
   void Count(raft::NodeId id, int64_t now_ns);
   bool has_served() const { return last_leader_ != raft::kNoNode; }
   void Broadcast();
@@ -76,7 +77,9 @@ class AbsenceWatch {
   int64_t served_ns_ = 0;  // the last commit that this node made as the leader
   // Since when this node has run, and heard a majority, without a break.
   int64_t steady_since_ns_ = started_ns_;
-  bool was_paused_ = false;  // just before the last assessment
+  int64_t returning_ns_ = 0;   // when it had last just started or returned, or still lagged
+  bool has_returned_ = false;  // since the last assessment
+  bool was_paused_ = false;    // just before the last assessment
   bool is_cut_off_ = false;
   bool disk_hangs_ = false;  // while the others go on
 };

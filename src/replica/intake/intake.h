@@ -34,6 +34,7 @@ struct Intake {
   std::atomic<HandoverPhase> handover{HandoverPhase::kNone};
   std::atomic<uint64_t> absences{0};             // how often this run of the node has been away
   std::atomic<int64_t> cut_off_ns{0};            // when it last had no majority to work with
+  std::atomic<int64_t> catching_up_ns{0};        // when it last lagged behind one, after an absence
   std::atomic<int64_t> timed_out_ns{INT64_MIN};  // writes that have waited since then fail
   std::atomic<uint64_t> timeouts{0};             // of such writes; the loops count them
 };

@@ -15,6 +15,8 @@ namespace metastore::server {
 
 inline constexpr std::string_view kWasAwayError =
     "CLUSTERDOWN this node was away while the others served; the command was not applied";
+inline constexpr std::string_view kCatchingUpError =
+    "CLUSTERDOWN this node is catching up with the cluster; the command was not applied";
 inline constexpr std::string_view kClientLeftError =
     "CLUSTERDOWN the client closed its connection while the command waited; it was not applied";
 
@@ -38,6 +40,11 @@ class LateWrites {
   bool IsResuming() const {
     return !is_open_ && (intake_->open_until_ns != 0 || intake_->is_resuming);
   }
+  // Whether the node has just been working off what it missed while it was away.
+  bool IsCatchingUp() const {
+    const int64_t at_ns = intake_->catching_up_ns;
+    return at_ns != 0 && turn_->boot_ns() - at_ns < kLongWaitNs;
+  }
   Phase phase() const { return phase_; }
 
   // A library repeats a whole pipeline, so a handover lets one finish that has begun to write.
@@ -59,8 +66,13 @@ class LateWrites {
       ++intake_->timeouts;
     }
     const int64_t since_ns = std::exchange(session->waits_since_ns, 0);
-    if (since_ns == 0 || session->has_hung_up == nullptr) return;
+    if (since_ns == 0) return;
     const bool was_long = turn_->boot_ns() - since_ns > replica::PatienceNs(*replica_, kLongWaitNs);
+    const bool awaited_apply = cause == kReads || cause == kReplies || cause == kLog;
+    if (was_long && awaited_apply && since_ns <= intake_->catching_up_ns) {
+      session->refusal = kCatchingUpError;
+    }
+    if (session->has_hung_up == nullptr) return;
     const bool has_peers = intake_->open_until_ns != INT64_MAX;
     // A Sentinel client has had replies to its handshake, unlike one that only sends and closes.
     const bool may_have_switched = since_ns <= handover_ns_ && session->had_replies;

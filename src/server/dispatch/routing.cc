@@ -289,6 +289,7 @@ bool Dispatcher::IsWorthATrial(const Session& session, IdleWrites::Signature sig
       !server_->idle_writes.IsLikelyIdle(signature)) {
     return false;
   }
+  if (late_writes_.IsCatchingUp()) return false;  // it would wait for apply, and then run late
   // A View knows neither maxmemory nor the rules of an older state machine.
   return !session.tracking && !server_->key_profile().active() && !write_gate_.out_of_memory() &&
          ArgumentBytes(args) <= kMaxTrialBytes && !overloaded() &&

@@ -40,6 +40,23 @@ TEST_F(LateWritesTest, AHeldWriteFailsAsNotAppliedWhenItTimesOut) {
   EXPECT_EQ(replica_.total_submitted(), 0U);
 }
 
+TEST_F(LateWritesTest, ALongWaitBehindAReadRefusesAWriteOnlyOnANodeThatCatchesUp) {
+  Dispatcher& dispatcher = loops_[0]->dispatcher();
+  for (const bool catches_up : {false, true}) {
+    Client client = NewClient();
+    ASSERT_TRUE(client.Send("GET missing"));
+    EXPECT_FALSE(client.Send("INCR n"));
+    EXPECT_FALSE(dispatcher.MayServe(client.session()));
+    EndOfTurn();
+    clock_.Advance(2 * kLongWaitNs / 1'000'000);
+    if (catches_up) replica_.intake().catching_up_ns = clock_.BootNs();
+    EndOfTurn();
+    EXPECT_EQ(client.Received(), "$-1\r\n");
+    EXPECT_TRUE(dispatcher.MayServe(client.session()));
+    EXPECT_THAT(client.Run("INCR n"), StartsWith(catches_up ? "-CLUSTERDOWN this node is" : ":1"));
+  }
+}
+
 TEST_F(LateWritesTest, OnlyARequestTimeoutThatIsNotSetIsShorterWithoutAQuorum) {
   EXPECT_EQ(config_.CutOffTimeoutMs(), 2000);
   EXPECT_EQ((*Config::FromText("request-timeout 5000", "file"))->CutOffTimeoutMs(), 5000);
