@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "acl/user_store.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 
 namespace metastore::commands {

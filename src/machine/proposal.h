@@ -24,7 +24,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "machine/batch.h"
 #include "raft/types.h"

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "rdb/compact_forms.h"
 #include "rdb/decoder.h"
 #include "rdb/piece.h"

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "machine/proposal.h"
 
 namespace metastore::replica {

@@ -162,6 +162,13 @@ TEST(LayersTest, IncludesPointDownOnly) {
   EXPECT_EQ(Violations(sources), std::vector<std::string>{});
 }
 
+TEST(LayersTest, ANewStateMachineVersionRebuildsOnlyTheFilesThatAskForIt) {
+  for (const auto& [path, text] : ReadSources()) {
+    if (!path.ends_with(".h")) continue;
+    EXPECT_EQ(text.find("#include \"engine/core/machine_version.h\""), std::string::npos) << path;
+  }
+}
+
 TEST(LayersTest, OnlyAFeatureThatDeclaresItMayIncludeAnother) {
   const std::string of_a = "#include \"features/a/a.h\"";
   const Sources sources = {{"features/all.cc", "\n  FEATURE(a)\n  FEATURE(b, a)\n  FEATURE(c)"},

@@ -30,7 +30,7 @@ NEW_COMMANDS = {
 
 
 def newest_machine_version():
-    header = (ROOT / "src/engine/core/machine_version.h").read_text()
+    header = "".join(path.read_text() for path in ROOT.glob("src/engine/core/*_version*.h"))
     return max(map(int, re.findall(r"uint8_t k\w+ = (\d+);", header)))
 
 

@@ -1,7 +1,7 @@
 #include "commands/core/categories.h"
 
 #include "base/parse.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 
 namespace metastore::commands {
 namespace {

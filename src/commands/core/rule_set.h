@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "engine/core/cluster_settings.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/txn.h"
 
 namespace metastore::commands {

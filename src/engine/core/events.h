@@ -20,7 +20,7 @@
 #include "base/by_type.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/key_observer.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/sentinel_directory.h"
 
 namespace metastore::engine {

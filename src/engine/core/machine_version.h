@@ -6,76 +6,17 @@
 // keeps the way of before. The same holds for what a writing command reads: by that scripts are
 // ended. The leader writes entries of the newest version that all members know
 // (replica/peers/known_peers.h). tests/server/known_log_test.cc holds each version still.
+//
+// No header may include this file, so that a new version rebuilds only the files that ask for it.
+// A release moves its names to released_versions.h.
 #pragma once
 
 #include <cstdint>
 
+#include "engine/core/released_versions.h"
+
 namespace metastore::engine {
 
-inline constexpr uint8_t kOldestMachineVersion = 2;
-// A score that changes is moved (WritableRanked::Move) where it was erased and put.
-inline constexpr uint8_t kMovesScores = 3;
-
-// Version 9 has several names, so that a condition says which of its changes it is about.
-// Retry tokens, revisions, locks and the change stream.
-inline constexpr uint8_t kCoordination = 9;
-// Entries carry a memory budget for commands and the offset of the expiry clock. WATCH detects a
-// key that was created and deleted again, and the digest covers users, functions and databases.
-inline constexpr uint8_t kGuardedApply = kCoordination;
-// Collections are stored in trees of pages, and those in rows are converted in the background.
-inline constexpr uint8_t kPagedCollections = kCoordination;
-// Floating-point results come from libraries that agree on every architecture.
-inline constexpr uint8_t kPortableMath = kCoordination;
-// Keys are imported in chunks, and the cluster can follow a Redis server.
-inline constexpr uint8_t kMigration = kCoordination;
-// The commands of Redis 8 and Valkey 9, eviction, and cluster-wide settings and subscriber counts.
-inline constexpr uint8_t kCurrentRedis = kCoordination;
-
-// Long scripts can be aborted, and background work and the change stream are bounded.
-inline constexpr uint8_t kBoundedWork = 10;
-// Slots can be divided among several Raft groups, and move between them.
-inline constexpr uint8_t kSharding = kBoundedWork;
-
-// A command pays for all the work and memory that it causes, in indexes too.
-inline constexpr uint8_t kFullBudget = 11;
-// Any command or transaction that runs for long can be stopped by a verdict.
-inline constexpr uint8_t kStoppableCommands = kFullBudget;
-// The freeze of a slot move may last longer between distant shards.
-inline constexpr uint8_t kFarMoves = kFullBudget;
-// Shards notice rollbacks, take slots back or over, and go on moving beside a silent target.
-inline constexpr uint8_t kShardRepairs = kFullBudget;
-// SCAN and KEYS read only the slot that their pattern names, and `cluster-enabled` is propagated.
-inline constexpr uint8_t kLiveConversion = kFullBudget;
-// Passwords that commands remove are remembered (acl/revocations.h).
-inline constexpr uint8_t kRevocations = kFullBudget;
-// JSON, Bloom and search commands follow a rule set (commands/core/rule_set.h).
-inline constexpr uint8_t kRuleSets = kFullBudget;
-// The option `read-only` stops the writes of all clients.
-inline constexpr uint8_t kReadOnlyOption = kFullBudget;
-// Indexes have TEXT, GEO and VECTOR fields and aliases, and the leader finds the keys of a build.
-inline constexpr uint8_t kFullSearch = kFullBudget;
-// A renewed expiry moves a string to rows, and a huge Bloom filter lists its first bits.
-inline constexpr uint8_t kSmallWrites = kFullBudget;
-
-// A command that is stopped leaves no ONCE token, and work that it does not pay for takes none of
-// its memory.
-inline constexpr uint8_t kEqualRoutes = 12;
-// A renewed expiry leaves a small string in its record.
-inline constexpr uint8_t kPackedRenewals = kEqualRoutes;
-// Floats with over 5,119 bytes, and weights of SORT with a zero byte, are refused as in Redis.
-inline constexpr uint8_t kStrictNumbers = kEqualRoutes;
-// A limit undoes the whole transaction or script, and memory is charged as it is really used.
-inline constexpr uint8_t kBacklogs = kEqualRoutes;
-// The cluster remembers its standbys and its cutover, and a live import loads a new snapshot beside
-// the old one.
-inline constexpr uint8_t kWayBack = kEqualRoutes;
-// FT.AGGREGATE computes with values as the index has them, and queries have more options.
-inline constexpr uint8_t kExactAggregates = kEqualRoutes;
-inline constexpr uint8_t kMachineVersion = kEqualRoutes;
-
-// No release wrote versions 4 to 8, and this binary cannot compute them.
-constexpr bool IsUnreleasedVersion(int version) {
-  return version > kMovesScores && version < kCoordination;
-}
+inline constexpr uint8_t kNewestVersion = kEqualRoutes;
 
 }  // namespace metastore::engine

@@ -22,7 +22,7 @@
 #include "engine/core/effect_digest.h"
 #include "engine/core/entry_weight.h"
 #include "engine/core/events.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/metered_view.h"
 #include "engine/core/view.h"
 

@@ -16,7 +16,7 @@
 #include <utility>
 #include <vector>
 
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/page.h"
 
 namespace metastore::engine {

@@ -1,7 +1,7 @@
 #include "features/eviction/usage_exchange.h"
 
 #include "base/coding.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 
 namespace metastore::eviction {
 namespace {

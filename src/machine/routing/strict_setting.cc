@@ -4,7 +4,7 @@
 #include <string>
 
 #include "commands/core/errors.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/slot_states.h"
 #include "machine/shards/shard_map.h"
 

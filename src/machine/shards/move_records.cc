@@ -1,7 +1,7 @@
 #include "machine/shards/move_records.h"
 
 #include "base/check.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "machine/fields.h"
 
 namespace metastore::shards {

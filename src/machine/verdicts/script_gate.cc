@@ -2,7 +2,7 @@
 
 #include "base/unwind.h"
 #include "commands/core/errors.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 
 namespace metastore::replica {
 namespace {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "raft/types.h"
 #include "replica/peers/wire.h"
 

@@ -5,7 +5,7 @@
 #include <string_view>
 
 #include "base/algorithms/float80.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 
 namespace metastore::types {
 

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/eviction/shared_values.h"
 #include "features/eviction/usage_exchange.h"
 #include "features/eviction/usage_file.h"

@@ -11,6 +11,7 @@
 #include "commands/core/rows.h"
 #include "config/options.h"
 #include "machine/feature_spec.h"
+#include "engine/core/machine_version.h"
 #include "server/node/node_service.h"
 #include "server/node/server.h"
 #include "server/report/report.h"
@@ -19,7 +20,7 @@ namespace metastore::tally {
 namespace {
 
 // A real feature names its own constant of machine_version.h here, which never changes.
-constexpr uint8_t kSince = engine::kMachineVersion;
+constexpr uint8_t kSince = engine::kNewestVersion;
 constexpr std::string_view kRecordKey = "+tally:";
 
 struct SharedValues {

@@ -74,7 +74,7 @@ TEST_F(KnownPeersTest, AStrangerThatKnowsMoreIsAnswered) {
 
 // While a cluster is upgraded its log holds only what the older program can compute.
 TEST_F(KnownPeersTest, EntriesHaveTheNewestVersionThatAllMembersKnow) {
-  constexpr uint8_t kOld = engine::kOldestMachineVersion, kNew = engine::kMachineVersion;
+  const uint8_t kOld = engine::kOldestMachineVersion, kNew = engine::kMachineVersion;
   const raft::Membership all = MembersAre({1, 2, 3});
   EXPECT_EQ(peers_->MachineVersion(MembersAre({1})), kNew);
   EXPECT_EQ(peers_->MachineVersion(all), kOld) << "nothing was heard of them yet";

@@ -9,7 +9,7 @@
 #include "base/coding.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "engine/generation.h"
 #include "features/backup/cli/replay.h"

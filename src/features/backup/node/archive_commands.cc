@@ -8,7 +8,7 @@
 #include "base/parse.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/backup/node/control.h"
 #include "features/backup/node/node_side.h"
 #include "server/dispatch/local_spec.h"

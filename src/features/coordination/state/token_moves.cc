@@ -6,7 +6,7 @@
 
 #include "base/check.h"
 #include "commands/core/write_rules.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/slot_states.h"
 #include "features/coordination/state/move_record.h"
 #include "features/coordination/state/token_rows.h"

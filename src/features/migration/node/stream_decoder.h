@@ -11,7 +11,7 @@
 
 #include "base/algorithms/slot_set.h"
 #include "commands/core/command_spec.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/migration/state/steps.h"
 #include "resp/parser.h"
 #include "resp/value.h"

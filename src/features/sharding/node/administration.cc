@@ -12,7 +12,7 @@
 
 #include "base/log.h"
 #include "base/text/encodings.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "features/sharding/node/gossip.h"
 #include "features/sharding/node/messages.h"

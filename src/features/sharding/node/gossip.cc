@@ -9,7 +9,7 @@
 
 #include "base/algorithms/crc64.h"
 #include "base/random.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "features/sharding/node/messages.h"
 #include "features/sharding/state/directory_edits.h"

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "engine/core/cluster_settings.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/uncharged.h"
 #include "features/backup/state/records.h"
 #include "features/coordination/state/lock.h"

@@ -4,7 +4,7 @@
 
 #include <optional>
 
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/sharding/state/directory_edits.h"
 #include "machine/shards/items.h"
 #include "machine/shards/shard_map.h"

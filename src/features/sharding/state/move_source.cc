@@ -6,7 +6,7 @@
 #include <optional>
 
 #include "base/text/encodings.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "machine/shards/items.h"
 #include "machine/shards/move_requests.h"
 #include "machine/shards/participant.h"

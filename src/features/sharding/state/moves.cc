@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "engine/core/cluster_settings.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/sharding/state/move_source.h"
 #include "features/sharding/state/move_target.h"
 #include "machine/shards/items.h"

@@ -8,7 +8,7 @@
 
 #include "base/parse.h"
 #include "commands/core/errors.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/backup/state/survey.h"
 #include "features/sharding/node/commands/shard_work.h"
 #include "features/sharding/node/shared/copier.h"

@@ -6,7 +6,7 @@
 #include <string>
 
 #include "base/log.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/backup/state/records.h"
 #include "features/sharding/node/gossip.h"
 #include "features/sharding/node/messages.h"

@@ -12,7 +12,7 @@
 
 #include "base/algorithms/crc16.h"
 #include "base/log.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/sharding/node/messages.h"
 #include "features/sharding/state/shared_state/code.h"
 #include "features/sharding/state/shared_state/shared_state.h"

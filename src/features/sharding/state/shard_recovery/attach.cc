@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/backup/state/records.h"
 #include "features/coordination/state/raise_revision.h"
 #include "features/sharding/state/move_source.h"

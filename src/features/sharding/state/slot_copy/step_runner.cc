@@ -11,7 +11,7 @@
 #include "commands/core/budgeted.h"
 #include "commands/core/keys.h"
 #include "engine/core/eviction_policy.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/sharding/state/moves.h"
 #include "features/sharding/state/slot_copy/hidden_work.h"
 #include "features/sharding/state/slot_copy/replayed_slot.h"
