@@ -65,7 +65,7 @@ client-tests:
 # It decides the order in which Python iterates over a set of strings.
 export PYTHONHASHSEED ?= 1
 # Debian's interpreter, because it is the one that has python3-redis.
-PYTHON_TEST := METASTORE=$(BUILD)/metaStore PYTHONPATH=tests/compat:tools /usr/bin/python3
+PYTHON_TEST := METASTORE=$(BUILD)/metaStore PYTHONPATH=tests:tests/compat:tools /usr/bin/python3
 project-test: $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/project/readme_test.py -v
 	$(PYTHON_TEST) tests/project/docs_test.py -v

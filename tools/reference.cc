@@ -1,4 +1,6 @@
 // Prints a file that is generated from the tables of options and commands: see `make docs`.
+#include <algorithm>
+#include <cstdlib>
 #include <iostream>
 #include <map>
 #include <string>
@@ -139,6 +141,21 @@ void PrintCommands() {
   }
 }
 
+// For the upgrade test: the version of each command that needs one, and a call of the right length.
+void PrintVersions() {
+  const CommandTable& table = CommandTable::All();
+  for (uint32_t i = 0; i < table.size(); ++i) {
+    const Command& command = table.at(i);
+    const commands::CommandSpec& spec = *command.spec;
+    if (spec.machine_version == 0) continue;
+    if (spec.handler.read == nullptr && spec.handler.write == nullptr) continue;
+    std::string call = command.full_name;
+    std::ranges::replace(call, '|', ' ');
+    for (int n = command.parent == nullptr ? 1 : 2; n < std::abs(spec.arity); ++n) call += " 1";
+    std::cout << int{spec.machine_version} << ' ' << call << '\n';
+  }
+}
+
 }  // namespace
 }  // namespace metastore::server
 
@@ -150,9 +167,11 @@ int main(int argc, char** argv) {
     metastore::server::PrintOptions();
   } else if (file == "docs/using/commands.md") {
     metastore::server::PrintCommands();
+  } else if (file == "versions") {
+    metastore::server::PrintVersions();
   } else {
     std::cerr << "usage: reference conf/metastore.conf | docs/operating/options.md | "
-                 "docs/using/commands.md\n";
+                 "docs/using/commands.md | versions\n";
     return 2;
   }
   return 0;

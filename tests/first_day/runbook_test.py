@@ -16,6 +16,7 @@ from counting_client import KEYS, CountingClient
 from first_day_test import DIRECTORY, MAY_HAVE_FINDINGS
 from machines import Machine, enter_private_network, run
 from servers import ROOT, end_on_signals
+from support.versions import newest_machine_version
 from waiting import until
 
 FIRST = ["host1", "host2", "host3"]
@@ -194,7 +195,8 @@ class RunbookTest(unittest.TestCase):
     def test_the_page(self):
         self.follow("Upgrade from 0.3.0")
         self.verify()
-        self.assertEqual(self.client.call("INFO", "raft")["raft_state_machine_version"], 12)
+        self.assertEqual(self.client.call("INFO", "raft")["raft_state_machine_version"],
+                         newest_machine_version())
         self.without_failures("Renew the certificates")
         self.rotate_password()
         self.without_failures("Rotate the cluster secret")

@@ -20,11 +20,11 @@ TEST(RoutesTest, EveryCommandSucceedsInSomeSequence) {
     unseen.insert(names[command->spec] = command->full_name);
   }
   // These are not supported, or work only when a node answers them by itself.
-  for (const std::string_view name : SplitAtAny(
-           "debug function|kill script|kill sync ft.config ft.cursor ft.dictadd ft.dictdel "
-           "ft.dictdump ft.explain ft.explaincli ft.hybrid ft.profile ft.spellcheck ft.sugadd "
-           "ft.sugdel ft.sugget ft.suglen ft.syndump ft.synupdate ft.tagvals",
-           " ")) {
+  for (const std::string_view name :
+       SplitAtAny("debug function|kill script|kill sync ft.config ft.cursor ft.dictadd ft.dictdel "
+                  "ft.dictdump ft.explain ft.explaincli ft.profile ft.spellcheck ft.sugadd "
+                  "ft.sugdel ft.sugget ft.suglen ft.syndump ft.synupdate ft.tagvals",
+                  " ")) {
     EXPECT_EQ(unseen.erase(std::string(name)), 1U) << name;
   }
   Random random(1);

@@ -130,6 +130,9 @@ std::map<std::string, Values> MakeLists() {
       {"search.step",
        {"LOAD\t*", "GROUPBY\t1\t@a\tREDUCE\tCOUNT\t0", "LIMIT\t0\t1",
         "WITHCOUNT\tSORTBY\t2\t@a\tDESC", "APPLY\tsplit(upper(@a))\tAS\tl\tGROUPBY\t1\t@l"}},
+      {"ft.hybrid.field", {"@a", "@b"}},
+      {"ft.hybrid.vector", {"12345678"}},
+      {"ft.hybrid.option", {"KNN\t2\tK\t1", "LIMIT\t0\t1", "LOAD\t*"}},
       {"ft.alter.ADD", {"ADD"}},
       {"import.id number", {"0", "1"}},
   };

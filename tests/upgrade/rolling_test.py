@@ -3,7 +3,6 @@
 import contextlib
 import os
 import random
-import re
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -15,23 +14,19 @@ from differential import Connection
 from failover_checks import until
 from generators.mix import Mix
 from nodes import Nodes, check, info, released_binary
-from servers import HOST, ROOT, ask, end_on_signals, metastore_binary
+from servers import HOST, ask, end_on_signals, metastore_binary
+from support.versions import commands_after, newest_machine_version
 
 LOAD_DB = 3  # not among dataset.DATABASES
 WRITES_PER_STEP = 100
 # Puts a command's reply into the replicated state, where the digest covers it.
 STORE_REPLY = b"redis.call('SET', 'reply', cmsgpack.pack(redis.pcall(unpack(ARGV))))"
-# By the state-machine version that introduced them.
-NEW_COMMANDS = {
+# Calls that must succeed after the upgrade, by the state-machine version that introduced them.
+NEW_CALLS = {
     8: ("DELIFEQ k v", "ACL SETUSER u +hgetex", "CONFIG SET maxmemory 1gb"),
     9: ("ONCE token INCR n", "REVISION k", "CONFIG SET change-stream changes"),
     10: ("CONFIG SET change-stream-max-bytes 64mb",),
 }
-
-
-def newest_machine_version():
-    header = "".join(path.read_text() for path in ROOT.glob("src/engine/core/*_version*.h"))
-    return max(map(int, re.findall(r"uint8_t k\w+ = (\d+);", header)))
 
 
 class RollingUpgradeTest(unittest.TestCase):
@@ -140,9 +135,10 @@ class RollingUpgradeTest(unittest.TestCase):
     def test_new_commands_wait_for_the_last_member(self):
         node = self.nodes[0] = self.running.replace(self.nodes[0], metastore_binary())
         self.lead(0)
-        new_commands = [line for version, lines in NEW_COMMANDS.items() for line in lines
-                        if self.released_version < version <= newest_machine_version()]
-        for line in new_commands:
+        new_calls = [line for version, lines in NEW_CALLS.items() for line in lines
+                     if self.released_version < version]
+        new_commands = commands_after(self.released_version)
+        for line in [*new_calls, *map(" ".join, new_commands)]:
             self.assertRegex(ask(node.port, line, 60), "^-.*upgrade", line)
         self.assertEqual(info(node, "redis_version"),
                          "7.2.4" if self.released_version < 8 else "8.8.0")
@@ -157,8 +153,12 @@ class RollingUpgradeTest(unittest.TestCase):
         self.assert_replicas_agree()
         for index in (1, 2):
             self.nodes[index] = self.running.replace(self.nodes[index], metastore_binary())
-        for line in new_commands:
+        for line in new_calls:
             self.assertNotRegex(ask(node.port, line, 60), "^-", line)
+        # Their arguments are meaningless, so these are only admitted, and never run.
+        connection.call("MULTI")
+        for command in new_commands:
+            self.assertNotIn("upgrade", str(connection.call(*command)), command)
         self.assertEqual(info(node, "redis_version"), "8.8.0")
 
 

@@ -22,8 +22,8 @@
 #include "engine/core/effect_digest.h"
 #include "engine/core/entry_weight.h"
 #include "engine/core/events.h"
-#include "engine/core/released_versions.h"
 #include "engine/core/metered_view.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/view.h"
 
 namespace metastore::engine {

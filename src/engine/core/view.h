@@ -16,8 +16,8 @@
 #include <utility>
 #include <vector>
 
-#include "engine/core/released_versions.h"
 #include "engine/core/page.h"
+#include "engine/core/released_versions.h"
 
 namespace metastore::engine {
 
