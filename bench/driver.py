@@ -13,9 +13,9 @@ from type_loads import MEMBERS, Load
 
 ROOT = Path(__file__).resolve().parents[1]
 sys.path.insert(0, str(ROOT / "tests" / "compat"))
-sys.path.append(str(ROOT / "tests" / "features"))
+sys.path.append(str(ROOT / "tests"))
 import servers  # noqa: E402
-import waiting  # noqa: E402
+from support import waiting  # noqa: E402
 
 TOOLS = ROOT / "build/release/bench"
 Figures = dict[str, float]

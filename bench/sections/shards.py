@@ -13,10 +13,11 @@ from typing import Any
 import redis
 
 import measure
-from driver import Driver, Figures, servers  # first: it puts tests/features on the path
+from driver import Driver, Figures, servers  # first: it puts tests/ on the path
 from lab import ROUND_S, ROUNDS, SYNC_1_MS, Lab, Row, Setup
 from page import Page, ratios, versus
-from shard_support import SLOTS, Sharded, plain, slot_of
+from support.clients import connect
+from support.shards import SLOTS, Sharded, slot_of
 from type_loads import Load
 
 TITLE = "Shards"
@@ -63,7 +64,7 @@ def spread_evenly(cluster: Sharded) -> None:
 
 def write_until(done: threading.Event, cluster: Sharded, worst_ms: list[float]) -> None:
     """Follows redirects itself: a cluster client would add the time to reload its map."""
-    clients = {node.port: plain(node) for group in cluster.groups for node in group}
+    clients = {node.port: connect(node) for group in cluster.groups for node in group}
     port, began = cluster.live().port, time.monotonic()
     while not done.is_set():
         try:
@@ -110,7 +111,7 @@ def rebalance(setup: Setup, lab: Lab) -> dict[str, Any]:
     before = [step() for _ in range(setup.rounds(ROUNDS))]
     cluster.order(SLOTS // 2, SLOTS - 1, 1)
     began, during = time.monotonic(), [step()]
-    while not cluster.is_settled() or plain(cluster.live()).info()["backlog_slot_drop"]:
+    while not cluster.is_settled() or connect(cluster.live()).info()["backlog_slot_drop"]:
         if time.monotonic() > began + PATIENCE_S:
             raise measure.Failed(f"the rebalance did not finish within {PATIENCE_S} s")
         during.append(step())
@@ -143,11 +144,11 @@ def move_and_import(setup: Setup, megabytes: int) -> list[float]:
         cluster = Sharded(lab, shards=1)
         fill(cluster, megabytes)
         measure.wait_until_idle([cluster.live().pid])
-        keys, importing = plain(cluster.live()).dbsize(), import_seconds(lab, cluster)
+        keys, importing = connect(cluster.live()).dbsize(), import_seconds(lab, cluster)
         cluster.add()
         cluster.order(0, SLOTS - 1, 1)
         moving = timed(lambda: settle(cluster, PATIENCE_S + megabytes / SLOWEST_MOVE_MB_PER_S))
-        if plain(cluster.live(1)).dbsize() != keys:
+        if connect(cluster.live(1)).dbsize() != keys:
             raise measure.Failed("the number of keys has changed in a move")
         return [megabytes / moving, megabytes / importing]
 

@@ -10,11 +10,11 @@ from dataclasses import replace
 from statistics import median
 from typing import Any
 
-from driver import Driver, Figures  # first: it puts tests/compat on the path
+from driver import Driver, Figures  # first: it puts tests/ on the path
 from lab import KVROCKS, ONE, Client, Lab, Row, Setup, all_found, sample
 from page import Page, ratios, spread, versus
 from plot import Panel, bars
-from slow_reads import SlowDisk
+from support.slow_reads import SlowDisk
 from type_loads import Load, bulk_fill
 
 TITLE = "Slow reads"

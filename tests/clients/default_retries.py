@@ -26,11 +26,12 @@ from dataclasses import dataclass, field
 import failover_checks as failover
 from checks import Failure, equal
 from servers import HOST, ROOT, ask
-from waiting import PATIENCE_S, leader_of, until
+from support.clients import connect
+from support.shards import SLOTS, Sharded, tag_in
+from support.waiting import PATIENCE_S, leader_of, until
 
-sys.path += [str(ROOT / "tests/features"), str(ROOT / "bench")]
+sys.path.append(str(ROOT / "bench"))
 import demo  # noqa: E402
-from shard_support import SLOTS, Sharded, plain, tag_in  # noqa: E402
 
 PROGRAMS = {
     "go-redis": [ROOT / "build/clients-go/writers"],
@@ -162,7 +163,7 @@ class Group:
               ignoring=OSError)
 
     def client(self):
-        return plain(leader_of(self.nodes))
+        return connect(leader_of(self.nodes))
 
     def hang(self, role, duration_s):
         nodes = self.followers if role == "both followers" else self.configurations[role]
@@ -191,8 +192,8 @@ class Group:
     def prefer_another_node(self):
         leader = leader_of(self.nodes)
         preferred = self.nodes[self.nodes.index(leader) - 1]
-        plain(leader).config_set("replica-priority", 100)
-        plain(preferred).config_set("replica-priority", 10)
+        connect(leader).config_set("replica-priority", 100)
+        connect(preferred).config_set("replica-priority", 10)
         until(lambda: leader_of(self.nodes) is preferred)
 
     def restart(self, role):

@@ -19,7 +19,8 @@ import redis
 import node_checks
 from checks import Failure, equal, output_of
 from servers import HOST, Servers, end_on_signals, metastore_binary
-from waiting import leader_of, until
+from support.clients import Client, transaction
+from support.waiting import leader_of, until
 
 JOBS_PROGRAM = pathlib.Path(__file__).parent / "programs/steady_jobs.js"
 # Only ends a hung run. A server with sanitizers is several times slower.
@@ -65,16 +66,9 @@ def slow_transactions():
 @contextlib.contextmanager
 def sent(node, commands):
     """Sends the commands, and yields a function that returns the last reply or raises an error."""
-    connection = redis.Connection(HOST, node.port, socket_timeout=PATIENCE_S)
-    try:
-        connection.send_packed_command(connection.pack_commands(commands))
-        yield lambda: [connection.read_response() for _ in commands][-1]
-    finally:
-        connection.disconnect()
-
-
-def transaction(commands):
-    return [("MULTI",), *commands, ("EXEC",)]
+    with Client(node, PATIENCE_S) as client:
+        client.send_all(commands)
+        yield lambda: [client.read() for _ in commands][-1]
 
 
 def counts_in(replies):
@@ -116,7 +110,7 @@ class Run:
         while not done.wait(0.01):
             count = self.written[writer] + 1
             form = increments if count % 2 else guarded_increments
-            replies = self.call(*transaction(form(f"writer{writer}:{count}", keys)))
+            replies = self.call(*transaction(*form(f"writer{writer}:{count}", keys)))
             equal(counts_in(replies), [count] * len(keys), f"the counters of writer {writer}")
             self.written[writer] = count
 
@@ -154,7 +148,7 @@ class Run:
         # The caller must outlive a fault to see the outcome.
         caller = next(node for node in iter(self.next_node, None)
                       if not meanwhile or node is not leader)
-        with sent(caller, transaction(commands)) as reply:
+        with sent(caller, transaction(*commands)) as reply:
             self.await_slow_command()
             if meanwhile:
                 meanwhile(leader)
@@ -167,7 +161,7 @@ class Run:
         self.call(("DEL", "ballast"))
         self.assert_balances("after a killed transaction")
 
-        replies = self.call(*transaction(commands))
+        replies = self.call(*transaction(*commands))
         for account in accounts:
             self.balances[account] += 1
         equal(counts_in(replies), [*(self.balances[account] for account in accounts), 0],
@@ -238,7 +232,7 @@ class Run:
 
     def assert_nothing_is_lost(self):
         for commands, replies in self.acknowledged:
-            equal(self.call(*transaction(commands)), replies, "the stored replies")
+            equal(self.call(*transaction(*commands)), replies, "the stored replies")
         self.assert_balances("at the end")
         for node in self.nodes:
             for writer, count in enumerate(self.written):

@@ -17,8 +17,8 @@ import tempfile
 
 import servers
 from checks import Failure, contains, equal, output_of
-from one_address import one_address
-from waiting import leader_of, until
+from support.relay import Relay
+from support.waiting import by_role, until
 
 HERE = pathlib.Path(__file__).resolve().parent
 INSTALLED = servers.ROOT / "build/clients"
@@ -45,8 +45,7 @@ def doomed_leader():
     """Yields three nodes with the leader first. The caller must have it killed."""
     with servers.Servers() as running:
         nodes = running.metastore(3)
-        leader = leader_of(nodes)
-        followers = [node for node in nodes if node is not leader]
+        leader, *followers = by_role(nodes)
         yield [leader, *followers]
         equal(leader.process.poll(), -signal.SIGKILL, "the leader's exit status")
         nodes = [running.restart(leader), *followers]
@@ -65,8 +64,8 @@ def run(command, port, leader, codes=(0,)):
 
 def on_the_leader(*command):
     """The program loses its connection, and reaches a follower when it reconnects."""
-    with doomed_leader() as nodes, one_address([node.port for node in nodes]) as port:
-        run(command, port, nodes[0])
+    with doomed_leader() as nodes, Relay().forward(0, *(node.port for node in nodes)) as relay:
+        run(command, relay.port, nodes[0])
 
 
 def node_program(name, *arguments):

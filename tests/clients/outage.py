@@ -11,10 +11,10 @@ import re
 import sys
 
 import node_checks
-import small_nodes
 from checks import Failure, equal, output_of
 from servers import ROOT, Servers, ask, end_on_signals
-from small_nodes import MB
+from support import small_nodes
+from support.small_nodes import MB
 
 HERE = pathlib.Path(__file__).parent / "programs"
 PROGRAMS = {

@@ -10,7 +10,7 @@ from redis.commands.search.indexDefinition import IndexDefinition, IndexType
 from redis.commands.search.query import Query
 
 from checks import equal
-from waiting import until
+from support.waiting import until
 
 WRITES = 300
 

@@ -23,8 +23,8 @@ import node_checks
 import servers
 import shard_programs
 from checks import Failure, Skip, equal, output_of
-from one_address import one_address
 from python_checks import connect
+from support.relay import Relay
 
 HERE = pathlib.Path(__file__).resolve().parent
 MODULES = servers.ROOT / "build/clients/node_modules"
@@ -44,8 +44,8 @@ def behind_one_address(drive):
     """The client is on the leader when that is killed, and lands on a follower afterwards."""
 
     def run(this):
-        with one_address([node.port for node in (this.leader, *this.survivors)]) as port:
-            this.ports = [port]
+        with Relay().forward(0, *(node.port for node in (this.leader, *this.survivors))) as relay:
+            this.ports = [relay.port]
             return drive(this)
 
     return run

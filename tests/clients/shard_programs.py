@@ -14,7 +14,7 @@ import sys
 import node_checks
 import servers
 from checks import Failure, equal
-from waiting import leader_of, until
+from support.waiting import leader_of, until
 
 sys.path.append(str(servers.ROOT / "tests/features"))
 from shard_workload import RANGES, Disturbed, PythonClient, RedisCli, Workload  # noqa: E402

@@ -15,7 +15,7 @@ import time
 
 from checks import TIMEOUT_S, Failure, check, contains, equal, output_of
 from servers import HOST
-from waiting import until
+from support.waiting import until
 
 PIPE_COMMANDS = 100_000
 BENCHMARK_REQUESTS = 4000

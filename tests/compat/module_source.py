@@ -10,9 +10,8 @@ import socketserver
 import struct
 import threading
 
-import redis
-
 from servers import HOST
+from support.resp import encode
 
 ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 # The bits that the item "a" sets with the error 0.01 and the capacity 100.
@@ -66,11 +65,6 @@ def rdb_file(values, has_indexes=False, writer=()):
     return data + b"\xff" + bytes(8)
 
 
-def packed(*commands):
-    packer = redis.Connection()
-    return b"".join(b"".join(packer.pack_command(*words.split())) for words in commands)
-
-
 def reply(value):
     if value is None:
         return b"$-1\r\n"
@@ -93,7 +87,7 @@ class Source(socketserver.ThreadingTCPServer):
     def __init__(self, snapshot, *commands, options=DEFAULT_OPTIONS,
                  server="module:name=ReJSON,ver=80800", indexes=None, dumps=None):
         super().__init__((HOST, 0), Session)
-        self.snapshot, self.stream, self.options = snapshot, packed(*commands), options
+        self.snapshot, self.stream, self.options = snapshot, encode(*commands), options
         self.server, self.indexes, self.dumps = server.encode(), indexes or {}, dumps or {}
         self.port = self.server_address[1]
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
@@ -118,7 +112,7 @@ class Source(socketserver.ThreadingTCPServer):
         if words[0] == b"CONFIG":
             if self.options is None:
                 return b"-ERR unknown command\r\n"
-            return packed(" ".join(word for pair in self.options.items() for word in pair))
+            return encode(" ".join(word for pair in self.options.items() for word in pair))
         return b"" if words[1:2] == [b"ACK"] else b"+OK\r\n"
 
 

@@ -6,7 +6,7 @@ import redis
 
 from checks import Failure, check, equal
 from servers import HOST
-from waiting import until
+from support.waiting import until
 
 
 def connect(server, **options):

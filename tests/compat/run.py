@@ -24,6 +24,7 @@ except ImportError:
         sys.exit("python3-redis is not installed")
     os.execv(DEBIAN_PYTHON, [DEBIAN_PYTHON, *sys.argv])
 
+sys.path.append(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))  # for `support`
 import checks
 # The order of the imports is the order in which the checks run.
 import cli_checks  # noqa: F401

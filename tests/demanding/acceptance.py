@@ -15,7 +15,8 @@ import redis
 
 from node_checks import MODULES, why_not_installed
 from servers import HOST, Servers, end_on_signals
-from wire import STALL_S, Error, Wire, call, info, until
+from support.waiting import by_role, leader_of
+from wire import STALL_S, Error, Wire, call, until
 
 ENDLESS = "redis.call('SET', KEYS[1], 1) while true do end"
 # What a client may get while the cluster has no leader.
@@ -58,35 +59,30 @@ def load_and_read_back(node, keys, faults_over):
 
 
 def start_and_kill_a_script(node, killer):
-    with Wire(node.port) as wire:
+    with Wire(node) as wire:
         wire.send([("EVAL", ENDLESS, 1, "written-by-the-endless-script")])
         until(lambda: call(killer, "SCRIPT", "KILL") == "OK", "SCRIPT KILL")
         killed_at = time.monotonic()
-        reply = wire.receive()
+        reply = wire.read()
     assert isinstance(reply, Error) and "script-steps" not in reply, reply
     print(f"the script ended {time.monotonic() - killed_at:.2f} s after SCRIPT KILL", flush=True)
-
-
-def leader_of(nodes):
-    return until(lambda: [n for n in nodes if info(n)["raft_role"] == "leader"], "a leader")[0]
 
 
 def crash_the_leader(running, nodes, spared):
     """The pipelines' node is spared, because python3-redis does not follow a failover."""
     other = next(n for n in nodes if n is not spared)
-    until(lambda: leader_of(nodes) is not spared
+    until(lambda: leader_of(nodes, STALL_S) is not spared
           or call(spared, "RAFT", "TRANSFER", nodes.index(other) + 1) == "OK", "another leader")
-    leader = leader_of([n for n in nodes if n is not spared])
+    leader = leader_of([n for n in nodes if n is not spared], STALL_S)
     running.kill(leader)
-    leader_of([n for n in nodes if n is not leader])
+    leader_of([n for n in nodes if n is not leader], STALL_S)
     nodes[nodes.index(leader)] = running.restart(leader)
     print(f"killed and restarted the leader, {leader.name}", flush=True)
 
 
 def run(running, options):
     nodes = running.metastore(3, "node", ["--io-threads", str(options.io_threads)])
-    leader = leader_of(nodes)
-    follower = next(node for node in nodes if node is not leader)
+    leader, follower, *_ = by_role(nodes, STALL_S)
     faults_over = threading.Event()
     command = ["node", pathlib.Path(__file__).with_name("jobs.js"), options.jobs, 2,
                options.job_bytes, *(node.port for node in nodes)]

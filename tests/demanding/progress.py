@@ -14,10 +14,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import wire
 from node_checks import MODULES, why_not_installed
-from servers import HOST, Servers, end_on_signals, metastore_binary
-from slow_links import SlowLinks
-from slow_reads import SlowDisk
-from waiting import leader_of
+from servers import Servers, end_on_signals
+from support import waiting
+from support.nodes import launch_behind
+from support.relay import Relay
+from support.slow_reads import SlowDisk
+from support.waiting import by_role
 from wire import Wire, call, info
 
 PATIENCE_S = 300
@@ -39,32 +41,19 @@ def note(text):
 
 
 def until(wanted, what):
-    def slowly():
-        return wanted() or time.sleep(0.1)
-
-    return wire.until(slowly, what, PATIENCE_S)
+    return waiting.until(wanted, what, patience_s=PATIENCE_S, poll_s=0.11)
 
 
 def expect(node, commands, reply):
     """Sends the commands in one pipeline."""
-    with Wire(node.port) as client:
+    with Wire(node) as client:
         wrong = [each for each in client.pipeline(commands) if each != reply]
     assert not wrong, f"{len(wrong)} of {len(commands)} {commands[0][0]} got {wrong[0]!r}"
 
 
 def start_nodes(running, links, disk):
-    ports = running.ports(12)
-    urls, listens, redis_ports, http_ports = (ports[i::4] for i in range(4))
-    nodes = []
-    for i in range(3):
-        links.forward(urls[i], listens[i])
-        # The script must outlast the transfer of the backlog, however fast the processor is.
-        command = [*disk.prefix, metastore_binary(), "--id", i + 1, "--script-steps", 10**12,
-                   "--cluster", ",".join(f"http://{HOST}:{port}" for port in urls),
-                   "--peer-listen", f"{HOST}:{listens[i]}", "--redis-port", redis_ports[i],
-                   "--port", http_ports[i], "--data-dir", running.directory / f"node-{i + 1}"]
-        nodes.append(running._start(f"node-{i + 1}", list(map(str, command)), redis_ports[i],
-                                    http_ports[i]))
+    # The script must outlast the transfer of the backlog, however fast the processor is.
+    nodes = launch_behind(links, running, "--script-steps", 10**12, prefix=disk.prefix)
     for node in nodes:
         running._wait_for(node, "SET ready 1", "+OK")
     return nodes
@@ -124,7 +113,7 @@ def queue_up_and_kill(running, leader, survivors, options, iterations):
     pool.shutdown()
     note(f"the script and {writes} queued writes were answered")
     for node in survivors:
-        with Wire(node.port) as client:
+        with Wire(node) as client:
             for n in range(writes - 1, -1, -max(1, writes // 10)):
                 assert client.call("GET", f"queued:{n}") == value(n), n
         expect(node, [("EXISTS", *(f"queued:{n}" for n in range(writes)))], writes)
@@ -140,8 +129,7 @@ def run(running, nodes, links, disk, options):
 
     links.round_trip_s, links.bytes_per_s = options.round_trip_ms / 1000, options.mbit * 1e6 / 8
     disk.delay_us = options.read_us
-    leader = leader_of(nodes)
-    survivors = [node for node in nodes if node is not leader]
+    leader, *survivors = by_role(nodes)
     command = ["node", pathlib.Path(__file__).with_name("strict_jobs.js"), options.jobs, 1,
                options.concurrency, *(node.port for node in survivors)]
     with subprocess.Popen(list(map(str, command)), stdin=subprocess.PIPE, stdout=subprocess.PIPE,
@@ -182,7 +170,7 @@ def main():
         raise SystemExit(f"BullMQ is not available: {why_not_installed()}")
     end_on_signals()
     wire.STALL_S = PATIENCE_S
-    with SlowLinks() as links, Servers() as running:
+    with Relay() as links, Servers() as running:
         disk = SlowDisk.create(running.directory / "disk")
         nodes = start_nodes(running, links, disk)
         try:

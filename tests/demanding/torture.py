@@ -8,7 +8,6 @@ import collections
 import contextlib
 import itertools
 import os
-import pathlib
 import re
 import threading
 import time
@@ -17,6 +16,8 @@ from random import Random
 
 from checks import output_of
 from servers import Servers, end_on_signals, metastore_binary
+from support import small_nodes
+from support.nodes import crash
 from wire import call, info, until
 from workloads import CLIENTS, Failover, checked
 
@@ -79,8 +80,7 @@ class Cluster:
         self.assert_memory_is_bounded(self.nodes[index])
         self.disturbances += 1
         try:
-            self.running.kill(self.nodes[index])
-            self.nodes[index] = self.running.restart(self.nodes[index])
+            self.nodes[index] = crash(self.running, self.nodes[index])
             for node in self.nodes:
                 until(lambda: call(node, "SET", "recovered", 1) == "OK", f"a write on {node.name}")
         finally:
@@ -103,8 +103,7 @@ class Cluster:
             client.result()
 
     def assert_memory_is_bounded(self, node):
-        status = pathlib.Path(f"/proc/{node.pid}/status").read_text()
-        peak = int(re.search(r"VmHWM:\s*(\d+)", status)[1]) << 10
+        peak = small_nodes.peak_bytes(node)
         total = int(info(node)["total_memory_budget"])
         assert peak <= total, f"{node.name} has used {peak} bytes of a stated total of {total}"
         return f"{peak >> 20} of {total >> 20} MB"

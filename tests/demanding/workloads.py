@@ -32,7 +32,7 @@ def value_of(number, size):
 
 
 def connect(cluster, random, pause_s=0):
-    return Wire(random.choice(cluster.nodes).port, pause_s)
+    return Wire(random.choice(cluster.nodes), pause_s)
 
 
 def large_pipeline(cluster, random, name):
@@ -95,7 +95,7 @@ def endless_script(cluster, random, name):
             return select.select([wire.socket], [], [], 0)[0]
 
         until(answered, "the end of an endless script")
-        reply = checked(wire.receive(), "script", "Script")
+        reply = checked(wire.read(), "script", "Script")
         assert isinstance(reply, Error) and "script-steps" not in reply, reply
         assert checked(wire.call("EXISTS", name)) == 0, "an aborted script has had an effect"
 

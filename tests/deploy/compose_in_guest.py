@@ -16,15 +16,15 @@ import shutil
 import sys
 import tempfile
 import threading
-import time
 import unittest
 
 import containers
 import guest_files
 from guest import Guest
-from guest_files import run
 from image import Store
 from servers import ROOT
+from support import waiting
+from support.programs import run
 
 sys.path.append(str(ROOT / "examples"))
 import cluster  # noqa: E402
@@ -68,13 +68,10 @@ def setUpModule():
 
 
 def until(condition, what):
-    deadline = time.monotonic() + TIMEOUT_S
-    while not (result := condition()):
-        if time.monotonic() > deadline:
-            logs = guest.attempt("podman ps --all; podman logs --names $(podman ps -aq)")[1]
-            raise AssertionError(f"timed out waiting for {what}:\n{logs}")
-        time.sleep(1)
-    return result
+    def logs():
+        return guest.attempt("podman ps --all; podman logs --names $(podman ps -aq)")[1]
+
+    return waiting.until(condition, what, explain=logs, patience_s=TIMEOUT_S, poll_s=1)
 
 
 def eventually(script):

@@ -14,12 +14,12 @@ import sys
 
 from servers import ROOT, metastore_binary
 
+# For scripts that import these tests with only tests/deploy and tests/compat on their path.
+sys.path.append(str(ROOT / "tests"))
+from support.programs import run  # noqa: E402
+
 INSIDE = "METASTORE_TEST_PRIVATE_BRIDGE"
 SUBNET = "10.77.0"
-
-
-def run(*command, **options):
-    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, **options).stdout
 
 
 def enter_private_network():

@@ -20,10 +20,10 @@ import unittest
 
 import redis
 import yaml
-
-from containers import Container, Network, enter_private_network, run
+from containers import Container, Network, enter_private_network
 from servers import ROOT, metastore_binary
-from waiting import until
+from support.programs import run
+from support.waiting import until
 
 CHART = ROOT / "deploy/helm/metastore"
 TLS = {"tls": {"enabled": True, "existingSecret": "certificate"}}

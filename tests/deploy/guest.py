@@ -17,7 +17,7 @@ import time
 
 import guest_files
 from containers import INSIDE, SUBNET
-from guest_files import run
+from support.programs import run
 
 BOOT_TIMEOUT_S = 600
 COMMAND_TIMEOUT_S = 900

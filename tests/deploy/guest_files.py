@@ -13,16 +13,12 @@ import shutil
 import subprocess
 
 from servers import ROOT
+from support.programs import run
 
 CACHE = ROOT / "build/guest"
 RELEASE = "bookworm"
 ROOT_PACKAGES = ("kmod", "busybox-static", "iproute2", "iptables", "catatonit")
 BOOT_MODULES = ("virtio_pci", "virtio_blk", "virtio_net", "virtio_rng", "ext4", "xfs")
-
-
-def run(*command, **options):
-    return subprocess.run([str(word) for word in command], check=True, stdout=subprocess.PIPE,
-                          text=True, **options).stdout
 
 
 def cached(name, build):

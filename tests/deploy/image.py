@@ -7,8 +7,8 @@ import shutil
 import subprocess
 
 import guest_files
-from guest_files import run
 from servers import ROOT
+from support.programs import run
 
 BASE = "docker.io/library/debian:12-slim"
 

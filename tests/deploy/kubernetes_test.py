@@ -22,7 +22,7 @@ import unittest
 
 import redis
 
-from containers import INSIDE, enter_private_network, image, run
+from containers import INSIDE, enter_private_network, image
 from kube import guest_node
 from kube.control_plane import ADDRESS, ControlPlane
 from kube.kubelet import Kubelet
@@ -30,6 +30,7 @@ from kube.release import Counter, Release
 from kube.sandbox import Image
 from kube.volumes import Provisioner
 from servers import ROOT, metastore_binary
+from support.programs import run
 
 RELEASE_0_4_0 = "11332d48"
 PODS = [f"db-metastore-{ordinal}" for ordinal in range(3)]

@@ -23,8 +23,9 @@ from redis.retry import Retry
 import containers
 import guest_files
 from guest import Guest
-from guest_files import run
 from servers import metastore_binary
+from support.programs import run
+from support.waiting import until
 
 KEYS_PER_WRITER = 48
 # One writer for each size. The larger values are stored in blob files.
@@ -152,15 +153,9 @@ class Machine:
         client = redis.Redis(self.guest.address, 6378 + node, socket_timeout=TIMEOUT_S,
                              retry=Retry(NoBackoff(), 0), socket_keepalive=True,
                              socket_keepalive_options=KEEPALIVE)
-        deadline = time.monotonic() + TIMEOUT_S
-        while True:
-            try:
-                client.get("none")
-                return client
-            except redis.RedisError:
-                if time.monotonic() > deadline:
-                    raise
-                time.sleep(0.1)
+        until(lambda: [client.get("none")], f"node {node}", ignoring=redis.RedisError,
+              patience_s=TIMEOUT_S, poll_s=0.1)
+        return client
 
     def found_cluster(self):
         self.boot()

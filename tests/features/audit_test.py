@@ -1,22 +1,22 @@
 """The log says who was refused and who changed what, without secrets and at a bounded rate."""
 
-import base64
-import http.client
 import re
 import unittest
 
 import redis
 
 import servers
-from live_import_test import page, pipeline, run, script
-from waiting import until
+from support.cases import ServersCase
+from support.clients import pipeline, run, script
+from support.waiting import until
+from support.web import basic, page, requested
 
 BURST = 1000
 
 
-class AuditCase(unittest.TestCase):
+class AuditCase(ServersCase):
     def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
+        super().setUp()
         (self.node,) = self.servers.metastore(1)
 
     def log(self):
@@ -31,13 +31,9 @@ class AuditCase(unittest.TestCase):
         return [event for event in found if '"mark' not in event[1]]
 
     def request(self, method, path, credentials=None):
-        connection = http.client.HTTPConnection(servers.HOST, self.node.http_port, timeout=60)
-        self.addCleanup(connection.close)
-        headers = {}
-        if credentials:
-            headers["Authorization"] = b"Basic " + base64.b64encode(credentials)
-        connection.request(method, path, "v" if method == "PUT" else None, headers)
-        return connection.getresponse().status
+        headers = {"Authorization": basic(credentials)} if credentials else {}
+        body = "v" if method == "PUT" else None
+        return self.enterContext(requested(self.node, path, method, body, **headers)).status
 
 
 class AuditTest(AuditCase):

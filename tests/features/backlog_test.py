@@ -4,18 +4,20 @@ import concurrent.futures
 import contextlib
 import json
 import os
-import signal
 import socket
-import subprocess
 import threading
 import unittest
 import uuid
 
 import redis
 import servers
-import small_nodes
-from small_nodes import MB
-from waiting import until
+from support import small_nodes
+from support.cases import ServersCase
+from support.clients import connect
+from support.nodes import stopped
+from support.programs import checked_tool
+from support.small_nodes import MB
+from support.waiting import until
 
 BACKLOG_BYTES = 64 * MB  # an eighth of the memory
 # How Laravel's queue moves the jobs that are due.
@@ -52,9 +54,9 @@ def at_once(count, function):
         return list(pool.map(function, range(count)))
 
 
-class SmallNodeTest(unittest.TestCase):
+class SmallNodeTest(ServersCase):
     def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
+        super().setUp()
         self.nodes = []
 
     def tearDown(self):
@@ -69,14 +71,12 @@ class SmallNodeTest(unittest.TestCase):
         return self.connect(self.nodes[-1])
 
     def connect(self, node, **options):
-        client = redis.Redis(servers.HOST, node.port, socket_timeout=120, **options)
-        return self.enterContext(client)
+        return self.enterContext(connect(node, timeout_s=120, **options))
 
     def check_data(self):
         nodes, self.nodes = self.nodes, []
         self.servers.stop(nodes)
-        subprocess.run([servers.metastore_binary(), "check", "--data-dir", nodes[0].data],
-                       check=True, stdout=subprocess.DEVNULL)
+        checked_tool("check", "--data-dir", nodes[0].data)
 
 
 class LargeCommandTest(SmallNodeTest):
@@ -284,10 +284,9 @@ class ClientMemoryTest(SmallNodeTest):
         clients = self.send_from_many(900, b"PING\r\n")
         for client in clients:
             client.recv(7)
-        os.kill(self.nodes[0].pid, signal.SIGSTOP)  # so that all requests arrive in one turn
-        for client in clients:
-            client.sendall(b"GET page\r\n" * 2)
-        os.kill(self.nodes[0].pid, signal.SIGCONT)
+        with stopped(self.nodes[0]):  # so that all requests arrive in one turn
+            for client in clients:
+                client.sendall(b"GET page\r\n" * 2)
         until(lambda: call.info("commandstats").get("cmdstat_get", {}).get("calls") == 1800)
         self.assertLess(small_nodes.peak_bytes(self.nodes[0]), 200 * MB)
 

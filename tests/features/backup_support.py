@@ -1,20 +1,16 @@
 """Shared by the tests of backups and of object storage."""
 
 import random
-import subprocess
-import unittest
-import urllib.request
-
-import redis
 
 import servers
-from waiting import until
+from support.cases import ServersCase
+from support.clients import connect
+from support.nodes import launch_and_wait
+from support.programs import checked_tool
+from support.waiting import until
+from support.web import page
 
 TIMEOUT_S = 60
-
-
-def connect(node, **options):
-    return redis.Redis(servers.HOST, node.port, socket_timeout=TIMEOUT_S, **options)
 
 
 def url(node):
@@ -22,8 +18,7 @@ def url(node):
 
 
 def has_alarm(node, name):
-    with urllib.request.urlopen(f"http://{servers.HOST}:{node.http_port}/-/metrics") as response:
-        return f'metastore_alarm{{name="{name}"}} 1' in response.read().decode()
+    return f'metastore_alarm{{name="{name}"}} 1' in page(node, "/-/metrics")
 
 
 def fill(client, seed):
@@ -56,9 +51,9 @@ def await_backup(node):
     until(lambda: connect(node).info("persistence")["scheduled_backup_last_time"])
 
 
-class BackupCase(unittest.TestCase):
+class BackupCase(ServersCase):
     def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
+        super().setUp()
         self.directory = self.servers.directory
         self.store = self.directory / "store"
         self.restores = 0
@@ -71,12 +66,8 @@ class BackupCase(unittest.TestCase):
             await_backup(node)
         return nodes
 
-    def tool(self, *arguments, code=0, **options):
-        """Runs a subcommand and returns all that it printed."""
-        done = subprocess.run([servers.metastore_binary(), *map(str, arguments)], text=True,
-                              capture_output=True, timeout=TIMEOUT_S, **options)
-        self.assertEqual(done.returncode, code, done.stdout + done.stderr)
-        return done.stdout + done.stderr
+    def tool(self, *arguments, **options):
+        return checked_tool(*arguments, timeout_s=TIMEOUT_S, **options)
 
     def restore(self, *arguments, **options):
         self.restores += 1
@@ -88,10 +79,7 @@ class BackupCase(unittest.TestCase):
 
     def start_restored(self, name, extra=()):
         """Checks that the node accepts writes, and returns a client."""
-        port, http = self.servers.ports(2)
-        command = [servers.metastore_binary(), "--data-dir", str(self.directory / name),
-                   "--redis-port", str(port), "--port", str(http), *extra]
-        node = self.servers.restart(servers.Server(name, None, port, http, None, command))
+        node = launch_and_wait(self.servers, name, *extra)
         self.assertEqual(connect(node, db=15).incr("written"), 1)
         return connect(node)
 

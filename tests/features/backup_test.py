@@ -11,9 +11,10 @@ import unittest
 import redis
 
 import servers
-from backup_support import (BackupCase, await_archive, await_backup, connect, contents, fill,
-                            has_alarm, url)
-from waiting import leader_of, until
+from backup_support import BackupCase, await_archive, await_backup, contents, fill, has_alarm, url
+from support.clients import connect
+from support.nodes import crash
+from support.waiting import by_role, leader_of, until
 
 
 def flip_byte(path):
@@ -25,8 +26,7 @@ def flip_byte(path):
 class ArchiveTest(BackupCase):
     def test_a_follower_streams_into_a_restore_but_not_without_a_quorum(self):
         nodes = self.servers.metastore(3)
-        leader = leader_of(nodes)
-        follower = next(node for node in nodes if node is not leader)
+        leader, follower, *_ = by_role(nodes)
         fill(connect(leader), 1)
         command = [servers.metastore_binary(), "backup", "--url", url(follower), "--output", "-"]
         with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as backup:
@@ -234,8 +234,7 @@ class PointInTimeTest(BackupCase):
     def test_a_node_that_restarted_after_its_backup_accepts_writes_when_restored(self):
         (node,) = self.start_archiving()
         for _ in range(4):
-            self.servers.kill(node)
-            node = self.servers.restart(node)
+            node = crash(self.servers, node)
             connect(node).incr("runs")
         self.servers.stop([node])
         self.assertEqual(self.restore("--from", self.store).get("runs"), b"4")

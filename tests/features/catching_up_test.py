@@ -1,39 +1,30 @@
 """A node that is behind a working cluster says so, and one without a quorum says that."""
 
-import http.client
 import json
-import os
 import random
-import signal
 import unittest
 
-from differential import Connection
-from servers import HOST, Servers, ask
-from waiting import until
+from servers import Servers, ask
+from support.nodes import stopped
+from support.resp import Wire, info_texts
+from support.waiting import until
+from support.web import request
 
 WAIT_S = 120
 FLAGS = "--log-retain 0 --log-flush 1mb --snapshot-rate 16kb --request-timeout 300".split()
 
 
 def get(node, path):
-    connection = http.client.HTTPConnection(HOST, node.http_port, timeout=WAIT_S)
-    try:
-        connection.request("GET", path)
-        response = connection.getresponse()
-        return response.status, response.read().decode()
-    finally:
-        connection.close()
+    return request(node, path, timeout_s=WAIT_S)[:2]
 
 
 class CatchingUpTest(unittest.TestCase):
     def call(self, node, *command):
-        client = Connection(f"{HOST}:{node.port}", node.name)
-        with client.socket, client.reader:
+        with Wire(node) as client:
             return client.call(*command)[1]
 
     def raft(self, node, field):
-        lines = self.call(node, "INFO", "raft").decode().splitlines()
-        return dict(line.split(":", 1) for line in lines if ":" in line)["raft_" + field]
+        return info_texts(node, "raft")["raft_" + field]
 
     def wait(self, probe, wanted):
         """An election on a loaded machine can change any single answer, so this asks again."""
@@ -55,13 +46,10 @@ class CatchingUpTest(unittest.TestCase):
         *others, late = servers.metastore(3, "node", FLAGS)
         self.wait(lambda: ask(late.port, "EXISTS k"), ":0")
         # A node that restarted would refuse the command, because it cannot check permissions.
-        os.kill(late.process.pid, signal.SIGSTOP)
-        try:
+        with stopped(late):
             self.wait(lambda: ask(others[0].port, "SET k v"), "+OK")
             self.wait(lambda: self.raft(others[0], "leader") in ("1", "2"), "True")
             self.truncate_logs(others, int(self.raft(others[0], "log_last")) + 20)
-        finally:
-            os.kill(late.process.pid, signal.SIGCONT)
         self.wait(lambda: get(late, "/-/ready"), "not ready: catching up")
         self.wait(lambda: ask(late.port, "RAFT TRANSFER 3"), "ERR this node is catching up")
 

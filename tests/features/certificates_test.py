@@ -10,17 +10,19 @@ import unittest
 import redis
 
 import servers
-from live_import_test import run, script, tool
 from servers import HOST
-from waiting import until
+from support.cases import ServersCase
+from support.clients import address, run, script
+from support.programs import checked_tool
+from support.waiting import until
 
 KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
 FILES = ("tls.crt", "tls.key", "ca.crt")
 
 
-class CertificateCase(unittest.TestCase):
+class CertificateCase(ServersCase):
     def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
+        super().setUp()
         self.root = self.servers.directory
         self.openssl("-subj", "/CN=CA", "-keyout", "ca.key", "-out", "ca.crt")
         self.mounted = self.root / "mounted"
@@ -136,9 +138,8 @@ class LoginTest(CertificateCase):
         flags = ("--tls-auth-clients-user", "CN", "--cluster-enabled", "yes")
         first, second = (self.start(*flags, name=name)[0] for name in ("first", "second"))
         run(first, "CONFIG", "SET", "cluster-strict", "yes")
-        for step in (("add", f"{HOST}:{second.port}"), ("rebalance",)):
-            code, output = tool("shard", *step, "--url", f"{HOST}:{first.port}")
-            self.assertEqual(code, 0, output)
+        for step in (("add", address(second)), ("rebalance",)):
+            checked_tool("shard", *step, "--url", address(first))
         run(first, "ACL", "SETUSER", "app", "on", ">pw", "~*", "+@all")
         until(lambda: run(second, "ACL", "GETUSER", "app"))
         app = self.issue("app")

@@ -1,10 +1,10 @@
 """The change stream on real nodes, and the examples that consume it under faults."""
 
 import contextlib
+import functools
 import io
 import json
 import random
-import signal
 import subprocess
 import sys
 import threading
@@ -13,16 +13,19 @@ import unittest
 import redis
 
 import servers
-from waiting import until, until_writable
+from support import clients
+from support.background import repeating
+from support.cases import ServersCase
+from support.clients import address
+from support.nodes import stopped
+from support.programs import checked_tool
+from support.waiting import leader_of, until, until_writable
 
 sys.path.insert(0, str(servers.ROOT / "examples"))
 from mirror import Mirror, sequence  # noqa: E402
 
 ON = "CONFIG SET change-stream changes change-stream-values yes"
-
-
-def connect(node, **options):
-    return redis.Redis(servers.HOST, node.port, socket_timeout=20, **options)
+connect = functools.partial(clients.connect, timeout_s=20)
 
 
 class ChangeStreamTest(unittest.TestCase):
@@ -156,10 +159,8 @@ class ChangeStreamTest(unittest.TestCase):
         source.mset({"text": "v", "changes": "v"})
         source.rpush("large", *(f"{i:01000}" for i in range(1000)))
         source.save()
-        subprocess.run([servers.metastore_binary(), "import", "--keep-existing",
-                        self.servers.directory / "redis/dump.rdb",
-                        "--url", f"{servers.HOST}:{self.nodes[0].port}"],
-                       check=True, capture_output=True)
+        checked_tool("import", "--keep-existing", self.servers.directory / "redis/dump.rdb",
+                     "--url", address(self.nodes[0]))
         self.assertCountEqual(self.take(), ["set text", "set large"])
 
     def test_every_omission_shows_as_a_gap(self):
@@ -175,23 +176,17 @@ class ChangeStreamTest(unittest.TestCase):
         self.assertEqual(self.take(), ["gap", "set ab", "set bz"])
 
 
-class FaultTest(unittest.TestCase):
+class FaultTest(ServersCase):
     COMMANDS = ["SET s{a} {n}", "SET s{a} {n} PX 30", "APPEND s{a} x", "DEL s{a} h{b}",
                 "HSET h{a} {b} {n}", "RPUSH l{a} {n}", "LPOP l{a}", "ZADD z{a} {n} {b}",
                 "RENAME s{a} s{b}", "MOVE s{a} 1", "COPY h{a} h{b} DB 1 REPLACE", "SET once{n} 1",
                 "EVAL redis.call('incr',KEYS[1]) 1 n{a}"]
 
     def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
+        super().setUp()
         self.nodes = self.servers.metastore(3, extra=["--log-retain", "0", "--log-flush", "1mb"])
         self.assertEqual(servers.ask(self.nodes[0].port, ON), "+OK")
         self.random = random.Random(33)
-
-    def leader(self):
-        client = connect(self.nodes[0])
-        while not (leader := int(client.info("raft")["raft_leader"])):
-            client.get("any")  # waits for an election
-        return leader - 1
 
     def write(self, index, rounds=10):
         pipeline = connect(self.nodes[index % 3]).pipeline(transaction=False)
@@ -204,23 +199,12 @@ class FaultTest(unittest.TestCase):
     @contextlib.contextmanager
     def following(self, mirror):
         """Runs the mirror during the block, and then checks that it equals every node."""
-        stop = threading.Event()
-
-        def follow():
-            while not stop.is_set():
-                mirror.step()
-
-        thread = threading.Thread(target=follow)
-        thread.start()
-        try:
+        with repeating(mirror.step):
             yield
             client = connect(self.nodes[0])
             client.get("any")  # INFO alone may not show the writes through other nodes yet
             until(lambda: not any(db["expires"] for db in client.info("keyspace").values()))
             until(lambda: mirror.position == client.xinfo_stream("changes")["last-generated-id"])
-        finally:
-            stop.set()
-            thread.join()
         for node in self.nodes:
             for db in (0, 1):
                 client = connect(node, db=db)
@@ -231,7 +215,7 @@ class FaultTest(unittest.TestCase):
     def test_a_mirror_ends_equal_to_the_store(self):
         self.enterContext(contextlib.redirect_stderr(io.StringIO()))
         self.write(0)
-        first = self.leader()
+        first = self.nodes.index(leader_of(self.nodes))
         mirror = Mirror(b"changes", [f"{servers.HOST}:{self.nodes[(first + i) % 3].port}"
                                      for i in range(3)])
         with self.following(mirror):
@@ -255,10 +239,9 @@ class FaultTest(unittest.TestCase):
             self.write(first)
             until(lambda: connect(self.nodes[first]).info()["raft_snapshots_installed"] > 0)
 
-            paused = self.leader()
-            self.nodes[paused].process.send_signal(signal.SIGSTOP)
-            self.write(paused + 1)
-            self.nodes[paused].process.send_signal(signal.SIGCONT)
+            paused = self.nodes.index(leader_of(self.nodes))
+            with stopped(self.nodes[paused]):
+                self.write(paused + 1)
             until_writable(self.nodes[paused])
             self.write(paused)
 
@@ -275,8 +258,7 @@ class FaultTest(unittest.TestCase):
         with self.following(mirror):
             connect(self.nodes[0]).swapdb(0, 1)
         self.servers.stop(self.nodes)
-        subprocess.run([servers.metastore_binary(), "check", "--data-dir", self.nodes[first].data],
-                       check=True, stdout=subprocess.DEVNULL)
+        checked_tool("check", "--data-dir", self.nodes[first].data)
 
     def test_the_configuration_watch_survives_its_node(self):
         client = connect(self.nodes[2])

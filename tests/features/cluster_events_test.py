@@ -5,15 +5,13 @@ import unittest
 
 import redis
 import servers
-from waiting import until
+from support.cases import ServersCase
+from support.waiting import until
 
 KEYS = 60
 
 
-class ListenerTest(unittest.TestCase):
-    def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
-
+class ListenerTest(ServersCase):
     def keys_heard(self, calls):
         """Writes the keys, and returns those of which each node's subscriber hears."""
         subscribers = [self.enterContext(call.pubsub()) for call in calls]

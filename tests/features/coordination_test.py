@@ -14,7 +14,9 @@ import redis
 
 import servers
 from generators.mix import Mix
-from waiting import leader_of, until
+from support.clients import Client, address
+from support.programs import checked_tool, spawn
+from support.waiting import leader_of, until
 
 sys.path += [str(servers.ROOT / "examples"), str(servers.ROOT / "bench")]
 import demo  # noqa: E402
@@ -26,30 +28,8 @@ UNREVISED = b"""SELECT XGROUP XREADGROUP XACK XNACK XACKDEL XDELEX XCLAIM XAUTOC
                 XIDMPRECORD""".split()
 
 
-class Client:
-    """Returns replies unconverted, and of an error its text."""
-
-    def __init__(self, node):
-        self.connection = redis.Connection(servers.HOST, node.port, socket_timeout=30,
-                                           decode_responses=True, encoding="latin-1")
-
-    def send(self, line, *more):
-        self.connection.send_command(*line.split(), *more)
-
-    def read(self):
-        try:
-            return self.connection.read_response()
-        except redis.ResponseError as error:
-            return str(error)
-
-    def __call__(self, line, *more):
-        self.send(line, *more)
-        return self.read()
-
-    def transaction(self, *lines):
-        for line in ("MULTI", *lines):
-            self(line)
-        return self("EXEC")
+def text_client(node):
+    return Client(node, 30, errors_as_text=True, decode_responses=True, encoding="latin-1")
 
 
 class CoordinationTest(unittest.TestCase):
@@ -57,17 +37,16 @@ class CoordinationTest(unittest.TestCase):
     def setUpClass(cls):
         cls.servers = cls.enterClassContext(servers.Servers())
         cls.nodes = cls.servers.metastore(3, extra=["--log-retain", "0", "--log-flush", "1mb"])
-        cls.addresses = [f"{servers.HOST}:{node.port}" for node in cls.nodes]
+        cls.addresses = [address(node) for node in cls.nodes]
 
     @classmethod
     def tearDownClass(cls):
         cls.servers.stop(cls.nodes)
         for node in cls.nodes:
-            subprocess.run([servers.metastore_binary(), "check", "--data-dir", node.data],
-                           check=True, stdout=subprocess.DEVNULL)
+            checked_tool("check", "--data-dir", node.data)
 
     def setUp(self):
-        self.a, self.b, self.c = map(Client, self.nodes)
+        self.a, self.b, self.c = map(text_client, self.nodes)
         self.a("FLUSHALL")
 
     def info(self, index, section):
@@ -88,12 +67,12 @@ class CoordinationTest(unittest.TestCase):
 
     def user(self, name, rules):
         self.assertEqual(self.a(f"ACL SETUSER {name} reset on nopass {rules}"), "OK")
-        client = Client(self.nodes[0])
+        client = text_client(self.nodes[0])
         self.assertEqual(client(f"AUTH {name} any"), "OK")
         return client
 
     def waiter(self, index, lock, owner):
-        client, observer = Client(self.nodes[index]), Client(self.nodes[index])
+        client, observer = text_client(self.nodes[index]), text_client(self.nodes[index])
         before = observer(f"LOCK INFO {lock}")[-1]
         client.send(f"LOCK ACQUIRE {lock} {owner} 600000 WAIT 0")
         until(lambda: observer(f"LOCK INFO {lock}")[-1] > before)
@@ -118,7 +97,7 @@ class CoordinationTest(unittest.TestCase):
             lines = [("MULTI",), ("ONCE", f"random-{number}"), *reads, command, *reads, ("EXEC",)]
             replies = []
             for client in (self.a, self.b):
-                client.connection.send_packed_command(client.connection.pack_commands(lines))
+                client.send_all(lines)
                 replies.append([client.read() for _ in lines][-1])
             self.assertEqual(repr(replies[0]), repr(replies[1]), command)
             if not isinstance(replies[0], list) or command[0].upper() in UNREVISED:
@@ -217,7 +196,7 @@ class CoordinationTest(unittest.TestCase):
 
     def test_tokens_locks_and_revisions_arrive_with_a_snapshot(self):
         leader = self.leader()
-        client, lagging = Client(self.nodes[leader]), (leader + 1) % 3
+        client, lagging = text_client(self.nodes[leader]), (leader + 1) % 3
         with self.killed(lagging):
             token = client("LOCK ACQUIRE snapshot o 600000")
             client("ONCE snapshot INCR n")
@@ -226,7 +205,7 @@ class CoordinationTest(unittest.TestCase):
                 self.info(i, "raft")["raft_log_first"] > written + 1
                 for i in range(3) if i != lagging))
         until(lambda: self.info(lagging, "raft")["raft_snapshots_installed"] > 0)
-        restored = Client(self.nodes[lagging])
+        restored = text_client(self.nodes[lagging])
         self.assertEqual(restored("ONCE snapshot INCR n"), 1)
         self.assertEqual(restored(f"IFLOCK snapshot {token} INCR n"), 2)
         self.assertEqual(restored("REVISION n"), client("REVISION n"))
@@ -234,7 +213,7 @@ class CoordinationTest(unittest.TestCase):
     def test_waiters_of_different_nodes_keep_their_order_through_a_failover(self):
         leader = self.leader()
         others = [i for i in range(3) if i != leader]
-        client = Client(self.nodes[others[0]])
+        client = text_client(self.nodes[others[0]])
         tokens = [client("LOCK ACQUIRE fair 0 600000")]
         waiters = [self.waiter(others[i % 2], "fair", i + 1) for i in range(6)]
         with self.killed(leader):
@@ -261,7 +240,7 @@ class CoordinationTest(unittest.TestCase):
         self.assertIsNone(self.b("LOCK ACQUIRE busy impatient 9 WAIT 10"))
         self.assertEqual(self.b("LOCK INFO busy")[-1], 0)
         before = cancelled()
-        self.waiter(1, "busy", "gone").connection.disconnect()
+        self.waiter(1, "busy", "gone").close()
         until(lambda: cancelled() > before)
         self.assertEqual(self.a("LOCK INFO busy")[-1], 0)
 
@@ -291,14 +270,12 @@ class CoordinationTest(unittest.TestCase):
             client.result()
         self.assertGreaterEqual(sum(client.retries for client in clients), 6)
         replies += map(int, self.example("safe_counter.py", "2").stdout)
-        total = int(Client(self.nodes[0])("GET counter"))
+        total = int(text_client(self.nodes[0])("GET counter"))
         self.assertEqual(sorted(replies), list(range(1, total + 1)))
 
     def example(self, file, argument):
         command = [sys.executable, servers.ROOT / "examples" / file, argument, *self.addresses]
-        process = self.enterContext(subprocess.Popen(command, stdout=subprocess.PIPE, text=True))
-        self.addCleanup(process.kill)
-        return process
+        return spawn(self, command, stdout=subprocess.PIPE, text=True)
 
     def test_a_paused_former_leader_cannot_write(self):
         first = self.example("leader_election.py", "first")

@@ -15,23 +15,24 @@ import urllib.request
 import redis
 
 import servers
-from waiting import until
+from support.cases import ServersCase
+from support.clients import address
+from support.programs import cli
+from support.waiting import until
 
 HOSTS = ["127.0.0.1", "127.0.0.2", "127.0.0.3"]
 REFUSALS = (redis.RedisError, OSError)
 
 
 def tool(*args, **environment):
-    return subprocess.run([servers.metastore_binary(), *map(str, args)], text=True, timeout=600,
-                          env={**os.environ, **environment}, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT, check=False)
+    return cli(*args, merged=True, env={**os.environ, **environment})
 
 
-class InitCase(unittest.TestCase):
+class InitCase(ServersCase):
     """Each host's files are installed in a directory of its own, as install.sh would."""
 
     def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
+        super().setUp()
         self.root = self.servers.directory
         self.bundle = self.root / "cluster"
         self.port, peer_port, self.http_port = self.servers.ports(3)
@@ -227,7 +228,7 @@ class OpenClusterTest(unittest.TestCase):
         group = self.enterContext(servers.Servers())
         (node,) = group.metastore(1)
         done = tool("rotate", "password", group.directory / "new", "--overlap", 0,
-                    "--url", f"{servers.HOST}:{node.port}")
+                    "--url", address(node))
         self.assertEqual(done.returncode, 1, done.stdout)
         self.assertIn("default needs no password", done.stdout)
         self.assertEqual(servers.ask(node.port, "SET k v"), "+OK")
@@ -399,7 +400,7 @@ class InterruptedRestoreTest(unittest.TestCase):
         (node,) = group.metastore(1)
         servers.ask(node.port, "SET k v")
         archive = group.directory / "archive"
-        tool("backup", "--url", f"{servers.HOST}:{node.port}", "--output", archive)
+        tool("backup", "--url", address(node), "--output", archive)
         group.stop([node])
         # What a kill leaves while the files are copied.
         shutil.rmtree(node.data)

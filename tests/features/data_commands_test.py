@@ -2,13 +2,9 @@
 
 import unittest
 
-from differential import Connection
-from servers import HOST, Servers
-from waiting import leader_of, until
-
-
-def connect(node):
-    return Connection(f"{HOST}:{node.port}", node.name)
+from servers import Servers
+from support.resp import Wire
+from support.waiting import leader_of, until
 
 
 def delivered(reply):
@@ -24,7 +20,7 @@ class DataCommandsTest(unittest.TestCase):
         cls.nodes = cls.running.metastore(3, "data")
 
     def test_a_blocked_claim_gets_an_entry_that_becomes_idle_or_is_released(self):
-        first, second = map(connect, self.nodes[:2])
+        first, second = map(Wire, self.nodes[:2])
         claim = b"XREADGROUP GROUP g b CLAIM %d BLOCK 0 STREAMS jobs >"
         first.call("XADD", "jobs", "1", "f", "v")
         first.call("XGROUP", "CREATE", "jobs", "g", "0")
@@ -32,13 +28,13 @@ class DataCommandsTest(unittest.TestCase):
         self.assertEqual(delivered(second.call(*(claim % 200).split())), [(b"1-0", 1)])
 
         second.send([(claim % 3_600_000).split()])
-        observer = connect(self.nodes[1])
+        observer = Wire(self.nodes[1])
         until(lambda: b"blocked_clients:1" in observer.call("INFO", "clients")[1])
         first.call("XNACK", "jobs", "g", "FAIL", "IDS", "1", "1")
         self.assertEqual(delivered(second.read()), [(b"1-0", 2)])
 
     def test_a_hash_keeps_its_order_under_raised_limits_also_in_a_streamed_reply(self):
-        client = connect(self.nodes[0])
+        client = Wire(self.nodes[0])
         client.call("CONFIG", "SET", "hash-max-listpack-entries", 1000,
                     "hash-max-listpack-value", 200)
         for fields in (50, 1000):
@@ -49,7 +45,7 @@ class DataCommandsTest(unittest.TestCase):
     def test_a_retry_after_a_failover_adds_no_entry(self):
         leading = leader_of(self.nodes)
         self.nodes.sort(key=lambda node: node is leading)
-        survivor, leader = connect(self.nodes[0]), connect(self.nodes[2])
+        survivor, leader = Wire(self.nodes[0]), Wire(self.nodes[2])
         self.assertEqual(survivor.call("CONFIG", "SET", "stream-idmp-maxsize", 1), ("+", b"OK"))
         older, newer = (("XADD", "s", "IDMP", "p", name, "*", "f", "v") for name in "ab")
         leader.call(*older)

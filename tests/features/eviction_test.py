@@ -5,13 +5,14 @@ import re
 import socket
 import subprocess
 import sys
-import tarfile
 import time
 import unittest
 
 import redis
 import servers
-from waiting import leader_of, until
+from support.cases import ServersCase
+from support.nodes import crash
+from support.waiting import by_role, leader_of, until
 
 sys.path.insert(0, str(servers.ROOT / "tests" / "upgrade"))
 import nodes as upgrade  # noqa: E402
@@ -84,8 +85,7 @@ class SingleNodeTest(unittest.TestCase):
         self.assertEqual(after_restart(), 4)
 
     def test_data_of_the_release_is_measured_and_evicted(self):
-        with tarfile.open(upgrade.FIXTURES / "directories.tar.xz") as archive:
-            archive.extractall(self.servers.directory)
+        self.servers.unpack("directories.tar.xz")
         binary, directory = servers.metastore_binary(), self.servers.directory / "killed"
         node = self.servers.single(binary, directory)
         call = client(node)
@@ -146,8 +146,7 @@ class SingleNodeTest(unittest.TestCase):
             saved = os.stat(directory + "/USAGE").st_mtime_ns
             call.get("first")
             until(lambda: os.stat(directory + "/USAGE").st_mtime_ns != saved)
-        self.servers.kill(self.node)
-        self.node = self.servers.restart(self.node)
+        self.node = crash(self.servers, self.node)
         until(lambda: raw(self.node, "EXISTS second") == ":1")
         self.assertEqual(client(self.node).object("freq", "second"), 26)
 
@@ -222,12 +221,11 @@ class SingleNodeTest(unittest.TestCase):
                     self.assertEqual(ours, theirs, line)
 
 
-class ClusterTest(unittest.TestCase):
+class ClusterTest(ServersCase):
     def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
+        super().setUp()
         self.nodes = self.servers.metastore(3, extra=["--cluster-enabled", "yes"])
-        self.leader = leader_of(self.nodes)
-        self.reader, self.heir = (node for node in self.nodes if node is not self.leader)
+        self.leader, self.reader, self.heir = by_role(self.nodes)
 
     def test_reads_on_a_follower_protect_keys_under_the_next_leader(self):
         raw(self.reader, "CONFIG SET maxmemory 200000 maxmemory-policy allkeys-lfu "

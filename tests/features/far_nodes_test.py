@@ -3,17 +3,19 @@
 import concurrent.futures
 import json
 import random
-import subprocess
 import time
 import unittest
 import urllib.request
 
 import redis
 
-from distance import Distance
-from servers import HOST, Servers, end_on_signals, metastore_binary
-from shard_support import Sharded, plain, tag_in
-from waiting import leader_of, until
+from servers import HOST, Servers, end_on_signals
+from support.clients import connect
+from support.nodes import flag, launch, launch_behind
+from support.programs import checked_tool
+from support.relay import Relay
+from support.shards import Sharded, tag_in
+from support.waiting import by_role, leader_of, until
 
 ROUND_TRIP_S = 0.6
 MB = 1 << 20
@@ -33,7 +35,7 @@ def get(node, path):
 
 class FarTest(unittest.TestCase):
     def setUp(self):
-        self.distance = self.enterContext(Distance())
+        self.distance = self.enterContext(Relay(eager=True))
         self.servers = self.enterContext(Servers())
 
     def far_port(self):
@@ -42,23 +44,12 @@ class FarTest(unittest.TestCase):
         self.distance.forward(outer, inner)
         return inner, outer
 
-    def start(self, name, inner_port, *flags):
-        port, http_port = self.servers.ports(2)
-        command = [metastore_binary(), "--peer-listen", f"{HOST}:{inner_port}",
-                   "--redis-port", str(port), "--port", str(http_port),
-                   "--data-dir", str(self.servers.directory / name), *flags]
-        return self.servers._start(name, command, port, http_port)
-
     def found(self, *flags):
-        ports = [self.far_port() for _ in range(3)]
-        self.urls = ",".join(f"http://{HOST}:{outer}" for _, outer in ports)
-        nodes = [self.start(f"node{i}", inner, "--id", str(i), "--cluster", self.urls, *flags)
-                 for i, (inner, _) in enumerate(ports, 1)]
+        nodes = launch_behind(self.distance, self.servers, *flags)
         for node in nodes:
-            until(lambda: plain(node).set("founded", 1), ignoring=redis.RedisError,
+            until(lambda: connect(node).set("founded", 1), ignoring=redis.RedisError,
                   explain=node.log_tail)
-        leader = leader_of(nodes)
-        return leader, *(node for node in nodes if node is not leader)
+        return by_role(nodes)
 
 
 class ElectionsTest(FarTest):
@@ -86,8 +77,8 @@ class FeaturesTest(FarTest):
 
     def check_reads_and_writes(self):
         for count in (1, 2):
-            self.assertEqual(plain(self.one).incr("counter"), count)
-            self.assertEqual(int(plain(self.other).get("counter")), count)
+            self.assertEqual(connect(self.one).incr("counter"), count)
+            self.assertEqual(int(connect(self.other).get("counter")), count)
 
     def check_probes(self):
         for node in (self.leader, self.one, self.other):
@@ -105,54 +96,55 @@ class FeaturesTest(FarTest):
 
     def check_a_blocked_client_is_served_before_the_next_command(self):
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
-            popped = pool.submit(plain(self.one).blpop, "queue", 50)
-            until(lambda: plain(self.one).info("clients")["blocked_clients"])
-            plain(self.one).set("after the wait", 1)
-            writer = plain(self.other)
+            popped = pool.submit(connect(self.one).blpop, "queue", 50)
+            until(lambda: connect(self.one).info("clients")["blocked_clients"])
+            connect(self.one).set("after the wait", 1)
+            writer = connect(self.other)
             writer.rpush("queue", "job")
             self.assertIsNone(writer.lpop("queue"))
             self.assertEqual(popped.result(), (b"queue", b"job"))
 
     def check_a_confirmed_subscriber_is_counted(self):
-        with plain(self.one).pubsub() as subscriber:
+        with connect(self.one).pubsub() as subscriber:
             subscriber.subscribe("news")
             self.assertEqual(subscriber.get_message(timeout=50)["type"], "subscribe")
-            self.assertEqual(plain(self.leader).publish("news", "hello"), 1)
+            self.assertEqual(connect(self.leader).publish("news", "hello"), 1)
             self.assertEqual(subscriber.get_message(timeout=50)["data"], b"hello")
 
     def check_locks(self):
-        first = plain(self.one).execute_command("LOCK", "ACQUIRE", "lock", "a", 3000)
-        second = plain(self.other).execute_command(*"LOCK ACQUIRE lock b 3000 WAIT 50000".split())
+        first = connect(self.one).execute_command("LOCK", "ACQUIRE", "lock", "a", 3000)
+        second = connect(self.other).execute_command(*"LOCK ACQUIRE lock b 3000 WAIT 50000".split())
         self.assertGreater(second, first)
 
     def check_options(self):
-        plain(self.one).config_set("tcp-keepalive", 77)
-        plain(self.other).dbsize()
-        self.assertEqual(plain(self.other).config_get("tcp-keepalive"), {"tcp-keepalive": "77"})
+        connect(self.one).config_set("tcp-keepalive", 77)
+        connect(self.other).dbsize()
+        self.assertEqual(connect(self.other).config_get("tcp-keepalive"), {"tcp-keepalive": "77"})
 
     def check_users(self):
-        plain(self.one).execute_command("ACL", "SETUSER", "ann", "on", ">secret", "~ann:*", "+@all")
-        plain(self.other).dbsize()
-        ann = plain(self.other, username="ann", password="secret")
+        connect(self.one).execute_command(*"ACL SETUSER ann on >secret ~ann:* +@all".split())
+        connect(self.other).dbsize()
+        ann = connect(self.other, username="ann", password="secret")
         self.assertTrue(ann.set("ann:1", 1))
         self.assertRaises(redis.exceptions.NoPermissionError, ann.get, "bob:1")
 
     def check_watchers(self):
-        plain(self.one).config_set("change-stream", "changes")
+        connect(self.one).config_set("change-stream", "changes")
         with get(self.one, "/-/keys/watched?watch") as events:
-            plain(self.other).set("watched", 1)
+            connect(self.other).set("watched", 1)
             data = next(line for line in events if line.startswith(b"data:") and b"key" in line)
             self.assertEqual(json.loads(data[5:])["key"], "watched")
 
     def check_a_member_joins(self):
         inner, outer = self.far_port()
-        new = self.start("new", inner, "--join", self.urls.split(",")[0],
-                         "--peer-url", f"http://{HOST}:{outer}")
-        until(lambda: plain(new).get("founded"), ignoring=redis.RedisError, explain=new.log_tail)
+        new = launch(self.servers, "new", "--peer-listen", f"{HOST}:{inner}",
+                     "--join", flag(self.leader, "--cluster").split(",")[0],
+                     "--peer-url", f"http://{HOST}:{outer}")
+        until(lambda: connect(new).get("founded"), ignoring=redis.RedisError, explain=new.log_tail)
 
     def pause_a_follower(self):
         """The leader deletes no expired key for as long as a follower is paused."""
-        leader, paused = plain(self.leader), plain(self.one)
+        leader, paused = connect(self.leader), connect(self.one)
         paused.execute_command("CLIENT", "PAUSE", 60_000, "WRITE")
         for _ in range(2):
             leader.set("after the pause began", 1)
@@ -168,30 +160,31 @@ class TransfersTest(FarTest):
     def test_a_snapshot_keeps_a_window_in_flight_and_survives_a_cut(self):
         leader, other, late = self.found("--log-retain", "0", "--log-flush", "1mb",
                                          "--snapshot-rate", "16mb", "--election-timeout", "2000")
-        last_entry = plain(late).info("raft")["raft_log_last"]
+        last_entry = connect(late).info("raft")["raft_log_last"]
         self.servers.kill(late)
-        fill(plain(leader), 24)
+        fill(connect(leader), 24)
 
         def truncate():
-            plain(leader).set("filler", bytes(MB))
-            plain(leader).execute_command("DEBUG", "RELOAD")
-            return plain(leader).info("raft")["raft_log_first"] > last_entry + 1
+            connect(leader).set("filler", bytes(MB))
+            connect(leader).execute_command("DEBUG", "RELOAD")
+            return connect(leader).info("raft")["raft_log_first"] > last_entry + 1
 
         until(truncate)
-        until(lambda: plain(other).dbsize())
+        until(lambda: connect(other).dbsize())
         self.distance.round_trip_s = ROUND_TRIP_S
         self.distance.carried_bytes = self.distance.peak_bytes = 0
         late = self.servers.restart(late)
         until(lambda: self.distance.carried_bytes > 12 * MB)
         self.distance.cut()
-        until(lambda: plain(late).info("raft")["raft_snapshots_installed"], explain=leader.log_tail)
+        until(lambda: connect(late).info("raft")["raft_snapshots_installed"],
+              explain=leader.log_tail)
         self.assertGreater(self.distance.peak_bytes, MB)
         self.distance.round_trip_s = 0
-        self.assertEqual(until(plain(late).dbsize, ignoring=redis.RedisError), 16 * 24 + 2)
+        self.assertEqual(until(connect(late).dbsize, ignoring=redis.RedisError), 16 * 24 + 2)
 
     def test_the_tools_keep_a_window_in_flight(self):
         source, target = (self.servers.metastore(1, name)[0] for name in ("source", "target"))
-        fill(plain(source), 16)
+        fill(connect(source), 16)
         far_source, far_target = self.servers.ports(2)
         self.distance.forward(far_source, source.port)
         self.distance.forward(far_target, target.port)
@@ -199,20 +192,19 @@ class TransfersTest(FarTest):
         dump = self.servers.directory / "dump.rdb"
 
         def tool(port, *args):
-            subprocess.run([metastore_binary(), *args, "--url", f"{HOST}:{port}"], check=True,
-                           capture_output=True)
+            checked_tool(*args, "--url", f"{HOST}:{port}")
 
         for name, transfer in (
                 ("backup", lambda: tool(far_source, "backup", "--output", f"{dump}.msb")),
                 ("export", lambda: tool(far_source, "export", "--output", dump)),
                 ("import", lambda: tool(far_target, "import", dump)),
-                ("migrate", lambda: plain(source).migrate(HOST, far_target, list(range(256)), 0,
-                                                          60_000, replace=True))):
+                ("migrate", lambda: connect(source).migrate(HOST, far_target, list(range(256)), 0,
+                                                            60_000, replace=True))):
             with self.subTest(name):
                 self.distance.peak_bytes = 0
                 transfer()
                 self.assertGreater(self.distance.peak_bytes, 5 * MB)
-        self.assertEqual(plain(target).dbsize(), 256)
+        self.assertEqual(connect(target).dbsize(), 256)
 
     def test_slots_move_between_distant_shards(self):
         def group(name):
@@ -226,7 +218,7 @@ class TransfersTest(FarTest):
         cluster.new_group = group
         cluster.add()
         tag = tag_in(0, 99)
-        source, target = plain(cluster.live(0)), plain(cluster.live(1))
+        source, target = connect(cluster.live(0)), connect(cluster.live(1))
         fill(source, 12, tag)
         self.distance.round_trip_s = ROUND_TRIP_S
         self.distance.cut()

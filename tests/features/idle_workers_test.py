@@ -6,24 +6,19 @@ import socket
 import threading
 import unittest
 
-import redis
-
 from servers import HOST, Servers
-from waiting import leader_of, until
+from support.clients import connect
+from support.resp import encode
+from support.waiting import by_role, until
 
 QUEUES = [f"queue:background_{i}" for i in range(30)]
-
-
-def encode(*words):
-    return (f"*{len(words)}\r\n" + "".join(f"${len(str(w))}\r\n{w}\r\n" for w in words)).encode()
 
 
 class IdleWorkersTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         cls.nodes = cls.enterClassContext(Servers()).metastore(3, extra=["--io-threads", "2"])
-        cls.leader = leader_of(cls.nodes)
-        cls.followers = [node for node in cls.nodes if node is not cls.leader]
+        cls.leader, *cls.followers = by_role(cls.nodes)
 
     def setUp(self):
         self.random = random.Random(1)
@@ -31,9 +26,7 @@ class IdleWorkersTest(unittest.TestCase):
         self.client.flushall()
 
     def connect(self, node):
-        client = redis.Redis(HOST, node.port, single_connection_client=True, socket_timeout=60)
-        self.addCleanup(client.close)
-        return client
+        return self.enterContext(connect(node, single_connection_client=True))
 
     def worker(self, node):
         return self.enterContext(socket.create_connection((HOST, node.port), timeout=60))
@@ -44,18 +37,18 @@ class IdleWorkersTest(unittest.TestCase):
         info = {node.port: self.connect(node) for node in self.followers}
 
         def block(worker, node):
-            worker.sendall(encode("BLPOP", "k", 0))
+            worker.sendall(encode(["BLPOP", "k", 0]))
             until(lambda: info[node.port].info("clients")["blocked_clients"] == 1)
 
         for order in ([(poller, near), (other, far)], [(other, far), (poller, near)]):
             for _ in range(3):
-                poller.sendall(encode("BLPOP", "k", 0.01))
+                poller.sendall(encode(["BLPOP", "k", 0.01]))
                 self.assertEqual(poller.recv(100), b"*-1\r\n")
             for worker, node in order:
                 block(worker, node)
             self.client.rpush("k", 0, 1)
             for place, (worker, _) in enumerate(order):
-                self.assertEqual(worker.recv(100), encode("k", place))
+                self.assertEqual(worker.recv(100), encode(["k", place]))
 
     def test_blocked_readers_claim_the_entries_that_become_idle(self):
         self.client.xgroup_create("s", "g", "$", mkstream=True)
@@ -63,8 +56,8 @@ class IdleWorkersTest(unittest.TestCase):
         self.client.xreadgroup("g", "gone", {"s": ">"})
         readers = [self.worker(node) for node in self.nodes * 2]
         for number, reader in enumerate(readers):
-            reader.sendall(encode("XREADGROUP", "GROUP", "g", number, "CLAIM", 300, "COUNT", 1,
-                                  "BLOCK", 0, "STREAMS", "s", ">"))
+            reader.sendall(encode(["XREADGROUP", "GROUP", "g", number, "CLAIM", 300, "COUNT", 1,
+                                   "BLOCK", 0, "STREAMS", "s", ">"]))
         for reader in readers:
             self.assertIn(reader.recv(200).split(b"\r\n")[7], ids)
 
@@ -74,8 +67,7 @@ class IdleWorkersTest(unittest.TestCase):
 
     def test_each_job_reaches_one_worker_although_the_leader_is_killed(self):
         nodes = self.enterContext(Servers()).metastore(3)
-        leader = leader_of(nodes)
-        survivors = [node for node in nodes if node is not leader]
+        leader, *survivors = by_role(nodes)
         self.deliver_jobs(survivors[:1], survivors, halfway=leader.process.kill)
 
     def deliver_jobs(self, worker_nodes, producer_nodes, halfway=lambda: None):

@@ -1,7 +1,5 @@
 """Write commands that change nothing are answered as linearizable reads, without a log entry."""
 
-import os
-import signal
 import socket
 import threading
 import unittest
@@ -9,7 +7,10 @@ import unittest
 import redis
 
 import servers
-from waiting import leader_of, until
+from support.cases import ServersCase
+from support.clients import unconverted
+from support.nodes import stopped
+from support.waiting import leader_of, until
 
 POLLS = 200
 POLL_SCRIPT = """
@@ -18,22 +19,18 @@ if not job then redis.call('ZPOPMIN', KEYS[3]) end
 return job"""
 
 
-class IdleWrites(unittest.TestCase):
+class IdleWrites(ServersCase):
     NODES = 1
 
     def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
+        super().setUp()
         self.nodes = self.servers.metastore(self.NODES)
         self.leader = leader_of(self.nodes)
         self.node = next((node for node in self.nodes if node is not self.leader), self.leader)
         self.client = self.connect(self.node)
 
     def connect(self, node, **options):
-        client = redis.Redis(servers.HOST, node.port, decode_responses=True, socket_timeout=60,
-                             **options)
-        client.response_callbacks.clear()
-        self.addCleanup(client.close)
-        return client
+        return self.enterContext(unconverted(node, decode_responses=True, **options))
 
     def commit_index(self):
         info = self.client.execute_command("INFO", "raft")
@@ -199,13 +196,10 @@ class ClusterTest(IdleWrites):
         poll = ("EVAL", "return redis.call('GET', 'private')", 0)
         self.make_idle(*poll, client=worker)
         connection = worker.connection_pool.get_connection("EVAL")
-        self.node.process.send_signal(signal.SIGSTOP)
-        try:
+        with stopped(self.node):
             admin.execute_command(*"ACL SETUSER worker resetkeys ~public*".split())
             admin.execute_command("SET", "private", "new")
             connection.send_command(*poll)
-        finally:
-            self.node.process.send_signal(signal.SIGCONT)
         with self.assertRaisesRegex(redis.ResponseError, "ACL failure"):
             connection.read_response()
 
@@ -215,9 +209,7 @@ class ClusterTest(IdleWrites):
         self.make_idle("LPOP", "jobs", client=client)
         for node in self.nodes:
             if node is not self.node:
-                node.process.send_signal(signal.SIGSTOP)
-                self.addCleanup(node.process.send_signal, signal.SIGCONT)
-                os.waitpid(node.pid, os.WUNTRACED)
+                self.enterContext(stopped(node, wait=True))
         with self.assertRaisesRegex(redis.ResponseError, "CLUSTERDOWN|UNKNOWNOUTCOME"):
             client.execute_command("LPOP", "jobs")
 

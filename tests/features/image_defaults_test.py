@@ -6,12 +6,14 @@ import subprocess
 import unittest
 
 import servers
-from waiting import until
+from support.cases import ServersCase
+from support.programs import cli
+from support.waiting import until
 
 
-class ImageDefaultsTest(unittest.TestCase):
+class ImageDefaultsTest(ServersCase):
     def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
+        super().setUp()
         self.root = self.servers.directory
         self.port, http_port, peer_port = self.servers.ports(3)
         self.config = self.root / "mounted.conf"
@@ -22,8 +24,7 @@ class ImageDefaultsTest(unittest.TestCase):
             "METASTORE_DEFAULT_REDIS_PORT": str(self.port)}
 
     def tool(self, *args):
-        return subprocess.run([servers.metastore_binary(), *args], env=self.environment, text=True,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, timeout=120)
+        return cli(*args, merged=True, env=self.environment, timeout_s=120)
 
     def start(self, **variables):
         self.environment.update(variables)

@@ -4,10 +4,9 @@ Tests that need Redis 8.8 or Valkey 9.1 are skipped unless they are in build/pee
 """
 
 import base64
-import contextlib
 import json
+import math
 import os
-import pathlib
 import pty
 import random
 import select
@@ -16,14 +15,18 @@ import signal
 import socket
 import struct
 import subprocess
-import tempfile
 import unittest
 
 import redis
 
 import servers
-from redis_fixtures import BINARIES, FIXTURES, YEAR_2100_MS, Client, describe, fill, start_aof
-from waiting import leader_of, until
+from file_support import Case, url
+from redis_fixtures import BINARIES, FIXTURES, YEAR_2100_MS, describe, fill, start_aof
+from support.clients import Client
+from support.programs import command_line
+from support.relay import Relay
+from support.resp import encode
+from support.waiting import by_role, until
 
 DUMP = FIXTURES / "redis-7.0/dump.rdb"
 
@@ -32,74 +35,12 @@ def expected(name):
     return json.loads((FIXTURES / name / "expected.json").read_text())
 
 
-def aof(*commands):
-    packer = redis.Connection()
-    return b"".join(b"".join(packer.pack_command(*words.split())) for words in commands)
-
-
 def list_file(elements):
     """An RDB file, without a checksum, of the list `big`."""
     def length(number):
         return struct.pack(">BI", 0x80, number)
     body = b"".join(length(len(element)) + element for element in elements)
     return b"REDIS0010\x01\x03big" + length(len(elements)) + body + b"\xff" + bytes(8)
-
-
-def command(*args):
-    return [servers.metastore_binary(), *map(str, args)]
-
-
-def url(port):
-    return ["--url", f"redis://{servers.HOST}:{port}"]
-
-
-class Case(unittest.TestCase):
-    maxDiff = None
-    NODES = 1
-
-    @classmethod
-    def setUpClass(cls):
-        stack = contextlib.ExitStack()
-        cls.addClassCleanup(stack.close)
-        cls.running = stack.enter_context(servers.Servers())
-        cls.nodes = cls.running.metastore(cls.NODES)
-
-    def setUp(self):
-        self.node = self.nodes[-1]
-        self.call = Client(self.node)
-        self.directory = pathlib.Path(tempfile.mkdtemp(dir=self.running.directory))
-        self.clear()
-
-    def clear(self):
-        self.call("FLUSHALL")
-        self.call("FUNCTION FLUSH")
-
-    def tool(self, *args, code=0, stdin=b""):
-        with tempfile.TemporaryDirectory(dir=self.directory) as scratch:
-            done = subprocess.run(command(*args), input=stdin, capture_output=True, timeout=120,
-                                  env={**os.environ, "TMPDIR": scratch})
-            self.assertEqual(os.listdir(scratch), [])
-        output = (done.stdout + done.stderr).decode()
-        self.assertEqual(done.returncode, code, output)
-        return output
-
-    def load(self, source, *flags, code=0):
-        path, stdin = ("-", source) if isinstance(source, bytes) else (source, b"")
-        return self.tool("import", path, *flags, *url(self.node.port), code=code, stdin=stdin)
-
-    def export(self, *flags, code=0):
-        return self.tool("export", "--output", self.directory / "dump.rdb", *flags,
-                         *url(self.node.port), code=code)
-
-    def real(self, name, *options):
-        """A real server in the test's directory, where it loads dump.rdb."""
-        if not os.path.exists(BINARIES[name]):
-            self.skipTest(f"{BINARIES[name]} is missing")
-        options = ["--dir", str(self.directory), "--sanitize-dump-payload", "yes", *options]
-        server = self.running.redis(f"real-{len(os.listdir(self.running.directory))}", options,
-                                    BINARIES[name])
-        self.addCleanup(self.running.kill, server)
-        return server
 
 
 class ImportTest(Case):
@@ -141,13 +82,13 @@ class ImportTest(Case):
 
     def test_commands_after_a_preamble_do_not_touch_the_keys_of_the_target(self):
         self.call("SET mine 1")
-        self.load(DUMP.read_bytes() + aof("DEL mine", "FLUSHALL", "SET theirs 1"))
+        self.load(DUMP.read_bytes() + encode("DEL mine", "FLUSHALL", "SET theirs 1"))
         self.assertCountEqual(self.call("KEYS *"), [b"mine", b"theirs"])
 
     def test_a_short_command_after_a_preamble_is_not_taken_for_a_truncated_one(self):
         for flags in ((), ("--allow-truncated",)):
             self.call("FLUSHALL")
-            self.load(DUMP.read_bytes() + aof("SET last 1"), *flags)
+            self.load(DUMP.read_bytes() + encode("SET last 1"), *flags)
             self.assertEqual(self.call("GET last"), b"1")
 
     def test_damage_is_located_and_nothing_is_imported(self):
@@ -158,13 +99,14 @@ class ImportTest(Case):
                 (whole.replace(b"no name", b"no game"), f"offset {len(whole)}: the checksum"),
                 (b"REDIS00x9", "offset 0: not the header of an RDB file"),
                 (b"", "offset 0: the file is empty"),
-                (aof("SET a 1") + b"garbage\r\n", "offset 27: neither RDB data nor a command"),
-                (aof("SET a 1", "LPUSH a 1"), 'offset 27: the command "LPUSH" failed .WRONGTYPE')):
+                (encode("SET a 1") + b"garbage\r\n", "offset 27: neither RDB data nor a command"),
+                (encode("SET a 1", "LPUSH a 1"),
+                 'offset 27: the command "LPUSH" failed .WRONGTYPE')):
             self.assertRegex(self.load(data, code=1), message)
         self.assertEqual(describe(self.call), {"libraries": []})
 
     def test_a_truncated_aof_loads_only_on_request_and_without_its_last_transaction(self):
-        data = aof("SET a 1", "MULTI", "INCR a", "SET b 1", "EXEC")[:-3]
+        data = encode("SET a 1", "MULTI", "INCR a", "SET b 1", "EXEC")[:-3]
         self.assertIn("offset 27: the file ends within this transaction", self.load(data, code=1))
         self.load(data, "--allow-truncated")
         self.assertEqual(self.call("MGET a b"), [b"1", None])
@@ -178,10 +120,10 @@ class ImportTest(Case):
         self.assertIn('key "array" of database 0: array', output)
         self.assertIn('key "vectors" of database 0: module type vectorset', output)
         self.assertEqual(self.call("DBSIZE"), 0)
-        commands = aof("TS.ADD j 1 1", "SET k 1", "RENAME j k")
-        commands += b"".join(redis.Connection().pack_command("RESTORE", "r", 0, array))
-        commands += aof("SELECT 1", "SET c 1", "SELECT 0", "COPY array c DB 1 REPLACE")
-        commands += aof("SELECT 16", "SET far 1")
+        commands = encode("TS.ADD j 1 1", "SET k 1", "RENAME j k")
+        commands += encode(("RESTORE", "r", 0, array))
+        commands += encode("SELECT 1", "SET c 1", "SELECT 0", "COPY array c DB 1 REPLACE")
+        commands += encode("SELECT 16", "SET far 1")
         output = self.load(path.read_bytes() + commands, "--skip-unsupported")
         self.assertIn('key "c" of database 1: copied from "array"', output)
         self.assertIn("imported 1 key; skipped 0 expired, 0 existing, 7 unsupported", output)
@@ -189,7 +131,7 @@ class ImportTest(Case):
 
     def test_an_unknown_command_that_changes_supported_keys_is_never_skipped(self):
         for unknown in ("TRIMSLOTS RANGES 1 0 16383", "RENAMED-DEL k", "RENAMED-FLUSHALL"):
-            output = self.load(aof("SET k 1", unknown), "--skip-unsupported", code=1)
+            output = self.load(encode("SET k 1", unknown), "--skip-unsupported", code=1)
             self.assertIn(f'offset 27: the command "{unknown.split()[0]}" is not supported', output)
         self.assertEqual(self.call("DBSIZE"), 0)
 
@@ -206,7 +148,7 @@ class ImportTest(Case):
         self.addCleanup(os.close, screen)
         self.addCleanup(os.close, terminal)
         summary = subprocess.check_output(
-            command("import", "--dry-run", DUMP, *url(self.node.port)), stderr=terminal)
+            command_line("import", "--dry-run", DUMP, *url(self.node.port)), stderr=terminal)
         self.assertIn(b"database 15: 1 key (string 1)", summary)
         shown = b""
         while b"####] 100%" not in shown:
@@ -269,7 +211,7 @@ class ExportTest(Case):
     def test_sync_announces_the_size_to_a_client_without_end_marks(self):
         self.call("SET k v")
         with socket.create_connection((servers.HOST, self.node.port), 60) as connection:
-            connection.sendall(aof("REPLCONF rdb-only 1", "SYNC"))
+            connection.sendall(encode("REPLCONF rdb-only 1", "SYNC"))
             with connection.makefile("rb") as replies:
                 self.assertEqual(replies.readline(), b"+OK\r\n")
                 data = replies.read(int(replies.readline()[1:]))
@@ -303,53 +245,36 @@ class FailureTest(Case):
         """Returns an import that has sent half of its key, through a relay that then waits."""
         path = self.directory / "list.rdb"
         path.write_bytes(list_file(self.ELEMENTS))
-        self.relay = socket.create_server((servers.HOST, 0))
-        self.addCleanup(self.relay.close)
-        process = subprocess.Popen(command("import", path, *url(self.relay.getsockname()[1])),
+        self.relay = self.enterContext(Relay()).forward(0, self.node.port)
+        self.relay.limit_bytes = half = path.stat().st_size // 2
+        process = subprocess.Popen(command_line("import", path, *url(self.relay.port)),
                                    stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         self.addCleanup(process.kill)
-        self.forward(process, limit_bytes=path.stat().st_size // 2)
+        until(lambda: self.relay.carried_bytes >= half or process.poll() is not None)
         self.assertIsNone(process.poll())
         self.assertEqual(self.call("DBSIZE"), 0)
         return process
 
-    def forward(self, process, limit_bytes=2**30):
-        """Relays to self.node until the limit or the process's end, and then disconnects."""
-        peers = {}
-        with contextlib.ExitStack() as sockets:
-            while limit_bytes > 0 and process.poll() is None:
-                for ready in select.select([self.relay, *peers], [], [], 0.05)[0]:
-                    if ready is self.relay:
-                        near = sockets.enter_context(self.relay.accept()[0])
-                        far = sockets.enter_context(
-                            socket.create_connection((servers.HOST, self.node.port)))
-                        peers.update({near: far, far: near})
-                        continue
-                    data = b""
-                    with contextlib.suppress(ConnectionError):
-                        data = ready.recv(65536)
-                        peers[ready].sendall(data)
-                    limit_bytes -= len(data)
-                    if not data:
-                        del peers[ready]
+    def resume_relay(self):
+        self.relay.targets[self.relay.port] = [self.node.port]
+        self.relay.limit_bytes = math.inf
 
     def test_an_interrupted_import_leaves_no_part_of_a_key(self):
         process = self.start_import()
         process.send_signal(signal.SIGTERM)
-        self.forward(process)
+        self.resume_relay()
         self.assertIn("interrupted. Imported at least 0 of 1 key", process.communicate()[0])
         self.assertEqual(process.returncode, 1)
         self.assertEqual(self.call("KEYS *"), [])
 
     def test_the_import_resumes_within_a_key_after_the_leader_is_killed(self):
         process = self.start_import()
-        leader = leader_of(self.nodes)
-        self.node, stopped = [node for node in self.nodes if node is not leader]
+        leader, self.node, stopped = by_role(self.nodes)
         self.running.stop([stopped])
         self.running.kill(leader)
         self.assertIn(" 0 keys", self.tool("check", "--data-dir", stopped.data))
         self.nodes[:] = [self.node, self.running.restart(stopped), self.running.restart(leader)]
-        self.forward(process)
+        self.resume_relay()
         self.assertIn("imported 1 key;", process.communicate()[0])
         for node in self.nodes:
             self.assertTrue(Client(node)("LRANGE big 0 -1") == self.ELEMENTS)

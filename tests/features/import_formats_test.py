@@ -9,9 +9,11 @@ import unittest
 import redis
 
 import servers
-from import_export_test import Case, aof
-from redis_fixtures import YEAR_2100_MS, Client
-from waiting import until
+from file_support import Case
+from redis_fixtures import YEAR_2100_MS
+from support.clients import Client
+from support.resp import encode
+from support.waiting import until
 
 REDIS, VALKEY = "redis-8.8", "valkey-9.1"
 UNKNOWN_TYPE = b"\x63"
@@ -127,8 +129,8 @@ class RdbTest(FormatsCase):
                     self.call("RESTORE h 0", payload(value[:-1], version), "REPLACE")
 
     def test_field_ttls_of_valkey_in_files_with_older_labels(self):
-        restore = redis.Connection().pack_command("RESTORE", "h", 0, payload(VALKEY_HASH, 11))
-        for content in (rdb(b"REDIS0011", keyed(b"h", VALKEY_HASH)), b"".join(restore),
+        restore = encode(("RESTORE", "h", 0, payload(VALKEY_HASH, 11)))
+        for content in (rdb(b"REDIS0011", keyed(b"h", VALKEY_HASH)), restore,
                         rdb(b"REDIS0012", b"\xfa" + text(b"valkey-ver") + text(b"9.0.0"),
                             keyed(b"h", VALKEY_HASH))):
             self.clear()
@@ -151,7 +153,7 @@ class RdbTest(FormatsCase):
 
     def test_no_command_is_replayed_on_half_of_a_base_file(self):
         (self.directory / "base").write_bytes(rdb(b"REDIS0015", keyed(b"new", UNKNOWN_TYPE)))
-        (self.directory / "more").write_bytes(aof("INCR counter"))
+        (self.directory / "more").write_bytes(encode("INCR counter"))
         (self.directory / "a.manifest").write_text("file base seq 1 type b\n"
                                                    "file more seq 1 type i\n")
         self.assertIn("Nothing was imported",
@@ -210,24 +212,24 @@ class AofTest(FormatsCase):
                               "--aof-load-corrupt-tail-max-size", "4096", file="appendonly.aof")
 
     def test_zeros_at_the_end_count_as_truncation(self):
-        whole, last = aof("SET a 1"), aof("SET b 12345")
+        whole, last = encode("SET a 1"), encode("SET b 12345")
         self.assertEqual(self.loaded_by_redis(whole + bytes(600))("KEYS *"), [b"a"])
         for tail in (bytes(1), bytes(600_000), last[:2] + bytes(2000), last[:-5] + bytes(5),
-                     aof("MULTI") + last + bytes(9)):
+                     encode("MULTI") + last + bytes(9)):
             output = self.assert_needs("--allow-truncated", whole + tail,
                                        "offset 27: the file ends within", [b"a"])
             self.assertIn(f"the last {len(tail)} bytes", output)
 
     def test_commands_after_damage_are_dropped_only_by_their_own_option(self):
-        tail = aof("MULTI", "SET b 1") + bytes(100) + aof("EXEC", "SET c 1")
-        content = aof("SET a 1") + tail
+        tail = encode("MULTI", "SET b 1") + bytes(100) + encode("EXEC", "SET c 1")
+        content = encode("SET a 1") + tail
         self.assertEqual(self.loaded_by_redis(content)("KEYS *"), [b"a"])
         self.assertIn(f"drops the last {len(tail)} bytes",
                       self.load(content, "--allow-truncated", code=1))
         self.assert_needs("--drop-unreadable-tail", content, "neither RDB data", [b"a"])
 
     def test_failed_commands(self):
-        content = aof("SET a 1", *["LPUSH a 1"] * 101, "SET b 1")
+        content = encode("SET a 1", *["LPUSH a 1"] * 101, "SET b 1")
         self.assertEqual(self.loaded_by_redis(content)("DBSIZE"), 2)
         output = self.assert_needs("--skip-failed-commands", content, "WRONGTYPE", [b"a", b"b"])
         self.assertEqual(output.count('the command "LPUSH" failed'), 100)

@@ -8,9 +8,12 @@ import random
 import threading
 import unittest
 
-from live_import_test import (REDIS_8, VALKEY, Case, info, pipeline, progress, run, script, tool)
-from servers import HOST, end_on_signals
-from waiting import leader_of, until
+from import_support import REDIS_8, VALKEY, Case, progress
+from servers import end_on_signals
+from support.clients import address, info, pipeline, run, script
+from support.nodes import crash
+from support.programs import checked_tool, tool
+from support.waiting import leader_of, until
 
 RENAMED = [word for name in ("INCRBY", "LMOVE", "HSET", "UNLINK", "FLUSHDB")
            for word in ("--rename-command", name, "NEW" + name)]
@@ -35,8 +38,7 @@ class LeaderChangeTest(RecopyCase):
 
     def kill_leader(self):
         leader = leader_of(self.nodes)
-        self.servers.kill(leader)
-        self.nodes[self.nodes.index(leader)] = self.servers.restart(leader)
+        self.nodes[self.nodes.index(leader)] = crash(self.servers, leader)
         self.node = leader_of(self.nodes)
 
     def test_no_command_applies_twice_under_load(self):
@@ -78,8 +80,7 @@ class LeaderChangeTest(RecopyCase):
         for self.node in self.nodes:
             self.assert_same(source)
         self.servers.stop(self.nodes)
-        code, output = tool("check", "--data-dir", self.node.data)
-        self.assertEqual(code, 0, output)
+        checked_tool("check", "--data-dir", self.node.data)
 
 
 class RecopyTest(RecopyCase):
@@ -97,8 +98,7 @@ class RecopyTest(RecopyCase):
         self.assertEqual(script(source, "SELECT 2; INCR n; WAIT 1 200"), [b"OK", 7, 0])
         self.assertIn("TRYAGAIN", run(self.node, "REPLICAOF", "NO", "ONE"))
         self.servers.stop([self.node])
-        code, output = tool("check", "--data-dir", self.node.data)
-        self.assertEqual(code, 0, output)
+        checked_tool("check", "--data-dir", self.node.data)
         gate.allowance = math.inf
         self.node = self.servers.restart(self.node)
         self.await_cutover()
@@ -167,7 +167,7 @@ class RecopyTest(RecopyCase):
             return total
 
         loaded = self.pool.submit(load)
-        code, output = tool("migrate", f"{HOST}:{source.port}", f"{HOST}:{self.node.port}")
+        code, output = tool("migrate", address(source), address(self.node))
         stop.set()
         self.assertEqual(code, 0, output)
         self.assertEqual(int(run(self.node, "GET", "n")), loaded.result())

@@ -9,22 +9,22 @@ import ssl
 import stat
 import subprocess
 import tempfile
-import time
 import unittest
-import urllib.request
 
 import servers
-from shard_support import Sharded, plain, tag_in
-from waiting import until
+from support.clients import address, connect
+from support.nodes import launch_and_wait
+from support.programs import command_line, spawn, tool
+from support.shards import Sharded, tag_in
+from support.waiting import until
+from support.web import page
 
 HOSTS = ["127.0.0.1", "127.0.0.2", "127.0.0.3"]
 PATIENCE_S = 60
 
 
 def run(*args):
-    done = subprocess.run([servers.metastore_binary(), *map(str, args)], text=True,
-                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    return done.returncode, done.stdout
+    return tool(*args, merged=True)
 
 
 class Case(unittest.TestCase):
@@ -39,13 +39,13 @@ class Case(unittest.TestCase):
 
     def doctor(self, args, *patterns):
         """Repeats the examination until its report matches all patterns."""
-        deadline = time.monotonic() + PATIENCE_S
-        while True:
+        def matching_report():
             code, text = run("doctor", *args)
-            if all(re.search(pattern, text) for pattern in patterns):
-                break
-            self.assertLess(time.monotonic(), deadline, text)
-            time.sleep(0.2)
+            reports.append(text)
+            return all(re.search(pattern, text) for pattern in patterns) and (code, text)
+
+        reports = []
+        code, text = until(matching_report, explain=reports.pop, patience_s=PATIENCE_S, poll_s=0.2)
         findings = text.count("FIX ")
         self.assertEqual((code, text.count("Remedy: ")), (min(findings, 1), findings), text)
         return text
@@ -101,13 +101,11 @@ class InitTest(Case):
 class DoctorTest(Case):
     def start(self, host):
         files = self.bundle / host
-        node = self.enterContext(subprocess.Popen(
-            [servers.metastore_binary(), "--config", files / "metastore.conf",
-             "--data-dir", files / "data", "--backup-dir", files / "backup",
-             "--tls-cert-file", files / "node.crt", "--tls-key-file", files / "node.key",
-             "--tls-ca-cert-file", files / "ca.crt"], stdout=subprocess.DEVNULL))
-        self.addCleanup(node.kill)
-        return node
+        return spawn(self, command_line(
+            "--config", files / "metastore.conf", "--data-dir", files / "data",
+            "--backup-dir", files / "backup", "--tls-cert-file", files / "node.crt",
+            "--tls-key-file", files / "node.key", "--tls-ca-cert-file", files / "ca.crt"),
+            stdout=subprocess.DEVNULL)
 
     def test_a_cluster_from_init(self):
         ports = self.enterContext(servers.Servers()).ports(3)
@@ -142,7 +140,7 @@ class DoctorTest(Case):
         with servers.Servers() as running:
             # The second address is optional and reserved, so nothing is really exposed.
             node, = running.metastore(extra=["--bind", f"{servers.HOST},-192.0.2.1"])
-            self.doctor([f"{servers.HOST}:{node.port}"], "fewer than three voters",
+            self.doctor([address(node)], "fewer than three voters",
                         "need no password", f"Redis port {node.port} is open without TLS",
                         f"HTTP port {node.http_port} is open", "may run DEBUG",
                         "no node takes scheduled backups")
@@ -151,7 +149,7 @@ class DoctorTest(Case):
         running = self.enterContext(servers.Servers())
         store = running.directory / "store"
         node, = running.metastore(extra=["--backup-dir", str(store), "--backup-interval", "1"])
-        target = [f"{servers.HOST}:{node.port}"]
+        target = [address(node)]
         self.doctor(target, "FIX +backup disk +node 1")
         # object_storage.py runs the script with the real rclone.
         for name, code, is_marked in (("false", 1, False), ("true", 0, True)):
@@ -170,22 +168,21 @@ class DoctorTest(Case):
         if os.stat(store).st_dev == running.directory.stat().st_dev:
             self.skipTest("the data is in /dev/shm too")
         node, = running.metastore(extra=["--backup-dir", store])
-        self.doctor([f"{servers.HOST}:{node.port}"], "ok +backups", "ok +backup disk")
+        self.doctor([address(node)], "ok +backups", "ok +backup disk")
 
     def test_rwf_nowait_is_probed_on_the_data_directory(self):
         for parent in (self.directory, "/dev/shm"):
             with tempfile.TemporaryDirectory(dir=parent) as data, servers.Servers() as running:
-                port, http, peer = running.ports(3)
-                running.restart(servers.Server("node", None, port, http, None, [
-                    servers.metastore_binary(), "--data-dir", data, "--redis-port", str(port),
-                    "--port", str(http), "--cluster", f"http://{servers.HOST}:{peer}"]))
+                (peer,) = running.ports(1)
+                node = launch_and_wait(running, "node", "--cluster",
+                                       f"http://{servers.HOST}:{peer}", directory=data)
                 verdict = "ok"
                 with open(f"{data}/IDENTITY") as file:
                     try:
                         os.preadv(file.fileno(), [bytearray(1)], 0, os.RWF_NOWAIT)
                     except OSError as error:
                         verdict = "ok" if isinstance(error, BlockingIOError) else "FIX"
-                self.doctor([f"{servers.HOST}:{port}"], verdict + " +file system")
+                self.doctor([address(node)], verdict + " +file system")
 
     def test_both_shards_of_a_move_lack_a_backup_until_they_take_one(self):
         running = self.enterContext(servers.Servers())
@@ -219,10 +216,10 @@ class ListingTest(unittest.TestCase):
 
     def test_slow_commands_of_all_members_are_merged_and_a_missing_one_is_named(self):
         for number, (_, node) in enumerate(self.nodes):
-            plain(node).config_set("slowlog-log-slower-than", 0, "slowlog-max-len", 1000)
-            plain(node).slowlog_reset()
-            plain(node).eval_ro(f"--{number}\x1b\nfor i = 1, 5e6 do end", 0)
-            plain(node).config_set("slowlog-log-slower-than", -1)
+            connect(node).config_set("slowlog-log-slower-than", 0, "slowlog-max-len", 1000)
+            connect(node).slowlog_reset()
+            connect(node).eval_ro(f"--{number}\x1b\nfor i = 1, 5e6 do end", 0)
+            connect(node).config_set("slowlog-log-slower-than", -1)
         code, text = run("doctor", self.cluster.url(1), "--slow-commands")
         self.assertEqual(code, 0, text)
         for number, (shard, _) in enumerate(self.nodes):
@@ -238,7 +235,7 @@ class ListingTest(unittest.TestCase):
         doctor = self.enterContext(subprocess.Popen(
             [servers.metastore_binary(), "doctor", self.cluster.url(), "--hot-keys", "2"],
             stdout=subprocess.PIPE, text=True))
-        readers = [(shard, plain(node, single_connection_client=True))
+        readers = [(shard, connect(node, single_connection_client=True))
                    for shard, node in self.nodes]
         for _, reader in readers:
             reader.execute_command("READONLY")
@@ -265,19 +262,17 @@ class ThroughputTest(unittest.TestCase):
     def test_a_node_shows_the_commands_of_the_others(self):
         with servers.Servers() as running:
             idle, busy, _ = running.metastore(3)
-            deadline = time.monotonic() + PATIENCE_S
-            while True:
+
+            def busy_status():
                 for _ in range(20):
                     servers.ask(busy.port, "PING")
-                url = f"http://{servers.HOST}:{idle.http_port}/-/status.json"
-                with urllib.request.urlopen(url) as response:
-                    tables = {table["id"]: [[cell["text"].replace(",", "") for cell in row]
-                                            for row in table["rows"]]
-                              for table in json.load(response)["tables"]}
+                tables = {table["id"]: [[cell["text"].replace(",", "") for cell in row]
+                                        for row in table["rows"]]
+                          for table in json.loads(page(idle, "/-/status.json"))["tables"]}
                 rates = [row[-1] for row in tables["members"]]
-                if "unknown" not in rates and int(rates[1]) >= 20:
-                    break
-                self.assertLess(time.monotonic(), deadline, rates)
+                return "unknown" not in rates and int(rates[1]) >= 20 and (tables, rates)
+
+            tables, rates = until(busy_status, patience_s=PATIENCE_S, poll_s=0)
             self.assertEqual(int(dict(tables["summary"])["Cluster commands/s"]),
                              sum(map(int, rates)))
 

@@ -1,9 +1,6 @@
 """What clients notice of each other: blocked clients, subscriber counts, scripts and pauses."""
 
-import contextlib
-import os
 import pathlib
-import signal
 import subprocess
 import sys
 import time
@@ -12,44 +9,12 @@ import unittest
 import redis
 
 import servers
-from waiting import until
+from support.clients import Client, address
+from support.nodes import crash, stopped
+from support.waiting import until
 
 DEADLINE_S = 30
 COUNT_IN_SCRIPT = "return redis.call('publish', ARGV[1], 'x')"
-
-
-@contextlib.contextmanager
-def frozen(*nodes):
-    for node in nodes:
-        node.process.send_signal(signal.SIGSTOP)
-        # The signal takes effect later, and a node could still answer its peers until then.
-        os.waitid(os.P_PID, node.pid, os.WSTOPPED)
-    try:
-        yield
-    finally:
-        for node in nodes:
-            node.process.send_signal(signal.SIGCONT)
-
-
-class Client:
-    """One connection, whose replies are not interpreted."""
-
-    def __init__(self, node):
-        self.connection = redis.Connection(servers.HOST, node.port, socket_timeout=DEADLINE_S,
-                                           decode_responses=True)
-        self.send = self.connection.send_command
-        self.read = self.connection.read_response
-        self.close = self.connection.disconnect
-        self.id = self("CLIENT", "ID")
-
-    def __call__(self, *command):
-        self.send(*command)
-        return self.read()
-
-    def pipeline(self, *lines):
-        commands = [line.split() for line in lines]
-        self.connection.send_packed_command(self.connection.pack_commands(commands))
-        return [self.read() for _ in commands]
 
 
 class NodesTest(unittest.TestCase):
@@ -58,8 +23,7 @@ class NodesTest(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls):
-        cls.running = servers.Servers().__enter__()
-        cls.addClassCleanup(cls.running.__exit__)
+        cls.running = cls.enterClassContext(servers.Servers())
         cls.nodes = cls.running.metastore(cls.NODES, extra=("--io-threads", "2", *cls.OPTIONS))
 
     def setUp(self):
@@ -72,8 +36,8 @@ class NodesTest(unittest.TestCase):
         self.client = self.connect()
 
     def connect(self, node=0):
-        client = Client(self.nodes[node])
-        self.addCleanup(client.close)
+        client = self.enterContext(Client(self.nodes[node], DEADLINE_S, decode_responses=True))
+        client.id = client("CLIENT", "ID")
         return client
 
     def listing(self, client, node=0):
@@ -163,8 +127,7 @@ class OneNodeTest(NodesTest):
         self.block("BLPOP k 0")
         self.subscribe("SUBSCRIBE old")
         self.assertEqual(self.client("EVAL", COUNT_IN_SCRIPT, 0, "old"), 1)
-        self.running.kill(self.nodes[0])
-        self.nodes[0] = self.running.restart(self.nodes[0])
+        self.nodes[0] = crash(self.running, self.nodes[0])
         client = self.connect()
         self.assertEqual(client.pipeline("RPUSH k x", "LLEN k"), [1, 1])
         self.assertEqual(client("EVAL", COUNT_IN_SCRIPT, 0, "old"), 0)
@@ -294,7 +257,7 @@ class ClusterTest(NodesTest):
     def test_the_clients_of_a_silent_node_are_left_out_until_it_returns(self):
         silent, next_in_line = self.block("BLPOP k 0", 2), self.block("BLPOP k 0", 1)
         self.subscribe("SUBSCRIBE away", 2)
-        with frozen(self.nodes[2]):
+        with stopped(self.nodes[2], wait=True):
             self.client("RPUSH", "k", "a", "b")
             self.assertEqual(next_in_line.read(), ["k", "a"])
             until(lambda: self.client("PUBSUB", "NUMSUB", "away")[1] == 0)
@@ -307,8 +270,8 @@ class ClusterTest(NodesTest):
     def test_timeouts_and_subscriptions_need_no_quorum(self):
         timed = self.connect(2)
         timed.send("BLPOP", "k", 1)
-        until(lambda: " flags=b" in self.listing(timed, 2) or timed.connection.can_read())
-        with frozen(*self.nodes[:2]):
+        until(lambda: " flags=b" in self.listing(timed, 2) or timed.can_read())
+        with stopped(*self.nodes[:2], wait=True):
             self.subscribe("SUBSCRIBE alone", 2)
             self.assertIsNone(timed.read())
             self.assertEqual(self.connect(2)("PUBSUB", "NUMSUB", "alone")[1], 1)
@@ -334,8 +297,8 @@ class ClusterTest(NodesTest):
     def test_random_conversations_across_nodes_match_redis(self):
         reference = self.running.redis("reference", ["--enable-debug-command", "yes"])
         program = pathlib.Path(servers.__file__).with_name("conversations.py")
-        nodes = ",".join(f"{servers.HOST}:{node.port}" for node in self.nodes)
-        result = subprocess.run([sys.executable, program, f"{servers.HOST}:{reference.port}", nodes,
+        nodes = ",".join(address(node) for node in self.nodes)
+        result = subprocess.run([sys.executable, program, address(reference), nodes,
                                  "--steps", "300", "--seed", "1"], capture_output=True, text=True)
         self.assertEqual(result.returncode, 0, result.stdout + result.stderr)
 

@@ -4,9 +4,9 @@ import unittest
 
 import redis
 import servers
-from long_commands_test import UNION, LongCase, transaction
-from runaway_scripts_test import KILLED, client, running
-from waiting import until
+from runaway_support import KILLED, UNION, LongCase, client, running
+from support.clients import transaction
+from support.waiting import until
 
 
 def payments(count):
@@ -23,7 +23,7 @@ class KilledOnceTest(LongCase):
     def kill_transaction(self, *commands):
         caller = self.send(self.nodes[0], *transaction(*commands))
         for _ in range(1 + len(commands)):
-            caller.read_response()
+            caller.read()
         # Its name is that of the command at which it became long.
         for node in self.nodes:
             until(lambda: running(node) in ("zunionstore", "incrby", "once"))
@@ -32,7 +32,7 @@ class KilledOnceTest(LongCase):
 
     def execute(self, node, *commands):
         caller = self.send(node, *transaction(*commands))
-        return [caller.read_response() for _ in transaction(*commands)][-1]
+        return [caller.read() for _ in transaction(*commands)][-1]
 
     def assert_each_runs_once(self, writes):
         accounts = [write[-2] for write in writes]

@@ -2,22 +2,23 @@
 
 import contextlib
 import os
-import pathlib
 import select
 import socket
 import time
 import unittest
 from unittest import mock
 
-from distance import Distance
-from leadership_test import read_until, stopped
-from live_import_test import info, run
-from servers import HOST, Servers, end_on_signals, metastore_binary
-from shard_support import SLOTS, Sharded, tag_in
-from slow_reads import SlowDisk
-from waiting import PATIENCE_S, leader_of, until, until_writable
+from servers import HOST, end_on_signals
+from support.cases import ServersCase
+from support.clients import info, run
+from support.nodes import preload_library, stopped
+from support.relay import Relay
+from support.resp import read_until
+from support.shards import SLOTS, Sharded, tag_in
+from support.slow_reads import SlowDisk
+from support.waiting import PATIENCE_S, by_role, leader_of, until, until_writable
 
-HANGING_DISK = pathlib.Path(metastore_binary()).parent / "tests/hanging_disk.so"
+HANGING_DISK = preload_library("hanging_disk")
 # The length of a fault. It is well above the time after which a node counts as away.
 AWAY_S = 2.5
 
@@ -26,14 +27,9 @@ def put(key):
     return f"PUT /{key} HTTP/1.1\r\nHost: h\r\nContent-Length: 4\r\n\r\nlate"
 
 
-class Case(unittest.TestCase):
-    def setUp(self):
-        self.servers = self.enterContext(Servers())
-
+class Case(ServersCase):
     def start(self, *options):
-        self.nodes = self.servers.metastore(3, extra=["--io-threads", "4", *options])
-        self.leader = leader_of(self.nodes)
-        self.first, self.second = (node for node in self.nodes if node is not self.leader)
+        self.start_three("--io-threads", "4", *options)
 
     def send(self, port, text, awaiting=None):
         client = self.enterContext(socket.create_connection((HOST, port), timeout=PATIENCE_S))
@@ -175,7 +171,8 @@ class AbsenceTest(Case):
         with stopped(self.first):
             end = time.monotonic() + 2 * AWAY_S
             while time.monotonic() < end:
-                run(self.leader, "EVAL", "for i = 1, 3e6 do end redis.call('INCR', KEYS[1])", 1, "n")
+                run(self.leader, "EVAL", "for i = 1, 3e6 do end redis.call('INCR', KEYS[1])",
+                    1, "n")
         until(lambda: info(self.first, "raft")["raft_absences"] > 0)
         # The node may hear of several absences, and closes this connection at each of them.
         time.sleep(0.3)
@@ -280,8 +277,7 @@ class HandoverTest(Case):
         self.start()
         calls = 0
         for stops in (False, False, False, True):
-            leader = leader_of(self.nodes)
-            other = next(node for node in self.nodes if node is not leader)
+            leader, other, *_ = by_role(self.nodes)
             events = self.send(other.port, "SUBSCRIBE +switch-master\r\n", b":1\r\n")
             calls += self.write_until_switch(
                 events, leader.port, leader.process.terminate if stops
@@ -315,7 +311,7 @@ class HandoverTest(Case):
 class ShardTest(Case):
     def setUp(self):
         super().setUp()
-        self.distance = self.enterContext(Distance())
+        self.distance = self.enterContext(Relay(eager=True))
         cluster = Sharded(self.servers, shards=1)
         (outer,) = self.servers.ports(1)
         cluster.extra += ["--cluster-announce-port", str(outer)]

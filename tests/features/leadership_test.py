@@ -1,65 +1,35 @@
 """Sick members, priorities, zones, and what a node that is cut off tells its listeners."""
 
-import contextlib
-import signal
 import socket
-import threading
 import time
 import unittest
 
 import redis
 
-from live_import_test import info, run, tool
-from servers import HOST, Servers, end_on_signals
-from slow_disk_writes_test import alarm, probe
-from waiting import PATIENCE_S, leader_of, until
+from servers import HOST, end_on_signals
+from support.background import repeating
+from support.cases import ServersCase
+from support.clients import address, alarm, info, run
+from support.nodes import stopped
+from support.programs import tool
+from support.resp import read_until
+from support.waiting import PATIENCE_S, leader_of, until
+from support.web import readiness
 
 
-@contextlib.contextmanager
 def throttled(node):
-    done = threading.Event()
-
     def throttle():
-        while not done.is_set():
-            with stopped(node):
-                time.sleep(0.19)
-            time.sleep(0.01)
+        with stopped(node):
+            time.sleep(0.19)
+        time.sleep(0.01)
 
-    thread = threading.Thread(target=throttle)
-    thread.start()
-    try:
-        yield
-    finally:
-        done.set()
-        thread.join()
+    return repeating(throttle)
 
 
-@contextlib.contextmanager
-def stopped(*nodes):
-    for node in nodes:
-        node.process.send_signal(signal.SIGSTOP)
-    try:
-        yield
-    finally:
-        for node in nodes:
-            node.process.send_signal(signal.SIGCONT)
-
-
-def read_until(connection, end):
-    """With `end` None, until the connection is closed."""
-    text = b""
-    while (end is None or end not in text) and (more := connection.recv(4096)):
-        text += more
-    return text
-
-
-class Case(unittest.TestCase):
+class Case(ServersCase):
     def setUp(self):
-        self.servers = self.enterContext(Servers())
-        self.nodes = self.servers.metastore(3, extra=["--cluster-enabled", "yes",
-                                                      "--io-threads", "8"])
-        self.leader = leader_of(self.nodes)
-        self.first, self.second = (node for node in self.nodes if node is not self.leader)
+        super().setUp()
+        self.start_three("--cluster-enabled", "yes", "--io-threads", "8")
 
     def logs(self):
         return "\n".join(node.log_tail() for node in self.nodes)
@@ -75,9 +45,9 @@ class RuleTest(Case):
         with throttled(self.leader):
             self.await_leader(self.first, self.second)
             until(lambda: "late by" in alarm(self.leader, "member_slow"), explain=self.logs)
-            self.assertEqual(probe(self.leader), 503)
-            until(lambda: probe(self.first) == probe(self.second) == 200)
-        until(lambda: probe(self.leader) == 200, explain=self.logs)
+            self.assertEqual(readiness(self.leader), 503)
+            until(lambda: readiness(self.first) == readiness(self.second) == 200)
+        until(lambda: readiness(self.leader) == 200, explain=self.logs)
 
     def test_sigterm_passes_over_a_member_that_has_not_applied_its_backlog(self):
         behind, level = self.first, self.second
@@ -119,7 +89,7 @@ class ZoneTest(Case):
             self.assertEqual(run(node, "CONFIG", "SET", "availability-zone", zone), b"OK")
 
     def doctor(self):
-        return tool("doctor", f"{HOST}:{self.leader.port}")[1]
+        return tool("doctor", address(self.leader))[1]
 
     def test_zones_are_reported_as_by_valkey_and_judged_by_doctor(self):
         node = self.nodes[0]

@@ -11,23 +11,25 @@ import urllib.request
 
 import redis
 
+from repair_support import HIGH, LOW, RepairCase
 from servers import HOST, Servers, ask, metastore_binary
-from shard_repair_test import HIGH, LOW, RepairCase, tool
-from shard_support import Sharded, plain
-from waiting import until
+from support.clients import address, connect
+from support.programs import cli
+from support.shards import Sharded
+from support.waiting import until
 
 
 def secret_of(node):
-    return plain(node).execute_command("SHARD", "SECRET").decode()
+    return connect(node).execute_command("SHARD", "SECRET").decode()
 
 
 def rotate(cluster, shard=0, overlap=0):
-    return tool("rotate", "link-secret", "--url", cluster.url(shard), "--overlap", overlap)
+    return cli("rotate", "link-secret", "--url", cluster.url(shard), "--overlap", overlap)
 
 
 def opened_by(cluster, secret):
     """For each node, whether it accepts a link with the secret."""
-    name = plain(cluster.live()).execute_command("SHARD", "MAP")[:41]
+    name = connect(cluster.live()).execute_command("SHARD", "MAP")[:41]
 
     def opens(shard, node):
         token = hashlib.sha256(name + bytes([shard, len(secret)]) + secret.encode()).hexdigest()
@@ -69,7 +71,7 @@ class Load:
 class UnderLoadTest(unittest.TestCase):
     def test_no_request_fails_and_the_old_secret_opens_no_node(self):
         cluster = Sharded(self.enterContext(Servers()), shards=2, nodes=2)
-        first, second = plain(cluster.live(0)), plain(cluster.live(1))
+        first, second = connect(cluster.live(0)), connect(cluster.live(1))
         first.mset({f"{LOW}{i}": "x" * 1000 for i in range(500)})
         old = secret_of(cluster.live())
         self.assertEqual(opened_by(cluster, old), [True] * 4)
@@ -113,7 +115,7 @@ class UnderLoadTest(unittest.TestCase):
 
 class RotationTest(RepairCase):
     def assert_linked_without(self, *secrets):
-        plain(self.node(1)).execute_command("ACL SETUSER app")
+        connect(self.node(1)).execute_command("ACL SETUSER app")
         self.assertEqual(opened_by(self.cluster, secret_of(self.node(0))), [True, True])
         for secret in secrets:
             self.assertEqual(opened_by(self.cluster, secret), [False, False])
@@ -127,8 +129,8 @@ class RotationTest(RepairCase):
         for count in range(1, len(steps) + 1):
             old, unfinished = secret_of(self.node(0)), str(count) * 64
             for shard, step in steps[:count]:
-                plain(self.node(shard)).execute_command("SHARD", "SECRET", step, unfinished)
-            plain(self.node(1)).execute_command("ACL SETUSER app")
+                connect(self.node(shard)).execute_command("SHARD", "SECRET", step, unfinished)
+            connect(self.node(1)).execute_command("ACL SETUSER app")
             self.assert_rotates()
             self.assert_linked_without(old, unfinished)
 
@@ -160,7 +162,7 @@ class RotationTest(RepairCase):
         self.assertEqual(secret_of(self.node(0)), old)
         (alone,) = self.servers.metastore(1)
         self.assertIn("has no link secret",
-                      tool("rotate", "link-secret", "--url", f"{HOST}:{alone.port}").stderr)
+                      cli("rotate", "link-secret", "--url", address(alone)).stderr)
 
     def test_a_shard_from_an_earlier_backup_gets_the_current_secret(self):
         old = secret_of(self.node(0))

@@ -2,81 +2,27 @@
 
 import concurrent.futures
 import contextlib
-import itertools
 import math
 import os
 import random
 import shutil
-import socket
-import subprocess
 import threading
-import time
 import unittest
-import urllib.request
 
 import redis
 
 from generators.geo import DISTANCES
 from generators.mix import Mix
-from servers import HOST, ROOT, Servers, ask, end_on_signals, metastore_binary
-from waiting import leader_of, until
+from import_support import LIBRARY, REDIS_8, SEED, VALKEY, Case, compare, progress
+from servers import HOST, ask, end_on_signals
+from support.certificates import self_signed
+from support.clients import address, info, pipeline, run, script
+from support.nodes import crash
+from support.programs import checked_tool, tool
+from support.waiting import leader_of, until
+from support.web import page
 
-REDIS_8 = ROOT / "build/peers/redis/bin/redis-server"
-VALKEY = ROOT / "build/peers/valkey/bin/valkey-server"
-SEED = int(os.environ.get("SEED", 1))
 ROUNDS = int(os.environ.get("ROUNDS", 8))
-LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
-NAMES = (f"server{i}" for i in itertools.count())
-
-
-# Newer versions of redis-py remove these from the message.
-STRIPPED_CODES = {"TryAgainError": "TRYAGAIN ", "ClusterDownError": "CLUSTERDOWN "}
-
-
-def pipeline(server, commands):
-    """Returns the replies on a new connection, with errors as text."""
-    connection = redis.Connection(HOST, server.port, socket_timeout=60)
-    try:
-        connection.send_packed_command(connection.pack_commands(commands))
-        replies = []
-        for _ in commands:
-            try:
-                replies.append(connection.read_response())
-            except redis.ResponseError as error:
-                replies.append(STRIPPED_CODES.get(type(error).__name__, "") + str(error))
-        return replies
-    finally:
-        connection.disconnect()
-
-
-def run(server, *args):
-    return pipeline(server, [args])[0]
-
-
-def script(server, text):
-    return pipeline(server, [line.split() for line in text.split(";")])
-
-
-def info(server, section="replication"):
-    return redis.Redis().response_callbacks["INFO"](run(server, "INFO", section))
-
-
-def progress(node, source=0):
-    return info(node).get(f"import_source{source}", {})
-
-
-def page(node, path):
-    with urllib.request.urlopen(f"http://{HOST}:{node.http_port}{path}") as response:
-        return response.read().decode()
-
-
-def tool(*args):
-    done = subprocess.run([metastore_binary(), *map(str, args)], capture_output=True, text=True)
-    return done.returncode, done.stdout + done.stderr
-
-
-def compare(source, target, *flags):
-    return tool("compare", f"{HOST}:{source.port}", f"redis://{HOST}:{target.port}", *flags)
 
 
 def renaming(names):
@@ -85,118 +31,12 @@ def renaming(names):
             for word in ("--rename-command", name, "NEW" + name)]
 
 
-class Gate:
-    """A proxy that passes `allowance` bytes of replies once a client has sent `trigger`."""
-
-    def __init__(self, server, trigger=b"PSYNC"):
-        self.server = server
-        self.trigger = trigger
-        self.allowance = math.inf
-        self.triggered = 0
-        self.sockets = []
-        self.listener = socket.create_server((HOST, 0))
-        self.port = self.listener.getsockname()[1]
-        threading.Thread(target=self._accept, daemon=True).start()
-
-    def cut(self):
-        sockets, self.sockets = self.sockets, []
-        for end in sockets:
-            with end, contextlib.suppress(OSError):
-                end.shutdown(socket.SHUT_RDWR)
-
-    def close(self):
-        self.sockets.append(self.listener)
-        self.cut()
-
-    def _accept(self):
-        with contextlib.suppress(OSError):
-            while True:
-                caller = self.listener.accept()[0]
-                try:
-                    ends = caller, socket.create_connection((HOST, self.server.port))
-                except ConnectionError:  # The server is restarting, and the caller will try again.
-                    caller.close()
-                    continue
-                self.sockets += ends
-                gated = threading.Event()
-                for copy in (self._copy_requests, self._copy_replies):
-                    threading.Thread(target=copy, args=(*ends, gated), daemon=True).start()
-
-    def _copy_requests(self, client, server, gated):
-        with contextlib.suppress(OSError):
-            while data := client.recv(65536):
-                if self.trigger in data:
-                    gated.set()
-                    self.triggered += 1
-                server.sendall(data)
-        with contextlib.suppress(OSError):
-            server.shutdown(socket.SHUT_RDWR)
-
-    def _copy_replies(self, client, server, gated):
-        with contextlib.suppress(OSError):
-            while data := server.recv(65536):
-                while gated.is_set() and self.allowance <= 0 and client in self.sockets:
-                    time.sleep(0.005)
-                client.sendall(data)
-                if gated.is_set():
-                    self.allowance -= len(data)
-
-
-class Case(unittest.TestCase):
-    nodes_wanted = 1
-    options = ()
-
-    def setUp(self):
-        self.stack = contextlib.ExitStack()
-        self.addCleanup(self.stack.close)
-        self.pool = self.stack.enter_context(concurrent.futures.ThreadPoolExecutor())
-        self.servers = self.stack.enter_context(Servers())
-        self.nodes = self.servers.metastore(self.nodes_wanted, extra=self.options)
-        self.node = self.nodes[0]
-
-    def redis(self, *options, binary=None):
-        if binary and not binary.exists():
-            self.skipTest(f"{binary} is not installed")
-        common = ("--repl-diskless-sync-delay", 0, "--hz", 100, "--shutdown-timeout", 0,
-                  "--enable-debug-command", "yes")
-        return self.servers.redis(next(NAMES), list(map(str, common + options)), binary)
-
-    def gate(self, *args):
-        return self.stack.enter_context(contextlib.closing(Gate(*args)))
-
-    def follow(self, source, *options):
-        self.assertEqual(run(self.node, "REPLICAOF", HOST, source.port, *options), b"OK")
-
-    def await_sync(self, *sources):
-        def reached():
-            state = info(self.node)
-            self.assertNotIn("'failed'", str(state))
-            return (state.get("master_link_status") == "up" and state["slave_repl_offset"]
-                    == sum(info(source)["master_repl_offset"] for source in sources))
-        until(reached)
-
-    def await_cutover(self):
-        until(lambda: run(self.node, "REPLICAOF", "NO", "ONE") == b"OK")
-
-    def await_alarm(self, name, text):
-        until(lambda: any(name in line and text in line
-                          for line in page(self.node, "/-/status.txt").splitlines()))
-
-    def assert_same(self, source, *flags):
-        code, output = compare(source, self.node, *flags)
-        self.assertEqual(code, 0, output)
-
-
 class FailoverTest(Case):
     nodes_wanted = 3
     options = ("--election-timeout", "300", "--heartbeat-interval", "30")
 
-    def leader(self):
-        return leader_of(self.nodes)
-
     def kill(self, node):
-        self.servers.kill(node)
-        self.nodes[self.nodes.index(node)] = self.servers.restart(node)
+        self.nodes[self.nodes.index(node)] = crash(self.servers, node)
 
     def test_every_increment_counts_once_with_the_leader_killed_in_each_phase(self):
         source = self.redis("--repl-backlog-size", "64mb", "--rdbcompression", "no")
@@ -219,23 +59,23 @@ class FailoverTest(Case):
         loaded = self.pool.submit(load)
         gate = self.gate(source)
         gate.allowance = 0
-        self.node = self.nodes[self.nodes.index(self.leader()) - 1]
+        self.node = self.nodes[self.nodes.index(leader_of(self.nodes)) - 1]
         self.follow(gate)
         until(lambda: gate.triggered)
         self.assertEqual(progress(self.node)["state"], "connecting")
-        self.kill(self.leader())
+        self.kill(leader_of(self.nodes))
 
         gate.cut()
         gate.allowance = 900_000
         until(lambda: progress(self.node).get("snapshot_keys"))
         self.assertIn("has not finished loading", run(self.node, "REPLICAOF", "NO", "ONE"))
-        self.kill(self.leader())
+        self.kill(leader_of(self.nodes))
 
         gate.allowance = math.inf
         until(lambda: progress(self.node).get("state") == "streaming")
         await_increments()
         full_syncs = info(source, "stats")["sync_full"]
-        self.kill(self.leader())
+        self.kill(leader_of(self.nodes))
         await_increments()
         gate.cut()
         await_increments()
@@ -244,7 +84,7 @@ class FailoverTest(Case):
         stop.set()
         rounds = loaded.result()
         run(source, "INCR", "a")
-        leader = self.leader()
+        leader = leader_of(self.nodes)
         self.node = self.nodes[self.nodes.index(leader) - 1]
         cutover = self.pool.submit(run, self.node, "REPLICAOF", "NO", "ONE")
         self.assertRaises(concurrent.futures.TimeoutError, cutover.result, 0.05)
@@ -261,8 +101,7 @@ class FailoverTest(Case):
             self.assertEqual(run(node, "INCR", "a"), 10 * rounds + 2 + i)
         self.servers.stop(self.nodes)
         for node in self.nodes:
-            code, output = tool("check", "--data-dir", node.data)
-            self.assertEqual(code, 0, output)
+            checked_tool("check", "--data-dir", node.data)
 
 
 class ImportTest(Case):
@@ -380,7 +219,7 @@ class ImportTest(Case):
         gate = self.gate(source)
         self.follow(gate)
         self.await_sync(source)
-        gate.listener.shutdown(socket.SHUT_RDWR)
+        gate.stop_listening()
         cutover = self.pool.submit(run, self.node, "REPLICAOF", "NO", "ONE")
         self.assertRaises(concurrent.futures.TimeoutError, cutover.result, 0.5)
         self.assertEqual(script(source, "SET late 1; WAIT 1 30000"), [b"OK", 1])
@@ -401,8 +240,7 @@ class ImportTest(Case):
         self.await_sync(source)
         self.assertEqual(progress(self.node)["snapshots"], 2)
         self.assert_same(source)
-        self.servers.kill(source)
-        self.servers.restart(source)
+        crash(self.servers, source)
         self.await_alarm("import_failed", "new replication ID")
         self.assertEqual(run(self.node, "KEYS", "*"), [b"new"])
 
@@ -461,10 +299,7 @@ class ImportTest(Case):
 
     @unittest.skipUnless(shutil.which("openssl"), "needs openssl")
     def test_mutual_tls_and_authentication(self):
-        cert, key = (str(self.servers.directory / name) for name in ("cert.pem", "key.pem"))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj",
-                        "/CN=source", "-out", cert, "-keyout", key],
-                       check=True, capture_output=True)
+        cert, key = self_signed(self.servers.directory, name="source")
         (port,) = self.servers.ports(1)
         source = self.redis("--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key,
                             "--tls-ca-cert-file", cert)
@@ -482,7 +317,7 @@ class ImportTest(Case):
         run(self.node, "REPLICAOF", HOST, port, "SNI", "source")
         self.await_sync(source)
         self.assertIn(b"user=copier", run(source, "CLIENT", "LIST", "TYPE", "replica"))
-        self.assertEqual(tool("compare", f"rediss://{HOST}:{port}", f"{HOST}:{self.node.port}",
+        self.assertEqual(tool("compare", f"rediss://{HOST}:{port}", address(self.node),
                               "--source-cacert", cert, "--source-cert", cert, "--source-key", key,
                               "--source-sni", "source"),
                          (0, "keys: 1, libraries: 0, differences: 0\n"))

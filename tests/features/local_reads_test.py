@@ -4,11 +4,9 @@ A node is cut off by suspending the others, so that its connections stay open an
 """
 
 import base64
-import contextlib
-import http.client
+import functools
 import json
 import os
-import pathlib
 import re
 import signal
 import time
@@ -18,43 +16,27 @@ from unittest import mock
 import redis
 
 import servers
-from waiting import leader_of, until
+from support import web
+from support.cases import ServersCase
+from support.clients import Client
+from support.nodes import flag, launch, preload_library, stopped
+from support.waiting import by_role, until
 
 SHORT_TIMEOUT = ("--request-timeout", "1000")
 WITH_READONLY = ("--cluster-enabled", "yes")
 HOUR_MS = 3_600_000
-SHIFTED_CLOCK = pathlib.Path(servers.metastore_binary()).parent / "tests" / "shifted_clock.so"
+SHIFTED_CLOCK = preload_library("shifted_clock")
 LOCAL = "CLIENT CONSISTENCY LOCAL"
+request = functools.partial(web.request, timeout_s=30)
 
 
-class Client:
-    """One connection, which returns replies as they are and never reconnects by itself."""
-
-    def __init__(self, node):
-        self.connection = redis.Connection(servers.HOST, node.port, socket_timeout=30,
-                                           decode_responses=True)
-
-    def send(self, *lines):
-        commands = [line.split() if isinstance(line, str) else line for line in lines]
-        self.connection.send_packed_command(self.connection.pack_commands(commands))
-
-    def read(self):
-        return self.connection.read_response()
-
+class Session(Client):
     def __call__(self, *lines):
         """Pipelines the commands, and returns the last reply."""
-        self.send(*lines)
-        return [self.read() for _ in lines][-1]
+        return self.pipeline(*lines)[-1]
 
     def staleness_ms(self):
         return self("CLIENT CONSISTENCY")[5]
-
-
-def request(node, target, method="GET", body=None, **headers):
-    with contextlib.closing(http.client.HTTPConnection(servers.HOST, node.http_port, 30)) as link:
-        link.request(method, target, body, {k.replace("_", "-"): v for k, v in headers.items()})
-        response = link.getresponse()
-        return response.status, response.read().decode(), response.headers
 
 
 def exported_staleness_ms(node):
@@ -62,22 +44,12 @@ def exported_staleness_ms(node):
     return round(1000 * float(re.search(r"^metastore_raft_staleness_seconds (.*)", text, re.M)[1]))
 
 
-class LocalReads(unittest.TestCase):
-    def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
-
+class LocalReads(ServersCase):
     def connect(self, node, *lines):
-        client = Client(node)
-        self.addCleanup(client.connection.disconnect)
+        client = self.enterContext(Session(node, timeout_s=30, decode_responses=True))
         for line in lines:
             client(line)
         return client
-
-    def suspend(self, *nodes):
-        for node in nodes:
-            node.process.send_signal(signal.SIGSTOP)
-            os.waitpid(node.pid, os.WUNTRACED)
-            self.addCleanup(node.process.send_signal, signal.SIGCONT)
 
     def resume(self, *nodes):
         for node in nodes:
@@ -90,14 +62,12 @@ class LocalReads(unittest.TestCase):
 
     def voter_and_learner(self, *learner_flags):
         (voter,) = self.servers.metastore()
-        peer, port, http_port = self.servers.ports(3)
+        (peer,) = self.servers.ports(1)
         url = f"http://{servers.HOST}:{peer}"
         self.write(voter, f"RAFT ADD 2 {url} LEARNER")
-        cluster = voter.command[voter.command.index("--cluster") + 1] + "," + url
-        command = [voter.command[0], "--id", "2", "--join", "--cluster", cluster, *learner_flags,
-                   "--port", str(http_port), "--redis-port", str(port),
-                   "--data-dir", str(self.servers.directory / "learner")]
-        learner = self.servers._start("learner", command, port, http_port)
+        cluster = flag(voter, "--cluster") + "," + url
+        learner = launch(self.servers, "learner", "--id", 2, "--join", "--cluster", cluster,
+                         *learner_flags)
         self.servers._wait_for(learner, "EXISTS absent", ":0")
         return voter, learner
 
@@ -169,7 +139,7 @@ class LocalReads(unittest.TestCase):
                    "CONFIG SET active-expire no")
         self.write(learner, "SET brief value PX 500", "HSETEX hash PX 500 FIELDS 1 field value")
         until(lambda: self.connect(learner).staleness_ms() is not None)
-        self.suspend(voter)
+        self.enterContext(stopped(voter, wait=True))
         cut = time.monotonic()
 
         local = self.connect(learner, "HELLO 2", LOCAL)
@@ -188,9 +158,9 @@ class LocalReads(unittest.TestCase):
             ((), "GET key"), (("READONLY",), "GET key"), ((LOCAL,), "WATCH key"),
             ((LOCAL, "RESET"), "GET key"), ((f"{LOCAL} MAXSTALENESS 0",), "GET key"))]
         for client, line in waiting:
-            client.send(line)
+            client.send_all([line])
         mixed = self.connect(learner)
-        mixed.send("GET key", LOCAL, "GET key")
+        mixed.send_all(["GET key", LOCAL, "GET key"])
         self.assertEqual(local("GET key"), "value")
         for client in [client for client, _ in waiting] + [mixed]:
             self.assertRaisesRegex(redis.ResponseError, "CLUSTERDOWN", client.read)
@@ -232,14 +202,13 @@ class LocalReads(unittest.TestCase):
         with mock.patch.dict(os.environ, LD_PRELOAD=str(SHIFTED_CLOCK),
                              CLOCK_SHIFT_LINK=str(shift)):
             nodes = self.servers.metastore(3, extra=SHORT_TIMEOUT)
-        leader = leader_of(nodes)
-        others = [node for node in nodes if node is not leader]
+        leader, *others = by_role(nodes)
         self.write(leader, "SET key old")
         client = self.connect(leader, LOCAL)
-        self.suspend(leader)
+        self.enterContext(stopped(leader, wait=True))
         self.write(others[0], "SET key new")
         acknowledged = time.monotonic()
-        self.suspend(*others)
+        self.enterContext(stopped(*others, wait=True))
         shift.symlink_to("-3600")
         self.resume(leader)
 
@@ -257,7 +226,7 @@ class LocalReads(unittest.TestCase):
                    "ACL SETUSER default >admin")
         self.servers.stop([learner])
         self.connect(voter, "AUTH admin", "SET key new")
-        self.suspend(voter)
+        self.enterContext(stopped(voter, wait=True))
         learner = self.servers._start("learner", learner.command, learner.port, learner.http_port)
 
         client = until(lambda: self.connect(learner, "HELLO 2 AUTH alice secret", LOCAL),

@@ -4,48 +4,23 @@ import json
 import signal
 import unittest
 
-import backup_support
 import redis
+import backup_support
 import servers
-from runaway_scripts_test import KILLED, RunawayCase, client, running
-from waiting import leader_of, until, until_writable
-
-MEMBERS = 20_000
-UNION = ("ZUNIONSTORE", "half", 100_000, *["z"] * 100_000)
-FINITE_UNION = ("ZUNIONSTORE", "whole", 40, *["z"] * 40)
-
-
-def transaction(*commands):
-    return [("MULTI",), *commands, ("EXEC",)]
-
-
-def alarm(node):
-    return str(client(node).info("raft").get("raft_alarm_script_running"))
-
-
-class LongCase(RunawayCase):
-    def fill(self, node):
-        client(node).zadd("z", {str(i): i for i in range(MEMBERS)})
-
-    def hold(self, node, name, commands, seen_on=None):
-        """A connection on which only the reply of the last command is outstanding."""
-        caller = self.send(node, *commands)
-        for _ in commands[1:]:
-            caller.read_response()
-        for other in seen_on or [node]:
-            until(lambda: running(other) == name)
-        return caller
+from runaway_support import FINITE_UNION, KILLED, MEMBERS, UNION, LongCase, client, running
+from support.clients import alarm, transaction
+from support.nodes import stopped
+from support.waiting import by_role, until, until_writable
 
 
 class ClusterTest(LongCase):
     def test_a_command_is_named_on_every_node_and_killed_after_a_failover(self):
         nodes = self.start(3)
-        leader = leader_of(nodes)
-        first, second = (node for node in nodes if node is not leader)
+        leader, first, second = by_role(nodes)
         self.fill(first)
         caller = self.hold(first, "zunionstore", [("ONCE", "token", *UNION)], seen_on=nodes)
         for node in nodes:
-            until(lambda: "command zunionstore" in alarm(node))
+            until(lambda: "command zunionstore" in alarm(node, "script_running"))
             self.assertEqual(client(node).exists("ready", "half"), 1)
         self.servers.kill(leader)
         self.assertEqual(client(second).get("ready"), "1")
@@ -58,17 +33,15 @@ class ClusterTest(LongCase):
 
     def test_a_node_that_missed_the_verdict_leaves_the_transaction_for_a_snapshot(self):
         nodes = self.start(3, "--log-retain", "1mb", "--log-flush", "1mb")
-        leader = leader_of(nodes)
-        behind = next(node for node in nodes if node is not leader)
+        leader, behind, *_ = by_role(nodes)
         self.fill(leader)
         self.hold(leader, "zunionstore", transaction(("SET", "ready", 0), UNION), seen_on=nodes)
-        behind.process.send_signal(signal.SIGSTOP)
-        self.addCleanup(behind.process.send_signal, signal.SIGCONT)
+        self.enterContext(stopped(behind))
         # These fill the link to the stopped node, so that the verdict is never sent to it.
         writers = [self.send(leader, ("SET", i, "v" * (1 << 20))) for i in range(48)]
         until(lambda: client(leader).info("raft")["raft_log_bytes_written"] > 48 << 20)
         self.kill(leader)
-        self.assertEqual([writer.read_response() for writer in writers], ["OK"] * 48)
+        self.assertEqual([writer.read() for writer in writers], ["OK"] * 48)
         verdict_at = client(leader).info("raft")["raft_commit_index"]
         until(lambda: client(leader).set("filler", "v" * 500000)
               and client(leader).info("raft")["raft_log_first"] > verdict_at)
@@ -82,7 +55,7 @@ class ClusterTest(LongCase):
         client(nodes[0]).mset({"a": "a" * 10_000, "b": "b" * 10_000})
         reads = [("LCS", "a", "b", "LEN")] * 2000
         caller = self.hold(nodes[0], "lcs", transaction(("INCR", "n"), *reads, ("INCR", "n")))
-        until(lambda: "transaction with lcs" in alarm(nodes[0]))
+        until(lambda: "transaction with lcs" in alarm(nodes[0], "script_running"))
         until(lambda: servers.ask(nodes[1].port, "SCRIPT KILL").startswith("+OK"))
         self.assert_fails(caller, "Transaction discarded because of: ERR " + KILLED)
         self.assertEqual([client(node).exists("n") for node in nodes], [0] * 3)
@@ -109,7 +82,7 @@ class SingleNodeTest(LongCase):
         for writes in [], [("INCR", "n")]:
             commands = transaction(*writes, *[("GET", "large")] * 20)
             caller = self.send(node, *commands)
-            replies = [caller.read_response() for _ in commands][-1]
+            replies = [caller.read() for _ in commands][-1]
             self.assertEqual(list(map(len, replies[len(writes):])), [1 << 20] * 20)
 
     def test_a_transaction_of_short_commands_on_an_indexed_key_is_discarded(self):
@@ -119,7 +92,7 @@ class SingleNodeTest(LongCase):
         run("JSON.SET", "doc", "$", json.dumps({"tag": "a", "n": [{"n": 0}] * 20_000}))
         commands = [("JSON.SET", "doc", "$.tag", f'"t{i}"') for i in range(20_000)]
         caller = self.hold(node, "json.set", transaction(*commands))
-        until(lambda: "transaction with json.set" in alarm(node))
+        until(lambda: "transaction with json.set" in alarm(node, "script_running"))
         self.kill(node)
         self.assert_fails(caller, "Transaction discarded because of: ERR " + KILLED)
         self.assertEqual(run("FT.SEARCH", "i", "@tag:{a}", "NOCONTENT"), [1, "doc"])

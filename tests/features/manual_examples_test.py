@@ -12,9 +12,12 @@ from redis.cluster import ClusterNode, RedisCluster
 from redis.exceptions import RedisClusterException, RedisError
 from redis.sentinel import Sentinel
 
-from servers import HOST, ROOT, Servers
-from shard_support import Sharded, plain
-from waiting import until
+from servers import HOST, ROOT
+from support.cases import ServersCase
+from support.clients import connect
+from support.programs import spawn
+from support.shards import Sharded
+from support.waiting import until
 
 TIMEOUT_S = 30
 
@@ -36,15 +39,12 @@ def masked(lines):
                    " ".join(line.split())) for line in lines]
 
 
-class ManualExamplesTest(unittest.TestCase):
+class ManualExamplesTest(ServersCase):
     maxDiff = None
-
-    def setUp(self):
-        self.servers = self.enterContext(Servers())
 
     def start(self, count=1, *options):
         self.nodes = self.servers.metastore(count, extra=options)
-        return plain(self.nodes[0], decode_responses=True)
+        return connect(self.nodes[0], decode_responses=True)
 
     def bash(self, script):
         first, last = self.nodes[0], self.nodes[-1]
@@ -97,7 +97,7 @@ class ManualExamplesTest(unittest.TestCase):
         cluster = Sharded(self.servers)
         self.nodes = cluster.groups[1]  # which has no slots, and must redirect
         self.assertEqual(self.shell(example), "OK\n")
-        self.assertEqual(plain(cluster.live()).get("{user:7}city"), b"London")
+        self.assertEqual(connect(cluster.live()).get("{user:7}city"), b"London")
 
     def test_coordination(self):
         # tests/project/readme_test.py runs the first, whose fencing token needs a new cluster.
@@ -143,9 +143,7 @@ class ManualExamplesTest(unittest.TestCase):
         (configure, command), events = split(watch, "$ ")
         self.shell(configure)
         command = command.replace("curl", f"exec curl -q -sS --noproxy '*' -m {TIMEOUT_S}")
-        watcher = self.enterContext(
-            subprocess.Popen(self.bash(command), stdout=subprocess.PIPE, text=True))
-        self.addCleanup(watcher.kill)
+        watcher = spawn(self, self.bash(command), stdout=subprocess.PIPE, text=True)
         received = [watcher.stdout.readline() for _ in range(events.index("") + 1)]
         client.set("config/color", "blue")
         received += [watcher.stdout.readline() for _ in events[len(received):]]

@@ -2,10 +2,11 @@
 
 import concurrent.futures
 import unittest
-import urllib.request
 
 import redis
-import servers
+from support.cases import ServersCase
+from support.clients import connect
+from support.web import page
 
 MB = 1 << 20
 SMALL = ("--record-cache 4mb --page-cache 4mb --block-cache 4mb --usage-table 1mb "
@@ -17,12 +18,9 @@ HUNGRY = ("local t, s = {}, string.rep('x', 60000) "
           "for i = 1, ARGV[1] * 16 do t[i] = i .. s end return #t")
 
 
-class MemoryTotalTest(unittest.TestCase):
-    def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
-
+class MemoryTotalTest(ServersCase):
     def connect(self, node):
-        return self.enterContext(redis.Redis(servers.HOST, node.port, socket_timeout=60))
+        return self.enterContext(connect(node))
 
     def test_the_defaults_fit_and_a_larger_total_is_logged(self):
         (node,) = self.servers.metastore()
@@ -31,8 +29,7 @@ class MemoryTotalTest(unittest.TestCase):
         total = memory["total_memory_budget"]
         self.assertLess(total, memory["total_system_memory"])
         self.assertNotIn("memory options add up", node.log_tail(100))
-        with urllib.request.urlopen(f"http://{servers.HOST}:{node.http_port}/-/metrics") as metrics:
-            self.assertIn(f"metastore_memory_budget_bytes {total}\n", metrics.read().decode())
+        self.assertIn(f"metastore_memory_budget_bytes {total}\n", page(node, "/-/metrics"))
         call.config_set("record-cache", 0)
         self.assertLess(call.info("memory")["total_memory_budget"], total)
         call.config_set("record-cache", "auto")

@@ -3,15 +3,18 @@
 import itertools
 import os
 import signal
-import subprocess
 import threading
 import time
 import unittest
 
-from live_import_test import REDIS_8, VALKEY, info, progress, run, until
+from import_support import REDIS_8, VALKEY, progress
 from migrate_support import COUNTERS, MigrationCase, refuses_writes, settings
 from servers import HOST, end_on_signals, free_ports
-from slow_links import SlowLinks
+from support.certificates import self_signed
+from support.clients import info, run
+from support.nodes import crash
+from support.relay import Relay
+from support.waiting import until
 
 
 class RedisTest(MigrationCase):
@@ -85,10 +88,7 @@ class ValkeyTest(RedisTest):
 
 class CredentialsTest(MigrationCase):
     def test_a_source_with_tls_and_a_password(self):
-        cert, key = (str(self.servers.directory / name) for name in ("cert.pem", "key.pem"))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj",
-                        "/CN=source", "-out", cert, "-keyout", key],
-                       check=True, capture_output=True)
+        cert, key = self_signed(self.servers.directory, name="source")
         (port,) = free_ports(1)
         master = self.redis("--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key,
                             "--tls-auth-clients", "no")
@@ -170,8 +170,7 @@ class KillTest(MigrationCase):
         for flags, is_fenced in (((), True), (("--rollback",), False)):
             master = self.servers.restart(master)
             self.migrate(master, *flags)
-            self.servers.kill(master)
-            master = self.servers.restart(master)
+            master = crash(self.servers, master)
             self.assertEqual(refuses_writes(master), is_fenced)
             self.servers.kill(master)
 
@@ -211,9 +210,8 @@ class PauseTest(MigrationCase):
     def test_a_large_busy_key_far_away(self):
         master = self.redis()
         run(master, "EVAL", "for i = 1, 15000 do redis.call('zadd', 'board', i, 'p' .. i) end", 0)
-        (port,) = self.servers.ports(1)
-        self.stack.enter_context(SlowLinks(round_trip_s=0.03)).forward(port, master.port)
-        self.assertIn("comparing the busy keys", self.check(master, f"{HOST}:{port}"))
+        far = self.stack.enter_context(Relay(round_trip_s=0.03)).forward(0, master.port)
+        self.assertIn("comparing the busy keys", self.check(master, far))
 
     def test_a_target_that_hangs_behind_the_fence(self):
         master = self.redis()

@@ -16,10 +16,13 @@ import traceback
 
 import redis
 
-from live_import_test import REDIS_8, VALKEY, info, run, script
-from migrate_support import dictionary, url
+from import_support import REDIS_8, VALKEY
+from migrate_support import url
 from servers import HOST, Servers, end_on_signals, metastore_binary
-from waiting import leader_of, until
+from support.clients import info, run, script
+from support.nodes import crash
+from support.resp import dictionary
+from support.waiting import leader_of, until
 
 REDIS_LINES = ["appendonly yes", "appendfsync everysec", "repl-diskless-sync-delay 0",
                "repl-backlog-size 16mb", "shutdown-timeout 0"]
@@ -104,8 +107,7 @@ class Run:
             i = group.index(leader_of(group))
         self.log.append(f"restart {group[i].name}")
         # Redis writes its AOF before it replies, so kill -9 loses nothing.
-        self.servers.kill(group[i])
-        group[i] = self.servers.restart(group[i])
+        group[i] = crash(self.servers, group[i])
         if group is self.sentinels:
             script(group[i], QUICK_SENTINEL)
 
@@ -193,8 +195,7 @@ class Run:
         self.client.close()
         for group in (self.sentinels, self.redises):
             for i, server in enumerate(group):
-                self.servers.kill(server)
-                group[i] = self.servers.restart(server)
+                group[i] = crash(self.servers, server)
         master = self.await_settled()
         assert run(master, "INCR", "n") > self.client.last
         assert script(master, "HGET h f;SELECT 2;LLEN l") == [b"v", b"OK", 2]

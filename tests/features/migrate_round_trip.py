@@ -11,10 +11,11 @@ import subprocess
 import unittest
 
 import node_checks
-from live_import_test import REDIS_8, info
+from import_support import REDIS_8
 from migrate_support import MigrationCase
 from servers import ROOT, end_on_signals
-from waiting import leader_of
+from support.clients import info
+from support.waiting import by_role, leader_of
 
 MAX_PAUSE_MS = 2000
 
@@ -55,8 +56,7 @@ class RoundTripTest(MigrationCase):
         self.use(old)
         pauses = {"before": self.ask("report")}
 
-        leader = leader_of(self.nodes)
-        follower = next(node for node in self.nodes if node is not leader)
+        leader, follower, *_ = by_role(self.nodes)
         self.node = leader if standby_follows_leader else follower
         self.move(old[0], "--standby", "move the applications now", self.nodes)
         pauses["moving in"] = self.ask("report")

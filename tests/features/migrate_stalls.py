@@ -7,11 +7,10 @@ import threading
 import time
 import unittest
 
-from live_import_test import info, run, script, until
-from migrate_support import refuses_writes
-from rollback_test import RollbackCase
+from migrate_support import RollbackCase, refuses_writes
 from servers import end_on_signals
-from waiting import leader_of
+from support.clients import info, run, script
+from support.waiting import by_role, until
 
 MAX_PAUSE_S = 2
 CLOSE = b"read-only\r\n$3\r\nyes"
@@ -19,11 +18,6 @@ CLOSE = b"read-only\r\n$3\r\nyes"
 
 def is_closed(node):
     return run(node, "CONFIG", "GET", "read-only")[1] == b"yes"
-
-
-def roles(nodes):
-    leader = leader_of(nodes)
-    return leader, next(node for node in nodes if node is not leader)
 
 
 class StallCase(RollbackCase):
@@ -64,7 +58,7 @@ class OldClusterTest(StallCase):
     def setUp(self):
         super().setUp()
         self.old = self.servers.metastore(3, "old")
-        self.leader, self.follower = roles(self.old)
+        self.leader, self.follower, _ = by_role(self.old)
         run(self.leader, "SET", "old", 1)
 
     def cut_over(self, named, fault):
@@ -140,7 +134,7 @@ class RollbackTest(StallCase):
 
     def setUp(self):
         super().setUp()
-        self.leader, self.node = roles(self.nodes)
+        self.leader, self.node, _ = by_role(self.nodes)
         self.master = self.redis()
         run(self.master, "SET", "old", 1)
         self.migrate(self.master, "--standby")

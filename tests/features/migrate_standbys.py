@@ -1,14 +1,14 @@
 """Standbys and `migrate --rollback` with Valkey, TLS, a slow link and another cluster."""
 
-import subprocess
-import types
 import unittest
 
-from live_import_test import REDIS_8, VALKEY, compare, info, run, script, until
-from migrate_support import refuses_writes
-from rollback_test import RollbackCase
+from import_support import REDIS_8, VALKEY, compare
+from migrate_support import RollbackCase, refuses_writes
 from servers import HOST, end_on_signals
-from slow_links import SlowLinks
+from support.certificates import self_signed
+from support.clients import info, run, script
+from support.relay import Relay
+from support.waiting import until
 
 
 class WayBackTest(RollbackCase):
@@ -40,10 +40,7 @@ class WayBackTest(RollbackCase):
         self.check_valkey(standby=False)
 
     def check_tls(self, binary, standby):
-        cert, key = (str(self.servers.directory / name) for name in ("cert.pem", "key.pem"))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=a",
-                        "-addext", f"subjectAltName=IP:{HOST}", "-out", cert, "-keyout", key],
-                       check=True, capture_output=True)
+        cert, key = self_signed(self.servers.directory, name="a", alt_names=f"IP:{HOST}")
         files = ["--tls-cert-file", cert, "--tls-key-file", key, "--tls-ca-cert-file", cert]
         old_port, new_port = self.servers.ports(2)
         (self.node,) = self.servers.metastore(1, "tls", ["--tls-port", str(new_port), *files])
@@ -72,17 +69,14 @@ class WayBackTest(RollbackCase):
     def test_tls_by_a_copy(self):
         self.check_tls(REDIS_8, standby=False)
 
-    def behind(self, links, server):
-        (port,) = self.servers.ports(1)
-        links.forward(port, server.port)
-        return types.SimpleNamespace(port=port)
+    def behind(self, server):
+        link = self.stack.enter_context(Relay(round_trip_s=0.05, bytes_per_s=1e6))
+        return link.forward(0, server.port)
 
     def check_slow_link(self, standby):
-        links = self.stack.enter_context(SlowLinks(round_trip_s=0.05, bytes_per_s=1e6))
         master = self.redis("--rdbcompression", "no", "--repl-backlog-size", "32mb")
         run(master, "DEBUG", "POPULATE", 2000, "key", 1000)
-        self.check(master, self.behind(links, master), self.behind(links, self.node),
-                   standby=standby)
+        self.check(master, self.behind(master), self.behind(self.node), standby=standby)
 
     def test_a_standby_behind_a_slow_link(self):
         self.check_slow_link(standby=True)

@@ -3,20 +3,26 @@
 import collections
 import contextlib
 import re
-import socket
 import subprocess
 import threading
 
 import redis
 
-from live_import_test import Case, info, run, script, until
-from servers import HOST, metastore_binary, redis_binary
+from import_support import LIBRARY, Case
+from servers import HOST, redis_binary
+from support.clients import address, info, run, script
+from support.programs import command_line
+from support.relay import Relay
+from support.resp import dictionary
+from support.waiting import until
 
 COUNTERS = [f"counter{i}" for i in range(12)]
+DATA = ("SET 12 number;SET ttl v PX 900000;HSET h f v;RPUSH l a b;ZADD z 1 a;SADD s 1 2;"
+        "XADD x * f v;XGROUP CREATE x g 0;XREADGROUP GROUP g c STREAMS x >")
 
 
 def url(server):
-    return server if isinstance(server, str) else f"{HOST}:{server.port}"
+    return server if isinstance(server, str) else address(server)
 
 
 def refuses_writes(server, key="probe"):
@@ -26,10 +32,6 @@ def refuses_writes(server, key="probe"):
 def settings(server):
     return [run(server, "CONFIG", "GET", f"min-replicas-{name}")[1]
             for name in ("to-write", "max-lag")]
-
-
-def dictionary(reply):
-    return dict(zip(reply[::2], reply[1::2]))
 
 
 class Load:
@@ -63,51 +65,12 @@ class Load:
                             self.acknowledged[key] += 1
 
 
-class Tap:
-    """A proxy that shows each request to `hook`, and drops the connection if that returns true."""
-
-    def __init__(self, server):
-        self.server = server
-        self.hook = lambda request: False
-        self.listener = socket.create_server((HOST, 0))
-        self.port = self.listener.getsockname()[1]
-        threading.Thread(target=self._accept, daemon=True).start()
-
-    def close(self):
-        with self.listener:
-            self.listener.shutdown(socket.SHUT_RDWR)
-
-    def _accept(self):
-        with contextlib.suppress(OSError):
-            while True:
-                threading.Thread(target=self._serve, args=self.listener.accept()[:1],
-                                 daemon=True).start()
-
-    def _serve(self, client):
-        with contextlib.suppress(OSError), client:
-            with socket.create_connection((HOST, self.server.port)) as server:
-                replies = threading.Thread(target=self._copy, args=(server, client))
-                replies.start()
-                self._copy(client, server, lambda request: self.hook(request))
-                replies.join()
-
-    @staticmethod
-    def _copy(source, sink, drops=lambda data: False):
-        with contextlib.suppress(OSError):
-            while (data := source.recv(65536)) and not drops(data):
-                sink.sendall(data)
-        for end in (source, sink):
-            with contextlib.suppress(OSError):
-                end.shutdown(socket.SHUT_RDWR)
-
-
 class MigrationCase(Case):
     binary = None
 
     def start(self, source, *flags, target=None):
         process = subprocess.Popen(
-            [metastore_binary(), "migrate", url(source), url(target or self.node),
-             *map(str, flags)],
+            command_line("migrate", url(source), url(target or self.node), *flags),
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             start_new_session=True)
         self.stack.enter_context(process)
@@ -121,7 +84,8 @@ class MigrationCase(Case):
         return output
 
     def tap(self, server):
-        return self.stack.enter_context(contextlib.closing(Tap(server)))
+        """A relay that shows each request to its `hook`."""
+        return self.stack.enter_context(Relay()).forward(0, server.port)
 
     def load(self, servers):
         load = self.stack.enter_context(contextlib.closing(Load(servers)))
@@ -180,3 +144,23 @@ class MigrationCase(Case):
                                                        run(server, "CLUSTER", "NODES")))
                           for server in servers))
         return masters, replicas
+
+
+class RollbackCase(MigrationCase):
+    def assert_back(self, load, masters):
+        def total(key):
+            return [int(value) for master in masters
+                    if isinstance(value := run(master, "GET", key), bytes)]
+
+        before = sum(load.acknowledged.values())
+        until(lambda: sum(load.acknowledged.values()) > before + 2 * len(COUNTERS))
+        load.close()
+        self.assertEqual([total(key) for key in COUNTERS],
+                         [[load.acknowledged[key]] for key in COUNTERS])
+        self.assertIn("read only", run(self.node, "SET", "late", 1))
+
+    def write_to_cluster(self):
+        before = int(run(self.node, "GET", COUNTERS[0]))
+        until(lambda: int(run(self.node, "GET", COUNTERS[0])) > before + 5)
+        script(self.node, DATA + ";DEL old")
+        run(self.node, "FUNCTION", "LOAD", LIBRARY)

@@ -6,9 +6,11 @@ import shlex
 import signal
 import unittest
 
-from live_import_test import info, pipeline, run, script, until
 from migrate_support import MigrationCase, refuses_writes, settings, url
 from servers import HOST, end_on_signals
+from support.clients import info, pipeline, run, script
+from support.nodes import crash
+from support.waiting import until
 
 
 class SourceFailoverTest(MigrationCase):
@@ -113,8 +115,7 @@ class MigrateTest(MigrationCase):
         run(master, "SET", "before", 1)
         self.migrate(master, "--flush")
         run(self.node, "SET", "after", 1)
-        self.servers.kill(master)
-        master = self.servers.restart(master)
+        master = crash(self.servers, master)
         self.assertFalse(refuses_writes(master))
         self.assertIn("run FLUSHALL", self.migrate(master, "--flush", code=1))
         self.assertEqual(run(self.node, "MGET", "before", "after"), [b"1", b"1"])

@@ -1,19 +1,20 @@
 """JSON documents and Bloom filters in imports, exports, MIGRATE, `metaStore compare` and HTTP."""
 
 import contextlib
-import http.client
 import json
 import re
 import struct
-import subprocess
 import unittest
 
 import redis
 
 import servers
-from module_source import DEFAULT_OPTIONS, Source, filter_of_a, module_value, packed, rdb_file
-from redis_fixtures import Client
-from waiting import until
+from module_source import DEFAULT_OPTIONS, Source, filter_of_a, module_value, rdb_file
+from support.clients import Client, address
+from support.programs import checked_tool
+from support.resp import dictionary, encode
+from support.waiting import until
+from support.web import requested
 
 # {"b":[1.5,-2.0],"a":null}, whose array has 32-bit floats.
 CBOR = b"\xa2\x61b\xd8\x55\x48" + struct.pack("<2f", 1.5, -2) + b"\x61a\xf6"
@@ -23,10 +24,6 @@ COMMANDS = ["JSON.NUMINCRBY text $.n 2", "BF.ADD filter b",
             "FT._CREATEIFNX people ON JSON SCHEMA $.name TEXT",
             "BF.RESERVE full 0.001 1 NONSCALING", "BF.ADD full x", "BF.ADD full y", "SET done 1"]
 VALKEY_FILTER = module_value("bloomfltr", 1, 1, b"bits")
-
-
-def address(node):
-    return f"{servers.HOST}:{node.port}"
 
 
 class Case(unittest.TestCase):
@@ -41,11 +38,7 @@ class Case(unittest.TestCase):
         self.call("FLUSHALL")
 
     def tool(self, *args, code=0, stdin=b""):
-        done = subprocess.run([servers.metastore_binary(), *map(str, args)], input=stdin,
-                              capture_output=True, timeout=120)
-        output = (done.stdout + done.stderr).decode()
-        self.assertEqual(done.returncode, code, output)
-        return output
+        return checked_tool(*args, code=code, input=stdin, timeout_s=120)
 
 
 class ImportTest(Case):
@@ -70,7 +63,7 @@ class ImportTest(Case):
         self.assertEqual(self.call("BF.MEXISTS full x y"), [1, 0])
 
     def test_an_aof_is_imported_and_its_indexes_are_reported(self):
-        output = self.load(rdb_file(VALUES, has_indexes=True) + packed(*COMMANDS))
+        output = self.load(rdb_file(VALUES, has_indexes=True) + encode(*COMMANDS))
         self.assertIn("5 keys (string 1, ReJSON-RL 2, MBbloom-- 2)", output)
         self.assertRegex(output, "ft_index0.*indexes are not imported")
         self.assertIn('of the index "people"', output)
@@ -114,12 +107,12 @@ class ImportTest(Case):
                 ("redis-stack", "module:name=ReJSON,ver=20809", "redis-ver 7.4.2", [b"{}", kept]),
                 ("valkey", "valkey_version:9.1.0", "valkey-ver 9.1.0", [b"{}", cleared])):
             for run in (lambda: self.follow(Source(rdb_file({}), *commands, server=server)),
-                        lambda: self.load(rdb_file({}, writer=writer.split()) + packed(*commands)),
-                        lambda: self.load(packed(*commands), "--source-rules", name)):
+                        lambda: self.load(rdb_file({}, writer=writer.split()) + encode(*commands)),
+                        lambda: self.load(encode(*commands), "--source-rules", name)):
                 self.setUp()
                 run()
                 self.assertEqual(self.call("JSON.MGET cart form new ."), expected + [b'{"a":1}'])
-        self.assertIn("does not name its server", self.load(packed(*commands), "--dry-run"))
+        self.assertIn("does not name its server", self.load(encode(*commands), "--dry-run"))
         self.assertIn("must be redis-8.8", self.load(b"", "--source-rules", "other", code=2))
 
     def test_the_rules_of_the_source_outrank_those_of_the_cluster_until_the_cutover(self):
@@ -148,7 +141,7 @@ class ImportTest(Case):
                 self.assertIn(f"recopied_keys={copies}", info, command)
                 self.assertEqual(self.call("JSON.GET d") == b'"copied"', copies, command)
         self.assertIn("it is not known what this command does",
-                      self.load(packed(start, older[0]), "--source-rules", "redis-stack",
+                      self.load(encode(start, older[0]), "--source-rules", "redis-stack",
                                 "--dry-run", code=1))
 
     def test_index_commands_run_or_are_reported_and_keep_the_documents(self):
@@ -164,7 +157,7 @@ class ImportTest(Case):
         self.assertIn("'FT.NEWER a'", self.node.output.read_text())
         self.assertEqual(self.call("FT._LIST"), [b"a"])
         self.assertEqual(self.call("FT.SEARCH a", "@n:[1 1]", "NOCONTENT"), [1, b"h"])
-        self.assertIn("2 keys", self.load(packed(*commands), "--dry-run"))
+        self.assertIn("2 keys", self.load(encode(*commands), "--dry-run"))
 
     def test_existing_indexes_are_created_as_ft_create_would(self):
         def described(kind, *attributes, more=()):
@@ -178,7 +171,7 @@ class ImportTest(Case):
             if name.encode() not in self.call("FT._LIST"):
                 return None
             reply = self.call("FT.INFO", name)
-            info = dict(zip(reply[::2], reply[1::2]))
+            info = dictionary(reply)
             return [info.get(part) for part in (b"index_definition", b"attributes",
                                                 b"stopwords_list")]
 
@@ -227,7 +220,7 @@ class ImportTest(Case):
     def test_unsupported_values_are_named_and_later_commands_do_not_revive_them(self):
         values = {"valkey": VALKEY_FILTER, "old": filter_of_a(options=1),
                   "future": module_value("ReJSON-RL", 5, b"?"), "text": VALUES["text"]}
-        data = rdb_file(values) + packed("BF.ADD valkey a", "BF.INSERT seeded SEED s ITEMS a",
+        data = rdb_file(values) + encode("BF.ADD valkey a", "BF.INSERT seeded SEED s ITEMS a",
                                          "BF.ADD seeded b", "JSON.SET future $.a 1",
                                          "BF.INSERT ours ITEMS SEED", "JSON.MSET old $ 1 text $ 2",
                                          "FT.SUGADD words a 1")
@@ -319,11 +312,8 @@ class TwoClustersTest(Case):
 
 class HttpTest(Case):
     def http(self, status, line, body=None, **headers):
-        connection = http.client.HTTPConnection(servers.HOST, self.node.http_port, 60)
-        self.addCleanup(connection.close)
-        connection.request(*line.replace(" ", " /-/keys").split(), body,
-                           {name.replace("_", "-"): value for name, value in headers.items()})
-        response = connection.getresponse()
+        method, key = line.split(" ")
+        response = self.enterContext(requested(self.node, "/-/keys" + key, method, body, **headers))
         if response.headers["Content-Type"] != "text/event-stream":
             response.body = response.read()
             self.assertEqual(response.status, status, response.body)

@@ -12,29 +12,13 @@ import redis
 
 import backup_support
 import servers
-from waiting import leader_of, until
+from support.clients import Client
+from support.resp import dictionary
+from support.waiting import by_role, until
 
 INDEX = "FT.CREATE docs ON JSON PREFIX 1 k: SCHEMA $.n AS n NUMERIC $.tags[*] AS tag TAG".split()
 CALL = "return redis.call(unpack(ARGV))"
 OPTIONS = "--script-steps 1000000000000000 --log-retain 0 --log-flush 1mb".split()
-
-
-class Client:
-    """One connection, whose replies are not interpreted."""
-
-    def __init__(self, port):
-        self.connection = redis.Connection(servers.HOST, port, socket_timeout=60)
-        self.send = self.connection.send_command
-        self.read = self.connection.read_response
-
-    def __call__(self, *command):
-        self.send(*command)
-        return self.read()
-
-    def transaction(self, *commands):
-        for command in [["MULTI"], *commands]:
-            self(*command)
-        return self("EXEC")
 
 
 @dataclass
@@ -94,10 +78,6 @@ def snapshot(client):
     return [value.contents(client) for value in VALUES]
 
 
-def fields(pairs):
-    return dict(zip(pairs[::2], pairs[1::2]))
-
-
 class ModuleTypesTest(backup_support.BackupCase):
     @classmethod
     def setUpClass(cls):
@@ -106,8 +86,7 @@ class ModuleTypesTest(backup_support.BackupCase):
 
     def setUp(self):
         super().setUp()
-        leader = leader_of(self.nodes)
-        self.nodes.sort(key=lambda node: node is not leader)
+        self.nodes[:] = by_role(self.nodes)
         self.client, self.other = self.connect(self.nodes[0]), self.connect(self.nodes[1])
         self.client("FLUSHALL")
         if not self.client("FT._LIST"):
@@ -122,9 +101,7 @@ class ModuleTypesTest(backup_support.BackupCase):
         self.assertEqual(len({client("DEBUG", "DIGEST") for client in clients}), 1)
 
     def connect(self, node):
-        client = Client(node.port)
-        self.addCleanup(client.connection.disconnect)
-        return client
+        return self.enterContext(Client(node))
 
     def configure(self, option, value):
         self.addCleanup(self.client, "CONFIG", "SET", *self.client("CONFIG", "GET", option))
@@ -273,7 +250,7 @@ class ModuleTypesTest(backup_support.BackupCase):
             self.client(*value.change())
             self.assertEqual(invalidations.read()[2], [key])
             ((_, entry),) = self.client("XREVRANGE", "changes", "+", "-", "COUNT", 1)
-            self.assertEqual(fields(entry), {
+            self.assertEqual(dictionary(entry), {
                 b"db": b"0", b"key": key, b"event": b"set", b"type": value.type,
                 b"revision": b"%d" % self.client("REVISION", key)})
             self.client("DEL", key)
@@ -294,9 +271,8 @@ class ModuleTypesTest(backup_support.BackupCase):
     def test_a_restored_backup_has_the_values_and_a_working_index(self):
         archive = self.directory / "archive"
         self.tool("backup", "--url", backup_support.url(self.nodes[0]), "--output", archive)
-        port = self.restore("--from", archive).connection_pool.connection_kwargs["port"]
-        restored = Client(port)
-        self.addCleanup(restored.connection.disconnect)
+        self.restore("--from", archive)
+        restored = self.connect(self.servers.all[-1])
         self.assertEqual(snapshot(restored), snapshot(self.client))
         restored(*PAGED[0].change())
         self.assert_index_agrees(restored)

@@ -7,19 +7,20 @@ import unittest
 
 import redis
 import servers
-from waiting import leader_of, until, until_writable
+from support.cases import ServersCase
+from support.clients import connect
+from support.waiting import leader_of, until, until_writable
 
 EVENTS = "notify-keyspace-events"
 
 
-class NodeStateCase(unittest.TestCase):
+class NodeStateCase(ServersCase):
     def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
+        super().setUp()
         self.nodes = self.servers.metastore(3)
 
     def client(self, node, **options):
-        client = redis.Redis(servers.HOST, node.port, decode_responses=True, socket_timeout=30,
-                             single_connection_client=True, **options)
+        client = connect(node, 30, decode_responses=True, single_connection_client=True, **options)
         self.addCleanup(client.connection_pool.disconnect)
         return client
 

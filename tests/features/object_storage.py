@@ -14,12 +14,11 @@ import sys
 import unittest
 
 import servers
-from backup_support import (TIMEOUT_S, BackupCase, await_archive, await_backup, connect, contents,
-                            fill, url)
-from waiting import until
-
-sys.path.insert(0, str(servers.ROOT / "tests" / "project"))
-import private_network  # noqa: E402
+from backup_support import TIMEOUT_S, BackupCase, await_archive, await_backup, contents, fill, url
+from support import private_network
+from support.clients import connect
+from support.programs import spawn
+from support.waiting import until
 
 S3_PORT = 8333
 KEY, SECRET = "test-key", "test-secret"
@@ -52,14 +51,13 @@ class ObjectStorageTest(BackupCase):
         (home / "s3.json").write_text(json.dumps({"identities": [{
             "name": "backup", "credentials": [{"accessKey": KEY, "secretKey": SECRET}],
             "actions": ["Admin", "Read", "List", "Write"]}]}))
-        weed = self.enterContext(subprocess.Popen(
-            ["weed", "server", f"-dir={home}/weed", f"-ip={servers.HOST}", "-master.peers=none",
-             "-master.telemetry=false", "-master.volumeSizeLimitMB=64", "-volume.max=32", "-s3",
-             f"-s3.port={S3_PORT}", f"-s3.config={home}/s3.json", "-s3.port.iceberg=0",
-             f"-s3.localSocket={home}/s3.sock", f"-filer.localSocket={home}/filer.sock"],
-            cwd=home, env=self.environment, stderr=subprocess.STDOUT,
-            stdout=self.enterContext((home / "weed.log").open("w"))))
-        self.addCleanup(weed.kill)
+        command = [
+            "weed", "server", f"-dir={home}/weed", f"-ip={servers.HOST}", "-master.peers=none",
+            "-master.telemetry=false", "-master.volumeSizeLimitMB=64", "-volume.max=32", "-s3",
+            f"-s3.port={S3_PORT}", f"-s3.config={home}/s3.json", "-s3.port.iceberg=0",
+            f"-s3.localSocket={home}/s3.sock", f"-filer.localSocket={home}/filer.sock"]
+        weed = spawn(self, command, cwd=home, env=self.environment, stderr=subprocess.STDOUT,
+                     stdout=self.enterContext((home / "weed.log").open("w")))
         until(lambda: is_listening(S3_PORT) or weed.poll() is not None)
         self.assertIsNone(weed.poll(), (home / "weed.log").read_text())
 

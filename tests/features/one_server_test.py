@@ -1,7 +1,6 @@
 """What clients require before they treat a node as their server: its role, a Sentinel that says so,
 +switch-master under their own name, and an event stream that a browser reopens."""
 
-import http.client
 import json
 import subprocess
 import unittest
@@ -9,16 +8,18 @@ import unittest
 import redis
 
 import servers
-from waiting import until
+from support.cases import ServersCase
+from support.certificates import P256, self_signed
+from support.programs import cli, spawn
+from support.resp import dictionary
+from support.waiting import until
+from support.web import request
 
 MAX_NAMES = 128
 MAX_NAME_BYTES = 128
 
 
-class Nodes(unittest.TestCase):
-    def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
-
+class Nodes(ServersCase):
     def connect(self, port):
         client = self.enterContext(
             redis.Redis(servers.HOST, port, socket_timeout=60, decode_responses=True))
@@ -29,8 +30,7 @@ class Nodes(unittest.TestCase):
         return self.connect(port).execute_command(*words)
 
     def hello(self, port):
-        reply = self.ask(port, "HELLO")
-        return dict(zip(reply[::2], reply[1::2]))
+        return dictionary(self.ask(port, "HELLO"))
 
     def roles(self, port):
         return self.ask(port, "INFO")["role"], self.ask(port, "ROLE")[0], self.hello(port)["role"]
@@ -78,8 +78,7 @@ class RoleTest(Nodes):
                                (["--sentinel-port", "6379"], "sentinel-port and redis-port"),
                                (["--sentinel-port", "12380"], "sentinel-port and port are both"),
                                (["--sentinel-port", "7", "--tls-port", "7"], "and tls-port")):
-            done = subprocess.run([servers.metastore_binary(), *flags], cwd=self.servers.directory,
-                                  capture_output=True, text=True, timeout=60, check=False)
+            done = cli(*flags, cwd=self.servers.directory, timeout_s=60)
             self.assertEqual(done.returncode, 2)
             self.assertIn(message, done.stderr)
 
@@ -117,15 +116,11 @@ class SentinelPortTest(Nodes):
     def test_it_uses_tls_if_the_redis_port_is_closed(self):
         node, port = self.with_sentinel_port(*self.servers.metastore(1))
         self.servers.stop([node])
-        key, certificate = (str(self.servers.directory / name) for name in ("key", "certificate"))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                        "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=node", "-keyout", key,
-                        "-out", certificate], capture_output=True, check=True)
+        certificate, key = self_signed(self.servers.directory, kind=P256)
         node.command[node.command.index("--redis-port")] = "--tls-port"
-        process = self.enterContext(subprocess.Popen(
-            [*node.command, "--redis-port", "0", "--tls-auth-clients", "no", "--tls-key-file", key,
-             "--tls-cert-file", certificate], stdout=subprocess.DEVNULL))
-        self.addCleanup(process.kill)
+        spawn(self, [*node.command, "--redis-port", "0", "--tls-auth-clients", "no",
+                     "--tls-key-file", key, "--tls-cert-file", certificate],
+              stdout=subprocess.DEVNULL)
         client = self.enterContext(redis.Redis(servers.HOST, port, socket_timeout=60, ssl=True,
                                                ssl_ca_certs=certificate))
         master = until(lambda: client.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "a"),
@@ -192,11 +187,8 @@ class SwitchMasterTest(Nodes):
 
 class EventSourceTest(Nodes):
     def get(self, node, target, **headers):
-        connection = http.client.HTTPConnection(servers.HOST, node.http_port, 60)
-        self.addCleanup(connection.close)
-        connection.request("GET", target, headers=headers)
-        response = connection.getresponse()
-        return response.status, response.headers["Content-Type"], response.read().decode()
+        status, text, received = request(node, target, **headers)
+        return status, received["Content-Type"], text
 
     def test_without_a_quorum_the_stream_ends_and_asks_for_a_retry(self):
         node, other = self.servers.metastore(2)

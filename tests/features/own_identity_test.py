@@ -7,13 +7,14 @@ import subprocess
 import sys
 import threading
 import unittest
-import urllib.error
-import urllib.request
 
 import servers
-from backup_support import connect
-from starting_support import StartingCase, flag
-from waiting import until
+from starting_support import StartingCase
+from support.clients import connect
+from support.nodes import flag
+from support.programs import spawn
+from support.waiting import until
+from support.web import http_status
 
 FAST = ("--election-timeout", "400")
 CHART = ("--replace-empty-member", "yes", *FAST)
@@ -80,7 +81,7 @@ class OwnMachineTest(StartingCase):
     ENTER = """
 import os, subprocess, sys
 sys.path.insert(0, sys.argv[1])
-import private_network
+from support import private_network
 os.environ[private_network.INSIDE] = "1"
 private_network.enter()
 for name in ("hosts", "nsswitch.conf"):
@@ -93,7 +94,7 @@ os.execv(sys.argv[3], sys.argv[3:])
             "127.0.0.1 localhost\n127.0.1.1 a\n127.0.1.2 near\n192.0.2.2 b\n192.0.2.3 c\n")
         (self.directory / "nsswitch.conf").write_text("hosts: files\n")
         prefix = ["unshare", "--map-root-user", "--mount", "--net", sys.executable, "-c",
-                  self.ENTER, servers.ROOT / "tests/project", self.directory]
+                  self.ENTER, servers.ROOT / "tests", self.directory]
         cluster = ("--cluster", ",".join(f"http://{host}:12379" for host in hosts))
         return self.launch(name, *(cluster if hosts else ()), *flags, prefix=prefix)
 
@@ -130,19 +131,14 @@ class PreStopTest(StartingCase):
         return f"http://{servers.HOST}:{node.http_port}/-/may-stop"
 
     def may_stop(self, node):
-        try:
-            return urllib.request.urlopen(self.route(node)).status == 200
-        except urllib.error.HTTPError as error:
-            self.assertEqual(error.code, 503)
-            return False
+        status = http_status(node, "/-/may-stop", timeout_s=None)
+        self.assertIn(status, (200, 503))
+        return status == 200
 
     def hook(self, node, stop_file="absent"):
         script = servers.ROOT / "deploy/helm/metastore/files/pre-stop.sh"
         command = ["sh", "-x", script, self.route(node), "0", self.servers.directory / stop_file]
-        process = subprocess.Popen(command, text=True, stderr=subprocess.PIPE)
-        self.enterContext(process)
-        self.addCleanup(process.kill)
-        return process
+        return spawn(self, command, text=True, stderr=subprocess.PIPE)
 
     def test_the_hook_waits_while_another_member_is_down(self):
         down, *others = self.servers.metastore(3, extra=FAST)

@@ -3,8 +3,8 @@
 import sys
 import unittest
 
-import redis
 import servers
+from support.clients import connect
 
 sys.path.insert(0, str(servers.ROOT / "tests" / "upgrade"))
 import nodes as upgrade  # noqa: E402
@@ -18,7 +18,7 @@ class PipelinesTest(unittest.TestCase):
     def start(self, threads, *flags):
         nodes = self.enterContext(upgrade.Nodes())
         (node,) = nodes.metastore(extra=("--io-threads", str(threads), *flags))
-        return redis.Redis(servers.HOST, node.port, socket_timeout=120)
+        return connect(node, timeout_s=120)
 
     def push(self, client, count, size):
         jobs = [job(number, size) for number in range(count)]

@@ -4,11 +4,11 @@ import random
 import unittest
 
 from command_info_check import fields_of
-from differential import Connection
 from generators.mix import Mix
 from generators.words import pairs_without_order
 from servers import HOST, ROOT, Servers
-from waiting import until
+from support.resp import Wire
+from support.waiting import until
 
 
 def stream_contents(connection, key):
@@ -40,8 +40,7 @@ class PropagationTest(unittest.TestCase):
             self.skipTest("needs make references")
         running = self.enterContext(Servers())
         master = running.redis(name, ["--repl-diskless-sync", "no"], str(binary))
-        source, node = (Connection(f"{HOST}:{each.port}", each.name)
-                        for each in (master, running.metastore()[0]))
+        source, node = Wire(master), Wire(running.metastore()[0])
         self.assertEqual(node.call("REPLICAOF", HOST, master.port), ("+", b"OK"))
         self.catch_up(source, node)
 

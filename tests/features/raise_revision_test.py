@@ -8,8 +8,9 @@ import urllib.request
 import redis
 
 import servers
-from backup_support import TIMEOUT_S, BackupCase, connect, url
-from waiting import until
+from backup_support import TIMEOUT_S, BackupCase, url
+from support.clients import connect
+from support.waiting import until
 
 
 class RaiseRevisionTest(BackupCase):

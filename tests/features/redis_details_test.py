@@ -6,9 +6,9 @@ To confirm the expectations, run this file with REFERENCE set to the path of red
 import os
 import unittest
 
-from differential import Connection
 from servers import HOST, Servers
-from waiting import until
+from support.resp import Wire
+from support.waiting import until
 
 
 def plain(reply):
@@ -35,10 +35,7 @@ class RedisDetailsTest(unittest.TestCase):
         self.call("CONFIG RESETSTAT")
 
     def connect(self):
-        client = Connection(f"{HOST}:{self.node.port}", self.node.name)
-        self.addCleanup(client.socket.close)
-        self.addCleanup(client.reader.close)
-        return client
+        return self.enterContext(Wire(self.node))
 
     def call(self, line, *more):
         return plain(self.client.call(*line.split(), *more))

@@ -9,9 +9,9 @@ import json
 import shutil
 import time
 
-import redis
-
 import servers
+from support.clients import Client
+from support.resp import dictionary
 
 FIXTURES = servers.ROOT / "tests/rdb/testdata"
 BINARIES = {
@@ -23,20 +23,6 @@ YEAR_2100_MS = 4102444800000
 LIBRARY = "#!lua name=lib\nredis.register_function('answer', function() return 42 end)"
 # Servers disagree on how a listpack stores an element of this size.
 AMBIGUOUS = "a" * 16378
-
-
-class Client:
-    """Returns replies unconverted. The first argument is split into words."""
-
-    def __init__(self, server):
-        self.connection = redis.Connection(servers.HOST, server.port, socket_timeout=60)
-
-    def __call__(self, words, *args):
-        self.connection.send_command(*words.split(), *args)
-        return self.connection.read_response()
-
-    def has(self, command):
-        return self("COMMAND INFO", command) != [None]
 
 
 def fill(call):
@@ -64,12 +50,12 @@ def fill(call):
     call("XACK stream group 2-2")
     call("XDEL stream 50-2")
     call("XGROUP CREATE stream:empty group $ MKSTREAM")
-    if call.has("HPEXPIREAT"):
+    if has(call, "HPEXPIREAT"):
         for key, value in (("fields:small", "v"), ("fields", "v" * 100)):
             call(f"HSET {key} a 1 b 2 c", value)
             call(f"HPEXPIREAT {key} {YEAR_2100_MS} FIELDS 1 a")
             call(f"HPEXPIREAT {key} {YEAR_2100_MS + 7} FIELDS 1 c")
-    if call.has("XNACK"):
+    if has(call, "XNACK"):
         call("XNACK stream group FAIL IDS 1 9-0")
         call("XNACK stream group FATAL IDS 1 4-1")
         # Messages expire by the time in their IDs.
@@ -96,30 +82,31 @@ def add_history(call):
     call("XADD trimmed MAXLEN ~ 5 LIMIT 10 * f v")
     call("RENAME zset:small renamed")
     call("SWAPDB 15 3")
-    if call.has("XNACK"):
+    if has(call, "XNACK"):
         call("XADD produced IDMP p three * f v")
         call("XADD produced IDMP p three * f v")
 
 
-def fields(reply):
-    return dict(zip(reply[::2], reply[1::2]))
+def has(call, command):
+    return call("COMMAND INFO", command) != [None]
 
 
 def stream_contents(call, key):
-    info = fields(call("XINFO STREAM", key, "FULL", "COUNT", 0))
+    info = dictionary(call("XINFO STREAM", key, "FULL", "COUNT", 0))
     contents = [info[name] for name in
                 (b"entries", b"last-generated-id", b"max-deleted-entry-id", b"entries-added")]
     contents += [info.get(b"idmp-duration", 100), info.get(b"iids-tracked", 0)]
-    for group in map(fields, info[b"groups"]):
+    for group in map(dictionary, info[b"groups"]):
         contents += [group[name] for name in
                      (b"name", b"last-delivered-id", b"entries-read", b"pending")]
-        contents += [(one[b"name"], one[b"pending"]) for one in map(fields, group[b"consumers"])]
+        contents += [(one[b"name"], one[b"pending"])
+                     for one in map(dictionary, group[b"consumers"])]
     return contents
 
 
 def hash_contents(call, key):
-    pairs = sorted(fields(call("HGETALL", key)).items())
-    if not call.has("HPEXPIRETIME"):
+    pairs = sorted(dictionary(call("HGETALL", key)).items())
+    if not has(call, "HPEXPIRETIME"):
         return pairs, [-1] * len(pairs)
     return pairs, call("HPEXPIRETIME", key, "FIELDS", len(pairs), *(name for name, _ in pairs))
 
@@ -137,7 +124,7 @@ READERS = {
 def describe(call):
     """Maps each key to its type, expiry time and a hash of its contents."""
     libraries = call("FUNCTION LIST WITHCODE")
-    found = {"libraries": sorted(fields(one)[b"library_code"].decode() for one in libraries)}
+    found = {"libraries": sorted(dictionary(one)[b"library_code"].decode() for one in libraries)}
     for db in reversed(range(16)):
         call("SELECT", db)
         for key in call("KEYS *"):
@@ -182,7 +169,7 @@ def generate(running, name):
     time.sleep(0.3)
     call("DEBUG LOADAOF")
     expected["appendonlydir"] = describe(call)
-    if call.has("ARSET"):
+    if has(call, "ARSET"):
         call("FLUSHALL")
         call("ARSET array 5 short 12 1.5", "long" * 10)
         call("ARINSERT array x")

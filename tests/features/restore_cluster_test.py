@@ -7,8 +7,10 @@ import time
 import unittest
 
 import servers
-from backup_support import await_archive, await_backup, connect, contents, fill, url
-from starting_support import StartingCase, flag
+from backup_support import await_archive, await_backup, contents, fill, url
+from starting_support import StartingCase
+from support.clients import connect
+from support.nodes import flag
 
 FAST = ("--election-timeout", "400")
 

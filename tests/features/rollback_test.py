@@ -5,33 +5,13 @@ import re
 import shutil
 import unittest
 
-from live_import_test import LIBRARY, REDIS_8, VALKEY, compare, info, run, script, tool, until
-from migrate_support import COUNTERS, MigrationCase, dictionary, refuses_writes, url
+from import_support import LIBRARY, REDIS_8, VALKEY, compare
+from migrate_support import DATA, RollbackCase, refuses_writes, url
 from servers import HOST, end_on_signals
-from waiting import leader_of
-
-DATA = ("SET 12 number;SET ttl v PX 900000;HSET h f v;RPUSH l a b;ZADD z 1 a;SADD s 1 2;"
-        "XADD x * f v;XGROUP CREATE x g 0;XREADGROUP GROUP g c STREAMS x >")
-
-
-class RollbackCase(MigrationCase):
-    def assert_back(self, load, masters):
-        def total(key):
-            return [int(value) for master in masters
-                    if isinstance(value := run(master, "GET", key), bytes)]
-
-        before = sum(load.acknowledged.values())
-        until(lambda: sum(load.acknowledged.values()) > before + 2 * len(COUNTERS))
-        load.close()
-        self.assertEqual([total(key) for key in COUNTERS],
-                         [[load.acknowledged[key]] for key in COUNTERS])
-        self.assertIn("read only", run(self.node, "SET", "late", 1))
-
-    def write_to_cluster(self):
-        before = int(run(self.node, "GET", COUNTERS[0]))
-        until(lambda: int(run(self.node, "GET", COUNTERS[0])) > before + 5)
-        script(self.node, DATA + ";DEL old")
-        run(self.node, "FUNCTION", "LOAD", LIBRARY)
+from support.clients import info, run, script
+from support.programs import checked_tool, tool
+from support.resp import dictionary
+from support.waiting import by_role, until
 
 
 class CopyTest(RollbackCase):
@@ -122,8 +102,7 @@ class CopyTest(RollbackCase):
 class OtherClusterTest(RollbackCase):
     def test_data_moves_to_another_cluster_and_back_under_load(self):
         old = self.servers.metastore(3, "old")
-        leader = leader_of(old)
-        source = next(node for node in old if node is not leader)
+        leader, source, *_ = by_role(old)
         script(leader, 'CONFIG SET change-stream changes;SET old 1;JSON.SET j $ {"a":[1]};'
                "BF.ADD b x;HSET t f v;HEXPIRE t 900 FIELDS 1 f;FT.CREATE early SCHEMA f TAG")
         load = self.load([leader])
@@ -170,8 +149,7 @@ class StandbyTest(RollbackCase):
     def test_a_source_under_sentinel_follows_through_a_failover_and_takes_over_again(self):
         master, replica = self.replicated(1)
         sentinels = self.sentinels(2, master, replicas=1)
-        leader = leader_of(self.nodes)
-        self.node = next(node for node in self.nodes if node is not leader)
+        leader, self.node, *_ = by_role(self.nodes)
         load = self.load([master])
         self.migrate(sentinels[0], "--standby")
         load.add(self.node)
@@ -196,8 +174,7 @@ class ExportTest(RollbackCase):
             run(server, "SET", "old", 1)
             export = ("export", "--url", url(self.node), "--into-url", url(server))
             self.assertIn("--replace", tool(*export)[1])
-            code, output = tool(*export, "--replace")
-            self.assertEqual(code, 0, output)
+            checked_tool(*export, "--replace")
             self.servers.stop([server])
             self.assertEqual(compare(self.servers.restart(server), self.node)[0], 0)
 

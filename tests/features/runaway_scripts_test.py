@@ -1,60 +1,18 @@
 """Scripts that never end, on running nodes: reads go on, and every way out leaves no effect."""
 
-import hashlib
 import signal
 import unittest
-import urllib.request
 
-import backup_support
 import redis
+import backup_support
 import servers
-from waiting import leader_of, until, until_writable
+from runaway_support import ENDLESS, KILLED, NO_STEP_LIMIT, RunawayCase, client, running, sha
+from support.nodes import crash, stopped
+from support.waiting import by_role, until, until_writable
+from support.web import http_status
 
-ENDLESS = "redis.call('SET', 'half', 'done') while true do redis.call('GET', 'ready') end"
 ENDLESS_READ = "while true do redis.call('GET', 'ready') end"
 LONG = "for i = 1, 3000 do redis.call('INCR', KEYS[1]) end return redis.call('GET', KEYS[1])"
-NO_STEP_LIMIT = ("--script-steps", str(10 ** 15))
-KILLED = "Script killed by user"
-
-
-def client(node):
-    return redis.Redis(servers.HOST, node.port, decode_responses=True, socket_timeout=60)
-
-
-def sha(source):
-    return hashlib.sha1(source.encode()).hexdigest()
-
-
-def running(node):
-    return client(node).info("scripts").get("running_script")
-
-
-class RunawayCase(backup_support.BackupCase):
-    def start(self, count, *flags):
-        self.nodes = self.servers.metastore(count, extra=(*NO_STEP_LIMIT, *flags))
-        client(self.nodes[0]).set("ready", 1)
-        return self.nodes
-
-    def send(self, node, *commands):
-        """A connection that has sent the commands and read no reply."""
-        connection = redis.Connection(servers.HOST, node.port, decode_responses=True,
-                                      socket_timeout=60)
-        self.addCleanup(connection.disconnect)
-        connection.send_packed_command(connection.pack_commands(commands))
-        return connection
-
-    def run_away(self, node, source=ENDLESS, seen_on=None, command="EVAL"):
-        caller = self.send(node, (command, source, 0))
-        for other in seen_on or [node]:
-            until(lambda: running(other) == sha(source))
-        return caller
-
-    def kill(self, node, command="SCRIPT"):
-        self.assertEqual(self.send(node, (command, "KILL")).read_response(), "OK")
-
-    def assert_fails(self, connection, text):
-        with self.assertRaisesRegex(redis.ResponseError, text):
-            connection.read_response()
 
 
 class ClusterTest(RunawayCase):
@@ -68,12 +26,10 @@ class ClusterTest(RunawayCase):
             until(lambda: "raft_alarm_script_running" in client(node).info("raft"))
             self.assertIn(sha(ENDLESS), str(client(node).info("raft")["raft_alarm_script_running"]))
             for probe in ("health", "ready", "live"):
-                with urllib.request.urlopen(f"http://{servers.HOST}:{node.http_port}/-/{probe}"
-                                            ) as response:
-                    self.assertEqual(response.status, 200)
+                self.assertEqual(http_status(node, f"/-/{probe}", timeout_s=None), 200)
         self.kill(nodes[1])
         self.assert_fails(caller, KILLED)
-        self.assertEqual(writer.read_response(), "OK")
+        self.assertEqual(writer.read(), "OK")
         for node in nodes:
             self.servers.kill(node)
         for node in nodes:
@@ -85,8 +41,7 @@ class ClusterTest(RunawayCase):
 
     def test_a_script_outlives_its_leader_and_can_still_be_killed(self):
         nodes = self.start(3)
-        leader = leader_of(nodes)
-        first, second = (node for node in nodes if node is not leader)
+        leader, first, second = by_role(nodes)
         caller = self.run_away(first, seen_on=nodes)
         self.servers.kill(leader)
         self.assertEqual(client(second).get("ready"), "1")
@@ -99,8 +54,7 @@ class ClusterTest(RunawayCase):
 
     def test_the_verdict_is_found_behind_more_writes_than_raft_hands_out(self):
         nodes = self.start(3, "--max-inflight-bytes", "256mb", "--request-timeout", "60000")
-        leader = leader_of(nodes)
-        first, second = (node for node in nodes if node is not leader)
+        leader, first, second = by_role(nodes)
         caller = self.run_away(first, seen_on=nodes)
         before = client(first).info("raft")["raft_commit_index"]
         # This is also more than the link from a follower to the leader holds.
@@ -110,21 +64,19 @@ class ClusterTest(RunawayCase):
         self.assertEqual(client(second).get("ready"), "1")
         self.kill(first)
         self.assert_fails(caller, KILLED)
-        self.assertEqual([writer.read_response() for writer in writers], ["OK"] * 16)
+        self.assertEqual([writer.read() for writer in writers], ["OK"] * 16)
 
     def test_a_node_that_missed_the_verdict_leaves_the_script_for_a_snapshot(self):
         nodes = self.start(3, "--log-retain", "1mb", "--log-flush", "1mb")
-        leader = leader_of(nodes)
-        behind = next(node for node in nodes if node is not leader)
+        leader, behind, *_ = by_role(nodes)
         self.run_away(leader, seen_on=nodes)
         stuck_at = client(leader).info("raft")["raft_commit_index"]
-        behind.process.send_signal(signal.SIGSTOP)
-        self.addCleanup(behind.process.send_signal, signal.SIGCONT)
+        self.enterContext(stopped(behind))
         # These fill the link to the stopped node, so that the verdict is never sent to it.
         writers = [self.send(leader, ("SET", i, "v" * (1 << 20))) for i in range(48)]
         until(lambda: client(leader).info("raft")["raft_log_bytes_written"] > 48 << 20)
         self.kill(leader)
-        self.assertEqual([writer.read_response() for writer in writers], ["OK"] * 48)
+        self.assertEqual([writer.read() for writer in writers], ["OK"] * 48)
         verdict_at = client(leader).info("raft")["raft_commit_index"]
         self.assertGreater(verdict_at, stuck_at)
         until(lambda: client(leader).set("filler", "v" * 500000)
@@ -153,7 +105,7 @@ class SingleNodeTest(RunawayCase):
         self.assertIsNone(client(node).get("n"))
         self.kill(node, "FUNCTION")
         for _ in range(4):
-            caller.read_response()
+            caller.read()
         self.assert_fails(caller, "Transaction discarded because of: ERR " + KILLED)
         self.assertEqual(client(node).exists("n", "half"), 0)
 
@@ -177,7 +129,7 @@ class SingleNodeTest(RunawayCase):
         callers = [self.send(node, ("EVAL_RO", ENDLESS_READ, 0)) for _ in range(16)]
         until(lambda: client(node).info("scripts")["running_read_only_scripts"] == 16)
         for caller in callers:
-            caller.disconnect()
+            caller.close()
         self.assertEqual(client(node).eval_ro("for i = 1, 5000000 do end return 1", 0), 1)
 
     def test_killing_a_client_drops_its_commands_from_the_first_script_on(self):
@@ -187,7 +139,7 @@ class SingleNodeTest(RunawayCase):
         victim = self.send(node, ("CLIENT", "ID"), ("INCR", "before"),
                            ("EVAL", "return redis.call('INCR', 'short')", 0),
                            ("EVAL", ENDLESS, 0), ("INCR", "after"))
-        victim_id = victim.read_response()
+        victim_id = victim.read()
         until(lambda: client(node).info("raft")["raft_commit_index"] > before)
         before = client(node).info("raft")["raft_commit_index"]
         client(node).client_kill_filter(_id=victim_id)
@@ -195,13 +147,12 @@ class SingleNodeTest(RunawayCase):
         bystander = self.send(node, ("EVAL", LONG, 1, "n"))
         self.kill(node)
         self.assert_fails(caller, KILLED)
-        self.assertEqual(bystander.read_response(), "3000")
+        self.assertEqual(bystander.read(), "3000")
         for _ in range(2):
             client(node).set("ready", 2)
             self.assertEqual(client(node).mget("before", "short", "half", "after"),
                              ["1", None, None, None])
-            self.servers.kill(node)
-            node = self.servers.restart(node)
+            node = crash(self.servers, node)
             until(lambda: client(node).exists("ready"))
 
     def test_sigterm_ends_the_node_and_a_lower_limit_ends_the_script_after_the_restart(self):
@@ -223,17 +174,17 @@ class SingleNodeTest(RunawayCase):
         alone = self.send(node, script, ("GET", "ready"))
         after_write = self.send(node, ("INCR", "n"), script)
         in_multi = self.send(node, ("MULTI",), ("GET", "ready"), script, ("EXEC",))
-        victim_id = self.send(node, ("CLIENT", "ID"), script).read_response()
+        victim_id = self.send(node, ("CLIENT", "ID"), script).read()
         until(lambda: client(node).info("scripts")["running_read_only_scripts"] == 4)
         self.assertEqual(client(node).incr("other"), 1)
         client(node).client_kill_filter(_id=victim_id)
         until(lambda: client(node).info("scripts")["running_read_only_scripts"] == 3)
         self.kill(node)
         self.assert_fails(alone, KILLED)
-        self.assertEqual(alone.read_response(), "1")
-        self.assertEqual(after_write.read_response(), 1)
+        self.assertEqual(alone.read(), "1")
+        self.assertEqual(after_write.read(), 1)
         self.assert_fails(after_write, KILLED)
-        value, error = [in_multi.read_response() for _ in range(4)][-1]
+        value, error = [in_multi.read() for _ in range(4)][-1]
         self.assertEqual(value, "1")
         self.assertIn(KILLED, str(error))
 
@@ -243,7 +194,7 @@ class SingleNodeTest(RunawayCase):
         client(node).execute_command("ACL", "SETUSER", "u", "on", "nopass", "+@all", "~ready")
         caller = self.send(node, ("AUTH", "u", "x"), ("EVAL_RO", slow, 0, "ready"),
                            ("EVALSHA_RO", sha(slow), 0, "ready"), ("EVAL_RO", slow, 0, "secret"))
-        self.assertEqual([caller.read_response() for _ in range(3)], ["OK", "1", "1"])
+        self.assertEqual([caller.read() for _ in range(3)], ["OK", "1", "1"])
         self.assert_fails(caller, "ACL failure")
 
     def test_point_in_time_recovery_follows_the_verdicts(self):

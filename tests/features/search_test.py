@@ -8,10 +8,11 @@ import uuid
 
 import redis
 
-from backup_support import BackupCase, connect, url
+from backup_support import BackupCase, url
 from module_source import Source, rdb_file
 from servers import HOST, metastore_binary
-from waiting import until
+from support.clients import connect
+from support.waiting import until
 
 CALL = "return redis.call(unpack(ARGV))"
 

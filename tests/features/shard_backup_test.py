@@ -3,14 +3,9 @@
 With SHARD_BACKUP_LONG=1, the restores visit every entry boundary of a move.
 """
 
-import contextlib
-import logging
 import os
 import re
-import select
 import shutil
-import socket
-import threading
 import time
 import unittest
 from dataclasses import dataclass
@@ -20,21 +15,18 @@ import redis
 import servers
 from backup_support import BackupCase
 from servers import HOST
-from shard_support import Sharded, plain, tag_in
-from waiting import until
+from support.background import repeating
+from support.clients import address, connect
+from support.nodes import launch_and_wait
+from support.relay import Relay
+from support.shards import Sharded, tag_in
+from support.waiting import until
 
 LONG = os.environ.get("SHARD_BACKUP_LONG") == "1"
 MOVED, KEPT = tag_in(0, 99), tag_in(9000, 9999)
 # The requests of a slot move (machine/shards/move_requests.h), and how an entry holds one.
 BEGIN, FREEZE, RELEASE, FORGET, ACCEPT, PREPARE, DECIDE = 0, 1, 2, 4, 5, 6, 7
 MOVE_ITEM = re.compile(rb"\x12\x02\x00\x01[\x80-\xff]*[\x00-\x7f]([\x00-\x08])")
-
-# The cluster client logs each redirect as an error.
-logging.getLogger("redis.cluster").disabled = True
-
-
-def address(node):
-    return f"{HOST}:{node.port}"
 
 
 def fill(client):
@@ -48,7 +40,7 @@ def fill(client):
 def contents(nodes):
     """What the masters serve together, which must be each key once."""
     found = {}
-    for client in map(plain, nodes):
+    for client in map(connect, nodes):
         keys = client.keys()
         assert client.dbsize() == len(keys), (client.dbsize(), keys)
         for key in keys:
@@ -61,45 +53,6 @@ def contents(nodes):
 def sequence(node):
     with redis.RedisCluster(HOST, node.port) as client:
         return [int(number) for number in client.lrange(f"{MOVED}sequence", 0, -1)]
-
-
-@contextlib.contextmanager
-def repeating(step):
-    """Runs `step` again and again in the background."""
-    stop, errors = threading.Event(), []
-
-    def run():
-        try:
-            while not stop.is_set():
-                step()
-        except Exception as error:  # raised again below
-            errors.append(error)
-
-    thread = threading.Thread(target=run)
-    thread.start()
-    try:
-        yield
-    finally:
-        stop.set()
-        thread.join()
-    if errors:
-        raise errors[0]
-
-
-@contextlib.contextmanager
-def cut_before(node, word):
-    """The address of a relay for one connection, which ends at the command with that word."""
-    def relay():
-        with listener.accept()[0] as client, socket.create_connection((HOST, node.port)) as server:
-            while ready := select.select([client, server], [], [])[0]:
-                data = ready[0].recv(65536)
-                if not data or word in data:
-                    return
-                (server if ready[0] is client else client).sendall(data)
-
-    with socket.create_server((HOST, 0)) as listener:
-        threading.Thread(target=relay, daemon=True).start()
-        yield f"{HOST}:{listener.getsockname()[1]}"
 
 
 class Writer:
@@ -154,11 +107,9 @@ class ShardCase(BackupCase):
         return "--peer-url", f"http://{HOST}:{self.servers.ports(1)[0]}"
 
     def start(self, directory, extra=()):
-        port, http = self.servers.ports(2)
-        command = [servers.metastore_binary(), "--data-dir", str(directory), "--cluster-enabled",
-                   "yes", "--redis-port", str(port), "--port", str(http), *map(str, extra)]
         name = "-".join(directory.relative_to(self.directory).parts)
-        return self.servers.restart(servers.Server(name, None, port, http, None, command))
+        return launch_and_wait(self.servers, name, "--cluster-enabled", "yes", *extra,
+                               directory=directory)
 
     def restore_all(self, *arguments, count=2):
         directory = self.new_directory()
@@ -180,7 +131,7 @@ class ShardCase(BackupCase):
         self.cluster.groups = [[node] for node in nodes]
 
     def assert_detached(self, node):
-        self.assertEqual(plain(node).dbsize(), 0)
+        self.assertEqual(connect(node).dbsize(), 0)
         for line in (f"GET {MOVED}string", f"SET {KEPT}string new"):
             self.assertRegex(servers.ask(node.port, line), "^-CLUSTERDOWN")
         self.assertEqual(servers.ask(node.port, "CLUSTER NODES").count("\n"), 1)
@@ -195,7 +146,7 @@ class BackupTest(ShardCase):
     def test_a_backup_during_moves_becomes_a_clone_that_leaves_the_original_alone(self):
         self.start_cluster()
         expected = contents(self.nodes)
-        plain(self.nodes[0]).execute_command(*"ACL SETUSER backup on >pw +archive %R~*".split())
+        connect(self.nodes[0]).execute_command(*"ACL SETUSER backup on >pw +archive %R~*".split())
         backup = self.directory / "nightly"
         writer, targets = Writer(self.cluster), []
 
@@ -224,8 +175,9 @@ class BackupTest(ShardCase):
                       self.attach(clone[:1], "--url", self.cluster.url(1), code=1))
         self.assertIn("--url", self.attach([clone[0], self.nodes[1]], code=1))
         self.assertIn("shard 0 is missing", self.attach(clone[1:], code=1))
-        with cut_before(clone[1], b"COMMIT") as unreliable:
-            self.assertIn("Shard 0 is attached", self.attach(clone[:1], unreliable, code=1))
+        with Relay().forward(0, clone[1].port) as unreliable:
+            unreliable.hook = lambda request: b"COMMIT" in request
+            self.assertIn("Shard 0 is attached", self.attach([clone[0], unreliable], code=1))
         self.assertIn("interrupted", self.attach(clone))
         self.assertIn("already", self.attach(clone))
         self.assertEqual(contents(clone), expected)
@@ -242,7 +194,7 @@ class BackupTest(ShardCase):
 
     def test_a_hold_delays_a_move_and_mistakes_are_refused(self):
         self.start_cluster()
-        source = plain(self.nodes[0])
+        source = connect(self.nodes[0])
         source.execute_command("ARCHIVE", "HOLD", "test", 60_000)
         self.cluster.order(0, 99, 1)
         until(lambda: (self.cluster.status(1)["incoming"] or {}).get("keys") == 3)
@@ -334,7 +286,7 @@ class PointInTimeTest(ShardCase):
                                          f"@{moment // 1000}.{moment % 1000:03}")
                 self.attach(nodes)
                 self.assert_whole(nodes, moment)
-                self.assertEqual(plain(nodes[1]).dbsize() > 0, moment > released_ms)
+                self.assertEqual(connect(nodes[1]).dbsize() > 0, moment > released_ms)
                 self.stop_and_check(nodes)
 
         # Just after Release, the source and usually the target too hide the slots.
@@ -351,7 +303,7 @@ class PointInTimeTest(ShardCase):
                 nodes = [self.servers.restart(node) for node in nodes]
                 self.attach(nodes)
                 self.assert_whole(nodes, min(self.entry(0, source).time_ms, released_ms))
-                self.assertEqual(plain(nodes[1]).dbsize() > 0, source >= RELEASE)
+                self.assertEqual(connect(nodes[1]).dbsize() > 0, source >= RELEASE)
                 self.stop_and_check(nodes)
 
         misfits = [(RELEASE, ACCEPT, "has no data of them"),
@@ -362,7 +314,7 @@ class PointInTimeTest(ShardCase):
                 self.assertIn(cause, self.attach(nodes, code=1))
                 self.assert_detached(nodes[0])
                 self.attach(nodes, "--accept-loss")
-                self.assertEqual(plain(nodes[1]).exists(f"{MOVED}blob"), target == DECIDE)
+                self.assertEqual(connect(nodes[1]).exists(f"{MOVED}blob"), target == DECIDE)
                 self.assertEqual(len(contents(nodes[:1])), 3)
                 self.stop_and_check(nodes)
 
@@ -375,9 +327,9 @@ class ReviveTest(ShardCase):
         self.assertEqual(sorted(contents([node])), [f"{KEPT}{name}".encode()
                                                     for name in ("blob", "hash", "string")])
         with self.assertRaisesRegex(redis.ResponseError, address(self.nodes[1])):
-            plain(node).get(f"{MOVED}string")
+            connect(node).get(f"{MOVED}string")
         with self.assertRaisesRegex(redis.ResponseError, address(node)):
-            plain(self.nodes[1]).get(f"{KEPT}string")
+            connect(self.nodes[1]).get(f"{KEPT}string")
 
     def test_a_source_that_is_restored_from_before_release_replaces_its_old_member(self):
         self.start_cluster()
@@ -386,9 +338,9 @@ class ReviveTest(ShardCase):
         self.cluster.move(0, 99, 1)
         self.client.set(f"{MOVED}string", "newer")
         old = self.nodes[0]
-        plain(old).set(f"{KEPT}string", "lost")
-        plain(old).execute_command("ACL", "SETUSER", "later", "on")
-        issued = plain(old).execute_command("RAISEREV", 0)
+        connect(old).set(f"{KEPT}string", "lost")
+        connect(old).execute_command("ACL", "SETUSER", "later", "on")
+        issued = connect(old).execute_command("RAISEREV", 0)
         self.servers.kill(old)
 
         revived = self.start(self.new_directory(), [
@@ -397,8 +349,8 @@ class ReviveTest(ShardCase):
         self.assertIn("drops slots 0-99", self.revive(revived))
         self.assertIn("already", self.revive(revived))
         self.assert_serves_only_what_stayed(revived)
-        self.assertEqual(plain(revived).get(f"{KEPT}string"), b"value")
-        self.assertGreater(plain(revived).execute_command("REVISION", f"{KEPT}string"), issued)
+        self.assertEqual(connect(revived).get(f"{KEPT}string"), b"value")
+        self.assertGreater(connect(revived).execute_command("REVISION", f"{KEPT}string"), issued)
 
         # The old member returns by mistake.
         old = self.servers.restart(old)
@@ -408,10 +360,10 @@ class ReviveTest(ShardCase):
         self.assertIn("still answers", self.revive(old, code=1))
 
         self.adopt([revived, self.nodes[1]])
-        plain(revived).execute_command("ACL", "SETUSER", "latest", "on")
-        self.assertEqual(plain(self.nodes[1]).acl_users(), plain(revived).acl_users())
+        connect(revived).execute_command("ACL", "SETUSER", "latest", "on")
+        self.assertEqual(connect(self.nodes[1]).acl_users(), connect(revived).acl_users())
         self.cluster.move(0, 99, 0)
-        self.assertEqual(plain(revived).get(f"{MOVED}string"), b"newer")
+        self.assertEqual(connect(revived).get(f"{MOVED}string"), b"newer")
         self.cluster.move(9000, 9999, 1)
         self.stop_and_check([revived, old, self.nodes[1]])
 
@@ -437,24 +389,24 @@ class ReviveTest(ShardCase):
         self.assert_detached(revived)
         self.revive(revived, "--accept-loss", "--raise-revision", 1 << 40)
         self.assert_serves_only_what_stayed(revived)
-        self.assertEqual(plain(revived).incr(f"{arriving}key"), 1)
-        self.assertIn(plain(revived).execute_command("RAISEREV", 0) - (1 << 40), range(1, 10))
+        self.assertEqual(connect(revived).incr(f"{arriving}key"), 1)
+        self.assertIn(connect(revived).execute_command("RAISEREV", 0) - (1 << 40), range(1, 10))
         self.stop_and_check([revived])
 
     def test_a_target_that_is_revived_with_a_partial_copy_deletes_it_first(self):
         self.start_cluster()
-        plain(self.nodes[0]).execute_command("ARCHIVE", "HOLD", "test", 60_000)
+        connect(self.nodes[0]).execute_command("ARCHIVE", "HOLD", "test", 60_000)
         self.cluster.order(0, 99, 1)
         until(lambda: (self.cluster.status(1)["incoming"] or {}).get("keys") == 3)
         backup = self.directory / "backup"
         self.tool("backup", "--url", self.cluster.url(), "--output", backup)
-        plain(self.nodes[0]).execute_command("ARCHIVE", "HOLD", "test", 0)
+        connect(self.nodes[0]).execute_command("ARCHIVE", "HOLD", "test", 0)
         until(self.cluster.is_settled)
         self.servers.kill(self.nodes[1])
         revived = self.restore_one(1, "--from", backup)
         self.attach([revived], "--url", self.cluster.url(), "--accept-loss")
         self.assertEqual(contents([revived]), {})
-        self.assertEqual(plain(revived).incr(f"{MOVED}string"), 1)
+        self.assertEqual(connect(revived).incr(f"{MOVED}string"), 1)
         self.stop_and_check([revived])
 
     def test_a_move_that_the_loss_of_its_source_or_target_interrupts_is_made_again(self):
@@ -462,7 +414,7 @@ class ReviveTest(ShardCase):
         expected = contents(self.nodes)
         for target in (1, 0):
             nodes = [self.cluster.live(shard) for shard in (0, 1)]
-            source = plain(nodes[1 - target])
+            source = connect(nodes[1 - target])
             source.execute_command("ARCHIVE", "HOLD", "test", 60_000)
             self.cluster.order(0, 99, target)
             until(lambda: (self.cluster.status(target)["incoming"] or {}).get("keys") == 3)
@@ -470,9 +422,9 @@ class ReviveTest(ShardCase):
             self.tool("new-cluster", "--data-dir", nodes[0].data, *self.peer_flag())
             self.adopt([self.start(nodes[0].data), nodes[1]])
             self.revive(self.cluster.live(0))
-            plain(nodes[1]).execute_command("ARCHIVE", "HOLD", "test", 0)
+            connect(nodes[1]).execute_command("ARCHIVE", "HOLD", "test", 0)
             until(self.cluster.is_settled, explain=self.cluster.status)
-            self.assertEqual(plain(self.cluster.live(target)).exists(f"{MOVED}blob"), 1)
+            self.assertEqual(connect(self.cluster.live(target)).exists(f"{MOVED}blob"), 1)
             self.assertEqual(contents(map(self.cluster.live, (0, 1))), expected)
 
 

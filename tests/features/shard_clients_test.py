@@ -2,28 +2,24 @@
 
 import json
 import re
-import subprocess
 import unittest
-import urllib.request
 
 import redis
 
 import servers
-from shard_support import SLOTS, plain, slot_of
 from shard_workload import RANGES, Disturbed, PythonClient, RedisCli, Workload
-from waiting import until
+from support.clients import address, connect
+from support.nodes import crash
+from support.programs import cli
+from support.shards import SLOTS, slot_of
+from support.waiting import until
+from support.web import page
 
 LIBRARY = "#!lua name=lib\nredis.register_function('echo', function(keys) return keys[1] end)"
 
 
 def run(*arguments):
-    return subprocess.run([servers.metastore_binary(), *map(str, arguments)], text=True,
-                          capture_output=True, timeout=120, check=False).stdout
-
-
-def get(node, path):
-    with urllib.request.urlopen(f"http://{servers.HOST}:{node.http_port}{path}") as response:
-        return response.read().decode()
+    return cli(*arguments, timeout_s=120).stdout
 
 
 class ThreeNodeShardsTest(unittest.TestCase):
@@ -58,13 +54,13 @@ class ThreeNodeShardsTest(unittest.TestCase):
         self.assertEqual(self.client.dbsize(target_nodes="primaries"), len(keys))
         command = ("CLUSTER", "SLOT-STATS", "SLOTSRANGE", 0, SLOTS - 1)
         stats = [row for master in self.client.get_primaries()
-                 for row in plain(master).execute_command(*command)]
+                 for row in connect(master).execute_command(*command)]
         self.assertEqual(sorted(slot for slot, _ in stats), list(range(SLOTS)))
         self.assertEqual(sum(values[1] for _, values in stats), len(keys))
 
     def test_clusterscan_continues_on_the_next_shard(self):
         keys, found = self.fill(), []
-        node, cursor = plain(self.cluster.live(1)), b"0"
+        node, cursor = connect(self.cluster.live(1)), b"0"
         while True:
             try:
                 cursor, more = node.execute_command("CLUSTERSCAN", cursor, "COUNT", 5)
@@ -80,10 +76,10 @@ class ThreeNodeShardsTest(unittest.TestCase):
 
     def test_a_function_can_be_loaded_on_each_master(self):
         for master in self.client.get_primaries():
-            self.assertEqual(plain(master).execute_command("FUNCTION", "LOAD", LIBRARY), b"lib")
+            self.assertEqual(connect(master).execute_command("FUNCTION", "LOAD", LIBRARY), b"lib")
         for key in self.fill()[:10]:
             master = self.client.get_node_from_key(key)
-            self.assertEqual(plain(master).execute_command("FCALL", "echo", 1, key), key)
+            self.assertEqual(connect(master).execute_command("FCALL", "echo", 1, key), key)
 
     def test_members_share_a_shard_id_and_slots_are_not_set_by_hand(self):
         ids = [{servers.ask(node.port, "CLUSTER MYSHARDID") for node in group}
@@ -95,12 +91,13 @@ class ThreeNodeShardsTest(unittest.TestCase):
     def test_monitoring_shows_shards_and_moves(self):
         node = self.cluster.live(0)
         slots = self.cluster.owners.count(0) * SLOTS // len(RANGES)
-        info = plain(node).info("shards")
+        info = connect(node).info("shards")
         self.assertEqual((info["shard_count"], info["shard_slots"]), (2, slots))
         self.assertEqual((info["shard1"]["slots"], info["shard1"]["nodes"]), (SLOTS - slots, 3))
         self.assertGreater(info["shard_moves_released"], 0)
-        self.assertIn(f'metastore_shard_slots{{shard="0"}} {slots}\n', get(node, "/-/metrics"))
-        tables = {table["id"]: table for table in json.loads(get(node, "/-/status.json"))["tables"]}
+        self.assertIn(f'metastore_shard_slots{{shard="0"}} {slots}\n', page(node, "/-/metrics"))
+        tables = {table["id"]: table
+                  for table in json.loads(page(node, "/-/status.json"))["tables"]}
         self.assertEqual([row[0]["text"] for row in tables["shards"]["rows"]],
                          ["0 (this shard)", "1"])
         self.assertRegex(run("status", "--port", node.http_port), r"Slot moves\n +Given away")
@@ -115,18 +112,17 @@ class FailureTest(unittest.TestCase):
         cluster = Disturbed(running, shards=2, nodes=1)
         first, second = cluster.live(0), cluster.live(1)
         key = next(key for key in map(str, range(1000)) if slot_of(key) <= RANGES[0][1])
-        plain(first).set(key, b"x" * 200_000)
-        plain(first).config_set("shard-move-rate", "1kb")
+        connect(first).set(key, b"x" * 200_000)
+        connect(first).config_set("shard-move-rate", "1kb")
         cluster.order(*RANGES[0], 1)
-        until(lambda: "shard_incoming" in plain(second).info("shards"))
-        slots = plain(first).execute_command("CLUSTER SLOTS")
+        until(lambda: "shard_incoming" in connect(second).info("shards"))
+        slots = connect(first).execute_command("CLUSTER SLOTS")
         running.kill(second)
-        running.kill(first)
-        first = running.restart(first)
-        until(lambda: 'alarm{name="shard_move_aborted"}' in get(first, "/-/metrics"))
-        self.assertEqual(plain(first).execute_command("CLUSTER SLOTS"), slots)
+        first = crash(running, first)
+        until(lambda: 'alarm{name="shard_move_aborted"}' in page(first, "/-/metrics"))
+        self.assertEqual(connect(first).execute_command("CLUSTER SLOTS"), slots)
         self.assertIn("cluster_state:ok", servers.ask(first.port, "CLUSTER INFO"))
-        report = run("doctor", f"{servers.HOST}:{first.port}")
+        report = run("doctor", address(first))
         self.assertIn("shard_move_aborted", report)
         self.assertIn("no member of shard 1 was examined", report)
 

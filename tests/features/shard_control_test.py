@@ -14,16 +14,15 @@ import redis
 
 import servers
 from servers import HOST
-from shard_support import SLOTS, Sharded, plain, tag_in
-from waiting import leader_of, until
+from support.cases import ServersCase
+from support.certificates import P256, self_signed
+from support.clients import connect
+from support.programs import cli, command_line, spawn
+from support.shards import SLOTS, Sharded, tag_in
+from support.waiting import leader_of, until
 
 QUICK_ELECTIONS = ["--election-timeout", "300", "--heartbeat-interval", "50"]
 KEYS = {f"key:{n}".encode(): b"%d" % n * 200 for n in range(300)}
-
-
-def shard_cli(*args):
-    return subprocess.run([servers.metastore_binary(), "shard", *args], capture_output=True,
-                          text=True, timeout=600)
 
 
 def slot_counts(report):
@@ -37,16 +36,13 @@ def store(client, keys):
     batch.execute()
 
 
-class ShardTest(unittest.TestCase):
-    def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
-
+class ShardTest(ServersCase):
     def assert_refused(self, done, text):
         self.assertEqual(done.returncode, 1, done.stdout)
         self.assertIn(text, done.stderr)
 
     def assert_shard_0_has_the_keys(self, cluster):
-        reads = plain(cluster.live()).pipeline(transaction=False)
+        reads = connect(cluster.live()).pipeline(transaction=False)
         for key in KEYS:
             reads.get(key)
         self.assertEqual(reads.execute(), list(KEYS.values()))
@@ -55,9 +51,9 @@ class ShardTest(unittest.TestCase):
 class Lifecycle(ShardTest):
     def test_a_group_is_checked_added_filled_and_removed(self):
         cluster = Sharded(self.servers, shards=1)
-        first = plain(cluster.live())
+        first = connect(cluster.live())
         cluster.groups.append(cluster.new_group("shard1"))
-        second, address = plain(cluster.live(1)), cluster.url(1)
+        second, address = connect(cluster.live(1)), cluster.url(1)
         store(first, KEYS)
 
         self.assert_refused(cluster.cli("rebalance", check=False), "only one shard")
@@ -110,7 +106,7 @@ class Lifecycle(ShardTest):
 
     def test_the_migration_commands_of_redis_and_valkey_give_orders(self):
         cluster = Sharded(self.servers)
-        source, target = (plain(cluster.live(i), decode_responses=True) for i in (0, 1))
+        source, target = (connect(cluster.live(i), decode_responses=True) for i in (0, 1))
         source.response_callbacks = target.response_callbacks = {}
 
         def states(node, *command):
@@ -165,7 +161,7 @@ class Failures(ShardTest):
     def test_moves_outlive_the_command_and_the_leaders(self):
         cluster = Sharded(self.servers, nodes=3,
                           extra=[*QUICK_ELECTIONS, "--shard-move-batch", "16kb"])
-        store(plain(cluster.live()), KEYS)
+        store(connect(cluster.live()), KEYS)
         # Nothing can move while the target is paused, so the command is killed before the end.
         for node in cluster.groups[1]:
             self.addCleanup(node.process.send_signal, signal.SIGCONT)
@@ -191,7 +187,7 @@ class Failures(ShardTest):
         cluster = Sharded(self.servers, shards=3)
         key = tag_in(0, 99)
         cluster.move(0, 99, to=1)
-        plain(cluster.live(1)).set(key, "kept")
+        connect(cluster.live(1)).set(key, "kept")
         self.servers.kill(cluster.groups[2][0])
         cluster.order(0, 99, to=2)
         until(lambda: cluster.status(1)["pending_slots"])
@@ -212,24 +208,18 @@ class Failures(ShardTest):
 
 class Security(ShardTest):
     def test_shards_link_with_passwords_and_only_tls_ports(self):
-        key, certificate = (str(self.servers.directory / name) for name in ("key", "certificate"))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt",
-                        "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=node", "-addext",
-                        f"subjectAltName=IP:{HOST}", "-keyout", key, "-out", certificate],
-                       capture_output=True, check=True)
+        certificate, key = self_signed(self.servers.directory, kind=P256, alt_names=f"IP:{HOST}")
         tls = {"ssl": True, "ssl_ca_certs": certificate, "ssl_certfile": certificate,
                "ssl_keyfile": key}
 
         def start(password):
             peer, http, port = self.servers.ports(3)
-            process = self.enterContext(subprocess.Popen(
-                [servers.metastore_binary(), "--id", "1", "--cluster", f"http://{HOST}:{peer}",
-                 "--port", str(http), "--redis-port", "0", "--tls-port", str(port), "--data-dir",
-                 str(self.servers.directory / password), "--cluster-enabled", "yes",
-                 "--requirepass", password, "--tls-cluster", "yes", "--tls-key-file", key,
-                 "--tls-cert-file", certificate, "--tls-ca-cert-file", certificate],
-                stdout=subprocess.DEVNULL))
-            self.addCleanup(process.kill)
+            spawn(self, command_line(
+                "--id", 1, "--cluster", f"http://{HOST}:{peer}", "--port", http, "--redis-port", 0,
+                "--tls-port", port, "--data-dir", self.servers.directory / password,
+                "--cluster-enabled", "yes", "--requirepass", password, "--tls-cluster", "yes",
+                "--tls-key-file", key, "--tls-cert-file", certificate,
+                "--tls-ca-cert-file", certificate), stdout=subprocess.DEVNULL)
             client = redis.Redis(HOST, port, password=password, socket_timeout=60, **tls)
             until(lambda: client.dbsize() == 0, ignoring=redis.RedisError)
             return port, client
@@ -242,22 +232,22 @@ class Security(ShardTest):
         flags = ["--url", f"rediss://:old@{HOST}:{port}", "--cacert", certificate,
                  "--cert", certificate, "--key", key]
         add = ["add", f"rediss://:new@{HOST}:{new_port}"]
-        self.assert_refused(shard_cli(*add, *flags), "lacks the cluster's requirepass")
+        self.assert_refused(cli("shard", *add, *flags), "lacks the cluster's requirepass")
         first.execute_command("ACL", "SETUSER", "default", ">old")
         first.config_set("requirepass", "")
         for action in (add, add, ["rebalance"]):
-            done = shard_cli(*action, *flags)
+            done = cli("shard", *action, *flags)
             self.assertEqual(done.returncode, 0, done.stderr)
         self.assertNotIn(0, slot_counts(json.loads(first.execute_command("SHARD", "STATUS"))))
-        self.assertEqual(shard_cli("remove", "1", *flags).returncode, 0)
+        self.assertEqual(cli("shard", "remove", "1", *flags).returncode, 0)
         self.assertEqual([first.get(name) for name in keys], list(keys.values()))
 
     def test_a_link_needs_the_secret_and_grants_nothing_else(self):
         cluster = Sharded(self.servers, shards=1)
-        first = plain(cluster.live())
+        first = connect(cluster.live())
         first.config_set("slowlog-log-slower-than", 0)
         cluster.groups.append(cluster.new_group("shard1"))
-        second = plain(cluster.live(1))
+        second = connect(cluster.live(1))
         second.config_set("slowlog-log-slower-than", 0)
         invitation = first.execute_command("SHARD", "REGISTER",
                                            second.execute_command("SHARD", "CANDIDATE"))

@@ -1,35 +1,32 @@
 """The HTTP routes on any node of a sharded cluster, checked against the OpenAPI description."""
 
-import base64
 import concurrent.futures
 import itertools
-import subprocess
 import threading
 import unittest
 from urllib.parse import quote
 
-import http_keys_test as keys_api
 import servers
-from shard_support import SLOTS, Sharded, plain, slot_of, tag_in
-from waiting import until
+from keys_support import KeysApi, next_event
+from support.clients import connect
+from support.programs import checked_tool
+from support.shards import SLOTS, Sharded, slot_of, tag_in
+from support.waiting import until
+from support.web import basic
 
 HALF = SLOTS // 2
 UPPER = tag_in(HALF, SLOTS - 1)
 
 
-def basic(name, password):
-    return "Basic " + base64.b64encode(f"{name}:{password}".encode()).decode()
-
-
-class ShardedApi(keys_api.KeysApi):
+class ShardedApi(KeysApi):
     """`node` is the number of a shard."""
 
     @classmethod
     def start(cls, shards, extra=()):
         cls.servers = cls.enterClassContext(servers.Servers())
         cls.cluster = Sharded(cls.servers, shards, extra=extra)
-        plain(cls.cluster.live()).config_set("change-stream", "changes",
-                                             "change-stream-values", "yes")
+        connect(cls.cluster.live()).config_set("change-stream", "changes",
+                                               "change-stream-values", "yes")
 
     @property
     def nodes(self):
@@ -69,15 +66,15 @@ class AnyNode(ShardedApi):
         self.call(204, f"DELETE /{quote(UPPER)}large")
 
     def test_a_forwarded_request_has_the_permissions_of_its_client(self):
-        plain(self.cluster.live()).execute_command(
+        connect(self.cluster.live()).execute_command(
             "ACL", "SETUSER", "reader", "on", ">secret", f"~{UPPER}open", "+get", "+scan")
-        reader = {"Authorization": basic("reader", "secret")}
+        reader = {"Authorization": basic("reader:secret")}
         for name in ("open", "closed"):
             self.put(UPPER + name, name)
         self.call(200, f"GET /{quote(UPPER)}open", **reader)
         self.call(403, f"PUT /{quote(UPPER)}open", "x", **reader)
         self.call(403, f"GET /{quote(UPPER)}closed", **reader)
-        self.call(401, f"GET /{quote(UPPER)}open", Authorization=basic("reader", "wrong"))
+        self.call(401, f"GET /{quote(UPPER)}open", Authorization=basic("reader:wrong"))
         self.assertEqual(sum(self.pages("prefix=", **reader), []), [UPPER + "open"])
 
     def test_every_shard_is_healthy_whichever_slots_it_has(self):
@@ -99,7 +96,7 @@ class AnyNode(ShardedApi):
 
         self.put(keys[-1], "changed")
         watch = self.call(200, f"GET /-/keys?prefix=listed:&watch&after={first['event_id']}")
-        self.assertEqual(keys_api.next_event(watch)["value"], "changed")
+        self.assertEqual(next_event(watch)["value"], "changed")
 
     def test_watches_see_each_change_once_and_in_order_while_the_key_moves(self):
         tag = tag_in(HALF, SLOTS - 1, skip=1)
@@ -126,7 +123,7 @@ class AnyNode(ShardedApi):
         self.put(key, "end")
 
         def check(watch, values):
-            events = [keys_api.next_event(watch) for _ in values]
+            events = [next_event(watch) for _ in values]
             self.assertEqual([event.get("value") for event in events], values)
             return events
 
@@ -150,27 +147,26 @@ class Growing(ShardedApi):
         lower = tag_in(0, HALF - 1)
         watch = self.call(200, "GET /-/keys?watch")
         self.put(UPPER, "before")
-        last = keys_api.next_event(watch)["id"]
+        last = next_event(watch)["id"]
         self.cluster.add()
         self.cluster.move(HALF, SLOTS - 1, 1)
         self.put(UPPER, "after")
-        self.assertEqual(keys_api.next_event(watch)["error"], "service_unavailable")
+        self.assertEqual(next_event(watch)["error"], "service_unavailable")
         watch = self.call(200, "GET /-/keys?watch", Last_Event_ID=last)
-        self.assertEqual(keys_api.next_event(watch)["value"], "after")
+        self.assertEqual(next_event(watch)["value"], "after")
 
         of_lower = self.call(200, f"GET /-/keys/{quote(lower)}?watch")
         self.servers.kill(self.nodes[1])
         until(lambda: "cannot be reached" in self.nodes[0].log_tail())
         refusal = self.call(503, f"PUT /-/keys/{quote(UPPER)}", "lost")
         self.assertEqual(refusal.json["error"], "clusterdown")
-        self.assertEqual(keys_api.next_event(watch)["error"], "service_unavailable")
+        self.assertEqual(next_event(watch)["error"], "service_unavailable")
         self.put(lower, "served")
-        self.assertEqual(keys_api.next_event(of_lower)["value"], "served")
+        self.assertEqual(next_event(of_lower)["value"], "served")
 
         lost = self.nodes[1]
         peer_url = lost.command[lost.command.index("--cluster") + 1]
-        subprocess.run([servers.metastore_binary(), "new-cluster", "--data-dir", lost.data,
-                        "--peer-url", peer_url], check=True, capture_output=True)
+        checked_tool("new-cluster", "--data-dir", lost.data, "--peer-url", peer_url)
         self.servers.restart(lost)
         until(lambda: b"shard attach" in self.call(503, f"GET /{quote(UPPER)}", node=1).body)
 
@@ -187,7 +183,7 @@ class Shrinking(ShardedApi):
         self.put(UPPER, "there")
         self.cluster.cli("remove", "1")
         self.put(UPPER, "back")
-        events = [keys_api.next_event(watch) for _ in range(2)]
+        events = [next_event(watch) for _ in range(2)]
         self.assertEqual([event["value"] for event in events], ["there", "back"])
         until(lambda: self.cluster.status(1)["shards"][-1]["status"] == "removed")
         self.call(503, f"GET /-/keys/{quote(UPPER)}", node=1)
@@ -196,9 +192,9 @@ class Shrinking(ShardedApi):
         self.servers.kill(self.nodes[1])
         resumed = self.call(200, f"GET /-/keys?watch&after={events[1]['id']}")
         self.put(UPPER, "later")
-        self.assertEqual(keys_api.next_event(resumed)["value"], "later")
+        self.assertEqual(next_event(resumed)["value"], "later")
         behind = self.call(200, f"GET /-/keys?watch&after={early}")
-        self.assertEqual(keys_api.next_event(behind)["error"], "gone")
+        self.assertEqual(next_event(behind)["error"], "gone")
 
 
 if __name__ == "__main__":

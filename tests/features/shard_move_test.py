@@ -3,7 +3,6 @@
 SHARD_STREAM_MB sets the size of the busy stream, for example to 2048.
 """
 
-import logging
 import os
 import threading
 import time
@@ -12,21 +11,12 @@ import unittest
 import redis
 
 import servers
-from shard_support import Sharded, plain, slot_of, tag_in
-from waiting import leader_of, until
+from support.clients import connect, unconverted
+from support.shards import Sharded, slot_of, tag_in
+from support.waiting import leader_of, until
 
 STREAM_MB = int(os.environ.get("SHARD_STREAM_MB", "4"))
 ENTRY = "x" * 1000
-
-# The client logs every redirect as an exception.
-logging.getLogger("redis.cluster").disabled = True
-
-
-def raw(node):
-    """A plain client whose replies are not interpreted."""
-    client = plain(node)
-    client.response_callbacks.clear()
-    return client
 
 
 def commands_for_all_types(tag):
@@ -83,10 +73,9 @@ class Worker(threading.Thread):
 class SlotMoveTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        cls.servers = servers.Servers().__enter__()
-        cls.addClassCleanup(cls.servers.__exit__)
+        cls.servers = cls.enterClassContext(servers.Servers())
         cls.cluster = Sharded(cls.servers)
-        cls.source, cls.target = (raw(cls.cluster.live(shard)) for shard in (0, 1))
+        cls.source, cls.target = (unconverted(cls.cluster.live(shard)) for shard in (0, 1))
 
     def setUp(self):
         self.aborted = self.cluster.status()["moves"]["aborted"]
@@ -114,7 +103,7 @@ class SlotMoveTest(unittest.TestCase):
         for to, owner in (1, self.target), (0, self.source):
             self.cluster.move(0, 99, to)
             self.assertEqual(describe(owner, keys), before)
-        until(lambda: plain(self.cluster.live(1)).info("stats")["backlog_slot_drop"] == 0)
+        until(lambda: connect(self.cluster.live(1)).info("stats")["backlog_slot_drop"] == 0)
         self.assertEqual(self.target.execute_command("KEYS", tag + "*"), [])
         self.assert_nothing_aborted()
 
@@ -212,7 +201,7 @@ class TargetFailoverTest(unittest.TestCase):
             cluster = Sharded(pool, shards=1)
             cluster.nodes = 3
             cluster.add()
-            source, key = raw(cluster.live()), tag_in(0, 99) + "list"
+            source, key = unconverted(cluster.live()), tag_in(0, 99) + "list"
             elements = [f"{n}{ENTRY}".encode() for n in range(1000)]
             source.execute_command("RPUSH", key, *elements)
             source.execute_command("CONFIG", "SET", "shard-move-rate", 1000)
@@ -225,7 +214,7 @@ class TargetFailoverTest(unittest.TestCase):
             source.execute_command("CONFIG", "SET", "shard-move-rate", 0)
             until(lambda: cluster.status()["moves"]["released"])
             self.assertEqual(cluster.status()["moves"]["aborted"], 0)
-            target = raw(leader_of(cluster.groups[1]))
+            target = unconverted(leader_of(cluster.groups[1]))
             self.assertEqual(target.execute_command("LRANGE", key, 0, -1), elements[1:])
 
 
@@ -235,35 +224,35 @@ class FullDiskTest(unittest.TestCase):
             cluster = Sharded(pool, shards=3)
             keys = [tag_in(first, first + 99) for first in (0, 100, 200)]
             for key in keys:
-                plain(cluster.live()).set(key, key)
+                connect(cluster.live()).set(key, key)
             cluster.move(0, 99, 1)
             full = cluster.live(1)
             pool.kill(full)
             full.command += ["--disk-reserve", "1000000gb"]
             cluster.groups[1] = [pool.restart(full)]
-            until(lambda: plain(full).info("persistence")["disk_nearly_full"])
+            until(lambda: connect(full).info("persistence")["disk_nearly_full"])
             cluster.order(100, 199, 1)
             until(lambda: "disk is nearly full" in cluster.status()["moves"]["last_error"])
             cluster.order(200, 299, 2)
             cluster.order(0, 99, 2)
-            until(lambda: plain(cluster.live(2)).dbsize() == 2)
-            self.assertEqual([plain(cluster.live(shard)).keys() for shard in (0, 1)],
+            until(lambda: connect(cluster.live(2)).dbsize() == 2)
+            self.assertEqual([connect(cluster.live(shard)).keys() for shard in (0, 1)],
                              [[keys[1].encode()], []])
 
     def test_a_batch_that_cannot_fit_is_not_copied(self):
         with servers.Servers() as pool:
             cluster = Sharded(pool)
             small, large = tag_in(0, 99), tag_in(100, 199)
-            plain(cluster.live()).set(small, "v")
-            plain(cluster.live()).mset({f"{large}{i}": "x" * 10**5 for i in range(50)})
-            plain(cluster.live()).config_set("maxmemory", "2mb")
-            until(lambda: plain(cluster.live(1)).config_get("maxmemory")["maxmemory"] != "0")
+            connect(cluster.live()).set(small, "v")
+            connect(cluster.live()).mset({f"{large}{i}": "x" * 10**5 for i in range(50)})
+            connect(cluster.live()).config_set("maxmemory", "2mb")
+            until(lambda: connect(cluster.live(1)).config_get("maxmemory")["maxmemory"] != "0")
             cluster.order(0, 199, 1)
             until(lambda: "maxmemory: the next slot has" in cluster.status()["moves"]["last_error"])
-            self.assertEqual(plain(cluster.live(1)).keys(), [small.encode()])
-            plain(cluster.live()).config_set("maxmemory", "0")
+            self.assertEqual(connect(cluster.live(1)).keys(), [small.encode()])
+            connect(cluster.live()).config_set("maxmemory", "0")
             until(cluster.is_settled)
-            self.assertEqual(plain(cluster.live(1)).dbsize(), 51)
+            self.assertEqual(connect(cluster.live(1)).dbsize(), 51)
 
 
 if __name__ == "__main__":

@@ -1,109 +1,27 @@
 """Repairs of one shard harm no other, and no step of resharding is a dead end."""
 
 import json
-import os
-import select
 import shutil
-import signal
 import socket
-import subprocess
-import threading
 import unittest
-import urllib.error
-import urllib.request
 
 import redis
 
-from servers import HOST, Servers, ask, metastore_binary
-from shard_support import Sharded, plain, tag_in
-from waiting import until
+from repair_support import HIGH, LOW, RepairCase
+from servers import HOST, Servers, ask
+from support.clients import address, connect
+from support.nodes import stopped
+from support.programs import cli
+from support.relay import Relay
+from support.shards import tag_in
+from support.waiting import until
+from support.web import http_status
 
-LOW, HIGH = tag_in(0, 99), tag_in(16000, 16383)
 TRANSFER = "redis.call('DECRBY', KEYS[1], 10) return redis.call('INCRBY', ARGV[1], 10)"
 
 
-def tool(*args):
-    return subprocess.run([metastore_binary(), *map(str, args)], capture_output=True, text=True,
-                          timeout=600, check=False)
-
-
-def address(node):
-    return f"{HOST}:{node.port}"
-
-
 def is_healthy(node):
-    try:
-        with urllib.request.urlopen(f"http://{HOST}:{node.http_port}/-/health", timeout=60):
-            return True
-    except urllib.error.HTTPError:
-        return False
-
-
-class Relay:
-    """Stands in front of a node, and drops its connections while `is_cut` says so."""
-
-    def __init__(self, port, target, is_cut):
-        self.listener = socket.create_server((HOST, port))
-        self.target, self.is_cut = target, is_cut
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self):
-        while True:
-            try:
-                caller = self.listener.accept()[0]
-            except OSError:
-                return
-            threading.Thread(target=self.carry, args=(caller,), daemon=True).start()
-
-    def carry(self, caller):
-        try:
-            with caller, socket.create_connection((HOST, self.target)) as callee:
-                while True:
-                    for side in select.select([caller, callee], [], [])[0]:
-                        data = side.recv(65536)
-                        if not data or (side is caller and self.is_cut()):
-                            return
-                        (callee if side is caller else caller).sendall(data)
-        except (OSError, redis.RedisError):
-            pass
-
-
-class RepairCase(unittest.TestCase):
-    SHARDS = 2
-
-    def setUp(self):
-        self.servers = self.enterContext(Servers())
-        self.cluster = Sharded(self.servers, self.SHARDS)
-        self.backup = self.servers.directory / "nightly"
-
-    def node(self, shard):
-        return self.cluster.groups[shard][0]
-
-    def start(self, shard):
-        self.cluster.groups[shard] = [self.servers.restart(self.node(shard))]
-
-    def succeed(self, *args):
-        done = tool(*args)
-        self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
-        return done.stdout
-
-    def take_backup(self):
-        self.succeed("backup", "--url", self.cluster.url(), "--output", self.backup)
-
-    def restore(self, shard):
-        self.servers.kill(self.node(shard))
-        shutil.rmtree(self.node(shard).data)
-        self.succeed("restore", "--from", self.backup, "--shard", shard, "--data-dir",
-                     self.node(shard).data)
-        self.start(shard)
-
-    def attach(self, shard, to, *flags):
-        return self.succeed("shard", "attach", self.cluster.url(shard), "--url",
-                            self.cluster.url(to), *flags)
-
-    def assert_undamaged(self, shard):
-        self.servers.stop([self.node(shard)])
-        self.succeed("check", "--data-dir", self.node(shard).data)
+    return http_status(node, "/-/health") < 400
 
 
 class BeforeTheFirstAddTest(RepairCase):
@@ -121,7 +39,7 @@ class BeforeTheFirstAddTest(RepairCase):
             ask(self.node(0).port, command)
         self.cluster.add()
         self.cluster.move(0, 99, 1)
-        plain(self.node(1)).set(f"{LOW}k", "new")
+        connect(self.node(1)).set(f"{LOW}k", "new")
         self.servers.stop([self.node(0)])
         shutil.rmtree(data)
         shutil.move(f"{data}.snapshot", data)
@@ -137,7 +55,7 @@ class BeforeTheFirstAddTest(RepairCase):
         self.assertEqual(self.cluster.client().get(f"{LOW}k"), b"new")
         self.assertEqual(self.cluster.client().get(f"{HIGH}k"), b"stays")
         self.cluster.move(0, 99, 0)
-        self.assertEqual(plain(self.node(0)).get(f"{LOW}k"), b"new")
+        self.assertEqual(connect(self.node(0)).get(f"{LOW}k"), b"new")
         self.assert_undamaged(0)
 
     def test_shard_0_with_other_databases_stops_taking_writes(self):
@@ -149,40 +67,40 @@ class BeforeTheFirstAddTest(RepairCase):
 class RestoreTest(RepairCase):
     def test_the_newest_users_and_options_outlast_a_restore_of_either_shard(self):
         self.cluster.move(0, 99, 1)
-        plain(self.node(0)).execute_command("ACL SETUSER leaver on >secret ~* +@all")
-        plain(self.node(0)).config_set("maxmemory", "1mb", "maxmemory-policy", "allkeys-lru")
+        connect(self.node(0)).execute_command("ACL SETUSER leaver on >secret ~* +@all")
+        connect(self.node(0)).config_set("maxmemory", "1mb", "maxmemory-policy", "allkeys-lru")
         self.take_backup()
-        plain(self.node(0)).execute_command("ACL DELUSER leaver")
-        plain(self.node(0)).config_set("maxmemory", "0")
-        plain(self.node(1)).mset({f"{LOW}{i}": "x" * 1000 for i in range(3000)})
+        connect(self.node(0)).execute_command("ACL DELUSER leaver")
+        connect(self.node(0)).config_set("maxmemory", "0")
+        connect(self.node(1)).mset({f"{LOW}{i}": "x" * 1000 for i in range(3000)})
         for lost in (0, 1):
             self.restore(lost)
             self.attach(lost, 1 - lost)
             self.assertIn("WRONGPASS", ask(self.node(lost).port, "AUTH leaver secret"))
             # This reaches every shard together with all other users and options.
-            plain(self.node(0)).execute_command("ACL SETUSER", f"app{lost}")
+            connect(self.node(0)).execute_command("ACL SETUSER", f"app{lost}")
             for node in (self.node(0), self.node(1)):
-                self.assertNotIn("leaver", plain(node).acl_users())
-                self.assertEqual(plain(node).config_get("maxmemory"), {"maxmemory": "0"})
+                self.assertNotIn("leaver", connect(node).acl_users())
+                self.assertEqual(connect(node).config_get("maxmemory"), {"maxmemory": "0"})
             if lost == 0:
-                self.assertEqual(plain(self.node(1)).dbsize(), 3000)
+                self.assertEqual(connect(self.node(1)).dbsize(), 3000)
 
     def roll_back_over_a_move(self, shard):
-        plain(self.node(0)).mset({f"{LOW}k": "old"})
-        plain(self.node(0)).set(f"{HIGH}k", "stays")
+        connect(self.node(0)).mset({f"{LOW}k": "old"})
+        connect(self.node(0)).set(f"{HIGH}k", "stays")
         data = self.node(shard).data
         self.servers.stop([self.node(shard)])
         shutil.copytree(data, f"{data}.snapshot")
         self.start(shard)
         self.cluster.move(0, 99, 1)
-        plain(self.node(1)).set(f"{LOW}k", "new")
+        connect(self.node(1)).set(f"{LOW}k", "new")
         self.servers.stop([self.node(shard)])
         shutil.rmtree(data)
         shutil.move(f"{data}.snapshot", data)
         self.start(shard)
         until(lambda: self.cluster.status(shard)["detached"])
         self.assertFalse(is_healthy(self.node(shard)))
-        self.assertIn("shard_detached", tool("doctor", self.cluster.url(shard)).stdout)
+        self.assertIn("shard_detached", cli("doctor", self.cluster.url(shard)).stdout)
         self.assertTrue(is_healthy(self.node(1 - shard)))
 
     def test_a_source_that_is_rolled_back_stops_and_is_attached_again(self):
@@ -195,7 +113,7 @@ class RestoreTest(RepairCase):
     def test_a_target_that_is_rolled_back_stops_instead_of_redirecting_to_itself(self):
         self.roll_back_over_a_move(1)
         self.assertIn("has no data of them", self.attach(1, 0, "--accept-loss"))
-        self.assertTrue(plain(self.node(1)).set(f"{LOW}k", "again"))
+        self.assertTrue(connect(self.node(1)).set(f"{LOW}k", "again"))
 
     def test_shards_find_each_other_at_new_addresses(self):
         self.cluster.move(0, 99, 1)
@@ -221,11 +139,16 @@ class SilentTargetTest(RepairCase):
         (port,) = self.servers.ports(1)
         flags = [*self.cluster.extra, "--cluster-announce-port", str(port)]
         self.cluster.groups.append(self.servers.metastore(1, "shard2", flags))
-        relay = Relay(port, self.node(2).port, lambda: self.is_cut())
-        self.addCleanup(relay.listener.close)
+        self.enterContext(Relay()).forward(port, self.node(2).port).hook = self.drops
         self.cluster.cli("add", self.cluster.url(2))
-        plain(self.node(0)).mset({f"{LOW}{i}": i for i in range(100)})
-        plain(self.node(0)).set(f"{LOW}ttl", 1, ex=100_000)
+        connect(self.node(0)).mset({f"{LOW}{i}": i for i in range(100)})
+        connect(self.node(0)).set(f"{LOW}ttl", 1, ex=100_000)
+
+    def drops(self, _request):
+        try:
+            return self.is_cut()
+        except redis.RedisError:  # shard 0 is down
+            return True
 
     def release_without_telling(self):
         """Shard 2 does not hear of the release, and shard 0 goes on with another move."""
@@ -237,11 +160,11 @@ class SilentTargetTest(RepairCase):
         until(lambda: ask(self.node(1).port, f"SET {HIGH} 1") == "+OK")
 
     def assert_kept_by_shard_0(self):
-        self.assertEqual(plain(self.node(0)).get(f"{LOW}7"), b"7")
-        self.assertEqual(plain(self.node(0)).info("keyspace")["db0"]["expires"], 1)
-        self.assertEqual(plain(self.node(0)).dbsize(), 101)
+        self.assertEqual(connect(self.node(0)).get(f"{LOW}7"), b"7")
+        self.assertEqual(connect(self.node(0)).info("keyspace")["db0"]["expires"], 1)
+        self.assertEqual(connect(self.node(0)).dbsize(), 101)
         self.cluster.cli("move", "0-99", "--to", "1")
-        self.assertEqual(plain(self.node(1)).get(f"{LOW}7"), b"7")
+        self.assertEqual(connect(self.node(1)).get(f"{LOW}7"), b"7")
         self.assert_undamaged(0)
 
     def test_a_release_arrives_when_the_target_returns(self):
@@ -249,7 +172,7 @@ class SilentTargetTest(RepairCase):
         self.is_cut = lambda: False
         until(lambda: ask(self.node(2).port, f"GET {LOW}7") == "7")
         self.cluster.cli("move", "0-99", "--to", "0")
-        self.assertEqual(plain(self.node(0)).dbsize(), 101)
+        self.assertEqual(connect(self.node(0)).dbsize(), 101)
 
     def test_the_source_takes_back_what_a_restored_target_lacks(self):
         self.release_without_telling()
@@ -281,18 +204,15 @@ class SilentTargetTest(RepairCase):
 
     def test_a_target_asks_for_an_abort_that_it_has_missed(self):
         self.is_cut = lambda: self.cluster.status()["moves"]["aborted"] > 0
-        plain(self.node(0)).config_set("shard-move-rate", 1000)
+        connect(self.node(0)).config_set("shard-move-rate", 1000)
         self.cluster.order(0, 99, 2)
         until(lambda: self.cluster.status(2)["incoming"])
-        os.kill(self.node(2).pid, signal.SIGSTOP)
-        try:
+        with stopped(self.node(2)):
             self.cluster.cli("cancel")
             self.cluster.order(16000, 16383, 1)
             until(lambda: ask(self.node(1).port, f"SET {HIGH} 1") == "+OK")
-        finally:
-            os.kill(self.node(2).pid, signal.SIGCONT)
         until(lambda: not self.cluster.status(2)["incoming"])
-        self.assertEqual(plain(self.node(0)).dbsize(), 101)
+        self.assertEqual(connect(self.node(0)).dbsize(), 101)
 
 
 class LostShardTest(RepairCase):
@@ -300,8 +220,8 @@ class LostShardTest(RepairCase):
 
     def test_a_lost_shard_is_given_up_while_the_others_serve(self):
         self.cluster.move(0, 99, 2)
-        plain(self.node(2)).set(f"{LOW}k", "lost")
-        plain(self.node(0)).set(f"{HIGH}k", "stays")
+        connect(self.node(2)).set(f"{LOW}k", "lost")
+        connect(self.node(0)).set(f"{HIGH}k", "stays")
         refused = self.cluster.cli("remove", "2", "--accept-loss", check=False)
         self.assertIn("still answers", refused.stderr)
         self.servers.kill(self.node(2))
@@ -309,8 +229,8 @@ class LostShardTest(RepairCase):
         self.cluster.cli("remove", "2", "--accept-loss", "--dry-run")
         self.assertEqual(self.cluster.status()["shards"][2]["status"], "active")
         self.cluster.cli("remove", "2", "--accept-loss")
-        self.assertTrue(plain(self.node(1)).set(f"{LOW}k", "new", nx=True))
-        self.assertEqual(plain(self.node(0)).get(f"{HIGH}k"), b"stays")
+        self.assertTrue(connect(self.node(1)).set(f"{LOW}k", "new", nx=True))
+        self.assertEqual(connect(self.node(0)).get(f"{HIGH}k"), b"stays")
         self.assertEqual(ask(self.node(0).port, "ACL SETUSER app", 60), "+OK")
         self.take_backup()
         self.start(2)
@@ -331,7 +251,7 @@ class LostShardTest(RepairCase):
         self.assertIn("MOVED", ask(self.node(0).port, f"GET {tag_in(100, 199)}"))
 
         # What a command leaves that is stopped after its first step.
-        plain(self.node(0)).execute_command("SHARD", "GIVEUP", 2)
+        connect(self.node(0)).execute_command("SHARD", "GIVEUP", 2)
         for action in ("status", "rebalance"):
             self.assertIn("remove 2 --accept-loss", self.cluster.cli(action, check=False).stderr)
         self.cluster.cli("remove", "2", "--accept-loss")
@@ -339,7 +259,7 @@ class LostShardTest(RepairCase):
                       ask(self.node(0).port, "CONFIG SET cluster-strict no", 60))
 
     def test_shard_0_is_attached_while_another_shard_is_lost(self):
-        plain(self.node(0)).set(f"{HIGH}k", "stays")
+        connect(self.node(0)).set(f"{HIGH}k", "stays")
         self.take_backup()
         self.cluster.move(0, 99, 1)
         self.cluster.move(100, 199, 2)
@@ -348,23 +268,23 @@ class LostShardTest(RepairCase):
         self.servers.kill(self.node(2))
         self.restore(0)
         # The old map gives the other shards no slots.
-        self.assertIn("may have gained slots", tool("shard", "attach", self.cluster.url()).stderr)
+        self.assertIn("may have gained slots", cli("shard", "attach", self.cluster.url()).stderr)
         self.assertIn("drops slots 100-199", self.attach(0, 1, "--without", 2))
         self.cluster.cli("remove", "2", "--accept-loss")
-        self.assertEqual(plain(self.node(0)).get(f"{HIGH}k"), b"stays")
-        self.assertTrue(plain(self.node(1)).set(f"{tag_in(100, 199)}k", "v"))
+        self.assertEqual(connect(self.node(0)).get(f"{HIGH}k"), b"stays")
+        self.assertTrue(connect(self.node(1)).set(f"{tag_in(100, 199)}k", "v"))
 
     def test_an_order_for_a_dead_shard_does_not_hold_up_shard_move(self):
         self.servers.kill(self.node(2))
         self.cluster.order(0, 99, 2)
         self.cluster.cli("move", "16000-16383", "--to", "1")
-        self.assertTrue(plain(self.node(1)).set(f"{HIGH}k", "v"))
+        self.assertTrue(connect(self.node(1)).set(f"{HIGH}k", "v"))
 
 
 class ReshardingTest(RepairCase):
     def test_cancel_stops_a_move_that_is_copying(self):
-        plain(self.node(0)).mset({f"{LOW}{i}": "x" * 1000 for i in range(5000)})
-        plain(self.node(0)).config_set("shard-move-rate", 5000)
+        connect(self.node(0)).mset({f"{LOW}{i}": "x" * 1000 for i in range(5000)})
+        connect(self.node(0)).config_set("shard-move-rate", 5000)
         self.cluster.order(0, 99, 1)
         until(lambda: self.cluster.status(1)["incoming"])
         self.cluster.cli("cancel")
@@ -374,15 +294,15 @@ class ReshardingTest(RepairCase):
     def test_a_full_cache_reshards_and_a_full_store_refuses_the_plan(self):
         self.cluster.move(0, 99, 1)
         for shard, tag in ((0, HIGH), (1, LOW)):
-            plain(self.node(shard)).mset({f"{tag}{i}": "x" * 1000 for i in range(1500)})
-        plain(self.node(0)).config_set("maxmemory", "2mb")
+            connect(self.node(shard)).mset({f"{tag}{i}": "x" * 1000 for i in range(1500)})
+        connect(self.node(0)).config_set("maxmemory", "2mb")
         for flags in (["--dry-run"], []):
             refused = self.cluster.cli("move", "0-99", "--to", "0", *flags, check=False)
             self.assertEqual(refused.returncode, 1)
             self.assertIn("above its maxmemory", refused.stderr)
         self.assertIn("above its maxmemory", self.cluster.cli("remove", "1", check=False).stderr)
         self.assertEqual(self.cluster.status()["shards"][1]["status"], "active")
-        plain(self.node(0)).config_set("maxmemory-policy", "allkeys-lru")
+        connect(self.node(0)).config_set("maxmemory-policy", "allkeys-lru")
         self.cluster.cli("remove", "1")
         until(lambda: self.cluster.status()["bytes"] <= 2 << 20)
 
@@ -396,20 +316,20 @@ class ReshardingTest(RepairCase):
             self.assertIn("relays no messages", ask(self.node(1).port, command))
 
     def test_strict_mode_ends_with_the_last_other_shard_and_sharding_can_start_again(self):
-        plain(self.node(0)).set(f"{LOW}k", "v")
+        connect(self.node(0)).set(f"{LOW}k", "v")
         self.cluster.move(0, 99, 1)
         self.take_backup()
         self.assertIn("cannot be turned", ask(self.node(0).port, "CONFIG SET cluster-strict no"))
         self.cluster.cli("remove", "1")
-        plain(self.node(0)).config_set("cluster-slots", "assigned")
+        connect(self.node(0)).config_set("cluster-slots", "assigned")
         self.assertIn("slots even", ask(self.node(0).port, "CONFIG SET cluster-strict no"))
-        plain(self.node(0)).config_set("cluster-slots", "even")
-        plain(self.node(0)).config_set("cluster-strict", "no")
-        plain(self.node(0)).config_set("cluster-slots", "assigned")
+        connect(self.node(0)).config_set("cluster-slots", "even")
+        connect(self.node(0)).config_set("cluster-strict", "no")
+        connect(self.node(0)).config_set("cluster-slots", "assigned")
         self.assertFalse(is_healthy(self.node(0)))
-        self.assertIn("not_a_shard", tool("doctor", self.cluster.url()).stdout)
-        plain(self.node(0)).config_set("cluster-slots", "even")
-        self.assertEqual(plain(self.node(0)).mget(f"{LOW}k", HIGH), [b"v", None])
+        self.assertIn("not_a_shard", cli("doctor", self.cluster.url()).stdout)
+        connect(self.node(0)).config_set("cluster-slots", "even")
+        self.assertEqual(connect(self.node(0)).mget(f"{LOW}k", HIGH), [b"v", None])
         self.succeed("backup", "--url", self.cluster.url(), "--output", f"{self.backup}.msb")
         self.assert_undamaged(0)
         self.start(0)
@@ -417,7 +337,7 @@ class ReshardingTest(RepairCase):
         self.cluster.groups[1] = self.cluster.new_group("again")
         self.cluster.cli("add", self.cluster.url(1))
         self.cluster.move(0, 99, 1)
-        self.assertEqual(plain(self.node(1)).get(f"{LOW}k"), b"v")
+        self.assertEqual(connect(self.node(1)).get(f"{LOW}k"), b"v")
 
     def test_a_group_that_cannot_be_reached_at_its_announced_address_is_refused(self):
         flags = [*self.cluster.extra, "--cluster-announce-port", str(*self.servers.ports(1))]
@@ -427,7 +347,7 @@ class ReshardingTest(RepairCase):
         self.assertIn("cannot reach the new group at its announced address", refused.stderr)
 
     def test_a_scan_with_a_hash_tag_reads_only_that_slot(self):
-        client = plain(self.node(0))
+        client = connect(self.node(0))
         for tag in (tag_in(0, 0), tag_in(5000, 5000), tag_in(16383, 16383)):
             client.mset({f"{tag}:{i}": 1 for i in range(50)})
         for tag in (tag_in(0, 0), tag_in(5000, 5000), tag_in(16383, 16383)):
@@ -445,25 +365,25 @@ class ConversionTest(unittest.TestCase):
         groups = [servers.metastore(1, f"new{i}", ["--cluster-enabled", "yes"])[0] for i in (1, 2)]
         convert = ("shard", "convert", *map(address, groups), "--url", address(nodes[0]))
         self.assertEqual(ask(nodes[0].port, "ONCE token INCR counter"), ":1")
-        self.assertIn("cluster-enabled is off", tool(*convert).stderr)
-        plain(nodes[0]).config_set("cluster-enabled", "yes")
-        until(lambda: all(plain(node).info("cluster")["cluster_enabled"] for node in nodes))
-        plain(nodes[2]).eval(TRANSFER, 1, "a", "b")
-        self.assertIn("cluster_undeclared_slot_scripts", tool(*convert).stderr)
-        plain(nodes[2]).config_resetstat()
+        self.assertIn("cluster-enabled is off", cli(*convert).stderr)
+        connect(nodes[0]).config_set("cluster-enabled", "yes")
+        until(lambda: all(connect(node).info("cluster")["cluster_enabled"] for node in nodes))
+        connect(nodes[2]).eval(TRANSFER, 1, "a", "b")
+        self.assertIn("cluster_undeclared_slot_scripts", cli(*convert).stderr)
+        connect(nodes[2]).config_resetstat()
         mistyped = f"{HOST}:{servers.ports(1)[0]}"
-        self.assertEqual(tool(*convert[:2], mistyped, *convert[4:]).returncode, 1)
-        self.assertEqual(plain(nodes[0]).config_get("cluster-strict"), {"cluster-strict": "no"})
-        done = tool(*convert)
+        self.assertEqual(cli(*convert[:2], mistyped, *convert[4:]).returncode, 1)
+        self.assertEqual(connect(nodes[0]).config_get("cluster-strict"), {"cluster-strict": "no"})
+        done = cli(*convert)
         self.assertEqual(done.returncode, 0, done.stderr)
-        status = json.loads(plain(nodes[0]).execute_command("SHARD", "STATUS"))
+        status = json.loads(connect(nodes[0]).execute_command("SHARD", "STATUS"))
         self.assertTrue(all(shard["slots"] for shard in status["shards"]))
         for number, group in enumerate(groups, 1):
-            tool("shard", "move", "0-16383", "--to", number, "--url", address(nodes[0]))
+            cli("shard", "move", "0-16383", "--to", number, "--url", address(nodes[0]))
             self.assertEqual(ask(group.port, "ONCE token INCR counter"), ":1")
         self.assertIn("cluster-strict needs", ask(nodes[0].port, "CONFIG SET cluster-enabled no"))
         servers.stop(nodes[:1])
-        self.assertEqual(plain(servers.restart(nodes[0])).info("cluster")["cluster_enabled"], 1)
+        self.assertEqual(connect(servers.restart(nodes[0])).info("cluster")["cluster_enabled"], 1)
 
 
 if __name__ == "__main__":

@@ -7,16 +7,16 @@ import concurrent.futures
 import contextlib
 import os
 import re
-import socket
 import threading
 import time
 import unittest
 
-import redis
-
 import servers
-from shard_support import Sharded, plain, slot_of
-from waiting import until
+from support.cases import ServersCase
+from support.clients import connect
+from support.resp import Wire
+from support.shards import Sharded, slot_of
+from support.waiting import until
 
 REDIS = servers.ROOT / "build/peers/redis/bin/redis-server"
 MOVES = int(os.environ.get("ROUTING_MOVES", "4"))
@@ -82,38 +82,23 @@ RULES = [
 ]
 
 
-class Raw(contextlib.AbstractContextManager):
-    """A connection that shows the first line of each reply, and follows no redirect."""
+class Raw(Wire):
+    """A connection that shows the first line of each reply."""
 
     def __init__(self, node):
-        self.socket = socket.create_connection((servers.HOST, node.port), timeout=120)
-        self.input = self.socket.makefile("rb")
-
-    def __exit__(self, *_):
-        self.input.close()
-        self.socket.close()
+        super().__init__(node, timeout_s=120)
 
     def read(self):
-        line = self.input.readline().decode().rstrip("\r\n")
-        if line[0] == "$" and line != "$-1":
-            self.input.read(int(line[1:]) + 2)
-        for _ in range(int(line[1:]) if line[0] == "*" else 0):
-            self.read()
-        return re.sub(r" script: .*", "", line)
-
-    def pipeline(self, commands):
-        words = [command.split() if isinstance(command, str) else command for command in commands]
-        self.socket.sendall(b"".join(redis.Connection().pack_commands(words)))
-        return [self.read() for _ in words]
+        kind, value = super().read()
+        if kind in "$*":
+            return f"{kind}{-1 if value is None else len(value)}"
+        return re.sub(r" script: .*", "", kind + value.decode())
 
     def __call__(self, command):
         return self.pipeline([command])[0]
 
 
-class StrictTest(unittest.TestCase):
-    def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
-
+class StrictTest(ServersCase):
     def assert_rules(self, node):
         with Raw(node) as client:
             self.assertEqual([(command, client(command)) for command, _ in RULES], RULES)
@@ -127,7 +112,7 @@ class StrictTest(unittest.TestCase):
         client.pipeline(["MGET a b", "MGET {a}1 {a}2", "SORT a BY x*", "SENTINEL MASTERS",
                          "MULTI", "GET a", "GET b", "EXEC", ["EVAL", TWO_SLOTS, 0],
                          ["EVAL", "#!lua\n" + TWO_SLOTS, 0]])
-        self.assertEqual(plain(node).info("cluster")["cluster_strict_violations"], 5)
+        self.assertEqual(connect(node).info("cluster")["cluster_strict_violations"], 5)
 
         client(["EVAL", "redis.call('select', 3) redis.call('set', 'k', 1)", 0])
         self.assertIn("database 3 has keys", client("CONFIG SET cluster-strict yes"))
@@ -174,10 +159,10 @@ class MovingTest(unittest.TestCase):
         watcher, popper = (self.enterContext(Raw(self.cluster.groups[0][i])) for i in (1, 2))
         watcher.pipeline(["SET {a}watched 1", "WATCH {a}watched", "MULTI", "INCR {a}watched"])
         popper.socket.sendall(b"BLPOP {a}list 0\r\n")
-        until(lambda: plain(self.cluster.groups[0][2]).info("clients")["blocked_clients"] == 1)
+        until(lambda: connect(self.cluster.groups[0][2]).info("clients")["blocked_clients"] == 1)
         self.move(1)
         self.assert_redirects(popper.read(), 1)
-        plain(self.cluster.live(1)).rpush("{a}list", "x")
+        connect(self.cluster.live(1)).rpush("{a}list", "x")
         for client in clients:
             for reply in client.pipeline(["LLEN {a}list", "INCR {a}n", "LRANGE {a}list 0 -1"]):
                 self.assert_redirects(reply, 1)
@@ -213,7 +198,7 @@ class MovingTest(unittest.TestCase):
             finally:
                 stop.set()
         for writer, result in enumerate(writers):
-            stored = plain(self.cluster.live()).lrange(f"{{a}}{writer}", 0, -1)
+            stored = connect(self.cluster.live()).lrange(f"{{a}}{writer}", 0, -1)
             self.assertTrue(stored)
             self.assertEqual([(int(n), i + 1) for i, n in enumerate(stored)], result.result())
 

@@ -1,17 +1,16 @@
 """What all shards have in common: users, options, functions, scripts and published messages."""
 
-import base64
-import contextlib
-import http.client
-import signal
 import socket
 import unittest
 
 import redis
 
 import servers
-from shard_support import SLOTS, Sharded, plain, tag_in
-from waiting import until
+from support.clients import connect
+from support.nodes import stopped
+from support.shards import SLOTS, Sharded, tag_in
+from support.waiting import until
+from support.web import basic, http_status
 
 HALF = SLOTS // 2
 
@@ -36,13 +35,6 @@ def messages(subscriber, last):
             heard.append(message["data"])
 
 
-def http_status(node, request, login):
-    with contextlib.closing(http.client.HTTPConnection(servers.HOST, node.http_port, 60)) as link:
-        basic = base64.b64encode(login.encode()).decode()
-        link.request(*request.split(), headers={"Authorization": "Basic " + basic})
-        return link.getresponse().status
-
-
 class ThreeShards(unittest.TestCase):
     """Shard 0 has the lower half of the slots, and shard 1 the upper half."""
 
@@ -50,7 +42,7 @@ class ThreeShards(unittest.TestCase):
     def setUpClass(cls):
         cls.servers = cls.enterClassContext(servers.Servers())
         cls.cluster = Sharded(cls.servers, shards=1)
-        first = plain(cls.cluster.live())
+        first = connect(cls.cluster.live())
         first.execute_command("ACL", "SETUSER", "early", "on", ">secret", "~*", "+@all")
         first.config_set("maxmemory-samples", 7, "notify-keyspace-events", "K$")
         first.function_load(library("early"))
@@ -60,7 +52,7 @@ class ThreeShards(unittest.TestCase):
         cls.cluster.move(HALF, SLOTS - 1, 1)
 
     def setUp(self):
-        self.clients = [plain(self.cluster.live(shard)) for shard in range(3)]
+        self.clients = [connect(self.cluster.live(shard)) for shard in range(3)]
 
     def on_all(self, *command):
         return [client.execute_command(*command) for client in self.clients]
@@ -76,7 +68,7 @@ class ThreeShards(unittest.TestCase):
         return subscriber
 
     def test_a_new_shard_has_the_users_options_functions_and_scripts(self):
-        new = plain(self.cluster.live(2), username="early", password="secret")
+        new = connect(self.cluster.live(2), username="early", password="secret")
         self.assertEqual(new.config_get("maxmemory-samples"), {"maxmemory-samples": "7"})
         self.assertEqual(new.config_get("notify-*"), {"notify-keyspace-events": "$K"})
         self.assertEqual(new.fcall("early", 0), 1)
@@ -84,7 +76,7 @@ class ThreeShards(unittest.TestCase):
 
     def test_a_change_of_users_on_any_shard_is_on_all_when_it_is_answered(self):
         self.clients[2].execute_command("ACL", "SETUSER", "bob", "on", ">one", ">two", "+ping")
-        bobs = [plain(self.cluster.live(i), username="bob", password="one") for i in range(3)]
+        bobs = [connect(self.cluster.live(i), username="bob", password="one") for i in range(3)]
         self.assertTrue(all(bob.ping() for bob in bobs))
         self.clients[0].execute_command("ACL", "SETUSER", "bob", "<two", "(~k +get)")
         once = user_line(self.clients[0], "bob")
@@ -182,15 +174,11 @@ class ThreeShards(unittest.TestCase):
 
     def test_a_shard_that_hangs_delays_no_other_and_misses_what_exceeds_the_queue(self):
         subscriber = self.subscribe(1, "small")
-        frozen = self.cluster.live(2).process
-        frozen.send_signal(signal.SIGSTOP)
-        try:
+        with stopped(self.cluster.live(2)):
             for _ in range(9):
                 self.clients[0].publish("large", b"x" * (8 << 20))
                 self.clients[0].publish("small", "end")
                 self.assertEqual(messages(subscriber, b"end"), [])
-        finally:
-            frozen.send_signal(signal.SIGCONT)
         until(lambda: self.clients[0].info("stats")["shard_messages_dropped"] > 0)
         late = self.subscribe(2, "late")
         self.clients[0].publish("late", "end")
@@ -205,42 +193,42 @@ class ShardsDown(unittest.TestCase):
 
         group.kill(second)
         with self.assertRaisesRegex(redis.ResponseError, "^UNKNOWNOUTCOME .* shard 1"):
-            plain(first).execute_command("ACL", "SETUSER", "missed")
+            connect(first).execute_command("ACL", "SETUSER", "missed")
         users = group.directory / "users.acl"
         users.write_text("user declared on nopass +@all\n")
         second.command += ["--lfu-log-factor", "99", "--aclfile", str(users)]
         second = group.restart(second)
-        until(lambda: user_line(plain(second), "missed"))
-        self.assertEqual(plain(second).dbsize(), 0)
-        self.assertIsNone(user_line(plain(second), "declared"))
-        self.assertEqual(plain(second).config_get("lfu-log-factor"), {"lfu-log-factor": "10"})
+        until(lambda: user_line(connect(second), "missed"))
+        self.assertEqual(connect(second).dbsize(), 0)
+        self.assertIsNone(user_line(connect(second), "declared"))
+        self.assertEqual(connect(second).config_get("lfu-log-factor"), {"lfu-log-factor": "10"})
 
-        plain(second).execute_command("ACL", "LOAD")
-        self.assertIsNotNone(user_line(plain(first), "declared"))
-        self.assertIsNone(user_line(plain(first), "missed"))
+        connect(second).execute_command("ACL", "LOAD")
+        self.assertIsNotNone(user_line(connect(first), "declared"))
+        self.assertIsNone(user_line(connect(first), "missed"))
 
         group.kill(first)
         for command in ("ACL SETUSER refused", "CONFIG SET timeout 999"):
             self.assertRegex(servers.ask(second.port, command, 60), "^-CLUSTERDOWN .* shard 0")
-        self.assertEqual(plain(second).config_get("timeout"), {"timeout": "0"})
+        self.assertEqual(connect(second).config_get("timeout"), {"timeout": "0"})
 
     def test_a_node_without_a_quorum_lets_no_revoked_password_into_other_shards(self):
         group = self.enterContext(servers.Servers())
         extra = ["--request-timeout", "1000"]
         (first,) = group.metastore(extra=["--cluster-enabled", "yes", *extra])
         cluster = Sharded(group, nodes=2, extra=extra, first_group=[first])
-        cut_off, leader = sorted(cluster.groups[1], key=lambda n: plain(n).role()[0] == b"master")
-        plain(cut_off).execute_command(*"ACL SETUSER eve on >old >kept ~* +@all".split())
-        self.assertEqual(http_status(cut_off, "GET /k", "eve:old"), 404)
+        cut_off, leader = sorted(cluster.groups[1], key=lambda n: connect(n).role()[0] == b"master")
+        connect(cut_off).execute_command(*"ACL SETUSER eve on >old >kept ~* +@all".split())
+        self.assertEqual(http_status(cut_off, "/k", Authorization=basic("eve:old")), 404)
 
         group.kill(leader)
         with socket.create_connection((servers.HOST, first.port)) as unanswered:
             unanswered.sendall(b"ACL SETUSER eve <old\r\n")
-            until(lambda: http_status(first, "GET /k", "eve:old") == 401)
-        self.assertEqual(http_status(cut_off, "GET /k", "eve:old"), 401)
-        self.assertEqual(http_status(cut_off, "GET /k", "eve:kept"), 404)
+            until(lambda: http_status(first, "/k", Authorization=basic("eve:old")) == 401)
+        self.assertEqual(http_status(cut_off, "/k", Authorization=basic("eve:old")), 401)
+        self.assertEqual(http_status(cut_off, "/k", Authorization=basic("eve:kept")), 404)
         self.assertRegex(servers.ask(cut_off.port, "ACL SETUSER eve >old", 60), "^-CLUSTERDOWN")
-        self.assertEqual(http_status(first, "GET /k", "eve:old"), 401)
+        self.assertEqual(http_status(first, "/k", Authorization=basic("eve:old")), 401)
 
 
 if __name__ == "__main__":

@@ -3,17 +3,19 @@
 import concurrent.futures
 import itertools
 import os
-import pathlib
 import unittest
 from unittest import mock
 
 import redis
 
 import servers
-from shard_support import Sharded, plain, slot_of, tag_in
-from waiting import until
+from support.clients import connect, unconverted
+from support.nodes import preload_library
+from support.resp import dictionary
+from support.shards import Sharded, slot_of, tag_in
+from support.waiting import until
 
-SHIFTED_CLOCK = pathlib.Path(servers.metastore_binary()).parent / "tests" / "shifted_clock.so"
+SHIFTED_CLOCK = preload_library("shifted_clock")
 HOUR_MS = 3_600_000
 
 
@@ -27,9 +29,7 @@ class Slot:
 
     def client(self, shard=None):
         node = self.cluster.live(self.owner if shard is None else shard)
-        client = plain(node, decode_responses=True)
-        client.response_callbacks.clear()
-        return client
+        return unconverted(node, decode_responses=True)
 
     def __call__(self, line):
         return self.client().execute_command(*line.replace("@", self.tag).split())
@@ -39,8 +39,7 @@ class Slot:
         self.cluster.move(self.number, self.number, self.owner)
 
     def lock_info(self):
-        reply = self("LOCK INFO @lock")
-        return dict(zip(reply[::2], reply[1::2]))
+        return dictionary(self("LOCK INFO @lock"))
 
 
 class MovingStateTest(unittest.TestCase):
@@ -55,7 +54,7 @@ class MovingStateTest(unittest.TestCase):
                              CLOCK_SHIFT_LINK=str(shift)):
             cls.cluster = Sharded(cls.servers, shards=1)
         shift.unlink()
-        cls.first = plain(cls.cluster.live())
+        cls.first = connect(cls.cluster.live())
         cls.first.config_set("change-stream", "changes")
         cls.cluster.add()
         cls.slots = (Slot(cls.cluster, number) for number in range(1, 100))
@@ -145,7 +144,7 @@ class MovingStateTest(unittest.TestCase):
 
     def test_keys_and_fields_that_arrive_expired_are_deleted_by_the_target(self):
         slot = self.slot
-        source, target = (plain(self.cluster.live(shard)) for shard in (0, 1))
+        source, target = (connect(self.cluster.live(shard)) for shard in (0, 1))
         source.execute_command("DEBUG", "SET-ACTIVE-EXPIRE", "0")
         self.addCleanup(source.execute_command, "DEBUG", "SET-ACTIVE-EXPIRE", "1")
         slot("SET @string value PX 1")
@@ -168,7 +167,7 @@ class MovingStateTest(unittest.TestCase):
             filler.client().mset({name: "x" * 2000 for name in itertools.islice(names, 10)})
 
         # The target lists its keys at its first eviction, so the others arrive after that.
-        until(lambda: fill() or plain(self.cluster.live(1)).info("stats")["evicted_keys"])
+        until(lambda: fill() or connect(self.cluster.live(1)).info("stats")["evicted_keys"])
         filler(f"CLUSTER FLUSHSLOT {filler.number}")
         arriving.client().mset({f"{arriving.tag}{number}": "x" for number in range(20)})
         arriving.move()
@@ -190,7 +189,7 @@ class MovingStateTest(unittest.TestCase):
 
         def entries(shard):
             for _, words in slot.client(shard).xrange("changes"):
-                entry = dict(zip(words[::2], words[1::2]))
+                entry = dictionary(words)
                 if entry["key"] == slot.tag + "counter" or entry.get("slots") == str(slot.number):
                     yield entry
 
@@ -217,7 +216,7 @@ class FirstMoveTest(unittest.TestCase):
     def test_an_index_refuses_a_second_shard_and_old_tokens_delay_no_move(self):
         started = self.enterContext(servers.Servers())
         cluster = Sharded(started, shards=1)
-        first = plain(cluster.live())
+        first = connect(cluster.live())
         first.execute_command(*"FT.CREATE index SCHEMA f TAG".split())
         first.config_set("cluster-strict", "no")
         first.execute_command("ONCE", "old", "INCR", "counter")
@@ -229,7 +228,7 @@ class FirstMoveTest(unittest.TestCase):
 
         cluster.move(0, 16383, 1)
         self.assertEqual(cluster.status()["moves"]["aborted"], 0)
-        self.assertEqual(plain(cluster.live(1)).execute_command("ONCE old INCR counter"), 1)
+        self.assertEqual(connect(cluster.live(1)).execute_command("ONCE old INCR counter"), 1)
 
 
 if __name__ == "__main__":

@@ -8,11 +8,13 @@ import signal
 import unittest
 
 import redis_fixtures
-from live_import_test import LIBRARY, REDIS_8, compare, info, pipeline, run, script, tool
+from import_support import LIBRARY, REDIS_8, compare
 from migrate_support import COUNTERS, MigrationCase, refuses_writes, url
 from servers import HOST, Servers, end_on_signals
-from shard_support import SLOTS, Sharded, slot_of, tag_in
-from waiting import until
+from support.clients import info, pipeline, run, script
+from support.programs import tool
+from support.shards import SLOTS, Sharded, slot_of, tag_in
+from support.waiting import until
 
 # Where it is installed, the newest Redis has every type and encoding.
 BINARY = REDIS_8 if REDIS_8.exists() else None
@@ -45,8 +47,7 @@ class ShardCase(MigrationCase):
 
     @classmethod
     def setUpClass(cls):
-        servers = Servers().__enter__()
-        cls.addClassCleanup(servers.__exit__)
+        servers = cls.enterClassContext(Servers())
         cls.cluster = Sharded(servers, cls.shard_count)
         cls.nodes = [group[0] for group in cls.cluster.groups]
         cls.node = cls.nodes[-1]

@@ -6,22 +6,19 @@ the counter's value or the text of an error. "get" reads the counter; all others
 
 import contextlib
 import itertools
-import logging
 import subprocess
 import threading
 
 import redis
 
 import servers
-from shard_support import SLOTS, Sharded, plain, tag_in
-from waiting import leader_of, until
+from support.clients import connect
+from support.shards import SLOTS, Sharded, tag_in
+from support.waiting import leader_of, until
 
 RANGES = [(first, first + SLOTS // 8 - 1) for first in range(0, SLOTS, SLOTS // 8)]
 KEYS = [tag_in(first, last) + ":counter" for first, last in RANGES]
 INCREMENT = "return redis.call('INCR', KEYS[1])"
-
-# It logs a traceback for each redirect.
-logging.getLogger("redis.cluster").disabled = True
 
 
 class PythonClient:
@@ -139,7 +136,7 @@ class Disturbed(Sharded):
         """Until every node names the actual leaders as masters, and all others as replicas."""
         def agree():
             leaders = {leader_of(group).port for group in self.groups}
-            maps = [plain(node).execute_command("CLUSTER SLOTS")
+            maps = [connect(node).execute_command("CLUSTER SLOTS")
                     for group in self.groups for node in group]
             return all(each == maps[0] for each in maps) and all(
                 master[1] in leaders and len(replicas) == self.nodes - 1

@@ -4,16 +4,19 @@ import concurrent.futures
 import hashlib
 import os
 import random
-import socket
 import unittest
 import urllib.error
 import urllib.request
 
 import redis
 
-from distance import Distance
-from servers import HOST, Servers, ask, end_on_signals, metastore_binary
-from waiting import PATIENCE_S, leader_of, until
+from servers import HOST, Servers, ask, end_on_signals
+from support.cases import ServersCase
+from support.nodes import launch_behind
+from support.relay import Relay
+from support.resp import Wire
+from support.waiting import PATIENCE_S, leader_of, until
+from support.web import http_status
 
 SEED = int(os.environ.get("SEED", 1))
 SEQUENCES = int(os.environ.get("SEQUENCES", 6))
@@ -22,29 +25,22 @@ PUBLISH_SCRIPT = "return redis.call('publish', ARGV[1], ARGV[2])"
 CONFIRMATIONS = (b"subscribe", b"unsubscribe", b"psubscribe", b"punsubscribe")
 
 
-def encode(command):
-    words = [word if isinstance(word, bytes) else str(word).encode() for word in command]
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
+def untyped(reply):
+    value = reply[1]
+    return list(map(untyped, value)) if isinstance(value, tuple) else value or b""
 
 
-class Connection:
+class Connection(Wire):
     """Speaks RESP3, and returns replies and pushes as (type, value) in the order of arrival."""
 
     def __init__(self, test, node):
-        self.socket = test.enterContext(socket.create_connection((HOST, node.port), PATIENCE_S))
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.input = test.enterContext(self.socket.makefile("rb"))
+        super().__init__(node, PATIENCE_S)
+        test.enterContext(self)
         self.run(("HELLO", 3))
 
     def read(self):
-        line = self.input.readline()
-        kind, rest = line[:1], line[1:-2]
-        if kind in b"*>~%":
-            return kind, [self.read()[1] for _ in range(int(rest) * (2 if kind == b"%" else 1))]
-        return kind, self.input.read(int(rest) + 2)[:-2] if kind in b"$=" else rest
-
-    def send(self, *commands):
-        self.socket.sendall(b"".join(map(encode, commands)))
+        reply = super().read()
+        return reply[0].encode(), untyped(reply)
 
     def receive(self, count):
         """Everything up to the answer to the last of so many commands."""
@@ -56,7 +52,7 @@ class Connection:
         return received
 
     def run(self, *commands):
-        self.send(*commands)
+        self.send(commands)
         return self.receive(len(commands))
 
 
@@ -126,33 +122,21 @@ class Mix:
         return commands + [("DEBUG", "DIGEST"), ("CLIENT", "TRACKING", "OFF")]
 
 
-def probe(node, path):
-    try:
-        return urllib.request.urlopen(f"http://{HOST}:{node.http_port}{path}").status
-    except urllib.error.HTTPError as error:
-        with error:
-            return error.code
+def probe(node):
+    return http_status(node, "/-/leader", timeout_s=None)
 
 
-class Case(unittest.TestCase):
-    def start(self, *options):
-        self.servers = self.enterContext(Servers())
-        self.nodes = self.servers.metastore(3, extra=options)
-        self.leader = leader_of(self.nodes)
-        self.follower, self.other = (node for node in self.nodes if node is not self.leader)
-
-
-class SharedConnectionTest(Case):
+class SharedConnectionTest(ServersCase):
     def test_a_pipeline_gets_the_replies_pushes_and_state_of_one_command_at_a_time(self):
-        self.start("--enable-debug-command", "yes", "--notify-keyspace-events", "Eg")
+        self.start_three("--enable-debug-command", "yes", "--notify-keyspace-events", "Eg")
         sender = self.enterContext(concurrent.futures.ThreadPoolExecutor(1))
         for seed in range(SEED, SEED + SEQUENCES):
-            node = self.leader if seed % 2 else self.follower
+            node = self.leader if seed % 2 else self.first
             commands = Mix(seed).sequence()
             alone = Connection(self, node)
             expected = [each for command in commands for each in alone.run(command)]
             together = Connection(self, node)
-            sender.submit(together.send, *commands)
+            sender.submit(together.send, commands)
             received = together.receive(len(commands))
             for number, (one, other) in enumerate(zip(expected, received)):
                 self.assertTrue(one == other, f"SEED={seed}, at {number}: {one!r:.200} one at a "
@@ -160,10 +144,10 @@ class SharedConnectionTest(Case):
             self.assertEqual(len(received), len(expected))
 
     def test_an_endless_read_only_script_holds_up_only_its_own_connection(self):
-        self.start()
+        self.start_three()
         client = Connection(self, self.leader)
-        client.send(("SET", "k", 1), ("EVAL_RO", "while true do end", 0), ("SET", "k", 2),
-                    ("EVAL_RO", "return redis.call('get', 'k')", 0), ("SET", "k", 3))
+        client.send([("SET", "k", 1), ("EVAL_RO", "while true do end", 0), ("SET", "k", 2),
+                     ("EVAL_RO", "return redis.call('get', 'k')", 0), ("SET", "k", 3)])
         self.assertEqual(client.receive(1), [(b"+", b"OK")])
         self.assertEqual(ask(self.leader.port, "SET other 1"), "+OK")
         until(lambda: ask(self.leader.port, "SCRIPT KILL") == "+OK")
@@ -171,27 +155,27 @@ class SharedConnectionTest(Case):
         self.assertEqual((killed[0], second), (b"-", (b"$", b"2")))
 
     def test_a_transaction_between_writes_streams_replies_beyond_command_memory(self):
-        self.start("--command-memory", "16mb")
-        client, value = Connection(self, self.follower), b"v" * 1_000_000
+        self.start_three("--command-memory", "16mb")
+        client, value = Connection(self, self.first), b"v" * 1_000_000
         client.run(("SET", "k", value))
         replies = client.run(("SET", "n", 1), ("MULTI",), *[("GET", "k")] * 20, ("GET", "n"),
                              ("EXEC",), ("DEL", "k", "n"))
         self.assertTrue(replies[-2:] == [(b"*", [value] * 20 + [b"1"]), (b":", b"2")])
 
     def test_reads_between_writes_that_copy_much_stay_within_command_memory(self):
-        (node,) = self.enterContext(Servers()).metastore(extra=["--command-memory", "256mb"])
+        (node,) = self.servers.metastore(extra=["--command-memory", "256mb"])
         client = Connection(self, node)
         client.run(("SET", "big", b"v" * 1_000_000))
         call = [("COPY", "big", "copy", "REPLACE"), ("MULTI",), ("STRLEN", "copy"), ("EXEC",)]
         self.assertEqual(client.run(*call * 400)[3::4], [(b"*", [b"1000000"])] * 400)
 
     def test_a_client_that_never_reads_does_not_stop_others_from_sharing_commits(self):
-        (node,) = self.enterContext(Servers()).metastore(extra=["--command-memory", "256mb"])
+        (node,) = self.servers.metastore(extra=["--command-memory", "256mb"])
         client, stuck = Connection(self, node), Connection(self, node)
         value = b"v" * 1_000_000
         client.run(("SET", "big", value), ("RPUSH", "list", *[value] * 30))
         call = [("COPY", "big", "copy", "REPLACE"), ("MULTI",), ("STRLEN", "copy"), ("EXEC",)]
-        stuck.send(("SET", "k", 1), ("LRANGE", "list", 0, -1), *call * 50, ("SET", "done", 1))
+        stuck.send([("SET", "k", 1), ("LRANGE", "list", 0, -1), *call * 50, ("SET", "done", 1)])
         until(lambda: ask(node.port, "GET done") == "1")
         offset = redis.Redis(HOST, node.port).info("replication")["master_repl_offset"]
         client.run(*[("SET", "k", 1), ("GET", "k")] * 200)
@@ -200,7 +184,7 @@ class SharedConnectionTest(Case):
                         offset + 10)
 
     def test_script_flush_takes_effect_between_the_read_only_scripts_around_it(self):
-        (node,) = self.enterContext(Servers()).metastore()
+        (node,) = self.servers.metastore()
         client, write, flush = Connection(self, node), ("SET", "k", 1), ("SCRIPT", "FLUSH")
         by_source = ("EVAL_RO", "return 7", 0)
         by_sha = ("EVALSHA_RO", hashlib.sha1(b"return 7").hexdigest(), 0)
@@ -209,37 +193,36 @@ class SharedConnectionTest(Case):
         self.assertIn(b"NOSCRIPT", client.run(write, by_source, flush, by_sha)[3][1])
 
     def test_a_script_on_a_new_single_node_counts_each_confirmed_subscriber(self):
-        (node,) = self.enterContext(Servers()).metastore()
+        (node,) = self.servers.metastore()
         listener, client = Connection(self, node), Connection(self, node)
         for channel in range(100):
             listener.run(("SUBSCRIBE", channel))
             self.assertEqual(client.run(("EVAL", PUBLISH_SCRIPT, 0, channel, "x")), [(b":", b"1")])
 
 
-class ReplicasTest(Case):
+class ReplicasTest(ServersCase):
     def test_info_counts_only_the_replicas_that_wait_can_reach(self):
-        self.start()
+        self.start_three()
         client = redis.Redis(HOST, self.leader.port)
         until(lambda: client.info("replication")["connected_slaves"] == 2)
-        self.servers.kill(self.other)
+        self.servers.kill(self.second)
         until(lambda: client.info("replication")["connected_slaves"] == 1)
         self.assertNotIn("slave1", client.info("replication"))
         self.assertEqual(len(client.role()[2]), 1)
-        self.other = self.servers.restart(self.other)
+        self.second = self.servers.restart(self.second)
         until(lambda: client.info("replication")["connected_slaves"] == 2)
-        for node in (self.leader, self.follower):
+        for node in (self.leader, self.first):
             replies = Connection(self, node).run(("SET", "k", 1), ("WAIT", 2, 0))
             self.assertEqual(replies[1], (b":", b"2"))
 
     def test_only_the_leader_passes_the_leader_probe(self):
-        self.start()
-        until(lambda: [probe(node, "/-/leader") for node in (self.leader, self.follower)]
-              == [200, 503])
+        self.start_three()
+        until(lambda: [probe(node) for node in (self.leader, self.first)] == [200, 503])
         self.servers.kill(self.leader)
-        new_leader = leader_of([self.follower, self.other])
-        until(lambda: probe(new_leader, "/-/leader") == 200)
-        self.servers.kill(self.follower if new_leader is self.other else self.other)
-        until(lambda: probe(new_leader, "/-/leader") == 503)
+        new_leader = leader_of([self.first, self.second])
+        until(lambda: probe(new_leader) == 200)
+        self.servers.kill(self.first if new_leader is self.second else self.second)
+        until(lambda: probe(new_leader) == 503)
 
 
 class RaceTest(unittest.TestCase):
@@ -248,17 +231,8 @@ class RaceTest(unittest.TestCase):
     UPDATES = 150
 
     def setUp(self):
-        distance = self.enterContext(Distance(0.004))
-        servers = self.enterContext(Servers())
-        ports = [servers.ports(4) for _ in range(3)]
-        cluster = ",".join(f"http://{HOST}:{outer}" for _, outer, _, _ in ports)
-        self.nodes = []
-        for number, (inner, outer, port, http_port) in enumerate(ports, 1):
-            distance.forward(outer, inner)
-            command = [metastore_binary(), "--id", str(number), "--cluster", cluster,
-                       "--peer-listen", f"{HOST}:{inner}", "--redis-port", str(port),
-                       "--port", str(http_port), "--data-dir", f"{servers.directory}/{number}"]
-            self.nodes.append(servers._start(f"node{number}", command, port, http_port))
+        distance = self.enterContext(Relay(0.004, eager=True))
+        self.nodes = launch_behind(distance, self.enterContext(Servers()))
         for node in self.nodes:
             until(lambda: ask(node.port, "SET n 0") == "+OK", ignoring=OSError)
 

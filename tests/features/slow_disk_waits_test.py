@@ -4,18 +4,17 @@ is larger than the caches never make an I/O thread wait."""
 import os
 import select
 import socket
-import subprocess
 import tempfile
 import unittest
 from pathlib import Path
 
-import slow_disk_reads_test as reads
 from servers import HOST, ask
-from slow_disk_reads_test import value
-from waiting import PATIENCE_S, until
+from slow_disk_support import SlowDiskTest, value
+from support.certificates import self_signed
+from support.waiting import PATIENCE_S, until
 
 
-class WaitsTest(reads.SlowDiskTest):
+class WaitsTest(SlowDiskTest):
     def hang(self, lines):
         self.disk.hang_next = 1
         connection = self.send(lines)
@@ -209,13 +208,11 @@ class TlsFilesTest(WaitsTest):
     @classmethod
     def setUpClass(cls):
         directory = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.key, certificate, cls.pipe = (directory / name for name in ("key", "crt", "pipe"))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj",
-                        "/CN=node", "-keyout", cls.key, "-out", certificate],
-                       capture_output=True, check=True)
+        certificate, key = self_signed(directory)
+        cls.key, cls.pipe = Path(key), directory / "pipe"
         os.mkfifo(cls.pipe)
         cls.OPTIONS = ("--tls-http", "yes", "--tls-auth-clients", "no",
-                       "--tls-key-file", str(cls.key), "--tls-cert-file", str(certificate))
+                       "--tls-key-file", key, "--tls-cert-file", certificate)
         super().setUpClass()
 
     def test_a_hung_key_file_blocks_only_its_client(self):

@@ -1,7 +1,6 @@
 """Writes whose data is on a slow disk: which threads read it, and how many reads are in flight."""
 
 import contextlib
-import http.client
 import random
 import unittest
 
@@ -9,8 +8,10 @@ import redis
 
 import servers
 from generators.mix import Mix
-from slow_reads import SlowDisk
-from waiting import PATIENCE_S, leader_of, until
+from support.clients import Client, alarm
+from support.slow_reads import SlowDisk
+from support.waiting import PATIENCE_S, by_role, until
+from support.web import readiness
 
 DELAY_US = 2000
 COUNT = 64  # commands of a load, each of which needs blocks of its own
@@ -31,17 +32,6 @@ class SlowServers(servers.Servers):
             self.disks[name] = SlowDisk.create(self.directory / f"{name}.disk")
             command = self.disks[name].prefix + command
         return super()._start(name, command, port, http_port)
-
-
-def alarm(node, name):
-    return str(redis.Redis(servers.HOST, node.port).info("raft").get(f"raft_alarm_{name}", ""))
-
-
-def probe(node):
-    connection = http.client.HTTPConnection(servers.HOST, node.http_port, timeout=PATIENCE_S)
-    with contextlib.closing(connection):
-        connection.request("GET", "/-/ready")
-        return connection.getresponse().status
 
 
 def fill():
@@ -88,24 +78,17 @@ class SlowDiskWrites(unittest.TestCase):
         cls.run_on(cls.nodes[0], fill())
 
     def setUp(self):
-        self.leader = leader_of(self.nodes)
-        self.follower = next(node for node in self.nodes if node is not self.leader)
+        self.leader, self.follower, *_ = by_role(self.nodes)
         self.addCleanup(self.speed_up)
 
     @staticmethod
     def send(node, commands):
-        connection = redis.Connection(servers.HOST, node.port, socket_timeout=PATIENCE_S)
-        connection.send_packed_command(connection.pack_commands(commands))
-        return connection
+        return Client(node, PATIENCE_S).send_all(commands)
 
-    @classmethod
-    def run_on(cls, node, commands):
-        commands = list(commands)
-        connection = cls.send(node, commands)
-        try:
-            return [connection.read_response() for _ in commands]
-        finally:
-            connection.disconnect()
+    @staticmethod
+    def run_on(node, commands):
+        with Client(node, PATIENCE_S) as client:
+            return client.pipeline(*commands)
 
     def disk(self, node):
         return self.servers.disks[node.name]
@@ -187,8 +170,8 @@ class SlowDiskWrites(unittest.TestCase):
             connection = self.send(node, commands)
             for _ in commands:
                 with contextlib.suppress(redis.ResponseError):
-                    connection.read_response()
-            connection.disconnect()
+                    connection.read()
+            connection.close()
         self.assertGreater(self.disk(node).reads, self.disk(node).apply_reads)
         self.assertEqual(self.run_on(node, [("PING",)]), [b"PONG"])
 
@@ -210,7 +193,7 @@ class SlowDiskWrites(unittest.TestCase):
             self.disk(node).hang_next = 1000
         with contextlib.ExitStack() as stack:
             write = self.send(self.leader, [("APPEND", key, "y")])
-            stack.callback(write.disconnect)
+            stack.callback(write.close)
             for node in nodes:
                 disk = self.disk(node)
                 until(lambda: disk.apply_reads > 0)
@@ -219,7 +202,7 @@ class SlowDiskWrites(unittest.TestCase):
                 self.assertEqual(disk.io_reads, 0)
             self.assertFalse(write.can_read())
             self.speed_up()
-            self.assertGreater(write.read_response(), len(PAD))
+            self.assertGreater(write.read(), len(PAD))
 
     def test_reads_continue_while_the_first_slow_read_hangs(self):
         self.stop_prefetching(self.leader, self.follower)
@@ -234,13 +217,13 @@ class SlowDiskWrites(unittest.TestCase):
         disk.reset_counters()
         disk.hang_next = 1000
         write = self.send(self.leader, [("APPEND", "warm-up:22", "y")])
-        self.addCleanup(write.disconnect)
+        self.addCleanup(write.close)
         until(lambda: disk.apply_reads > 0 and disk.hanging > 0)
         disk.hang_next = 0
         self.assertEqual(self.run_on(self.leader, [("GET", "hot")]), [b"value"])
         self.assertEqual(disk.io_reads, 0)
         self.speed_up()
-        self.assertGreater(write.read_response(), len(PAD))
+        self.assertGreater(write.read(), len(PAD))
 
     def test_reads_continue_while_a_prefetched_read_hangs(self):
         self.chill(self.leader, self.follower)
@@ -253,11 +236,11 @@ class SlowDiskWrites(unittest.TestCase):
         self.run_on(node, [("SET", "cold", PAD * 16)])
         self.chill(node)
         self.disk(node).hang_next = 1000
-        self.addCleanup(self.send(node, [("APPEND", "cold", "y")]).disconnect)
+        self.addCleanup(self.send(node, [("APPEND", "cold", "y")]).close)
         until(lambda: "unable to apply" in alarm(node, "apply_stuck"))
-        self.assertEqual(probe(node), 503)
+        self.assertEqual(readiness(node), 503)
         self.speed_up()
-        until(lambda: not alarm(node, "apply_stuck") and probe(node) == 200)
+        until(lambda: not alarm(node, "apply_stuck") and readiness(node) == 200)
 
     def test_a_command_that_waits_for_its_dry_run_is_named_and_honours_sigterm(self):
         (node,) = self.servers.metastore(name="waiting")
@@ -266,7 +249,7 @@ class SlowDiskWrites(unittest.TestCase):
         self.chill(node)
         # Even with 64 reads in flight, the dry run would take over a minute.
         self.disk(node).delay_us = 400_000
-        self.addCleanup(self.send(node, [("DEL", *keys)]).disconnect)
+        self.addCleanup(self.send(node, [("DEL", *keys)]).close)
         until(lambda: "command del" in alarm(node, "script_running"))
         node.process.terminate()
         self.assertEqual(node.process.wait(PATIENCE_S), 0)

@@ -2,7 +2,6 @@
 
 import random
 import re
-import signal
 import socket
 import subprocess
 import unittest
@@ -10,10 +9,12 @@ import unittest
 import redis
 
 from generators.mix import Mix
-from live_import_test import (LIBRARY, REDIS_8, SEED, VALKEY, Case, compare, info, pipeline, run,
-                              script, tool)
+from import_support import LIBRARY, REDIS_8, SEED, VALKEY, StandbyCase, compare
 from servers import HOST, end_on_signals
-from waiting import leader_of, until
+from support.clients import address, info, pipeline, run, script
+from support.nodes import stopped
+from support.programs import tool
+from support.waiting import by_role, until
 
 # Gives some keys and fields a deadline that passes within the next few commands.
 BRIEF_DEADLINES = """for _, key in ipairs(redis.call('KEYS', '*')) do
@@ -23,34 +24,6 @@ BRIEF_DEADLINES = """for _, key in ipairs(redis.call('KEYS', '*')) do
     if field then redis.call('HPEXPIRE', key, math.random(20), 'FIELDS', 1, field) end
   end
 end"""
-
-
-class StandbyCase(Case):
-    def standby(self, binary=None, of=None):
-        standby = self.redis("--replicaof", HOST, (of or self.node).port, binary=binary)
-        self.await_standby(standby)
-        return standby
-
-    def await_standby(self, standby):
-        def reached():
-            run(self.node, "DBSIZE")
-            source, state = info(self.node), info(standby)
-            if "standby_replid" not in source or state.get("master_link_status") != "up":
-                return False
-            return state["master_replid"] == source["standby_replid"] and until(
-                lambda: (now := info(standby))["slave_repl_offset"] >= source["standby_offset"]
-                or now["master_link_status"] != "up")
-        until(reached, explain=lambda: self.node.log_tail() + standby.log_tail())
-
-    def assert_follows(self, standby):
-        self.await_standby(standby)
-        code, output = compare(standby, self.node, "--ttl-tolerance", 0)
-        self.assertEqual(code, 0, output)
-        self.assertEqual(info(standby, "stats").get("unexpected_error_replies", 0), 0,
-                         standby.log_tail())
-
-    def stream_id(self):
-        return info(self.node)["standby_replid"]
 
 
 class FormsTest(StandbyCase):
@@ -144,13 +117,10 @@ class FailureTest(StandbyCase):
     def test_a_stalled_standby_is_dropped_and_reported_when_it_falls_out_of_the_backlog(self):
         script(self.node, "CONFIG SET standby-backlog 1mb;CONFIG SET repl-timeout 3600")
         standby = self.standby()
-        standby.process.send_signal(signal.SIGSTOP)
-        try:
+        with stopped(standby):
             pipeline(self.node, [("SET", "big", "x" * 1_000_000)] * 50)
             until(lambda: info(self.node)["standbys"] == 0)
-            self.assertIn("standby-backlog", tool("doctor", f"{HOST}:{self.node.port}")[1])
-        finally:
-            standby.process.send_signal(signal.SIGCONT)
+            self.assertIn("standby-backlog", tool("doctor", address(self.node))[1])
         until(lambda: standby.log_tail(1000).count("Full resync") > 1)
         self.assert_follows(standby)
 
@@ -198,8 +168,7 @@ class ClusterTest(StandbyCase):
     nodes_wanted = 3
 
     def test_a_standby_keeps_its_stream_when_the_leader_dies(self):
-        leader = leader_of(self.nodes)
-        self.node, other = (node for node in self.nodes if node is not leader)
+        leader, self.node, other = by_role(self.nodes)
         standby = self.standby()
         first = self.stream_id()
         counting = self.pool.submit(lambda: [run(other, "INCR", "n") for _ in range(300)])

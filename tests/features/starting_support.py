@@ -5,20 +5,18 @@ import contextlib
 import redis
 
 import servers
-from backup_support import BackupCase, connect
-from waiting import until
+from backup_support import BackupCase
+from support.clients import connect
+from support.nodes import launch
+from support.waiting import until
 
 
 class StartingCase(BackupCase):
     def peer_urls(self, count):
         return [f"http://{servers.HOST}:{port}" for port in self.servers.ports(count)]
 
-    def launch(self, name, *flags, prefix=()):
-        """Starts a node and does not wait for it."""
-        port, http = self.servers.ports(2)
-        command = [*prefix, servers.metastore_binary(), "--data-dir", self.directory / name,
-                   "--redis-port", port, "--port", http, *flags]
-        return self.servers._start(name, list(map(str, command)), port, http)
+    def launch(self, name, *flags, **options):
+        return launch(self.servers, name, *flags, **options)
 
     def await_log(self, node, text):
         until(lambda: node.process.poll() is not None or text in node.output.read_text())
@@ -36,7 +34,3 @@ class StartingCase(BackupCase):
                 return (connect(node, db=15).incr("voted")
                         and connect(node).info("raft")["raft_role"] in ("leader", "follower"))
         until(votes)
-
-
-def flag(node, name):
-    return node.command[node.command.index(name) + 1]

@@ -2,7 +2,6 @@
 
 import concurrent.futures
 import os
-import pathlib
 import random
 import signal
 import socket
@@ -10,13 +9,14 @@ import time
 import unittest
 from unittest import mock
 
-import redis
-
 import servers
-from idle_workers_test import QUEUES, encode
-from waiting import leader_of, until
+from support.clients import connect
+from support.nodes import preload_library
+from support.resp import encode
+from support.waiting import leader_of, until
 
-LIBRARY = pathlib.Path(servers.metastore_binary()).parent / "tests" / "stopped_clock.so"
+LIBRARY = preload_library("stopped_clock")
+QUEUES = [f"queue:background_{i}" for i in range(30)]
 
 
 class StoppedClockCase(unittest.TestCase):
@@ -27,7 +27,7 @@ class StoppedClockCase(unittest.TestCase):
                              STOPPED_CLOCK_LINK=str(self.link)):
             self.nodes = group.metastore(3, extra=["--io-threads", "2"])
         self.addCleanup(self.signal_all, signal.SIGKILL)
-        self.clients = [self.enterContext(redis.Redis(servers.HOST, node.port, socket_timeout=60))
+        self.clients = [self.enterContext(connect(node))
                         for node in self.nodes]
         until(lambda: all(client.info("raft")["raft_state_machine_version"] >= 12
                           for client in self.clients))
@@ -118,7 +118,7 @@ class IdlePollsTest(StoppedClockCase):
         order, infos = random.Random(1), []
         for _ in range(10):
             for worker in workers:
-                worker.sendall(encode("BRPOP", *order.sample(QUEUES, len(QUEUES)), 0.04))
+                worker.sendall(encode(["BRPOP", *order.sample(QUEUES, len(QUEUES)), 0.04]))
             until(lambda: sum(client.info("clients")["blocked_clients"]
                               for client in self.clients) == len(workers))
             self.advance(50)
@@ -145,7 +145,7 @@ class IdlePollsTest(StoppedClockCase):
 
     def test_workers_that_share_queues_across_nodes_write_a_small_item(self):
         _, size = self.cost_per_poll(self.nodes * 30)
-        self.assertLess(size, len(encode("BRPOP", *QUEUES, 0.04)) / 3)
+        self.assertLess(size, len(encode(["BRPOP", *QUEUES, 0.04])) / 3)
 
 
 if __name__ == "__main__":

@@ -10,9 +10,11 @@ import unittest
 import redis
 
 import servers
-from backup_support import BackupCase, connect, has_alarm, url
-from differential import Connection
-from waiting import leader_of, until
+from backup_support import BackupCase, has_alarm, url
+from support.clients import connect
+from support.nodes import crash
+from support.resp import Wire, dictionary
+from support.waiting import by_role, leader_of, until
 
 MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs/using/search.md"
 SHOP = ("FT.CREATE shop PREFIX 1 s: SCHEMA name TEXT WEIGHT 2 note TEXT NOSTEM kind TAG "
@@ -39,12 +41,8 @@ def decoded(reply):
         return None
     if kind in "*~%":
         parts = list(map(decoded, value))
-        return pairs(parts) if kind == "%" else parts
+        return dictionary(parts) if kind == "%" else parts
     return int(value) if kind == ":" else float(value) if kind == "," else value.decode("latin-1")
-
-
-def pairs(words):
-    return dict(zip(words[::2], words[1::2]))
 
 
 def resp3(total, *results):
@@ -52,12 +50,7 @@ def resp3(total, *results):
             "results": [{**result, "values": []} for result in results]}
 
 
-class Client(Connection):
-    def __init__(self, case, node):
-        super().__init__(f"{servers.HOST}:{node.port}", node.name)
-        case.addCleanup(self.socket.close)
-        case.addCleanup(self.reader.close)
-
+class Searcher(Wire):
     def __call__(self, *words):
         return decoded(self.call(*words))
 
@@ -73,7 +66,7 @@ class RepliesTest(unittest.TestCase):
         (cls.node,) = cls.enterClassContext(servers.Servers()).metastore(1)
 
     def setUp(self):
-        self.two, self.three = Client(self, self.node), Client(self, self.node)
+        self.two, self.three = (self.enterContext(Searcher(self.node)) for _ in range(2))
         self.three("HELLO", 3)
         self.two("FLUSHALL")
         self.two(*SHOP)
@@ -124,19 +117,19 @@ class RepliesTest(unittest.TestCase):
             {"id": "s:1", "extra_attributes": {"d": "4"}}))
         whole = self.two("FT.SEARCH", "shop", "*=>[KNN 1 @v $p]", *near(1, 0))
         self.assertEqual(whole[2][:2], ["__v_score", "0"])
-        self.assertEqual(pairs(whole[2])["name"], "The red, red hat")
+        self.assertEqual(dictionary(whole[2])["name"], "The red, red hat")
         self.assertEqual(self.two.keys("shop", "*=>[KNN 2 @v $p]", "SORTBY", "price", "DESC",
                                        *near(1, 0)), ["s:1", "s:2"])
 
     def test_info_describes_each_type_of_field(self):
         graph = {"algorithm": "HNSW", "data_type": "FLOAT32", "dim": 2, "distance_metric": "L2",
                  "M": 16, "ef_construction": 200}
-        info = pairs(self.two("FT.INFO", "shop"))
+        info = dictionary(self.two("FT.INFO", "shop"))
         name, note, _, _, at, v = (attribute[4:] for attribute in info["attributes"])
         self.assertEqual(name, ["type", "TEXT", "WEIGHT", "2"])
         self.assertEqual(note, ["type", "TEXT", "WEIGHT", "1", "NOSTEM"])
         self.assertEqual(at, ["type", "GEO"])
-        self.assertEqual(list(pairs(v).items()), [("type", "VECTOR"), *graph.items()])
+        self.assertEqual(list(dictionary(v).items()), [("type", "VECTOR"), *graph.items()])
         self.assertEqual(info["num_docs"], 3)
         self.assertNotIn("stopwords_list", info)
         _, note, _, _, _, v = self.three("FT.INFO", "shop")["attributes"]
@@ -154,7 +147,7 @@ class RepliesTest(unittest.TestCase):
         self.assertEqual(self.two(*query), [2, *rows])
         self.assertEqual(self.two(*query, "WITHCURSOR", "COUNT", 1), [[2, *rows], 0])
         self.assertEqual(self.three(*query),
-                         resp3(2, *({"extra_attributes": pairs(row)} for row in rows)))
+                         resp3(2, *({"extra_attributes": dictionary(row)} for row in rows)))
         self.assertEqual(
             self.two("FT.AGGREGATE", "shop", "@v:[VECTOR_RANGE 2 $p]=>{$YIELD_DISTANCE_AS: d}",
                      "LOAD", 1, "__key", "FILTER", "@d > 0", *near(0, 0)),
@@ -247,13 +240,13 @@ class NodesTest(BackupCase):
 
     def start(self, notes, *options, words=8):
         (node,) = self.servers.metastore(1, extra=options)
-        Client(self, node)(*NOTES)
+        self.enterContext(Searcher(node))(*NOTES)
         self.write(node, range(notes), words)
         return node
 
     def check(self, node, index="notes"):
         """The indexes of these tests are too small to search the graph, so KNN is exact."""
-        client = Client(self, node)
+        client = self.enterContext(Searcher(node))
         for word in WORDS[:3]:
             with_word = [key for key, (body, _) in self.notes.items() if word in body]
             self.assertCountEqual(client.keys(index, word), with_word)
@@ -266,19 +259,19 @@ class NodesTest(BackupCase):
 
     def added_once_in_memory(self, node):
         """Waits until all notes are in memory, and returns how many the node read for that."""
-        client = Client(self, node)
-        until(lambda: (info := pairs(client("FT.INFO", "notes")))["memory_lag"] == 0
+        client = self.enterContext(Searcher(node))
+        until(lambda: (info := dictionary(client("FT.INFO", "notes")))["memory_lag"] == 0
               and info["graph_lag"] == 0)
         return until(lambda: (info := connect(node).info("stats"))["search_memory_bytes"]
                      and not info["search_lag"] and info)["search_added"]
 
     def test_every_node_sees_each_acknowledged_write_through_a_leader_kill(self):
         nodes = self.servers.metastore(3)
-        Client(self, nodes[0])(*NOTES)
+        self.enterContext(Searcher(nodes[0]))(*NOTES)
         self.write(nodes[0], range(200))
 
         def write_and_read():
-            clients = [Client(self, node) for node in nodes]
+            clients = [self.enterContext(Searcher(node)) for node in nodes]
             for turn in range(12):
                 self.write(nodes[turn % len(nodes)], [turn % 3])
                 body, point = self.notes[key := f"n:{turn % 3}"]
@@ -304,9 +297,8 @@ class NodesTest(BackupCase):
 
     def test_each_query_in_a_deep_pipeline_on_a_follower_sees_the_write_before_it(self):
         nodes = self.servers.metastore(3, extra=["--io-threads", "8"])
-        leader = leader_of(nodes)
-        follower = next(node for node in nodes if node is not leader)
-        Client(self, follower)(*NOTES)
+        leader, follower, *_ = by_role(nodes)
+        self.enterContext(Searcher(follower))(*NOTES)
         batch = connect(follower).pipeline(transaction=False)
         for number in range(300):
             batch.hset(f"n:{number % 40}", mapping={"body": f"w{number}",
@@ -324,8 +316,7 @@ class NodesTest(BackupCase):
         until(lambda: self.added_once_in_memory(node) == 2100)
         until(lambda: any(path.name.isdigit() for path in node.data.glob("search/*")))
         self.write(node, range(2090, 2110))
-        self.servers.kill(node)
-        node = self.servers.restart(node)
+        node = crash(self.servers, node)
         self.check(node)
         self.assertLess(self.added_once_in_memory(node), 1100)
         self.servers.stop([node])
@@ -369,17 +360,17 @@ class NodesTest(BackupCase):
 
     def test_the_default_dialect_reaches_every_node(self):
         nodes = self.servers.metastore(3)
-        Client(self, nodes[0])(*NOTES)
-        self.assertEqual(Client(self, nodes[2]).keys("notes", "@none:{x}"), [])
+        self.enterContext(Searcher(nodes[0]))(*NOTES)
+        self.assertEqual(self.enterContext(Searcher(nodes[2])).keys("notes", "@none:{x}"), [])
         connect(nodes[1]).config_set("search-default-dialect", 2)
         for node in nodes:
             with self.assertRaisesRegex(redis.ResponseError, "Unknown field"):
-                Client(self, node).keys("notes", "@none:{x}")
+                self.enterContext(Searcher(node)).keys("notes", "@none:{x}")
 
     def test_queries_search_the_graph_while_its_rows_are_reused(self):
         node = self.start(6000, "--search-memory", "8mb", words=2)
         self.added_once_in_memory(node)
-        client, misses = Client(self, node), 0
+        client, misses = self.enterContext(Searcher(node)), 0
         for first in range(0, 6000, 100):
             self.write(node, range(first, first + 100), words=2)
             for key in self.random.sample(sorted(self.notes), 10):
@@ -391,7 +382,7 @@ class NodesTest(BackupCase):
 
     def test_a_long_query_does_not_hold_up_its_io_thread(self):
         node = self.start(1000, "--io-threads", "1", "--search-memory", "0", words=300)
-        client = Client(self, node)
+        client = self.enterContext(Searcher(node))
         query = "|".join(f'"{a} {b} absent"' for a, b in zip(WORDS, WORDS[1:]))
 
         def turns():
@@ -406,7 +397,7 @@ class NodesTest(BackupCase):
 
     def test_a_restored_backup_has_the_indexes_and_aliases(self):
         node = self.start(300)
-        Client(self, node)("FT.ALIASADD", "live", "notes")
+        self.enterContext(Searcher(node))("FT.ALIASADD", "live", "notes")
         self.tool("backup", "--url", url(node), "--output", self.directory / "backup")
         self.restore("--from", self.directory / "backup")
         restored = self.servers.all[-1]
@@ -417,7 +408,7 @@ class NodesTest(BackupCase):
 
     def test_a_query_straight_after_create_succeeds_beside_many_other_keys(self):
         (node,) = self.servers.metastore(1)
-        client = Client(self, node)
+        client = self.enterContext(Searcher(node))
         for first in range(0, 300_000, 20_000):
             client("MSET", *(word for n in range(first, first + 20_000) for word in (n, 1)))
         self.write(node, range(20))

@@ -4,15 +4,17 @@ import json
 import math
 import random
 import shutil
-import signal
 import unittest
 
-from live_import_test import (LIBRARY, NAMES, REDIS_8, SEED, VALKEY, info, page, pipeline,
-                              progress, run, script, tool)
-from migrate_support import MigrationCase, dictionary, refuses_writes, url
+from import_support import LIBRARY, NAMES, REDIS_8, SEED, VALKEY, StandbyCase, progress
+from migrate_support import MigrationCase, refuses_writes, url
 from servers import HOST, end_on_signals
-from standby_test import StandbyCase
-from waiting import until
+from support.clients import info, pipeline, run, script
+from support.nodes import crash, stopped
+from support.programs import checked_tool, tool
+from support.resp import dictionary
+from support.waiting import until
+from support.web import page
 
 ORDERS = [f"order:{i}" for i in range(50)]
 REGISTER = "\nredis.register_function('{0}', function() return 7 end)"
@@ -34,19 +36,14 @@ class WayBackCase(MigrationCase, StandbyCase):
             next(NAMES), ["appendonly yes", "appendfsync always", "repl-diskless-sync-delay 0",
                           "hz 100", *lines])
 
-    def bounce(self, server):
-        self.servers.kill(server)
-        return self.servers.restart(server)
-
     def bounce_node(self):
-        self.node = self.bounce(self.node)
+        self.node = crash(self.servers, self.node)
         until(lambda: isinstance(run(self.node, "DBSIZE"), int))
 
     def restore_node(self, backup, *flags):
         self.servers.kill(self.node)
         shutil.rmtree(self.node.data)
-        code, output = tool("restore", "--from", backup, "--data-dir", self.node.data)
-        self.assertEqual(code, 0, output)
+        checked_tool("restore", "--from", backup, "--data-dir", self.node.data)
         self.node.command += flags
         self.node = self.servers.restart(self.node)
         until(lambda: isinstance(run(self.node, "DBSIZE"), int))
@@ -131,7 +128,7 @@ class OverwriteTest(WayBackCase):
                 run(master, "CONFIG", "SET", "min-replicas-to-write", fence)
                 if code:
                     self.assertIn("--overwrite-source", self.migrate(master, "--rollback", code=1))
-        master = self.bounce(master)
+        master = crash(self.servers, master)
         self.migrate(master, "--rollback")
         self.assertEqual(script(master, "GET old;EXISTS long h"), [b"2", 0])
 
@@ -161,7 +158,7 @@ class OverwriteTest(WayBackCase):
                              for i in range(3000) for key in (f"session{i}", "shared")])
         run(self.node, "SET", "stays", 1)
         self.migrate(master, "--rollback")
-        self.assertEqual(run(self.bounce(master), "GET", "stays"), b"1")
+        self.assertEqual(run(crash(self.servers, master), "GET", "stays"), b"1")
 
     def test_sentinel_restarts_while_the_source_is_a_standby(self):
         master = self.durable()
@@ -169,11 +166,11 @@ class OverwriteTest(WayBackCase):
         # As 0.4.0 has left it.
         run(sentinel, "SENTINEL", "SET", "app", "down-after-milliseconds", 10**12 + 5000)
         self.migrate(sentinel, "--standby")
-        sentinel = self.bounce(sentinel)
+        sentinel = crash(self.servers, sentinel)
         self.assertIn("NOQUORUM", run(sentinel, "SENTINEL", "CKQUORUM", "app"))
         run(sentinel, "SENTINEL", "DEBUG", "info-period", 100)
         self.migrate(sentinel, "--rollback")
-        state = dictionary(run(self.bounce(sentinel), "SENTINEL", "MASTER", "app"))
+        state = dictionary(run(crash(self.servers, sentinel), "SENTINEL", "MASTER", "app"))
         self.assertEqual((state[b"down-after-milliseconds"], state[b"quorum"]), (b"5000", b"1"))
 
     def test_an_export_fails_if_the_server_evicts_or_lacks_a_database(self):
@@ -217,7 +214,7 @@ class LibraryTest(WayBackCase):
                 code, output = tool("export", "--url", url(self.node), *options)
                 self.assertEqual(code, 0, output)
                 self.assertEqual([name for name in ours if f'"{name}"' not in output], expected)
-                server = self.bounce(server) if "--output" in options else server
+                server = crash(self.servers, server) if "--output" in options else server
                 self.assertEqual(library_names(server), expected)
             run(server, "REPLICAOF", HOST, self.node.port)
             self.await_standby(server)
@@ -266,9 +263,8 @@ class RosterTest(WayBackCase):
         self.await_standby(standby)
         self.assertEqual(run(self.node, "STANDBY", "LIST"), [url(standby).encode(), 1])
         until(lambda: info(self.node)["standby0"]["offset"] > 1)
-        standby.process.send_signal(signal.SIGSTOP)
-        self.await_alarm("standby_missing", url(standby))
-        standby.process.send_signal(signal.SIGCONT)
+        with stopped(standby):
+            self.await_alarm("standby_missing", url(standby))
         until(lambda: not self.has_alarm("standby_missing"))
         output = tool("rotate", "password", self.servers.directory / "new", "--for", "admin",
                       "--overlap", 0, "--url", url(self.node))[1]

@@ -4,7 +4,6 @@ import collections
 import contextlib
 import itertools
 import json
-import os
 import pathlib
 import re
 import ssl
@@ -16,15 +15,12 @@ from concurrent.futures import ThreadPoolExecutor
 
 import redis
 
-from machines import BRIDGE, Machine, enter_private_network
+from machines import BRIDGE, DIRECTORY, MAY_HAVE_FINDINGS, Machine, enter_private_network
 from servers import ROOT, end_on_signals
-from waiting import until
+from support.waiting import until
 
 HOSTS = {"host1": "10.78.0.1", "host2": "10.78.0.2", "host3": "10.78.0.3"}
 KEYS = {f"key:{i}": str(i) for i in range(1000)}
-DIRECTORY = pathlib.Path(os.environ.get("FIRST_DAY_DIR", ROOT / "build/first-day")).resolve()
-# These depend on the computer that runs the test.
-MAY_HAVE_FINDINGS = {"fsync", "disk", "round", "file"}
 
 
 def commands():

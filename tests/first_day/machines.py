@@ -6,14 +6,16 @@ import signal
 import subprocess
 import sys
 
-from waiting import until
+from servers import ROOT
+from support.programs import run
+from support.waiting import until
 
 INSIDE = "METASTORE_TEST_FIRST_DAY"
 BRIDGE = "10.78.0.100"
 
-
-def run(*command, **options):
-    return subprocess.run(command, check=True, stdout=subprocess.PIPE, text=True, **options).stdout
+DIRECTORY = pathlib.Path(os.environ.get("FIRST_DAY_DIR", ROOT / "build/first-day")).resolve()
+# These depend on the computer that runs the test.
+MAY_HAVE_FINDINGS = {"fsync", "disk", "round", "file"}
 
 
 def enter_private_network():

@@ -13,11 +13,11 @@ import unittest
 import redis
 
 from counting_client import KEYS, CountingClient
-from first_day_test import DIRECTORY, MAY_HAVE_FINDINGS
-from machines import Machine, enter_private_network, run
+from machines import DIRECTORY, MAY_HAVE_FINDINGS, Machine, enter_private_network
 from servers import ROOT, end_on_signals
+from support.programs import run
 from support.versions import newest_machine_version
-from waiting import until
+from support.waiting import until
 
 FIRST = ["host1", "host2", "host3"]
 SHARD = ["host4", "host5", "host6"]

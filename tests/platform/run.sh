@@ -144,7 +144,7 @@ check_snapshot_exchange() {
   printf '#!/bin/bash\nexec %q --library-path %q %q "$@"\n' \
     "$libraries"/ld-linux-*.so.? "$libraries" "$debian13" >"$dir/debian13-metaStore"
   chmod +x "$dir/debian13-metaStore"
-  offline env METASTORE="$1" PYTHONPATH=tests/compat:tests/upgrade /usr/bin/python3 \
+  offline env METASTORE="$1" PYTHONPATH=tests:tests/compat:tests/upgrade /usr/bin/python3 \
     tests/platform/snapshot_exchange.py "$dir/debian13-metaStore" "$rocksdb11"
 }
 

@@ -6,9 +6,9 @@ import random
 import sys
 
 import dataset
-from failover_checks import until
-from nodes import Nodes, check, info
+from nodes import Nodes, check, info, lead, soon
 from servers import ask, end_on_signals, metastore_binary
+from support.clients import Client
 
 OPTIONS = ["--log-retain", "0", "--log-flush", "1mb", "--election-timeout", "3000"]
 MAX_FILLER_WRITES = 2000
@@ -16,7 +16,7 @@ FILLER_BYTES = 256 << 10
 
 
 def compact_log_past(leader, index):
-    call = dataset.connect(leader)
+    call = Client(leader)
     for count in range(MAX_FILLER_WRITES):
         call("SET", f"filler{count % 8}", random.Random(count).randbytes(FILLER_BYTES))
         if int(info(leader, "raft_log_first")) > index:
@@ -27,13 +27,12 @@ def compact_log_past(leader, index):
 def exchange(running, nodes, sender, receiver):
     # Unless it restarts, a node that has sent a snapshot keeps its log for a minute.
     leader = nodes[sender] = running.replace(nodes[sender], nodes[sender].command[0])
-    until(lambda: info(leader, "raft_role") == "leader"
-          or ask(leader.port, f"RAFT TRANSFER {sender + 1}", 60) == "+OK", "leadership transfer")
+    lead(nodes, sender)
     running.stop([nodes[receiver]])
     dataset.write(leader, f"from{sender}to{receiver}")
     compact_log_past(leader, int(info(leader, "raft_applied_index")))
     follower = nodes[receiver] = running.restart(nodes[receiver])
-    until(lambda: int(info(follower, "raft_snapshots_installed")) > 0, "a snapshot")
+    soon(lambda: int(info(follower, "raft_snapshots_installed")) > 0, "a snapshot")
     assert info(leader, "raft_role") == "leader"
     assert dataset.describe(follower) == dataset.describe(leader)
     print(f"passed: snapshot from {leader.command[0]} to {follower.command[0]}", flush=True)

@@ -4,7 +4,6 @@ ReleasedSpellingsTest also passes with release 1ced316 as METASTORE, and its tes
 `new-cluster` with release 6639289, which has no other subcommands.
 """
 
-import os
 import re
 import shlex
 import subprocess
@@ -12,22 +11,18 @@ import unittest
 
 import redis
 import servers
+from support.cases import ServersCase
+from support.programs import checked_tool
 
 SUBCOMMANDS = {"backup", "check", "check-config", "compare", "export", "help", "import", "log",
                "new-cluster", "restore", "status", "init", "doctor", "migrate", "shard", "rotate",
                "renew"}
 
 
-class CommandLineTest(unittest.TestCase):
-    def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
-
+class CommandLineTest(ServersCase):
     def expect(self, exit_code, line, pattern=""):
-        result = subprocess.run([os.path.abspath(servers.metastore_binary()), *shlex.split(line)],
-                                cwd=self.servers.directory, text=True, timeout=60,
-                                stdin=subprocess.DEVNULL, capture_output=True)
-        output = result.stdout + result.stderr
-        self.assertEqual(result.returncode, exit_code, f"{line}: {output}")
+        output = checked_tool(*shlex.split(line), code=exit_code, cwd=self.servers.directory,
+                              timeout_s=60, stdin=subprocess.DEVNULL)
         if pattern:
             self.assertRegex(output, pattern, line)
         return output

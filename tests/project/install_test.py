@@ -11,7 +11,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-import docs_test
+import manual_pages
 from servers import ROOT, Servers
 
 
@@ -31,7 +31,7 @@ class InstallTest(unittest.TestCase):
 
     def assert_links_work(self, manual):
         links = [(f"{page.name}: {link}", target) for page in manual.rglob("*.md")
-                 for link, target, _ in docs_test.links(page)]
+                 for link, target, _ in manual_pages.links(page)]
         self.assertGreater(len(links), 100)
         self.assertEqual([link for link, target in links if not target.exists()], [])
 

@@ -14,19 +14,17 @@ import urllib.request
 
 import redis
 import servers
-from waiting import until
+from support.cases import ServersCase
+from support.programs import tool
+from support.waiting import until
+from support.web import request
 
 MONITORING = servers.ROOT / "deploy" / "monitoring"
 CERTIFICATE_METRIC = "tls_certificate_expiry_timestamp_seconds"
 
 
 def get(node, path):
-    try:
-        response = urllib.request.urlopen(f"http://{servers.HOST}:{node.http_port}{path}")
-    except urllib.error.HTTPError as error:
-        response = error
-    with response:
-        return response.status, response.read().decode()
+    return request(node, path, timeout_s=None)[:2]
 
 
 def parse_metrics(text):
@@ -38,9 +36,7 @@ def metrics(node):
 
 
 def status(*arguments, password=""):
-    result = subprocess.run([servers.metastore_binary(), "status", *map(str, arguments)], text=True,
-                            capture_output=True, env={**os.environ, "REDISCLI_AUTH": password})
-    return result.returncode, result.stdout + result.stderr
+    return tool("status", *arguments, env={**os.environ, "REDISCLI_AUTH": password})
 
 
 def connect(node):
@@ -52,10 +48,7 @@ def documented_scrape_config():
     return re.search(r"```yaml\n(rule_files:.*?)```", page, re.S)[1]
 
 
-class NodesTest(unittest.TestCase):
-    def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
-
+class NodesTest(ServersCase):
     def assert_status(self, result, exit_code, pattern):
         self.assertRegex(result[1], pattern)
         self.assertEqual(result[0], exit_code, result[1])

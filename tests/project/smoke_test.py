@@ -5,7 +5,7 @@ import unittest
 
 import redis
 import servers
-from waiting import PATIENCE_S, leader_of
+from support.waiting import PATIENCE_S, by_role
 
 
 def run(*command):
@@ -25,8 +25,7 @@ class SmokeTest(unittest.TestCase):
     def test_each_client_reads_what_the_others_wrote_before_a_failover(self):
         with servers.Servers() as started:
             nodes = started.metastore(3)
-            leader = leader_of(nodes)
-            first, second = (node for node in nodes if node is not leader)
+            leader, first, second = by_role(nodes)
             library = redis.Redis(servers.HOST, first.port, decode_responses=True)
             self.assertEqual(cli(leader, "SET", "a", "from redis-cli"), "OK")
             library.set("b", "from the library")

@@ -6,10 +6,12 @@ import subprocess
 import unittest
 
 import redis
-import servers
 from selenium import webdriver
 from selenium.webdriver.chrome.service import Service
 from selenium.webdriver.support.ui import WebDriverWait
+import servers
+from support.cases import ServersCase
+from support.programs import spawn
 
 PASSWORD = "secret"
 KEY = "</td><script>window.injected=1</script><img src=x onerror='window.injected=1'>\"&amp;"
@@ -30,9 +32,9 @@ def start_browser():
     return webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
 
 
-class StatusPageTest(unittest.TestCase):
+class StatusPageTest(ServersCase):
     def setUp(self):
-        self.servers = self.enterContext(servers.Servers())
+        super().setUp()
         self.browser = self.enterContext(start_browser())
         self.resize(1280, 900)
 
@@ -58,10 +60,8 @@ class StatusPageTest(unittest.TestCase):
         self.wait(lambda: self.evaluate(f"{line}?.points.length ?? 0") > count)
 
     def start_load(self, node, *command):
-        load = self.enterContext(subprocess.Popen(
-            ["redis-benchmark", "-h", servers.HOST, "-p", str(node.port), "-l", "-r", "50000",
-             *command], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL))
-        self.addCleanup(load.kill)
+        spawn(self, ["redis-benchmark", "-h", servers.HOST, "-p", str(node.port), "-l", "-r",
+                     "50000", *command], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
     def test_the_page_follows_a_failover(self):
         nodes = self.servers.metastore(3)

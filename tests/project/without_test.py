@@ -12,6 +12,7 @@ from unittest import mock
 
 import redis
 import servers
+from support.nodes import crash
 
 ROOT = Path(__file__).resolve().parents[2]
 LIST = "src/features/all.cc"
@@ -98,8 +99,7 @@ class WithoutTest(unittest.TestCase):
                 else:
                     client.execute_command(*command)
             self.assertEqual(client.info("everything")["role"], "master")
-            started.kill(node)
-            node = started.restart(node)
+            node = crash(started, node)
             for path in ("/key", "/-/metrics", "/-/status"):
                 subprocess.run(["curl", "-fsS", f"http://{servers.HOST}:{node.http_port}{path}"],
                                check=True, stdout=subprocess.DEVNULL)
@@ -114,8 +114,7 @@ class ExampleFeatureTest(unittest.TestCase):
         first, second, third = started.metastore(3)
         self.assertEqual(servers.ask(first.port, "CONFIG SET tally-max 10", 60), "+OK")
         self.assertEqual(servers.ask(second.port, "TALLY.ADD 7", 60), ":7")
-        started.kill(third)
-        third = started.restart(third)
+        third = crash(started, third)
         self.assertIn("tally-max", servers.ask(third.port, "TALLY.ADD 4", 60))
         self.assertEqual(servers.ask(third.port, "TALLY.GET", 60), ":7")
         self.assertIn("tally:7", servers.ask(third.port, "INFO stats", 60))

@@ -9,10 +9,10 @@ import unittest
 from unittest import mock
 
 import dataset
-from failover_checks import until
-from nodes import Nodes, check, info, released_binary
-from rolling_test import newest_machine_version
-from servers import HOST, ROOT, ask, end_on_signals, metastore_binary
+from nodes import Nodes, check, info, lead, released_binary, soon
+from servers import HOST, ROOT, end_on_signals, metastore_binary
+from support.clients import Client, address
+from support.versions import newest_machine_version
 
 NUMBERS = (ROOT / "tests/server/known_numbers.lua").read_text()
 SCRATCH_DB = 3  # not among dataset.DATABASES
@@ -40,28 +40,23 @@ class MixedClusterTest(unittest.TestCase):
         for node in self.running.all:
             self.assertIsNone(node.process.poll(), f"{node.name} exited:\n{node.log_tail()}")
 
-    def lead(self, index):
-        node = self.nodes[index]
-        until(lambda: info(node, "raft_role") == "leader"
-              or ask(node.port, f"RAFT TRANSFER {index + 1}", 60) == "+OK", "leadership transfer")
-
     def version(self):
         return int(info(self.nodes[ARM], "raft_state_machine_version"))
 
     def assert_numbers_agree(self):
         """Each node replies with the results that it computed itself."""
-        x86, arm = (dataset.connect(self.nodes[index], db=SCRATCH_DB) for index in (X86, ARM))
+        x86, arm = (Client(self.nodes[index], db=SCRATCH_DB) for index in (X86, ARM))
         for workload in re.findall(r"function workloads\.(\w+)", NUMBERS):
             command = ("EVAL", NUMBERS, 1, workload, "results")
             for actual, expected in zip(arm(*command), x86(*command), strict=True):
                 self.assertEqual(actual, expected, workload)
 
     def assert_digests_agree(self):
-        call = dataset.connect(self.nodes[ARM], db=SCRATCH_DB)
+        call = Client(self.nodes[ARM], db=SCRATCH_DB)
         applied = max(int(info(node, "raft_applied_index")) for node in self.nodes)
-        until(lambda: call("INCR", "progress")
-              and all(int(info(node, "raft_state_compared_index")) >= applied
-                      for node in self.nodes), "comparison of the state digests")
+        soon(lambda: call("INCR", "progress")
+             and all(int(info(node, "raft_state_compared_index")) >= applied
+                     for node in self.nodes), "comparison of the state digests")
         for node in self.nodes:
             self.assertIn(info(node, "raft_state_differs"), ("", "0"))
 
@@ -76,7 +71,7 @@ class MixedClusterTest(unittest.TestCase):
         self.assertLess(self.version(), newest_machine_version())
         for index in range(ARM):
             self.nodes[index] = self.running.replace(self.nodes[index], metastore_binary())
-        self.lead(ARM)
+        lead(self.nodes, ARM)
         dataset.write(self.nodes[X86], "after")
         self.assertEqual(self.version(), newest_machine_version())
         self.assert_numbers_agree()
@@ -86,16 +81,16 @@ class MixedClusterTest(unittest.TestCase):
         self.start(metastore_binary())
         filler = random.Random(1).randbytes(1 << 20)
         for sender, receiver in ((X86, ARM), (ARM, X86)):
-            self.lead(sender)
+            lead(self.nodes, sender)
             self.running.kill(self.nodes[receiver])
             leader = self.nodes[sender]
             dataset.write(leader, f"from{sender}")
             missed = int(info(leader, "raft_applied_index"))
-            call = dataset.connect(leader, db=SCRATCH_DB)
-            until(lambda: call("SET", "filler", filler)
-                  and int(info(leader, "raft_log_first")) > missed, "log compaction")
+            call = Client(leader, db=SCRATCH_DB)
+            soon(lambda: call("SET", "filler", filler)
+                 and int(info(leader, "raft_log_first")) > missed, "log compaction")
             node = self.nodes[receiver] = self.running.restart(self.nodes[receiver])
-            until(lambda: int(info(node, "raft_snapshots_installed")) > 0, "a snapshot")
+            soon(lambda: int(info(node, "raft_snapshots_installed")) > 0, "a snapshot")
             self.assert_replicas_agree()
         self.running.stop(self.nodes)
         check(self.arm_binary, self.nodes[X86].data)
@@ -105,7 +100,7 @@ class MixedClusterTest(unittest.TestCase):
         self.start(metastore_binary())
         (reference,) = self.running.metastore(name="reference")
         subprocess.run([sys.executable, ROOT / "tests/compat/differential.py",
-                        f"{HOST}:{reference.port}", f"{HOST}:{self.nodes[ARM].port}",
+                        address(reference), f"{HOST}:{self.nodes[ARM].port}",
                         "--commands", "10000", "--seed", "1", "--tolerance-ms", "30000"],
                        check=True)
         self.assert_digests_agree()

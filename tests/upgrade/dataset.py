@@ -2,9 +2,7 @@
 
 import hashlib
 
-import redis
-
-from servers import HOST
+from support.clients import Client
 
 EXPIRE_AT_MS = 4_102_444_800_000  # 2100-01-01
 DATABASES = (0, 1, 2)
@@ -19,17 +17,6 @@ READS = {
     b"zset": ("ZRANGE", 0, -1, "WITHSCORES"),
     b"stream": ("XRANGE", "-", "+"),
 }
-
-
-def connect(node, **options):
-    """A function that runs a command on one connection and returns the unconverted reply."""
-    connection = redis.Connection(HOST, node.port, socket_timeout=60, **options)
-
-    def call(*words):
-        connection.send_command(*words)
-        return connection.read_response()
-
-    return call
 
 
 def values(prefix, size):
@@ -64,7 +51,7 @@ def values(prefix, size):
 
 def write(node, name):
     """Adds a user, a function and keys, all named after `name`."""
-    call = connect(node)
+    call = Client(node)
     # An ACL change flushes the state, so only what follows it can be left in the log's tail.
     call("ACL", "SETUSER", name, "on", ">password", f"~{name}:*", "+get", "(~other:* +set)")
     call("FUNCTION", "LOAD",
@@ -103,11 +90,11 @@ def describe(node):
     Expiry times are relative to that of the key "reference": a node may shift them all when its
     clock is behind the one that wrote the data.
     """
-    call = connect(node)
+    call = Client(node)
     facts = {"script": call("SCRIPT", "EXISTS", hashlib.sha1(SCRIPT.encode()).hexdigest()),
              "functions": call("FUNCTION", "LIST", "WITHCODE"), "users": call("ACL", "LIST")}
     for name in {user.decode() for user in call("ACL", "USERS")} - {"default"}:
-        as_user = connect(node, username=name, password="password")
+        as_user = Client(node, username=name, password="password")
         facts[f"user {name}"] = as_user("GET", f"{name}:counter")
         facts[f"function {name}"] = call("FCALL", name, 0)
     reference_ms = call("PEXPIRETIME", "reference")

@@ -2,7 +2,6 @@
 
 import json
 import re
-import tarfile
 import time
 import unittest
 
@@ -10,6 +9,7 @@ import dataset
 from checks import output_of
 from nodes import FIXTURES, Nodes, check
 from servers import end_on_signals, metastore_binary
+from support.clients import Client
 
 EXPECTED = json.loads((FIXTURES / "expected.json").read_text())
 BINARY = metastore_binary()
@@ -20,8 +20,7 @@ class FixturesTest(unittest.TestCase):
 
     def setUp(self):
         self.nodes = self.enterContext(Nodes())
-        with tarfile.open(FIXTURES / "directories.tar.xz") as archive:
-            archive.extractall(self.nodes.directory)
+        self.nodes.unpack("directories.tar.xz")
 
     def assert_opens(self, name, expected):
         """Also checks that new writes on top of the old files survive a crash."""
@@ -29,7 +28,7 @@ class FixturesTest(unittest.TestCase):
         check(BINARY, directory)
         node = self.nodes.single(BINARY, directory)
         self.assertEqual(dataset.describe(node), expected)
-        call = dataset.connect(node)
+        call = Client(node)
         if time.time() > EXPECTED["written_at_s"]:
             self.assertEqual(call("PEXPIRETIME", "reference"), dataset.EXPIRE_AT_MS)
 

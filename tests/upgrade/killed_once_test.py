@@ -1,14 +1,13 @@
 """Directories recover whose ONCE tokens release 0.4.0 has damaged by killing a transaction."""
 
 import json
-import tarfile
 import unittest
 
-import dataset
 import servers
 from make_killed_once_fixture import VALID_TOKENS, describe, payments
 from nodes import FIXTURES, Nodes, check
-from waiting import until
+from support.clients import Client
+from support.waiting import until
 
 BINARY = servers.metastore_binary()
 EXPECTED = json.loads((FIXTURES / "killed_once.json").read_text())
@@ -23,7 +22,7 @@ class KilledOnceTest(unittest.TestCase):
 
     def assert_each_has_run_once(self, node, writes):
         """Sends them, whether for the first time or as a retry."""
-        call = dataset.connect(node)
+        call = Client(node)
         amounts = [amount for *_, amount in writes]
         self.assertEqual([call(*write) for write in writes], amounts)
         self.assertEqual(call("MGET", *(account for *_, account, _ in writes)),
@@ -31,8 +30,7 @@ class KilledOnceTest(unittest.TestCase):
 
     def assert_recovers(self, name):
         nodes = self.enterContext(Nodes())
-        with tarfile.open(FIXTURES / "killed_once.tar.xz") as archive:
-            archive.extractall(nodes.directory)
+        nodes.unpack("killed_once.tar.xz")
         node = nodes.single(BINARY, nodes.directory / name)
         self.assertEqual(describe(node), EXPECTED)
         self.assert_each_has_run_once(node, VALID + ROLLED_BACK + NEW)
@@ -45,7 +43,7 @@ class KilledOnceTest(unittest.TestCase):
         self.assertEqual(describe(node), written)
 
         # Expiry walks over the place of the missing chunks.
-        call = dataset.connect(node)
+        call = Client(node)
         call("CONFIG", "SET", "once-retention", 1)
         until(lambda: b"once_tokens:0\r" in call("INFO", "stats"))
         nodes.stop([node])

@@ -6,6 +6,7 @@ import time
 
 import dataset
 from nodes import FIXTURES, Nodes, check, released_binary
+from support.clients import Client
 
 
 def main():
@@ -16,7 +17,7 @@ def main():
         node = nodes.single(binary, directory)
         dataset.write(node, "flushed")
         expected["flushed"] = dataset.describe(node)
-        dataset.connect(node)("SAVE")
+        Client(node)("SAVE")
         nodes.stop([node])
         # The backup's files are hard links to the node's, but each fixture must stand alone.
         archive.dereference = True
@@ -25,8 +26,8 @@ def main():
 
         node = nodes.single(binary, directory)
         dataset.write(node, "tail")
-        dataset.connect(node)("LPOP", "flushed:spread:list", 7)
-        dataset.connect(node)("DEL", "flushed:spread:zset")
+        Client(node)("LPOP", "flushed:spread:list", 7)
+        Client(node)("DEL", "flushed:spread:zset")
         expected["with_tail"] = dataset.describe(node)
         nodes.kill(node)
         archive.add(directory, "killed")

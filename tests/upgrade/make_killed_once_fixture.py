@@ -14,7 +14,8 @@ import redis
 import dataset
 import servers
 from nodes import FIXTURES, Nodes, released_binary, run_servers_in_the_future
-from waiting import until
+from support.clients import Client
+from support.waiting import until
 
 # A replay aborts the transaction early. Long tokens have filled a chunk by then.
 TOKEN_BYTES = 200
@@ -30,7 +31,7 @@ def payments(name, count):
 
 def write(node, name):
     """Adds keys of every type, and valid tokens."""
-    call = dataset.connect(node)
+    call = Client(node)
     for command in (*dataset.values(name, dataset.SIZES["packed"]), *payments(name, VALID_TOKENS)):
         call(*command)
 
@@ -55,7 +56,7 @@ def kill_a_transaction(node):
 
 def describe(node):
     """The keys as a map of strings, without the expiry times, which shift with the clock."""
-    call = dataset.connect(node)
+    call = Client(node)
     keys = sorted(call("KEYS", "*"))
     facts = {key.decode(): repr([*dataset.describe_key(call, key, 0)[:3], call("PTTL", key) > 0])
              for key in keys if b":account:" not in key}
@@ -98,7 +99,7 @@ def main():
         (FIXTURES / "killed_once.json").write_text(text + "\n")
 
         node = nodes.single(released_binary(), nodes.directory / "killed")
-        dataset.connect(node)("SET", "replayed", 1)
+        Client(node)("SET", "replayed", 1)
         nodes.stop([node])
         for name in expected:
             assert_aborts(nodes.directory / name)

@@ -8,17 +8,14 @@ import os
 import socket
 import tarfile
 
-import dataset
 import servers
 from nodes import FIXTURES, Nodes, released_binary
+from support.clients import Client
+from support.resp import encode
 
 # Each turn takes one version for the bitmap and one for its remains.
 SCRIPT = "while true do redis.call('SETBIT', KEYS[1], 131072, 1) redis.call('DEL', KEYS[1]) end"
 CALLS = 300
-
-
-def encode(*words):
-    return f"*{len(words)}\r\n" + "".join(f"${len(word)}\r\n{word}\r\n" for word in words)
 
 
 def main():
@@ -26,12 +23,12 @@ def main():
     with Nodes() as nodes:
         directory = nodes.directory / "runaways"
         node = nodes.single(released_binary(), directory)
-        call = dataset.connect(node)
+        call = Client(node)
         call("SETBIT", "before", 131072, 1)
-        pipeline = encode("EVAL", SCRIPT, "1", "temporary") * CALLS
-        pipeline += encode("SETBIT", "after", "131072", "1")
+        pipeline = encode(("EVAL", SCRIPT, "1", "temporary")) * CALLS
+        pipeline += encode(("SETBIT", "after", "131072", "1"))
         with socket.create_connection((servers.HOST, node.port)) as client:
-            client.sendall(pipeline.encode())
+            client.sendall(pipeline)
             node.process.wait(600)
         assert "versions_" in node.output.read_text(), node.log_tail()
         with tarfile.open(FIXTURES / "runaways.tar.xz", "w:xz") as archive:

@@ -11,11 +11,12 @@ import version10
 from checks import output_of
 from nodes import FIXTURES, Nodes, info
 from servers import HOST, end_on_signals, metastore_binary
-from waiting import until
+from support import clients
+from support.shards import Sharded
+from support.waiting import until
 
 sys.path.append(str(pathlib.Path(__file__).parents[1] / "features"))
 from backup_support import await_backup  # noqa: E402
-from shard_support import Sharded, plain  # noqa: E402
 
 
 def record(archive, layout, state):
@@ -35,7 +36,7 @@ def record(archive, layout, state):
             state.create_index(nodes[0])
 
             def connect():
-                return plain(nodes[0])
+                return clients.connect(nodes[0])
 
         def add_directories(name):
             for shard, node in enumerate(nodes):
@@ -61,7 +62,7 @@ def record(archive, layout, state):
         expected["with_tail"] = state.describe(nodes)
         for node in nodes:
             applied = int(info(node, "raft_applied_index"))
-            until(lambda: plain(node).info("persistence")["log_archive_index"] >= applied)
+            until(lambda: clients.connect(node).info("persistence")["log_archive_index"] >= applied)
         for node in nodes:
             running.kill(node)
         add_directories("killed")

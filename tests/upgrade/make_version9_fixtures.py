@@ -7,9 +7,9 @@ import time
 import dataset
 import version9
 from checks import output_of
-from failover_checks import until
-from nodes import FIXTURES, Nodes, check, info, released_binary
+from nodes import FIXTURES, Nodes, check, info, released_binary, soon
 from servers import HOST, ask
+from support.clients import Client
 
 
 def write(node, name):
@@ -36,7 +36,7 @@ def main():
         expected["flushed"] = write(node, "flushed")
         output_of([binary, "backup", "--url", f"redis://{HOST}:{node.port}", "--output", download])
         archive.add(download, download.name)
-        dataset.connect(node)("SAVE")
+        Client(node)("SAVE")
         nodes.stop([node])
         archive.add((directory / "backup").rename(nodes.directory / "saved"), "saved")
         archive.add(directory, "stopped")
@@ -44,11 +44,11 @@ def main():
         repository.mkdir()
         node = nodes.single(binary, directory, ["--backup-dir", str(repository), "--log-archive",
                                                 "yes", "--log-archive-interval", "100"])
-        until(lambda: list(repository.glob("*/*/backups/*.manifest")), "the scheduled backup")
+        soon(lambda: list(repository.glob("*/*/backups/*.manifest")), "the scheduled backup")
         expected["tail_begins"] = int(info(node, "raft_applied_index")) + 1
         expected["with_tail"] = write(node, "tail")
         applied = int(info(node, "raft_applied_index"))
-        until(lambda: archived_index(node) >= applied, "the log archive")
+        soon(lambda: archived_index(node) >= applied, "the log archive")
         nodes.kill(node)
         archive.add(directory, "killed")
         archive.add(repository, repository.name)

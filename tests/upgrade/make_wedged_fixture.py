@@ -12,7 +12,7 @@ import redis
 
 import servers
 from nodes import FIXTURES, Nodes, released_binary
-from waiting import until
+from support.waiting import until
 
 SCRIPT = "local x = 0 for i = 1, 200000000 do x = x + 1 end return redis.call('SET', 'done', x)"
 WRITES = 70

@@ -6,12 +6,12 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "features"))
+import servers
+from support.clients import transaction
+from support.waiting import until
 
-import servers  # noqa: E402
-from long_commands_test import FINITE_UNION, MEMBERS, UNION, LongCase, transaction  # noqa: E402
-from runaway_scripts_test import KILLED, client  # noqa: E402
-from waiting import until  # noqa: E402
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "features"))
+from runaway_support import FINITE_UNION, KILLED, MEMBERS, UNION, LongCase, client  # noqa: E402
 
 
 class MixedCommandsTest(LongCase):
@@ -26,7 +26,7 @@ class MixedCommandsTest(LongCase):
         self.fill(old)
         new = [self.upgrade(node) for node in new]
         caller = self.send(new[0], *transaction(("INCR", "n"), FINITE_UNION))
-        self.assertEqual([caller.read_response() for _ in range(4)][-1], [1, MEMBERS])
+        self.assertEqual([caller.read() for _ in range(4)][-1], [1, MEMBERS])
         self.assertEqual(client(old).zcard("whole"), MEMBERS)
         nodes = [*new, self.upgrade(old)]
         for node in nodes:

@@ -1,14 +1,13 @@
 """Nothing of the modules reaches the log while a member still runs RELEASED_METASTORE."""
 
-import os
-import subprocess
 import unittest
-from unittest import mock
 
 import nodes
 import servers
 from module_source import Source, filter_of_a, rdb_file
-from waiting import leader_of, until
+from support.clients import address
+from support.programs import tool
+from support.waiting import leader_of, until
 
 NEEDS_UPGRADE = "state-machine version 10: upgrade all members first"
 
@@ -18,16 +17,13 @@ def ask(node, line):
 
 
 def import_file(node, data):
-    done = subprocess.run([servers.metastore_binary(), "import", "-", "--url",
-                           f"{servers.HOST}:{node.port}"], input=data, capture_output=True)
-    return (done.stdout + done.stderr).decode()
+    return tool("import", "-", "--url", address(node), input=data)[1]
 
 
 class MixedClusterTest(unittest.TestCase):
     def test_modules_appear_when_the_last_member_is_upgraded(self):
         running = self.enterContext(nodes.Nodes())
-        with mock.patch.dict(os.environ, METASTORE=nodes.released_binary()):
-            cluster = running.metastore(3)
+        cluster = running.released(3)
         binary = servers.metastore_binary()
         users = running.directory / "users.acl"
         users.write_text("")
@@ -60,8 +56,7 @@ class MixedClusterTest(unittest.TestCase):
 
     def test_declared_users_wait_together_for_the_last_upgrade(self):
         running = self.enterContext(nodes.Nodes())
-        with mock.patch.dict(os.environ, METASTORE=nodes.released_binary()):
-            cluster = running.metastore(3)
+        cluster = running.released(3)
         binary = servers.metastore_binary()
         users = running.directory / "users.acl"
         users.write_text("user early +get\nuser late +@json\n")

@@ -1,12 +1,10 @@
 """Propagated options and client-scope while the cluster is upgraded from RELEASED_METASTORE."""
 
-import os
 import unittest
-from unittest import mock
 
 import nodes
 import servers
-from waiting import until
+from support.waiting import until
 
 EVENTS = "notify-keyspace-events"
 
@@ -22,8 +20,7 @@ def option(node, name):
 class MixedClusterTest(unittest.TestCase):
     def test_options_stay_local_until_the_last_member_is_upgraded(self):
         running = self.enterContext(nodes.Nodes())
-        with mock.patch.dict(os.environ, METASTORE=nodes.released_binary()):
-            cluster = running.metastore(3)
+        cluster = running.released(3)
         binary = servers.metastore_binary()
         cluster[0].command += ["--timeout", "100", "--client-scope", "cluster"]
         first = cluster[0] = running.replace(cluster[0], binary)

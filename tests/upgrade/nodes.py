@@ -2,16 +2,20 @@
 
 import os
 import pathlib
-import re
+import tarfile
 import time
+from unittest import mock
 
 import servers
 from checks import output_of
+from support.resp import info_texts
+from support.waiting import until
 
 FIXTURES = pathlib.Path(__file__).parent / "fixtures"
 # The address stored in the fixtures. A single node never connects to it, and listens elsewhere.
 PEER_URL = "http://127.0.0.1:9021"
 YEAR_2090_S = 3_786_912_000
+STEP_PATIENCE_S = 30
 
 
 def released_binary():
@@ -31,7 +35,19 @@ def run_servers_in_the_future():
 
 
 def info(node, field):
-    return re.search(rf"^{field}:(.*)\r$", servers.ask(node.port, "INFO server raft", 60), re.M)[1]
+    return info_texts(node, "server", "raft")[field]
+
+
+def soon(condition, what):
+    return until(condition, what, patience_s=STEP_PATIENCE_S, poll_s=0.02)
+
+
+def lead(nodes, index, patience_s=STEP_PATIENCE_S):
+    """Makes that node the leader."""
+    node = nodes[index]
+    until(lambda: info(node, "raft_role") == "leader"
+          or servers.ask(node.port, f"RAFT TRANSFER {index + 1}") == "+OK",
+          "leadership transfer", patience_s=patience_s, poll_s=0.02)
 
 
 def check(binary, directory):
@@ -40,6 +56,16 @@ def check(binary, directory):
 
 
 class Nodes(servers.Servers):
+    def unpack(self, name):
+        """Extracts a fixture into `directory`."""
+        with tarfile.open(FIXTURES / name) as archive:
+            archive.extractall(self.directory)
+
+    def released(self, *args, **options):
+        """Like `metastore`, with the released binary."""
+        with mock.patch.dict(os.environ, METASTORE=released_binary()):
+            return self.metastore(*args, **options)
+
     def single(self, binary, directory, extra=()):
         port, http_port, peer_port = self.ports(3)
         command = [binary, "--data-dir", str(directory), "--cluster", PEER_URL,

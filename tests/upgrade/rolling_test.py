@@ -1,20 +1,18 @@
 """Upgrades three nodes one by one under load. Run it through `make upgrade-test`."""
 
 import contextlib
-import os
 import random
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from unittest import mock
 
 import dataset
 import version9
 from differential import Connection
-from failover_checks import until
 from generators.mix import Mix
-from nodes import Nodes, check, info, released_binary
-from servers import HOST, ask, end_on_signals, metastore_binary
+from nodes import Nodes, check, info, lead, released_binary, soon
+from servers import ask, end_on_signals, metastore_binary
+from support.clients import Client, address
 from support.versions import commands_after, newest_machine_version
 
 LOAD_DB = 3  # not among dataset.DATABASES
@@ -34,14 +32,13 @@ class RollingUpgradeTest(unittest.TestCase):
 
     def setUp(self):
         self.running = self.enterContext(Nodes())
-        with mock.patch.dict(os.environ, METASTORE=released_binary()):
-            self.nodes = self.running.metastore(3)
+        self.nodes = self.running.released(3)
         self.acknowledged = [0] * len(self.nodes)
         (self.released_version,) = self.versions()
 
     def client(self, index, reader_index, done):
         """Any error, lost or repeated write, or stale read on another node fails the test."""
-        write, read = (dataset.connect(self.nodes[i], db=LOAD_DB) for i in (index, reader_index))
+        write, read = (Client(self.nodes[i], db=LOAD_DB) for i in (index, reader_index))
         remaining = WRITES_PER_STEP
         while remaining:
             count = self.acknowledged[index] + 1
@@ -67,21 +64,16 @@ class RollingUpgradeTest(unittest.TestCase):
         for client in clients:
             client.result()
 
-    def lead(self, index):
-        node = self.nodes[index]
-        until(lambda: info(node, "raft_role") == "leader"
-              or ask(node.port, f"RAFT TRANSFER {index + 1}", 60) == "+OK", "leadership transfer")
-
     def replace(self, index, binary):
         """Replaces the leader, then writes through all nodes with the replaced node leading."""
         before = dataset.describe(self.nodes[index])
         with self.load([other for other in range(3) if other != index]):
-            self.lead(index)
+            lead(self.nodes, index)
             self.nodes[index] = self.running.replace(self.nodes[index], binary)
         self.assertEqual(dataset.describe(self.nodes[index]), before)
         with self.load(range(3)):
             dataset.write(self.nodes[index], f"follower{sum(self.acknowledged)}")
-            self.lead(index)
+            lead(self.nodes, index)
             dataset.write(self.nodes[index - 1], f"leader{sum(self.acknowledged)}")
         self.assert_replicas_agree()
 
@@ -89,12 +81,12 @@ class RollingUpgradeTest(unittest.TestCase):
         expected = dataset.describe(self.nodes[0])
         applied = int(info(self.nodes[0], "raft_applied_index"))
         with self.load(range(3)):
-            until(lambda: all(int(info(node, "raft_state_compared_index")) >= applied
-                              for node in self.nodes), "comparison of the state digests")
+            soon(lambda: all(int(info(node, "raft_state_compared_index")) >= applied
+                             for node in self.nodes), "comparison of the state digests")
         for node in self.nodes:
             self.assertEqual(dataset.describe(node), expected)
             self.assertIn(info(node, "raft_state_differs"), ("", "0"))
-            call = dataset.connect(node, db=LOAD_DB)
+            call = Client(node, db=LOAD_DB)
             for index, count in enumerate(self.acknowledged):
                 self.assertEqual(call("LRANGE", f"list{index}", 0, -1),
                                  [b"%d" % (i + 1) for i in range(count)])
@@ -125,7 +117,7 @@ class RollingUpgradeTest(unittest.TestCase):
             version9.write(self.nodes[index], f"before{index}")
             before = version9.describe(self.nodes[index])
             self.nodes[index] = self.running.replace(self.nodes[index], metastore_binary())
-            self.lead(index)
+            lead(self.nodes, index)
             for node in self.nodes:
                 self.assertEqual(version9.describe(node), before)
                 version9.assert_usable(self, node, f"before{index}")
@@ -134,7 +126,7 @@ class RollingUpgradeTest(unittest.TestCase):
 
     def test_new_commands_wait_for_the_last_member(self):
         node = self.nodes[0] = self.running.replace(self.nodes[0], metastore_binary())
-        self.lead(0)
+        lead(self.nodes, 0)
         new_calls = [line for version, lines in NEW_CALLS.items() for line in lines
                      if self.released_version < version]
         new_commands = commands_after(self.released_version)
@@ -142,7 +134,7 @@ class RollingUpgradeTest(unittest.TestCase):
             self.assertRegex(ask(node.port, line, 60), "^-.*upgrade", line)
         self.assertEqual(info(node, "redis_version"),
                          "7.2.4" if self.released_version < 8 else "8.8.0")
-        connection = Connection(f"{HOST}:{node.port}", node.name)
+        connection = Connection(address(node), node.name)
         self.addCleanup(connection.socket.close)
         for valkey in (False, True):
             for command in Mix(random.Random(1), current=True, valkey=valkey).batch(1500):

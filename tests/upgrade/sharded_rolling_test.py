@@ -1,9 +1,6 @@
 """Upgrades two shards of three nodes from 0.3.0 or later, under load and while slots move."""
 
 import os
-import pathlib
-import subprocess
-import sys
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -13,13 +10,13 @@ import redis
 
 import version10
 import version11
-from nodes import Nodes, check, info, released_binary
-from rolling_test import newest_machine_version
+from nodes import Nodes, check, info, lead, released_binary
 from servers import ask, end_on_signals, metastore_binary
-from waiting import leader_of, until
-
-sys.path.append(str(pathlib.Path(__file__).parents[1] / "features"))
-from shard_support import Sharded, plain, slot_of  # noqa: E402
+from support.clients import connect
+from support.programs import cli
+from support.shards import Sharded, slot_of
+from support.versions import newest_machine_version
+from support.waiting import PATIENCE_S, leader_of, until
 
 BINARY = metastore_binary()
 MOVING_SLOT = slot_of(version10.TAGS[0])
@@ -33,7 +30,7 @@ class ShardedUpgradeTest(unittest.TestCase):
         with mock.patch.dict(os.environ, METASTORE=released_binary()):
             self.cluster = Sharded(self.running, shards=2, nodes=3)
         # The tokens of version11.py must outlast a slow run.
-        plain(self.cluster.live()).config_set("once-retention", version11.DAY_S)
+        connect(self.cluster.live()).config_set("once-retention", version11.DAY_S)
         self.cluster.move(0, 8191, 1)
         self.owner = 1  # of MOVING_SLOT
         self.counts = {f"{tag}count": 0 for tag in version10.TAGS}
@@ -74,8 +71,7 @@ class ShardedUpgradeTest(unittest.TestCase):
         group[index].command[0] = BINARY
         node = group[index] = self.running.restart(group[index])
         until(lambda: ask(node.port, "DBSIZE", 60).startswith(":"))
-        until(lambda: info(node, "raft_role") == "leader"
-              or ask(node.port, f"RAFT TRANSFER {index + 1}", 60) == "+OK")
+        lead(group, index, PATIENCE_S)
         if index == len(group) - 1:
             until(lambda: self.versions(shard) == {newest_machine_version()})
         # A shard cannot replay the writes of a newer version.
@@ -84,8 +80,7 @@ class ShardedUpgradeTest(unittest.TestCase):
             self.cluster.move(MOVING_SLOT, MOVING_SLOT, self.owner)
 
     def rotate_link_secret(self):
-        command = [BINARY, "rotate", "link-secret", "--url", self.cluster.url(), "--overlap", "1"]
-        return subprocess.run(command, capture_output=True, text=True, timeout=600, check=False)
+        return cli("rotate", "link-secret", "--url", self.cluster.url(), "--overlap", 1)
 
     def test_upgrade(self):
         (released,) = self.versions(0)

@@ -1,23 +1,17 @@
 """Clusters and data directories of the releases become sharded, with all their data."""
 
-import os
-import pathlib
-import sys
-import tarfile
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from unittest import mock
 
 import redis
 
 import dataset
-from nodes import FIXTURES, Nodes, check, released_binary
+from nodes import Nodes, check
 from servers import HOST, end_on_signals, metastore_binary
-from waiting import until
-
-sys.path.append(str(pathlib.Path(__file__).parents[1] / "features"))
-from shard_support import Sharded, plain  # noqa: E402
+from support.clients import Client, connect
+from support.shards import Sharded
+from support.waiting import until
 
 BINARY = metastore_binary()
 CLUSTER_ENABLED = ("--cluster-enabled", "yes")
@@ -26,7 +20,7 @@ CLUSTER_ENABLED = ("--cluster-enabled", "yes")
 def describe(nodes, prefix=""):
     """The keys that these nodes list, with their revisions. None may be listed twice."""
     facts = {}
-    for call in map(dataset.connect, nodes):
+    for call in map(Client, nodes):
         for key in set(call("KEYS", f"{prefix}*")) - {b"changes"}:
             assert key not in facts, key
             facts[key] = [*dataset.describe_key(call, key, 0), call("REVISION", key)]
@@ -41,7 +35,7 @@ class ShardingTest(unittest.TestCase):
 
     def empty_other_databases(self, node):
         for db in range(1, 16):
-            dataset.connect(node, db=db)("FLUSHDB")
+            Client(node, db=db)("FLUSHDB")
 
     def shard(self, group, prefix=""):
         """Gives half of the data to a second shard."""
@@ -52,7 +46,7 @@ class ShardingTest(unittest.TestCase):
         self.assertTrue(all(halves))
         self.assertEqual(describe([cluster.live(0), cluster.live(1)], prefix), before)
         for words in (("ACL", "LIST"), ("FUNCTION", "LIST", "WITHCODE")):
-            self.assertEqual(*(dataset.connect(cluster.live(shard))(*words) for shard in range(2)))
+            self.assertEqual(*(Client(cluster.live(shard))(*words) for shard in range(2)))
         return cluster
 
     def assert_sound(self, cluster):
@@ -62,12 +56,11 @@ class ShardingTest(unittest.TestCase):
             check(BINARY, node.data)
 
     def shard_fixture(self, archive_name):
-        with tarfile.open(FIXTURES / archive_name) as archive:
-            archive.extractall(self.running.directory)
+        self.running.unpack(archive_name)
         node = self.running.single(BINARY, self.running.directory / "killed")
         self.empty_other_databases(node)
         # The first move waits until the tokens of the release have expired.
-        plain(node).config_set("once-retention", 1)
+        connect(node).config_set("once-retention", 1)
         node.command += CLUSTER_ENABLED
         self.assert_sound(self.shard([self.running.replace(node, BINARY)]))
 
@@ -79,8 +72,7 @@ class ShardingTest(unittest.TestCase):
 
     def convert_running_cluster(self):
         """Needs RELEASED_METASTORE, so `make upgrade-test` names it."""
-        with mock.patch.dict(os.environ, METASTORE=released_binary()):
-            group = self.running.metastore(3)
+        group = self.running.released(3)
         dataset.write(group[0], "released")
         self.empty_other_databases(group[0])
         for index, node in enumerate(group):

@@ -7,7 +7,8 @@ import redis
 
 import dataset
 from servers import ask
-from waiting import until
+from support.clients import Client
+from support.waiting import until
 
 TAGS = ("{b}", "{a}")  # the slots 3300 and 15495
 LONG = "redis.call('INCR', KEYS[1]) for i = 1, tonumber(ARGV[1]) do end"
@@ -35,14 +36,14 @@ def write(client, name):
 
 
 def create_index(node):
-    dataset.connect(node)(*"FT.CREATE docs ON JSON PREFIX 1 doc: SCHEMA $.n AS n NUMERIC".split(),
-                          "$.tags[*]", "AS", "tag", "TAG")
+    Client(node)(*"FT.CREATE docs ON JSON PREFIX 1 doc: SCHEMA $.n AS n NUMERIC".split(),
+                 "$.tags[*]", "AS", "tag", "TAG")
 
 
 def kill_a_script(node):
     """Leaves a script and the verdict that aborts it in the log."""
     with ThreadPoolExecutor(1) as pool:
-        script = pool.submit(dataset.connect(node), "EVAL", LONG, 1, TAGS[1] + "aborted", 10**9)
+        script = pool.submit(Client(node), "EVAL", LONG, 1, TAGS[1] + "aborted", 10**9)
         until(lambda: ask(node.port, "SCRIPT KILL", 60) == "+OK")
         assert isinstance(script.exception(), redis.ResponseError)
 
@@ -50,7 +51,7 @@ def kill_a_script(node):
 def describe(nodes, pattern="*"):
     """The keys that these shards serve, as a map of strings. None may be served twice."""
     facts = {}
-    for call in map(dataset.connect, nodes):
+    for call in map(Client, nodes):
         keys = call("KEYS", pattern)
         for key in keys:
             assert key.decode() not in facts, key
@@ -64,6 +65,6 @@ def describe(nodes, pattern="*"):
             facts[key.decode()] = repr(fact)
     if len(nodes) > 1:  # indexes need a single shard
         return facts
-    found = dataset.connect(nodes[0])("FT.SEARCH", "docs", "@tag:{all} @n:[1 2]", "NOCONTENT",
-                                      "LIMIT", 0, 100)
+    found = Client(nodes[0])("FT.SEARCH", "docs", "@tag:{all} @n:[1 2]", "NOCONTENT",
+                             "LIMIT", 0, 100)
     return {**facts, "found": repr(sorted(found[1:]))}

@@ -5,10 +5,11 @@ import struct
 
 import redis
 
-import dataset
 import version10
+from support.clients import Client
+from support.resp import dictionary
+from support.waiting import until
 from version10 import TAGS, shard_of
-from waiting import until
 
 DAY_S = 24 * 3600
 # How many notes each call of `write` adds. A node builds a graph from 2,048 vectors on.
@@ -26,8 +27,8 @@ def string_of(size):
 
 def create_index(node):
     version10.create_index(node)
-    dataset.connect(node)(*"FT.CREATE notes PREFIX 1 note: SCHEMA body TEXT "
-                           "v VECTOR HNSW 8 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 M 2".split())
+    Client(node)(*"FT.CREATE notes PREFIX 1 note: SCHEMA body TEXT "
+                 "v VECTOR HNSW 8 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2 M 2".split())
 
 
 def write_strings(call, prefix):
@@ -57,7 +58,7 @@ def await_search(client):
     """Waits until all notes are in memory, and returns how many the node has read for that."""
     def is_complete():
         words = client.execute_command("FT.INFO", "notes")
-        index, stats = dict(zip(words[::2], words[1::2])), client.info("stats")
+        index, stats = dictionary(words), client.info("stats")
         return (stats["search_memory_bytes"] and not stats["search_lag"]
                 and index[b"memory_lag"] == index[b"graph_lag"] == 0)
 
@@ -89,7 +90,7 @@ def describe(nodes):
     facts = version10.describe(nodes, "*{*")
     if len(nodes) > 1:
         return facts
-    call = dataset.connect(nodes[0])
+    call = Client(nodes[0])
     facts["keys"] = call("DBSIZE")
     facts["notes"] = call("EVAL_RO", """local all, keys = {}, redis.call('KEYS', 'note:*')
         table.sort(keys)

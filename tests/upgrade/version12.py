@@ -1,8 +1,8 @@
 """The state that version 12 adds to version11.py: expected standbys, the record of a cutover, the
 default dialect, and a script whose result depends on this version's hash of long strings."""
 
-import dataset
 import version11
+from support.clients import Client
 from version10 import TAGS, shard_of
 from version11 import create_index  # noqa: F401
 
@@ -24,7 +24,7 @@ def write(client, name):
 
 def describe(nodes):
     facts = version11.describe(nodes)
-    for shard, call in enumerate(map(dataset.connect, nodes)):
+    for shard, call in enumerate(map(Client, nodes)):
         for command in ("STANDBY LIST", "CUTOVER", "CONFIG GET search-default-dialect"):
             facts[f"{command} on shard {shard}"] = repr(call(*command.split()))
     return facts

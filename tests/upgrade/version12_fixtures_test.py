@@ -1,11 +1,12 @@
 """Data directories, backups and log archives of release 0.5.0 open with all their state."""
 
-import version11_fixtures_test as previous
+import unittest
+
 import version12
-from version10_fixtures_test import main
+from fixture_checks import Version11Checks, main
 
 
-class Version12FixturesTest(previous.Version11FixturesTest):
+class Version12FixturesTest(Version11Checks, unittest.TestCase):
     data = version12
 
 

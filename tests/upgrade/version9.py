@@ -4,7 +4,7 @@ import hashlib
 
 import redis
 
-from dataset import connect
+from support.clients import Client
 
 DB = 4  # not among dataset.DATABASES
 YEAR_S = 365 * 24 * 3600
@@ -23,13 +23,13 @@ READS = {"list": ("LRANGE", 0, -1), "hash": ("HGETALL",), "set": ("SMEMBERS",),
 
 
 def configure(node):
-    call = connect(node)
+    call = Client(node)
     call("CONFIG", "SET", *(word for option in OPTIONS.items() for word in option))
     call("XGROUP", "CREATE", "changes", "group", 0, "MKSTREAM")
 
 
 def write(node, name):
-    call = connect(node, db=DB)
+    call = Client(node, db=DB)
     call("EVAL", FILL, len(READS), *(f"{name}:{kind}" for kind in READS))
     call("LTRIM", f"{name}:list", 700, -1)
     call("ZREMRANGEBYSCORE", f"{name}:zset", 10, 20)
@@ -41,8 +41,8 @@ def write(node, name):
 
 def describe(node):
     """What does not depend on the time at which it is read, as a map of strings."""
-    call = connect(node, db=DB)
-    facts = {"changes": connect(node)("XRANGE", "changes", "-", "+")}
+    call = Client(node, db=DB)
+    facts = {"changes": Client(node)("XRANGE", "changes", "-", "+")}
     for name in map(bytes.decode, call("LRANGE", "names", 0, -1)):
         facts[f"{name} revision"] = call("REVISION", f"app:{name}")
         for kind, (command, *arguments) in READS.items():
@@ -53,7 +53,7 @@ def describe(node):
 
 def assert_usable(test, node, name, age_s=0):
     """Options, revisions, and the tokens and locks that are younger than their lifetimes."""
-    call = connect(node, db=DB)
+    call = Client(node, db=DB)
     for option, value in OPTIONS.items():
         test.assertEqual(call("CONFIG", "GET", option)[1].decode(), value, option)
     revision, token = map(int, call("HMGET", f"{name}:issued", "revision", "token"))

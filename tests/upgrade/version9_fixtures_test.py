@@ -2,7 +2,6 @@
 
 import json
 import re
-import tarfile
 import time
 import unittest
 
@@ -11,6 +10,7 @@ import version9
 from checks import output_of
 from nodes import FIXTURES, PEER_URL, Nodes, check
 from servers import end_on_signals, metastore_binary
+from support.clients import Client
 
 EXPECTED = json.loads((FIXTURES / "version9.json").read_text())
 BINARY = metastore_binary()
@@ -22,8 +22,7 @@ class Version9FixturesTest(unittest.TestCase):
     def setUp(self):
         self.nodes = self.enterContext(Nodes())
         self.root = self.nodes.directory
-        with tarfile.open(FIXTURES / "version9.tar.xz") as archive:
-            archive.extractall(self.root)
+        self.nodes.unpack("version9.tar.xz")
 
     def assert_opens(self, name, state):
         """Also checks that new writes on top of the old files survive a crash."""
@@ -35,10 +34,10 @@ class Version9FixturesTest(unittest.TestCase):
         version9.assert_usable(self, node, "tail" if state == "with_tail" else "flushed",
                                time.time() - EXPECTED["written_at_s"])
 
-        changes = dataset.connect(node)("XLEN", "changes")
-        call = dataset.connect(node, db=version9.DB)
+        changes = Client(node)("XLEN", "changes")
+        call = Client(node, db=version9.DB)
         self.assertEqual(call("INCR", "app:flushed"), 2)
-        self.assertEqual(dataset.connect(node)("XLEN", "changes"), changes + 1)
+        self.assertEqual(Client(node)("XLEN", "changes"), changes + 1)
         self.assertEqual(len(call("SPOP", "flushed:set", 500)), 500)
         self.assertEqual(call("XTRIM", "flushed:stream", "MAXLEN", 100), 1400)
         changed = version9.describe(node)

@@ -9,8 +9,9 @@ import subprocess
 import time
 import urllib.request
 
-from containers import SUBNET, run
-from waiting import until
+from containers import SUBNET
+from support.programs import run
+from support.waiting import until
 
 ADDRESS = f"{SUBNET}.1"
 SERVICE_RANGE = "10.96.0.0/24"

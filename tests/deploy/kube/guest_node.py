@@ -11,12 +11,12 @@ import tempfile
 import time
 
 import guest_files
-from containers import run
 from guest import Guest
 from image import Store
 from kube.control_plane import ADDRESS
 from servers import ROOT, metastore_binary
-from waiting import until
+from support.programs import run
+from support.waiting import until
 
 PACKAGES = ("containerd", "runc", "containernetworking-plugins")
 DISK = guest_files.CACHE / "node.img"

@@ -10,9 +10,9 @@ import time
 
 import redis
 
-from containers import run
 from servers import ROOT
-from waiting import until
+from support.programs import run
+from support.waiting import until
 
 CHART = ROOT / "deploy/helm/metastore"
 PATIENCE_S = 300

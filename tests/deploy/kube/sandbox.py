@@ -11,8 +11,9 @@ import shlex
 import signal
 import subprocess
 
-from containers import Network, run
+from containers import Network
 from kube.control_plane import ADDRESS
+from support.programs import run
 
 
 @dataclasses.dataclass

@@ -8,11 +8,12 @@ PATIENCE_S = 120
 POLL_S = 0.01
 
 
-def until(condition, *, ignoring=(), explain=None, patience_s=PATIENCE_S):
+def until(condition, what="the condition", *, ignoring=(), explain=None, patience_s=PATIENCE_S,
+          poll_s=POLL_S):
     """Returns the first true result of `condition`.
 
-    Exceptions of the classes in `ignoring` count as false. After the deadline, the failure shows
-    the text from `explain`, or else the last result or exception.
+    Exceptions of the classes in `ignoring` count as false. After the deadline, the failure names
+    `what`, and shows the text from `explain`, or else the last result or exception.
     """
     deadline = time.monotonic() + patience_s
     while True:
@@ -23,18 +24,24 @@ def until(condition, *, ignoring=(), explain=None, patience_s=PATIENCE_S):
             last = error
         if time.monotonic() > deadline:
             detail = explain() if explain else f"the last result was {last!r}"
-            raise AssertionError(f"the condition did not hold within {patience_s} s: {detail}")
-        time.sleep(POLL_S)
+            raise AssertionError(f"waited {patience_s} s in vain for {what}: {detail}")
+        time.sleep(poll_s)
 
 
-def leader_of(nodes):
+def leader_of(nodes, patience_s=PATIENCE_S):
     """Waits until exactly one of these running nodes calls itself the leader."""
     def sole_leader():
         leaders = [node for node in nodes
-                   if "raft_role:leader" in servers.ask(node.port, "INFO raft", PATIENCE_S)]
+                   if "raft_role:leader" in servers.ask(node.port, "INFO raft", patience_s)]
         return leaders[0] if len(leaders) == 1 else None
 
-    return until(sole_leader)
+    return until(sole_leader, "a leader", patience_s=patience_s)
+
+
+def by_role(nodes, patience_s=PATIENCE_S):
+    """The leader, and then the other nodes in their order."""
+    leader = leader_of(nodes, patience_s)
+    return [leader, *(node for node in nodes if node is not leader)]
 
 
 def until_writable(node):

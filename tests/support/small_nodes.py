@@ -5,13 +5,14 @@ import pathlib
 import re
 from unittest import mock
 
-from servers import ask, metastore_binary
+from servers import ask
+from support.nodes import preload_library
 
 MB = 1 << 20
 
 
 def start(servers, count=1, megabytes=512, **options):
-    library = pathlib.Path(metastore_binary()).parent / "tests/small_machine.so"
+    library = preload_library("small_machine")
     assert library.exists(), f"build {library} first"
     with mock.patch.dict(os.environ, LD_PRELOAD=str(library), MACHINE_MEMORY_MB=str(megabytes)):
         return servers.metastore(count, **options)

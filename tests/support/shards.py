@@ -2,13 +2,14 @@
 
 import json
 import logging
-import subprocess
 
 import redis
 from redis.crc import key_slot
 
-from servers import HOST, metastore_binary
-from waiting import until
+from servers import HOST
+from support.clients import address, connect
+from support.programs import cli
+from support.waiting import until
 
 SLOTS = 16384
 # The cluster client logs a traceback for every redirect that it follows.
@@ -25,18 +26,13 @@ def tag_in(first, last, skip=0):
     return next(tag for i, tag in enumerate(tags) if i == skip)
 
 
-def plain(node, **options):
-    """A client that follows no redirects."""
-    return redis.Redis(HOST, node.port, socket_timeout=60, **options)
-
-
 class Sharded:
     """`groups[i]` are the nodes of shard i. Shard 0 starts with all slots."""
 
     def __init__(self, servers, shards=2, nodes=1, extra=(), first_group=None):
         self.servers, self.nodes, self.extra = servers, nodes, ["--cluster-enabled", "yes", *extra]
         self.groups = [first_group or self.new_group("shard0")]
-        plain(self.groups[0][0]).config_set("cluster-strict", "yes")
+        connect(self.groups[0][0]).config_set("cluster-strict", "yes")
         for _ in range(shards - 1):
             self.add()
 
@@ -47,12 +43,11 @@ class Sharded:
         return next(node for node in self.groups[shard] if node.process.poll() is None)
 
     def url(self, shard=0):
-        return f"{HOST}:{self.live(shard).port}"
+        return address(self.live(shard))
 
     def cli(self, *args, check=True):
         """Runs `metaStore shard ...` against shard 0."""
-        done = subprocess.run([metastore_binary(), "shard", *args, "--url", self.url()],
-                              capture_output=True, text=True, timeout=600)
+        done = cli("shard", *args, "--url", self.url())
         if check and done.returncode != 0:
             raise AssertionError(f"shard {args} exited with {done.returncode}: {done.stderr}")
         return done
@@ -62,11 +57,11 @@ class Sharded:
         self.cli("add", self.url(len(self.groups) - 1))
 
     def status(self, shard=0):
-        return json.loads(plain(self.live(shard)).execute_command("SHARD", "STATUS"))
+        return json.loads(connect(self.live(shard)).execute_command("SHARD", "STATUS"))
 
     def order(self, first, last, to):
-        plain(self.live()).execute_command("SHARD", "MOVE", to, first, last)
-        plain(self.live()).dbsize()  # a follower catches up, or it would look settled
+        connect(self.live()).execute_command("SHARD", "MOVE", to, first, last)
+        connect(self.live()).dbsize()  # a follower catches up, or it would look settled
 
     def is_settled(self):
         """Whether no shard has an order or an open move, and all know the same owners."""
