@@ -16,8 +16,8 @@ $(patsubst %,$(BUILD)/tests/%/%.o,liveness raft replica support types): PROFILE 
 FLAGS_release_hot := $(if $(findstring clang,$(CXX)),,--param=max-inline-insns-single=200 \
 	--param=max-inline-insns-auto=30 --param=early-inlining-insns=14 --param=large-function-growth=400)
 FLAGS_release_cold := -O1
-FLAGS_release_test := -O0
-FLAGS_release_simulation := -O1
+FLAGS_release_test := -O0 -g0
+FLAGS_release_simulation := -O1 -g0
 FLAGS_asan_test := -O0 -fno-sanitize=undefined
 FLAGS_tsan_test := -O0
 # What the shared test code covers must not guide a fuzzer.

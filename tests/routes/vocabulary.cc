@@ -74,6 +74,7 @@ std::map<std::string, Values> MakeLists() {
   const std::string max = std::to_string(INT64_MAX);
   const std::string min = std::to_string(INT64_MIN);
   const std::string vector = "FLAT\t6\tTYPE\tFLOAT32\tDIM\t2\tDISTANCE_METRIC\tL2";
+  const std::string with_vector = "v\tVECTOR\t" + vector + "\t";  // before another field
   const Values ids = {"1-1", "2-0", "3-5", "0", "1000000000000-0", "1000000000000-1", "5-*"};
   const std::vector<std::pair<std::string, Values>> rows = {
       {"integer offset",
@@ -130,7 +131,9 @@ std::map<std::string, Values> MakeLists() {
       {"search.step",
        {"LOAD\t*", "GROUPBY\t1\t@a\tREDUCE\tCOUNT\t0", "LIMIT\t0\t1",
         "WITHCOUNT\tSORTBY\t2\t@a\tDESC", "APPLY\tsplit(upper(@a))\tAS\tl\tGROUPBY\t1\t@l"}},
-      {"ft.hybrid.field", {"@a", "@b"}},
+      {"ft.create.field",
+       {"a", "b", "$.c", "$.d", with_vector + "a", with_vector + "b", "$.c", "$.d"}},
+      {"ft.hybrid.field", {"@v", "@v", "@a"}},
       {"ft.hybrid.vector", {"12345678"}},
       {"ft.hybrid.option", {"KNN\t2\tK\t1", "LIMIT\t0\t1", "LOAD\t*"}},
       {"ft.alter.ADD", {"ADD"}},
