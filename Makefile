@@ -19,7 +19,7 @@ include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk mk/help.
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/demanding.mk mk/bench.mk mk/lint.mk
 include mk/clients.mk mk/migrate.mk mk/first_day.mk mk/model.mk mk/instructions.mk
 include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk mk/backup.mk mk/transfer.mk
-include mk/guest.mk
+include mk/guest.mk mk/release.mk
 
 clean:
 	rm -rf build dist metaStore

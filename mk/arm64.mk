@@ -15,6 +15,7 @@ $(ARM64_SYSROOT)/complete:
 	tools/arm64_sysroot.sh $(@D) $(ARM64_PACKAGES)
 	@touch $@
 
+## arm64-test: Cross-builds for arm64, and runs the golden logs and a mixed cluster under qemu-user.
 arm64-test:
 	$(call install_packages,$(BUILD_PACKAGES) g++-aarch64-linux-gnu qemu-user dpkg-dev python3-redis)
 	+@$(AGAIN) arm64-binaries
@@ -37,4 +38,4 @@ arm64-unit:
 
 arm64-cluster: $(or $(PREBUILT),$(BUILD)/metaStore) $(RELEASED_METASTORE)
 	METASTORE=$< ARM64_METASTORE='$(QEMU) $(abspath build/arm64/metaStore)' \
-	  PYTHONPATH=tests/compat /usr/bin/python3 tests/upgrade/arm64_test.py
+	  PYTHONPATH=tests:tests/compat /usr/bin/python3 tests/upgrade/arm64_test.py

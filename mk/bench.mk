@@ -45,6 +45,7 @@ build/applications/python/installed: bench/applications/requirements.txt
 	  $(@D)/bin/python -m pip install -q -r $< && touch $@ || \
 	  echo "Django is left out: it needs micromamba"
 .PHONY: bench-applications-deps
+## bench-applications-deps: Installs the libraries for `bench/run.py applications`.
 bench-applications-deps:
 	+@$(AGAIN) $(addprefix $(BUILD)/bench/,load callers own_disk.so)
 	+@$(AGAIN) -j1 build/peers/redis $(APPLICATIONS)
@@ -65,26 +66,32 @@ bench: bench-tools
 	METASTORE=build/pgo/metaStore METASTORE_PLAIN=$(or $(PREBUILT),$(BUILD)/metaStore) \
 	  /usr/bin/python3 bench/run.py $(ARGS)
 
-# The section that takes too long for every run.
 .PHONY: bench-size
+## bench-size: Measures 20 GB on a node sized for 2 GB, next to Kvrocks. It takes about 100 minutes.
 bench-size:
 	+@$(AGAIN) bench ARGS="size $(ARGS)"
 
 # The other targets print their figures or write them to build/, and publish nothing.
+## bench-scale: Measures collections beyond the caches, long trims and ageing at 10 million
+##   elements.
 bench-scale: bench-tools
 	/usr/bin/python3 bench/scale.py $(ARGS)
+## soak: Runs 20 minutes of churn, and plots throughput, p99, memory and disk.
 soak: bench-tools
 	/usr/bin/python3 bench/soak.py $(ARGS)
 
 .PHONY: bench-eviction
+## bench-eviction: Measures the hit ratio next to Redis, and the throughput while evicting.
 bench-eviction: bench-tools
 	+@$(AGAIN) -j1 build/peers/redis
 	/usr/bin/python3 bench/eviction.py $(ARGS)
 
 .PHONY: bench-etcd demo
+## bench-etcd: Measures SET, GET, lock cycles and watch latency next to etcd.
 bench-etcd: bench-tools
 	+@$(AGAIN) etcd-deps && $(AGAIN) $(addprefix $(BUILD)/bench/,etcdload lockload watchload)
 	/usr/bin/python3 bench/versus_etcd.py $(ARGS)
+## demo: Cuts off the primary of Redis with Sentinel and of metaStore, and counts the lost writes.
 demo: deps
 	$(call install_packages,redis-server python3-redis)
 	+@$(AGAIN) all
@@ -93,22 +100,28 @@ demo: deps
 .PHONY: sick-members-deps sick-members-test overload-test
 sick-members-deps:
 	$(call install_packages,etcd-server iproute2 nftables python3-redis)
+## sick-members-test: Gives one member a wrong MTU, a stalled or one-way link, packet loss or a CPU
+##   limit, next to etcd. Histories must be linearizable and probes right. It needs root.
 sick-members-test: deps sick-members-deps
 	+@$(AGAIN) all
 	/usr/bin/python3 bench/sick_members/trials.py $(ARGS)
+## overload-test: Overloads three nodes for 30 minutes, during which leadership must not move.
 overload-test: all test-deps
 	/usr/bin/python3 bench/overload.py $(ARGS)
 
 .PHONY: bench-live-import
+## bench-live-import: Measures the throughput of REPLICAOF and the pause at cutover.
 bench-live-import: bench-tools
 	/usr/bin/python3 bench/live_import.py $(ARGS)
 
 .PHONY: bench-script-limit
+## bench-script-limit: Compares what script-steps allows with what Redis runs in 5 s.
 bench-script-limit: all test-deps
 	+@$(AGAIN) build/peers/redis
 	REDIS_SERVER=$$(ls build/peers/redis/bin/redis-server 2>/dev/null) /usr/bin/python3 bench/script_limit.py
 
 # Linked as the server is, or the figures would be others.
+## microbench: Measures what parsing, the log, apply, reads and replies cost alone.
 microbench: bench-deps
 	+@$(AGAIN) $(BUILD)/bench/micro
 	$(BUILD)/bench/micro $(ARGS)

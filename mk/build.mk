@@ -22,6 +22,7 @@ endif
 
 # See src/engine/blob_files.cc.
 SERVER_LDFLAGS := -Wl,--wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm
+SERVER_LDFLAGS += $(if $(filter debug,$(CONFIG)),$(TEST_LDFLAGS))
 $(BUILD)/metaStore: $(call objects,$(MAIN)) $(LIBS)
 	@echo "LINK $@"
 	@$(CXX) $(LDFLAGS) $(SERVER_LDFLAGS) -o $@ $(LINK_INPUTS) $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)
@@ -61,3 +62,7 @@ $(BUILD)/%.pb.o: $(BUILD)/%.pb.cc
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) -w -MMD -MP -c -o $@ $<
 .PRECIOUS: $(BUILD)/%.pb.cc $(BUILD)/%.pb.h
 $(PROTO_HEADERS): | $(BUILD)/packages.ok
+
+## compile_commands.json: Writes the compiler's command lines for editors and clangd.
+compile_commands.json: FORCE | $(PROTO_HEADERS)
+	@python3 tools/compile_commands.py $(CXX) $(CPPFLAGS) $(CXXFLAGS) > $@

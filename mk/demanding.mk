@@ -1,13 +1,12 @@
 # Demanding but legitimate clients (tests/demanding).
 
-.PHONY: demanding-test acceptance-test progress-test
-demanding-test: $(BUILD)/metaStore
-	$(PYTHON_TEST) tests/demanding/torture.py
-
+.PHONY: acceptance-test progress-test
+## acceptance-test: Takes a million keys and 50,000 BullMQ jobs through a script kill and a crash.
 acceptance-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/demanding/acceptance.py $(ARGS)
 
+## progress-test: Runs BullMQ on distant nodes with slow disks, through a long script and a crash.
 progress-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/tests/slow_reads.so
 	$(PYTHON_TEST) tests/demanding/progress.py $(ARGS)

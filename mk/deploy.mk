@@ -2,6 +2,8 @@
 
 DEPLOY_TOOLS ?= $(abspath build/deploy-tools)
 .PHONY: deploy-test
+## deploy-test: Lints and renders deploy/, and runs the result in namespaces. It needs root,
+##   micromamba and npm.
 deploy-test: $(BUILD)/metaStore $(DEPLOY_TOOLS)/bin/dockerfile-utils
 	$(call install_packages,python3-yaml python3-redis iproute2 curl openssl)
 	PATH="$(DEPLOY_TOOLS)/bin:$$PATH" $(PYTHON_TEST) tests/deploy/deploy_test.py
@@ -11,13 +13,13 @@ $(DEPLOY_TOOLS)/bin/dockerfile-utils:
 	  kubernetes-helm docker-compose
 	npm install --global --prefix $(DEPLOY_TOOLS) dockerfile-utils@0.16.3
 
-# Runs the chart on a real control plane: all steps with a stand-in for the kubelet, and then three
-# under a real kubelet in a guest. It needs root, micromamba and an idle machine.
-# STEPS="upgrade tls" selects steps of tests/deploy/kubernetes_test.py.
+# All steps run with a stand-in for the kubelet, and then three under a real kubelet in a guest.
 KUBERNETES_TOOLS ?= $(abspath build/kubernetes-tools)
 KUBERNETES_TEST = PATH="$(KUBERNETES_TOOLS)/bin:$$PATH" \
   METASTORE_0_4_0="$(abspath $(RELEASE_11332d48))" $(PYTHON_TEST) tests/deploy/kubernetes_test.py
 .PHONY: kubernetes-test
+## kubernetes-test: Runs the Helm chart on a real control plane. STEPS="upgrade tls" selects steps.
+##   It needs root, micromamba and an idle machine.
 kubernetes-test: $(BUILD)/metaStore $(KUBERNETES_TOOLS)/bin/kube-apiserver
 	$(call install_packages,python3-redis iproute2 nftables busybox-static procps curl openssl)
 	$(call install_packages,$(GUEST_PACKAGES) mmdebstrap buildah dpkg-dev patchelf)

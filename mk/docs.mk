@@ -3,6 +3,7 @@
 GENERATED := conf/metastore.conf docs/operating/options.md docs/using/commands.md
 
 .PHONY: docs docs-test
+## docs: Generates conf/metastore.conf and the references of the options and commands.
 docs: $(BUILD)/reference
 	@set -e; for file in $(GENERATED); do $< $$file > $$file; done
 docs-test: $(BUILD)/reference

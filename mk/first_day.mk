@@ -6,10 +6,12 @@ first-day-root:
 	$(call install_packages,debootstrap systemd-container iproute2 python3-redis redis-server)
 	+@$(AGAIN) deb DIST_DIR="$(FIRST_DAY_DIR)"
 	tests/first_day/make_root.sh "$(FIRST_DAY_DIR)"
+## first-day-test: Follows the first-day page on three systems under systemd-nspawn. It needs root.
 first-day-test: first-day-root
 	FIRST_DAY_DIR="$(FIRST_DAY_DIR)" $(PYTHON_TEST) tests/first_day/first_day_test.py -v
 
 # The runbook begins with the package of 0.3.0, as that release builds it.
+## runbook-test: Follows the runbook on up to six systems under systemd-nspawn. It needs root.
 runbook-test: first-day-root
 	+@$(AGAIN) $(RELEASE_d54eab06)
 	mkdir -p "$(FIRST_DAY_DIR)/released"

@@ -21,8 +21,10 @@ $(BUILD)/fuzzers/routes $(BUILD)/fuzzers/routes_replay: \
 
 # What a fuzzer finds goes to $(BUILD)/found; inputs that broke something are put among the seeds by
 # hand, with the fix.
+## fuzz: Runs each fuzzer for FUZZ_SECONDS (60).
 fuzz: lint-deps
 	+@$(AGAIN) CONFIG=fuzz run-fuzzers
+## fuzz-routes: Runs the fuzzer that compares all ways of running a command, for FUZZ_SECONDS.
 fuzz-routes: lint-deps
 	+@$(AGAIN) CONFIG=fuzz FUZZERS=routes run-fuzzers
 # With this many features, libFuzzer's entropic schedule takes most of the time.

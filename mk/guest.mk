@@ -3,11 +3,13 @@
 GUEST_PACKAGES := qemu-system-x86 kmod iproute2 e2fsprogs python3-redis
 .PHONY: power-cut-test containers-test
 
+## power-cut-test: Cuts the power of a qemu guest 50 times, on ext4 and xfs. It needs root.
 power-cut-test: $(BUILD)/metaStore
 	$(call install_packages,$(GUEST_PACKAGES) xfsprogs)
 	$(PYTHON_TEST) tests/deploy/power_cuts.py $(ARGS)
 
-# The Dockerfile compiles its own server, unless PREBUILT names one.
+## containers-test: Builds the image, unless PREBUILT names a server, and runs it and Compose under
+##   podman in a qemu guest. It needs root.
 containers-test:
 	$(call install_packages,$(GUEST_PACKAGES) mmdebstrap buildah dpkg-dev patchelf)
 	$(PYTHON_TEST) tests/deploy/compose_in_guest.py $(PREBUILT:%=--prebuilt %) $(ARGS)

@@ -21,8 +21,16 @@ PACKAGING_dist := dpkg-dev patchelf
 package-inputs:
 	$(call install_packages,$(BUILD_PACKAGES) $(foreach goal,$(MAKECMDGOALS),$(PACKAGING_$(goal))))
 	+@$(AGAIN) $(PACKAGED_SERVER)
+## deb, dist: Builds a Debian package or a self-contained tarball in dist/, with PGO unless PGO=0.
 deb dist: package-inputs
 	@packaging/make_$@.sh $(PACKAGED_SERVER) "$(DIST_DIR)"
+
+## image: Builds the container image with DOCKER (docker), and saves it in dist/.
+.PHONY: image
+DOCKER ?= docker
+image:
+	$(DOCKER) build -t metastore -f deploy/Dockerfile --build-arg PGO=$(PGO) .
+	mkdir -p "$(DIST_DIR)" && $(DOCKER) save metastore > "$(DIST_DIR)/metastore-image.tar"
 
 # These need root and the network. PLATFORM_DIR keeps their Debian roots and build trees.
 PLATFORM_DIR ?= build/platform
@@ -33,6 +41,8 @@ PLATFORM := PLATFORM_DIR="$(PLATFORM_DIR)" tests/platform/run.sh
 platform-deps:
 	$(call install_packages,$(BUILD_PACKAGES) $(TEST_PACKAGES) debootstrap git iproute2 lintian patchelf systemd)
 
+## package-test: Installs the package, the tarball and a git clone, each in a clean Debian root. It
+##   needs root.
 package-test:
 	+@set -e; for check in deb dist git-install; do $(AGAIN) $$check-test; done
 deb-test dist-test: %-test: platform-deps
@@ -41,6 +51,7 @@ deb-test dist-test: %-test: platform-deps
 git-install-test: platform-deps
 	$(PLATFORM) git_install
 
+## platform-test: Builds and tests on Debian 13 and against RocksDB 11. It needs root.
 platform-test:
 	+@set -e; for check in debian13 rocksdb11 snapshot-exchange; do $(AGAIN) $$check-test; done
 debian13-test: platform-deps

@@ -22,7 +22,7 @@ TIDY_UNITS := $(filter-out $(patsubst %.cc,%.h,$(filter %.cc,$(NEW_CXX))),$(NEW_
 # clang-tidy spends most of its time in the standard headers, so it checks groups of files, as in
 # mk/unity.mk. A group that fails is checked again file by file.
 ifneq ($(filter run-lint,$(MAKECMDGOALS)),)
-$(shell mkdir -p $(LINT) && python3 tools/unity.py $(LINT) $(TIDY_UNITS) | sed s/^/TIDY_/ > $(LINT)/units.mk)
+$(shell mkdir -p $(LINT) && python3 tools/unity.py --depth 2 --files 48 $(LINT) $(TIDY_UNITS) | sed s/^/TIDY_/ > $(LINT)/units.mk)
 include $(LINT)/units.mk
 endif
 SPACE := $() $()
@@ -53,7 +53,7 @@ GROUP = $(TIDY_FILES_$(@:.tidy=.o))
 $(LINT)/%.unit.tidy: $(LINT)/%.unit.cc .clang-tidy mk/lint.mk | $(PROTO_HEADERS)
 	$(call tidy,$(GROUP),$(AGAIN) NEW_FILES='$(NEW_CXX)' $(GROUP:%=$(LINT)/%.tidy))
 
-# Adds the formatting and clang's warnings, -Wthread-safety above all, for the exempt files.
+## lint-all: Adds clang-format and clang's warnings for the files that `make lint` leaves out.
 lint-all: lint
 	@clang-format-14 --dry-run --Werror $(SOURCES)
 	+@$(AGAIN) lint-compile
@@ -62,3 +62,10 @@ $(LINT)/%.ok: % | $(PROTO_HEADERS)
 	@mkdir -p $(@D)
 	@clang++-14 $(LINT_FLAGS) -Werror -fsyntax-only -MMD -MP -MT $@ -MF $@.d $<
 	@touch $@
+
+.PHONY: workflows-test
+## workflows-test: Checks the GitHub workflows with actionlint. It needs micromamba.
+workflows-test: build/actionlint/bin/actionlint
+	PATH="$(abspath $(<D)):$$PATH" actionlint .github/workflows/*.yml
+build/actionlint/bin/actionlint:
+	micromamba create -q -y -p $(abspath build/actionlint) --override-channels -c conda-forge actionlint

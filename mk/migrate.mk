@@ -2,6 +2,8 @@
 # way back. The round trip of BullMQ needs npm.
 
 .PHONY: migrate-test
+## migrate-test: Runs `metaStore migrate` from real Sentinels and Redis Clusters, and the way back,
+##   with failovers and kills. It needs npm and an idle machine.
 migrate-test: all test-deps
 	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey
 	$(PYTHON_TEST) tests/features/migrate_failovers.py -v
@@ -9,9 +11,10 @@ migrate-test: all test-deps
 	$(PYTHON_TEST) tests/features/migrate_stalls.py -v
 	$(PYTHON_TEST) tests/features/migrate_round_trip.py -v
 
-# Seeded runs of the whole way there and back, twice, with kills, restarts and failovers.
 RUNS ?= 200
 .PHONY: procedures-test
+## procedures-test: Runs RUNS (200) seeded migrations and rollbacks with kills, restarts and
+##   failovers.
 procedures-test: all test-deps
 	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey
 	$(PYTHON_TEST) tests/features/migrate_procedures.py --runs $(RUNS) --first $(FIRST)

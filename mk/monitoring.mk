@@ -1,15 +1,20 @@
 # Checks of the status page and deploy/monitoring that need more than `make test-all` installs.
 
 .PHONY: browser-test alerts-test
-# SCREENSHOT=docs/status.png also renews the picture in docs/operating/monitoring.md.
+## browser-test: Checks the status page in Chromium. SCREENSHOT=docs/status.png also renews its
+##   picture.
 browser-test: deps
 	$(call install_packages,chromium chromium-driver python3-selenium python3-redis redis-tools)
 	+@$(AGAIN) $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/project/status_page_test.py
 
-# promtool is not installed here, because Debian 12's package would also start a Prometheus server.
-alerts-test: test-deps
-	@command -v promtool >/dev/null || { echo "promtool is not on PATH; install Prometheus" >&2; exit 1; }
+# Debian 12's package of promtool would also start a Prometheus server.
+PROMTOOL := $(or $(shell command -v promtool),$(abspath build/prometheus/bin/promtool))
+$(abspath build/prometheus/bin/promtool):
+	micromamba create -q -y -p $(abspath build/prometheus) --override-channels -c conda-forge prometheus
+## alerts-test: Checks the alert rules and dashboard queries with promtool, from PATH or from
+##   micromamba.
+alerts-test: test-deps $(PROMTOOL)
 	+@$(AGAIN) $(BUILD)/metaStore
-	promtool test rules deploy/monitoring/alerts_test.yml
-	$(PYTHON_TEST) tests/project/monitoring_test.py PromtoolTest
+	$(PROMTOOL) test rules deploy/monitoring/alerts_test.yml
+	PATH="$(dir $(PROMTOOL)):$$PATH" $(PYTHON_TEST) tests/project/monitoring_test.py PromtoolTest

@@ -5,8 +5,9 @@ BUILD_PACKAGES := g++ make pkgconf python3 librocksdb-dev libgflags-dev libsnapp
 	libprotobuf-dev protobuf-compiler libjemalloc-dev libxxhash-dev libssl-dev \
 	liblua5.1-0-dev libisal-dev liblzf-dev libmpfr-dev libsleef-dev libcli11-dev rapidjson-dev \
 	libhnswlib-dev libstemmer-dev libutf8proc-dev
-TEST_PACKAGES := libgtest-dev libgmock-dev libhiredis-dev redis-tools redis-server python3 \
-	python3-redis python3-rq python3-celery ruby-sidekiq curl openssl strace procps mold \
+# What `make test` runs: the unit tests, their linker, and the clients of the smoke test.
+UNIT_PACKAGES := libgtest-dev libgmock-dev libhiredis-dev mold redis-tools python3-redis curl
+TEST_PACKAGES := $(UNIT_PACKAGES) redis-server python3-rq python3-celery ruby-sidekiq openssl strace procps \
 	golang-go golang-gopkg-redis.v5-dev python3-jsonschema debhelper patchelf spin valgrind
 BENCH_PACKAGES := libbenchmark-dev python3-matplotlib python3-numpy
 LINT_PACKAGES := clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev flake8 mypy
@@ -24,9 +25,14 @@ define install_packages
 	  $(SUDO) env DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends $$missing; \
 	fi
 endef
-.PHONY: deps test-deps bench-deps lint-deps
+.PHONY: deps unit-deps test-deps bench-deps lint-deps
+## deps: Installs the packages that the build needs.
 deps:
 	$(call install_packages,$(BUILD_PACKAGES))
+unit-deps:
+	$(call install_packages,$(BUILD_PACKAGES) $(UNIT_PACKAGES))
+## test-deps: Installs the packages of all tests. Debian starts its redis-server on port 6379; stop
+##   that before `make run`.
 test-deps:
 	$(call install_packages,$(BUILD_PACKAGES) $(TEST_PACKAGES))
 bench-deps:

@@ -24,10 +24,12 @@ PGO_OFF := $(firstword $(CXX)) does not build for this processor, so the trainin
 endif
 
 .PHONY: pgo pgo-test pgo-golden-test
+## pgo: Builds build/pgo/metaStore with profile-guided optimization.
 pgo: $(PGO_SERVER)
+## pgo-test: Runs the golden logs in that build, and tests its rules and training.
 pgo-test: test-deps
 	+@$(AGAIN) pgo-golden-test
-	METASTORE=$(PGO_SERVER) PYTHONPATH=tools python3 tests/project/pgo_test.py -v
+	METASTORE=$(PGO_SERVER) PYTHONPATH=tests:tests/compat:tools python3 tests/project/pgo_test.py -v
 
 ifdef PGO_OFF
 

@@ -8,8 +8,10 @@ run: deps
 cluster: deps
 	+@$(AGAIN) all
 	@tools/local_cluster.sh start
+## shards: Starts three shards of one node on this machine.
 shards: deps
 	+@$(AGAIN) all
 	@tools/local_cluster.sh shards
+## stop-cluster: Stops the nodes of `make cluster` or `make shards`.
 stop-cluster:
 	@tools/local_cluster.sh stop

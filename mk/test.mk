@@ -4,7 +4,38 @@
 # A server must exit at its first report, because the cluster tests do not search its log.
 # The path is absolute, because some tests start servers in other directories.
 export TSAN_OPTIONS ?= suppressions='$(CURDIR)/tests/support/tsan.supp':ignore_noninstrumented_modules=1:halt_on_error=1
-.PHONY: test unit asan tsan unit-binaries run-unit cluster-test torture compat-test sim
+# It decides the order in which Python iterates over a set of strings.
+export PYTHONHASHSEED ?= 1
+# Debian's interpreter, because it is the one that has python3-redis.
+PYTHON_TEST := METASTORE=$(BUILD)/metaStore PYTHONPATH=tests:tests/compat:tools /usr/bin/python3
+# The tests that are left to `make long-test`, and a filter for all others.
+LONG_NAMES := $(shell sed 's/\#.*//' tests/long_tests.txt 2>/dev/null)
+SHORT_FILTER := GTEST_FILTER='-$(subst $() *,:*,$(LONG_NAMES:%=*%*))'
+
+.PHONY: test run-test unit quick-test unit-binaries run-unit asan tsan torture sim
+test: SHELL := /bin/bash
+test: unit-deps
+ifdef ONLY
+	+@MAKE=$(MAKE) $(PYTHON_TEST) -m runner.by_name $(BUILD) '$(ONLY)'
+else
+	@mkdir -p $(BUILD)
+	+@set -o pipefail; $(AGAIN) run-test 2>&1 | tee $(BUILD)/test.log
+	@python3 tools/skips.py $(BUILD)/test.log
+endif
+run-test:
+	+@$(AGAIN) all run-unit
+	$(PYTHON_TEST) tests/project/smoke_test.py -v
+run-feature-%:
+	+@$(AGAIN) test ONLY=tests/features/$*_test.py
+
+## unit: Runs the tests that start no server.
+unit: unit-deps
+	+@$(AGAIN) run-unit
+## quick-test: Runs the short unit tests and checks the links of the manual.
+quick-test: unit-deps
+	+@$(AGAIN) --output-sync=target $(QUICK_TESTS:%=run-unit-%)
+	$(PYTHON_TEST) tests/project/docs_test.py
+	$(PYTHON_TEST) tests/project/requests_test.py
 unit-binaries: $(UNIT_TESTS:%=$(BUILD)/tests/%_test)
 # As many at once as there are jobs, the longest first; what one prints comes whole at its end.
 UNIT_RUNS := $(patsubst %,run-unit-%,$(LONG_TESTS) $(QUICK_TESTS))
@@ -13,87 +44,43 @@ run-unit: unit-binaries
 	+@$(AGAIN) --output-sync=target $(UNIT_RUNS)
 $(UNIT_RUNS): run-unit-%: $(BUILD)/tests/%_test
 	@echo "== $* ($(CONFIG))"
-	@$(BUILD)/tests/$*_test --gtest_brief=1
-unit: test-deps
-	+@$(AGAIN) run-unit
+	@$(SHORT_FILTER) $(BUILD)/tests/$*_test --gtest_brief=1
 
-# Both use one optimized build, with assertions on; `make asan` and `make tsan` build their own.
-.PHONY: test-all run-test run-test-all
-test test-all: SHELL := /bin/bash
-test test-all: test-deps
-	@mkdir -p $(BUILD)
-	+@set -o pipefail; $(AGAIN) run-$@ 2>&1 | tee $(BUILD)/$@.log
-	@python3 tools/skips.py $(BUILD)/$@.log
-run-test:
-	+@$(AGAIN) all run-unit
-	$(PYTHON_TEST) tests/project/smoke_test.py -v
-.PHONY: quick-test
-UNTIMED_RUNS := run-unit-raft run-unit-types
-# With jobs of its own, so that it does not take those of the tests in the foreground.
-IN_BACKGROUND = MAKEFLAGS= $(AGAIN) -j$(JOBS) --output-sync=target CONFIG=$(CONFIG)
-# The client and cluster tests mostly wait. The CPU time that they leave goes to compiling, to the
-# unit tests that have no timeouts, and to the goal ALSO if it is given.
-OTHER_BUILDS := without-test
-run-test-all:
-	+@$(AGAIN) all docs-test references $(PRELOADS)
-	+@tools/overlap.sh '$(AGAIN) client-tests' \
-	  '$(IN_BACKGROUND) $(patsubst %,$(BUILD)/tests/%_test,cluster $(LONG_TESTS)) $(ALSO)'
-	+@tools/overlap.sh '$(AGAIN) cluster-test' \
-	  '$(IN_BACKGROUND) unit-binaries replay-corpus quick-model $(UNTIMED_RUNS)'
-	+@$(AGAIN) --output-sync=target $(filter-out $(UNTIMED_RUNS),$(UNIT_RUNS))
-	+@$(AGAIN) all $(OTHER_BUILDS)
+# tools/runner/suite.py has the stages. ALSO names goals to make in the CPU time that the tests
+# leave, and LAST those that need an idle machine.
+TESTS_AT_ONCE ?= $(shell echo $$(( $(JOBS) + 1 )))
+SUITE := $(SHORT_FILTER) $(PYTHON_TEST) -m runner.suite --build $(BUILD) --tests-at-once $(TESTS_AT_ONCE)
+STAGES := $(addsuffix -test,cluster features project fixtures compat demanding manual)
+.PHONY: test-all $(STAGES)
+test-all: test-deps
+	@$(SUITE) --also $(ALSO) --last $(LAST)
+## cluster-test: Runs real processes with crashes, pauses, resource exhaustion and misbehaving
+##   clients.
+## features-test: Runs tests/features/*_test.py. `make run-feature-NAME` runs one of these files.
+## project-test: Runs the commands of the README and the tour, and checks the manual, the metrics
+##   and the tools.
+## fixtures-test: Opens the data directories, backups and archives that each release has written.
+## compat-test: Runs client libraries and job queues, and compares replies with Redis and Valkey.
+## demanding-test: Runs large pipelines, slow readers, endless scripts and TTL storms.
+## manual-test: Runs the checks of `make test-all` that read the manual.
+$(STAGES): %-test: $(BUILD)/metaStore
+	@$(SUITE) --stages $*
+cluster-test: $(BUILD)/tests/cluster_test
 
-# Builds and runs the server without each feature in turn.
-.PHONY: without-test
+.PHONY: long-test without-test
+## long-test: Runs the tests in tests/long_tests.txt, which the other targets leave out.
+long-test: test-deps
+	+@$(AGAIN) references
+	+@set -e; for name in $(LONG_NAMES); do $(AGAIN) test ONLY=$$name; done
+## without-test: Builds and runs the server without each feature in turn, and with the example
+##   feature.
 without-test: $(BUILD)/metaStore
 	+$(PYTHON_TEST) tests/project/without_test.py -v
 
-# For contributors: the unit tests that take seconds, and the links of the manual.
-quick-test: test-deps
-	+@$(AGAIN) --output-sync=target $(QUICK_TESTS:%=run-unit-%)
-	python3 tests/project/docs_test.py
-	python3 tests/project/requests_test.py
-
-.PHONY: client-tests project-test test-random
-client-tests:
-	+@$(AGAIN) fixtures-test
-	+@$(AGAIN) project-test
-	+@$(AGAIN) features-test
-	+@$(AGAIN) demanding-test
-	+@$(AGAIN) compat-test
-
-# It decides the order in which Python iterates over a set of strings.
-export PYTHONHASHSEED ?= 1
-# Debian's interpreter, because it is the one that has python3-redis.
-PYTHON_TEST := METASTORE=$(BUILD)/metaStore PYTHONPATH=tests:tests/compat:tools /usr/bin/python3
-project-test: $(BUILD)/metaStore
-	$(PYTHON_TEST) tests/project/readme_test.py -v
-	$(PYTHON_TEST) tests/project/docs_test.py -v
-	$(PYTHON_TEST) tests/project/requests_test.py -v
-	$(PYTHON_TEST) tests/project/limits_test.py -v
-	$(PYTHON_TEST) tests/project/tools_test.py -v
-	$(PYTHON_TEST) tests/project/bench_test.py -v
-	$(PYTHON_TEST) tests/project/command_line_test.py -v
-	$(PYTHON_TEST) tests/project/monitoring_test.py -v
-	$(PYTHON_TEST) tests/project/install_test.py -v
-
-# End-to-end tests, one file per feature. Those that need the current Redis or Valkey are skipped
-# where these cannot be installed.
-FEATURE_RUNS := $(patsubst tests/features/%_test.py,run-feature-%,$(wildcard tests/features/*_test.py))
-.PHONY: features-test $(FEATURE_RUNS)
-features-test: $(BUILD)/metaStore
-	+@$(AGAIN) references
-	+@$(AGAIN) --output-sync=target $(FEATURE_RUNS)
-$(FEATURE_RUNS): run-feature-%:
-	$(PYTHON_TEST) tests/features/$*_test.py -v
-run-feature-stopped_clock: $(BUILD)/tests/stopped_clock.so
-run-feature-local_reads run-feature-shard_state: $(BUILD)/tests/shifted_clock.so
-run-feature-late_writes: $(BUILD)/tests/hanging_disk.so $(BUILD)/tests/slow_reads.so
-run-feature-backlog: $(BUILD)/tests/small_machine.so
-$(filter run-feature-slow_disk_%,$(FEATURE_RUNS)): $(BUILD)/tests/slow_reads.so
-
+.PHONY: test-random
 # `make test-all` uses fixed seeds. This target and `make torture` use new ones, and print them.
 RANDOM_SEED = $(shell shuf -i 1-2000000000 -n 1)
+## test-random: Runs the unit, cluster, project, feature and client tests with new seeds.
 test-random: test-deps
 	+TEST_SEED=$(RANDOM_SEED) FIRST=$(RANDOM_SEED) $(AGAIN) run-unit
 	+SEED=$(RANDOM_SEED) TORTURE_SEED=$(RANDOM_SEED) $(AGAIN) cluster-test
@@ -101,66 +88,62 @@ test-random: test-deps
 	+SEED=$(RANDOM_SEED) PYTHONHASHSEED=$(RANDOM_SEED) $(AGAIN) features-test
 	+SEED=$(RANDOM_SEED) PYTHONHASHSEED=$(RANDOM_SEED) $(AGAIN) compat-test
 
-# The simulators for as long as wanted: SEEDS of them from FIRST on. Then every broken
-# rule, each until some seed notices it.
 SEEDS ?= 100000
 FIRST ?= 1
+# A seed of the replica simulators takes seconds, and one of the others a fraction of a second.
+REPLICA_SEEDS ?= $(SEEDS)
 MUTANT_SEEDS ?= 100000
-sim: test-deps
+## sim: Runs the simulators for SEEDS (100000) seeds from FIRST, and then with each planted fault.
+sim: unit-deps
 	+@$(AGAIN) $(BUILD)/tests/raft_test $(BUILD)/tests/replica_test $(BUILD)/tests/liveness_test
 	SEEDS=$(SEEDS) FIRST=$(FIRST) $(BUILD)/tests/liveness_test --gtest_brief=1
 	SEEDS=$(SEEDS) FIRST=$(FIRST) $(BUILD)/tests/raft_test --gtest_brief=1 --gtest_filter='RaftSimulatorTest.Invariants*'
-	SEEDS=$(SEEDS) FIRST=$(FIRST) $(BUILD)/tests/replica_test --gtest_brief=1 --gtest_filter='*Simulation*'
+	SEEDS=$(REPLICA_SEEDS) FIRST=$(FIRST) $(BUILD)/tests/replica_test --gtest_brief=1 --gtest_filter='*Simulation*'
 	MUTANT_SEEDS=$(MUTANT_SEEDS) $(BUILD)/tests/raft_test --gtest_brief=1 --gtest_filter='RaftSimulatorTest.EachRule*'
 
-# The long forms of two feature tests.
 .PHONY: shard-test
+## shard-test: Restores a backup to every entry of a slot move, and moves a busy stream of 2 GB.
 shard-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore
 	SHARD_BACKUP_LONG=1 $(PYTHON_TEST) tests/features/shard_backup_test.py -v
 	SHARD_STREAM_MB=2048 $(PYTHON_TEST) tests/features/shard_move_test.py -v
 
 .PHONY: shard-sim
+## shard-sim: Runs the shard simulator for SEEDS (1000) seeds from FIRST, and with SHARDS (100)
+##   shards.
 shard-sim: SEEDS = 1000
-shard-sim: test-deps
+shard-sim: unit-deps
 	+@$(AGAIN) $(BUILD)/tests/shard_simulator_test
 	SEEDS=$(SEEDS) FIRST=$(FIRST) SHARDS=$(or $(SHARDS),100) $(BUILD)/tests/shard_simulator_test
 
-# The step counts of AgeingTest at full length.
 .PHONY: ageing-test
 AGEING_ELEMENTS ?= 10000000
+## ageing-test: Counts steps after a million operations on collections of up to 10 million elements.
 ageing-test: $(BUILD)/tests/replica_test
 	AGEING_ELEMENTS=$(AGEING_ELEMENTS) AGEING_OPERATIONS=1000000 $< --gtest_filter='AgeingTest.*'
 
-# Real processes: METASTORE names the binary under test.
-# Most of their time these tests wait for processes, so three are run at once.
-CLUSTER_SHARDS := 0 1 2
-CLUSTER_RUNS := $(CLUSTER_SHARDS:%=run-cluster-%)
-.PHONY: $(CLUSTER_RUNS)
-cluster-test: $(BUILD)/metaStore $(BUILD)/tests/cluster_test
-	+@MAKEFLAGS= $(AGAIN) -j$(words $(CLUSTER_SHARDS)) --output-sync=target CONFIG=$(CONFIG) $(CLUSTER_RUNS)
-$(CLUSTER_RUNS): run-cluster-%:
-	@GTEST_TOTAL_SHARDS=$(words $(CLUSTER_SHARDS)) GTEST_SHARD_INDEX=$* METASTORE=$(BUILD)/metaStore \
-	  $(BUILD)/tests/cluster_test --gtest_brief=1
-
+TORTURE_TIME = $(shell echo $$(( $(or $(MINUTES),10) * 60 )))
 # Half of the time for the demanding clients, and a tenth for each of the tests with faults: two
 # loads, on three and on five nodes, and the clients that retry.
+## torture: Runs demanding clients and then random faults for MINUTES (10), with a new seed.
 torture: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/tests/cluster_test
-	+@TORTURE_SECONDS=$$(( $(or $(MINUTES),10) * 30 )) \
+	+@TORTURE_SECONDS=$$(( $(TORTURE_TIME) / 2 )) \
 	  TORTURE_SEED=$(or $(TORTURE_SEED),$(RANDOM_SEED)) $(AGAIN) demanding-test
-	METASTORE=$(BUILD)/metaStore TORTURE_SECONDS=$$(( $(or $(MINUTES),10) * 6 )) \
+	METASTORE=$(BUILD)/metaStore TORTURE_SECONDS=$$(( $(TORTURE_TIME) / 10 + 1 )) \
 	  TORTURE_SEED=$(or $(TORTURE_SEED),$(RANDOM_SEED)) \
 	  $(BUILD)/tests/cluster_test --gtest_filter='TortureTest.*'
 
 # Three shards under faults while their slots move. TORTURE_IO_THREADS overrides the seed's choice.
 .PHONY: shard-torture
+## shard-torture: Inflicts random faults on three shards while their slots move, for MINUTES (10).
 shard-torture: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/tests/cluster_test
-	METASTORE=$(BUILD)/metaStore TORTURE_SECONDS=$$(( $(or $(MINUTES),10) * 60 )) \
+	METASTORE=$(BUILD)/metaStore TORTURE_SECONDS=$(TORTURE_TIME) \
 	  TORTURE_SEED=$(or $(TORTURE_SEED),$(RANDOM_SEED)) \
 	  $(BUILD)/tests/cluster_test --gtest_filter='ShardTortureTest.*'
 
+## asan, tsan: Runs the unit and cluster tests and the fuzz corpora under sanitizers.
 asan tsan: test-deps
 	+@$(AGAIN) CONFIG=$@ run-unit replay-corpus
 	+@$(AGAIN) CONFIG=$@ cluster-test
@@ -170,6 +153,8 @@ asan tsan: test-deps
 tsan-server:
 	+@$(AGAIN) CONFIG=tsan0 build/tsan0/metaStore
 TSAN_SHORT_TESTS := TortureTest.*ThreeNodes*:PubSubTest.*
+## tsan-short: Runs the torture tests on three nodes and the Pub/Sub tests against a server with
+##   TSan.
 tsan-short: test-deps
 	+@$(AGAIN) build/release/tests/cluster_test
 	+@$(AGAIN) tsan-server
@@ -189,11 +174,7 @@ build/peers/%: FORCE_REFERENCE
 	  timeout 300 micromamba create -y -p $(abspath $@) --override-channels -c conda-forge \
 	    '$(PEER_PROGRAM)=$(REFERENCE_$*)' >$@.log 2>&1 </dev/null; } || { rm -rf $@; \
 	  echo "skip  comparisons with $* $(REFERENCE_$*): micromamba did not install it (see $@.log)"; }
+## references: Installs the current Redis and Valkey into build/peers with micromamba.
 references:
 	+@$(AGAIN) build/peers/redis
 	+@$(AGAIN) build/peers/valkey
-# Without them, the reference is Debian's redis-server.
-compat-test: $(BUILD)/metaStore references
-	REDIS_SERVER="$${REDIS_SERVER:-$$(ls build/peers/redis/bin/redis-server 2>/dev/null)}" \
-	  VALKEY_SERVER="$${VALKEY_SERVER:-$$(ls build/peers/valkey/bin/valkey-server 2>/dev/null)}" \
-	  METASTORE=$(BUILD)/metaStore python3 tests/compat/run.py

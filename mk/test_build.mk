@@ -23,6 +23,8 @@ PRELOADS := $(patsubst tests/preload/%.cc,$(BUILD)/tests/%.so,$(wildcard tests/p
 $(PRELOADS): $(BUILD)/tests/%.so: tests/preload/%.cc
 	@mkdir -p $(@D)
 	@$(CXX) -std=c++20 -O2 -shared -fPIC -o $@ $<
+.PHONY: preloads
+preloads: $(PRELOADS)
 $(BUILD)/tests/cluster_test: | $(PRELOADS)
 
 $(BUILD)/tests/%.o: tests/%.cc $(TEST_PRECOMPILED) | $(PROTO_HEADERS)

@@ -26,6 +26,7 @@ CXXFLAGS_asan += -Wno-maybe-uninitialized
 CXXFLAGS_tsan += -Wno-maybe-uninitialized
 # Without optimization, g++ does not see that a failed CHECK never returns.
 CXXFLAGS_tsan0 := -O0 -g1 -fsanitize=thread -Wno-return-type
+CXXFLAGS_debug := -O0 -g -Wno-return-type
 # libFuzzer is clang's.
 CXXFLAGS_fuzz := -O1 -g1 -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all -fno-omit-frame-pointer \
 	-D_GLIBCXX_ASSERTIONS
@@ -35,7 +36,7 @@ endif
 # CCACHE=ccache speeds up rebuilds across branches. It is off by default because it disables the
 # precompiled headers, which makes a first build slower.
 CCACHE ?=
-# Test binaries are linked with mold where it is installed. The server uses the system's linker.
+# Test binaries are linked with mold where it is installed. So is the server, but only for debugging.
 TEST_LDFLAGS := $(if $(shell command -v mold 2>/dev/null),-fuse-ld=mold)
 
 CPPFLAGS := -Isrc -I. -I$(BUILD) $(LIBRARY_CPPFLAGS) $(USER_CPPFLAGS)

@@ -2,6 +2,8 @@
 # this applies to. With `UNITY=`, or without Python, each file is compiled by itself.
 
 export UNITY ?= src tests
+# A debug build is for quick edits, so its groups are small.
+UNITY_debug := --files 4
 
 own_objects = $(patsubst %.cc,$(BUILD)/%.o,$(1:src/%=%))
 # The objects that hold the sources $(1).
@@ -13,7 +15,7 @@ UNITY_LIST := $(BUILD)/units-$(firstword $(shell echo $(UNITY_SOURCES) | cksum))
 # Not a rule, because make would restart after it and lose the flags from the environment.
 ifneq ($(shell find tools/unity.py $(UNITY_SOURCES) -newer $(UNITY_LIST) 2>&1),)
 $(shell mkdir -p $(BUILD) && rm -f $(filter-out $(UNITY_LIST),$(wildcard $(BUILD)/units-*.mk)) && \
-  python3 tools/unity.py $(BUILD) $(UNITY_SOURCES) > $(UNITY_LIST).$$$$ && mv $(UNITY_LIST).$$$$ $(UNITY_LIST))
+  python3 tools/unity.py $(UNITY_$(CONFIG)) $(BUILD) $(UNITY_SOURCES) > $(UNITY_LIST).$$$$ && mv $(UNITY_LIST).$$$$ $(UNITY_LIST))
 endif
 -include $(UNITY_LIST)
 endif

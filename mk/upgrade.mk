@@ -1,6 +1,6 @@
 # Compatibility with the releases. RELEASE_<commit> may name an existing binary of one.
 
-.PHONY: fixtures-test upgrade-test upgrade-fixtures
+.PHONY: upgrade-test upgrade-fixtures
 RELEASE_6639289 ?= build/released-6639289/metaStore
 RELEASE_1ced316 ?= build/released-1ced316/metaStore
 RELEASE_d54eab06 ?= build/released-d54eab06/metaStore
@@ -18,18 +18,9 @@ build/released-%/metaStore:
 	git archive $* | tar -x -C $(@D)
 	+@$(AGAIN) -C $(@D) CONFIG=release CCACHE=$(CCACHE)
 
-fixtures-test: $(BUILD)/metaStore
-	$(PYTHON_TEST) tests/upgrade/fixtures_test.py -v
-	$(PYTHON_TEST) tests/upgrade/version9_fixtures_test.py -v
-	$(PYTHON_TEST) tests/upgrade/version10_fixtures_test.py -v
-	$(PYTHON_TEST) tests/upgrade/version11_fixtures_test.py -v
-	$(PYTHON_TEST) tests/upgrade/version12_fixtures_test.py -v
-	$(PYTHON_TEST) tests/upgrade/wedged_test.py -v
-	$(PYTHON_TEST) tests/upgrade/killed_once_test.py -v
-	$(PYTHON_TEST) tests/upgrade/sharding_test.py -v
-
+## upgrade-test: Builds every release, and upgrades three nodes from each under load.
 upgrade-test: test-deps
-	+@$(AGAIN) $(BUILD)/metaStore $(RELEASES)
+	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/reference $(RELEASES)
 	$(PYTHON_TEST) tests/upgrade/runaways_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_options_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_modules_test.py
@@ -42,7 +33,7 @@ upgrade-test: test-deps
 	  $(PYTHON_TEST) tests/upgrade/rolling_test.py && \
 	  $(PYTHON_TEST) tests/upgrade/sharding_test.py ShardingTest.convert_running_cluster || exit; done
 
-# The fixtures of 0.4.0 and later need the package datefudge.
+## upgrade-fixtures: Has the releases write their fixtures again. It needs the package datefudge.
 upgrade-fixtures: test-deps
 	+@$(AGAIN) $(RELEASES)
 	$(PYTHON_TEST) tests/upgrade/make_fixtures.py

@@ -27,9 +27,9 @@ def find_skips(output: str) -> list[str]:
             for pattern in SKIPS for match in pattern.finditer(output)]
 
 
-def main() -> int:
-    skips = [skip for log in sys.argv[1:]
-             for skip in find_skips(Path(log).read_text(errors="replace"))]
+def report_skips(logs: list[Path]) -> int:
+    """Returns the exit code."""
+    skips = [skip for log in logs for skip in find_skips(log.read_text(errors="replace"))]
     if not skips:
         print("All checks passed, and none was skipped.")
         return 0
@@ -41,4 +41,4 @@ def main() -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(report_skips([Path(log) for log in sys.argv[1:]]))

@@ -1,20 +1,16 @@
 #!/usr/bin/env python3
 """Groups the C++ files of each folder into translation units, and prints make variables for them.
 
-Usage: unity.py BUILD_DIRECTORY SOURCE...
-
 Most compile time goes into headers, which a unit parses once. Each file's private names get a
 suffix by #define. Files whose private names cannot be renamed, and would clash, go into different
 units. The analysis relies on clang-format's layout. If it misses a clash, the unit fails to compile
 and mk/unity.mk compiles its files one by one.
 """
 
+import argparse
 import itertools
 import re
-import sys
 from pathlib import Path
-
-MAX_FILES = 24
 
 COMMENT_OR_LITERAL = re.compile(
     r'''//[^\n]*|/\*.*?\*/|\bR"(\w*)\(.*?\)\1"|"(?:\\.|[^"\\\n])*"|(?<!\w)'(?:\\.|[^'\\\n])+\'''',
@@ -60,11 +56,11 @@ class Source:
                        for name, line in self.imports.items()))
 
 
-def group(sources: list[Source]) -> list[list[Source]]:
+def group(sources: list[Source], max_files: int) -> list[list[Source]]:
     units: list[list[Source]] = []
     for source in sources:
         for unit in units:
-            if len(unit) < MAX_FILES and not any(
+            if len(unit) < max_files and not any(
                     source.disturbs(other) or other.disturbs(source) for other in unit):
                 unit.append(source)
                 break
@@ -84,11 +80,17 @@ def unit_text(unit: list[Source]) -> str:
 
 
 def main() -> None:
-    build, *paths = map(Path, sys.argv[1:])
-    paths.sort(key=lambda path: (path.parent, path.name))
-    for folder, files in itertools.groupby(paths, lambda path: path.parent):
-        for unit in group([Source(path) for path in files]):
-            out = build / str(folder).removeprefix("src/") / f"{unit[0].path.stem}.unit.cc"
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--files", type=int, default=24, help="the most files in a unit")
+    parser.add_argument("--depth", type=int, help="also join the folders below this depth")
+    parser.add_argument("build", type=Path)
+    parser.add_argument("sources", type=Path, nargs="*")
+    options = parser.parse_args()
+    paths = sorted(options.sources, key=lambda path: (path.parent, path.name))
+    for _, files in itertools.groupby(paths, lambda path: path.parent.parts[:options.depth]):
+        for unit in group([Source(path) for path in files], options.files):
+            first = unit[0].path
+            out = options.build / str(first.parent).removeprefix("src/") / f"{first.stem}.unit.cc"
             text = unit_text(unit)
             if not out.exists() or out.read_text() != text:
                 out.parent.mkdir(parents=True, exist_ok=True)

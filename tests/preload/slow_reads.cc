@@ -1,6 +1,6 @@
 // With LD_PRELOAD: a disk on which every read of a table, blob or spill file is slow, and of which
 // the kernel caches nothing. SLOW_READS names a file of 64-bit words, laid out as Control, through
-// which tests/compat/slow_reads.py steers the disk and reads its counters.
+// which tests/support/slow_reads.py steers the disk and reads its counters.
 #include <dlfcn.h>
 #include <fcntl.h>
 #include <sys/mman.h>

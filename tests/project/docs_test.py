@@ -1,8 +1,14 @@
 """Every link in the manual, and every page that the code names, must lead somewhere."""
 
+import collections
+import fnmatch
 import pathlib
 import re
+import subprocess
 import unittest
+
+from runner.by_name import GOOGLE_TEST, python_tests
+from manual_pages import links, prose
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PATTERNS = ("*.md", "docs/**/*.md", "src/**/*.md", "tests/*.md", "bench/*.md")
@@ -10,19 +16,38 @@ PAGES = sorted(page for pattern in PATTERNS for page in ROOT.glob(pattern))
 CODE = ("src", "mk", "bench", "tools", "deploy", "packaging", "conf")
 
 
-def prose(page):
-    return re.sub(r"^ *```.*?^ *```", "", page.read_text(), flags=re.S | re.M)
-
-
 def anchors(page):
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-")
             for heading in re.findall(r"^#+ (.*)", prose(page), re.M)}
 
 
-def links(page):
-    for link in re.findall(r"\]\((?!\w+:)([^)\s]+)\)", prose(page)):
-        path, _, anchor = link.partition("#")
-        yield link, (page.parent / path).resolve() if path else page, anchor
+def names_of_tests():
+    """Maps each C++ suite and Python class to the names of its tests."""
+    suites = collections.defaultdict(set)
+    for path in ROOT.glob("tests/**/*_test.cc"):
+        for suite, test in GOOGLE_TEST.findall(path.read_text()):
+            suites[suite].add(test)
+    for path in ROOT.glob("tests/**/*_test.py"):
+        for name in python_tests(path.read_text()):
+            suites[name.split(".")[0]].add(name.split(".")[1])
+    return suites
+
+
+def missing_tests(text, suites, bare_names=False):
+    """A cited `Suite.Test` may end in *. A bare name belongs to the suite before it."""
+    missing, suite = [], ""
+    for citation in re.findall(r"`([^`\n]+)`", text):
+        if match := re.fullmatch(r"([A-Z]\w+Test)(?:\.([\w*]+))?", citation):
+            suite, test = match[1], match[2] or "*"
+        elif bare_names and re.fullmatch(r"([A-Z][a-z0-9_]*){5,}", citation) and suite:
+            test = citation if re.search("[a-z]", citation) else "*"
+        else:
+            if re.fullmatch(r"tests/[\w./-]+", citation) and not (ROOT / citation).exists():
+                missing.append(citation)
+            continue
+        if not fnmatch.filter(suites[suite], test):
+            missing.append(citation)
+    return missing
 
 
 class DocsTest(unittest.TestCase):
@@ -33,6 +58,38 @@ class DocsTest(unittest.TestCase):
                   for page in PAGES for link, target, anchor in links(page)
                   if not target.exists() or anchor and anchor not in anchors(target)]
         self.assertEqual(broken, [])
+
+    def test_the_tests_that_pages_cite_exist(self):
+        suites = names_of_tests()
+        self.assertEqual([f"{page.name}: {name}" for page in PAGES for name in missing_tests(
+            prose(page), suites, bare_names=page.name == "failure-modes.md")], [])
+        gone = ["DocsTest.test_gone", "AVeryOldNameOfOne", "GoneTest", "tests/gone.py"]
+        text = " ".join(f"`{name}`" for name in ["DocsTest", "DocsTest.test_the_*", *gone])
+        self.assertEqual(missing_tests(text, suites, bare_names=True), gone)
+
+    def test_the_long_tests_exist(self):
+        names = re.sub("#.*", "", (ROOT / "tests/long_tests.txt").read_text()).split()
+        suites = names_of_tests()
+        self.assertEqual([name for name in names
+                          if name.partition(".")[2] not in suites[name.partition(".")[0]]], [])
+
+    def test_the_targets_that_pages_name_exist_and_are_listed(self):
+        def make(*arguments):
+            return subprocess.run(["make", *arguments], cwd=ROOT, capture_output=True, text=True,
+                                  env={"PATH": "/usr/bin:/bin"}).stdout
+
+        rules = set(re.findall(r"^([\w.-]+):", make("-qp", "help"), re.M))
+        listed = {name for names in re.findall(r"^ *make ([a-z][\w., -]*?)(?:  |$)",
+                                               make("help-all"), re.M)
+                  for name in names.split(", ")}
+        named = {name for page in PAGES
+                 for name in re.findall(r"(?:`|^|\$ )make ([a-z][\w.-]*\w)(?=`| +[A-Z#]|$)",
+                                        page.read_text(), re.M)}
+        self.assertGreater(len(named), 40)
+        self.assertEqual(listed - rules, set())
+        self.assertEqual({name for name in named - listed - {"help"}
+                          if not name.startswith("run-feature-")}, set())
+        self.assertEqual(len(make("help").splitlines()), 12)
 
     def test_the_readme_is_short(self):
         self.assertLessEqual(len((ROOT / "README.md").read_text().splitlines()), 110)

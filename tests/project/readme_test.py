@@ -17,9 +17,9 @@ import subprocess
 import tempfile
 import unittest
 
-import private_network
 from servers import HOST, ROOT, ask, end_on_signals, metastore_binary
-from waiting import until
+from support import private_network
+from support.waiting import until
 
 TIMEOUT_S = 90
 README = (ROOT / "README.md").read_text(encoding="utf-8")

@@ -47,13 +47,6 @@ class ToolsTest(unittest.TestCase):
                                      env={**os.environ, "NO_SKIPS": strict})
             self.assertEqual(run.returncode, expected, (output, strict))
 
-    def test_overlap_fails_if_either_command_fails(self):
-        for overlap in ("yes", "no"):
-            for first, second, expected in ((0, 0, 0), (3, 0, 3), (0, 4, 4)):
-                command = [ROOT / "tools/overlap.sh", f"exit {first}", f"exit {second}"]
-                code = subprocess.call(command, env={**os.environ, "OVERLAP": overlap})
-                self.assertEqual(code, expected, command)
-
 
 if __name__ == "__main__":
     unittest.main()

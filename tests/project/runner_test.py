@@ -1,0 +1,138 @@
+"""The programs behind `make test-all`, `make release-check` and `make test ONLY=name`."""
+
+import contextlib
+import io
+import os
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+import unittest
+from pathlib import Path
+from unittest import mock
+
+from runner import by_name, release, suite
+from runner.release_steps import Step, steps
+from runner.schedule import Job, Load, Schedule
+from servers import ROOT
+
+
+class Case(unittest.TestCase):
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.enterContext(contextlib.chdir(self.directory))
+        self.output = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
+
+
+class ScheduleTest(Case):
+    def run_jobs(self, *jobs, tests_at_once=2):
+        schedule = Schedule(jobs, self.directory / "logs", os.environ, tests_at_once)
+        return {job.name: command for job, command in schedule.run()}
+
+    def test_a_failure_stops_only_the_jobs_that_need_it(self):
+        ended = self.run_jobs(Job("s", "bad", "false; true"), Job("s", "good", "true"),
+                              Job("s", "after bad", "true", after=("bad",)),
+                              Job("s", "after good", "true", after=("good",)))
+        self.assertEqual({name: command.has_passed() for name, command in ended.items()},
+                         {"bad": False, "good": True, "after good": True})
+
+    def test_tests_overlap_up_to_the_limit(self):
+        def meet(own, other):
+            return Job("s", own, f"touch {own}; timeout 120 sh -c 'until [ -e {other} ]; do "
+                                 f"sleep 0.1; done'; touch {own}.ended")
+
+        ended = self.run_jobs(meet("a", "b"), meet("b", "a"), Job("s", "c", "ls *.ended"))
+        self.assertEqual([command.has_passed() for command in ended.values()], [True] * 3)
+
+    def test_without_overlap_a_job_that_computes_runs_alone(self):
+        with mock.patch.dict(os.environ, OVERLAP="no"):
+            ended = self.run_jobs(*(Job("s", load.name, "mkdir lock; sleep 0.3; rmdir lock", load)
+                                    for load in Load))
+        self.assertEqual([command.has_passed() for command in ended.values()], [True] * 3)
+
+    def test_the_tables_show_stages_and_timed_tests_but_no_long_ones(self):
+        Path("a_test.py").write_text("import unittest\nclass A(unittest.TestCase):\n"
+                                     "    def test_short(self): pass\n"
+                                     "    def test_long(self): self.fail()\nunittest.main()\n")
+        jobs = [Job("first", "a", f"GTEST_FILTER='-*x*:*A.test_long*' {sys.executable} "
+                                  f"{ROOT}/tools/runner/timed.py a_test.py"),
+                Job("second", "b", "false")]
+        text = suite.tables(jobs, dict(zip(jobs, map(self.run_jobs(*jobs).get, "ab"))), 0)
+        self.assertRegex(text, r"\nfirst .* passed\nsecond .* 1 DID NOT PASS\n")
+        self.assertRegex(text, r"Slowest tests\n\S+ +a_test.A.test_short$")
+
+
+class ReleaseTest(Case):
+    def setUp(self):
+        super().setUp()
+        subprocess.run(["git", "init", "-q"], check=True)
+        Path("src").mkdir()
+        for name in ("src/a.cc", "src/README.md"):
+            Path(name).write_text("1")
+
+    def check(self, *selected):
+        """Whether the check passed, and the steps that it ran."""
+        Path("ran").write_text("")
+        return release.check(selected), Path("ran").read_text().split()
+
+    @staticmethod
+    def step(name, then="true", **options):
+        return Step(name, f"echo {name} >> ran; {then}", **options)
+
+    def test_a_step_runs_again_only_when_its_inputs_or_its_command_change(self):
+        both = self.step("code"), self.step("manual", inputs=("src/*", "*.md"))
+        self.assertEqual(self.check(*both), (True, ["code", "manual"]))
+        self.assertEqual(self.check(*both), (True, []))
+        Path("src/README.md").write_text("2")
+        self.assertEqual(self.check(*both), (True, ["manual"]))
+        Path("src/new.cc").write_text("")
+        self.assertEqual(self.check(*both), (True, ["code", "manual"]))
+        self.assertEqual(self.check(self.step("code", ": longer")), (True, ["code"]))
+
+    def test_it_resumes_at_the_step_that_was_interrupted(self):
+        self.addCleanup(signal.signal, signal.SIGINT,
+                        signal.signal(signal.SIGINT, signal.default_int_handler))
+        once = f"[ -e again ] || {{ touch again; sleep 1; kill -INT {os.getpid()}; sleep 600; }}"
+        three = self.step("a"), self.step("b", once), self.step("c")
+        self.assertEqual(self.check(*three), (False, ["a", "b"]))
+        self.assertRegex(self.output.getvalue(), r"\nb .* INTERRUPTED\nc .* NOT RUN\n")
+        self.assertEqual(self.check(*three), (True, ["b", "c"]))
+
+    def test_a_step_that_fails_or_cannot_run_fails_the_check_and_is_not_recorded(self):
+        for bad in (self.step("failed", "false"), self.step("skips", "echo 'skip  a: no npm'"),
+                    self.step("edits", "echo more >> src/a.cc"),
+                    self.step("lacks", needs=("no-such-program",))):
+            for _ in range(2):
+                self.assertFalse(self.check(bad, self.step("good"))[0], bad.name)
+                self.assertRegex(self.output.getvalue(),
+                                 r"good .* passed.*\nall .* 1 of 2 passed\n$")
+
+
+class ListsTest(unittest.TestCase):
+    def setUp(self):
+        self.enterContext(contextlib.chdir(ROOT))
+
+    def test_every_target_that_tests_is_part_of_the_release_check(self):
+        listed = set(re.findall(r"^## ([\w-]+-test):",
+                                "".join(map(Path.read_text, Path("mk").glob("*.mk"))), re.M))
+        made = {name for step in steps(30) for name in re.findall(r"make (\S+)", step.command)}
+        in_ci = {f"{job.stage}-test" for job in suite.all_jobs("build", [])} | {"quick-test"}
+        self.assertEqual(listed - made - in_ci, set())
+
+    def test_a_name_finds_its_tests_in_either_language(self):
+        self.assertEqual(by_name.find_binaries("LayersTest.IncludesPoint"), ["base_test"])
+        self.assertEqual(by_name.find_binaries("HybridTest.ScoresAreWeighted"), ["search_test"])
+        this = "tests/project/runner_test.py"
+        self.assertEqual(by_name.find_python("runner_test"), [[this, "-v"]])
+        self.assertEqual(by_name.find_python("ListsTest.test_a_name"),
+                         [[this, "-v", "-k", "ListsTest.test_a_name"]])
+
+    def test_make_test_installs_no_server_and_no_other_language(self):
+        commands = subprocess.check_output(["make", "-n", "unit-deps"], text=True)
+        self.assertIn("redis-tools", commands)
+        self.assertNotRegex(commands, "redis-server|golang|ruby|celery|valgrind")
+
+
+if __name__ == "__main__":
+    unittest.main()
