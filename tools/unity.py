@@ -9,6 +9,8 @@ and mk/unity.mk compiles its files one by one.
 
 import argparse
 import itertools
+import json
+import os
 import re
 from pathlib import Path
 
@@ -79,6 +81,21 @@ def unit_text(unit: list[Source]) -> str:
     return "\n".join(lines) + "\n"
 
 
+def write_units(paths: list[Path], build: Path, max_files: int) -> list[str]:
+    """Returns the lines for make."""
+    lines = []
+    for unit in group([Source(path) for path in paths], max_files):
+        first = unit[0].path
+        out = build / str(first.parent).removeprefix("src/") / f"{first.stem}.unit.cc"
+        text = unit_text(unit)
+        if not out.exists() or out.read_text() != text:
+            out.parent.mkdir(parents=True, exist_ok=True)
+            out.write_text(text)
+        lines += [f"UNIT_{source.path} := {out.with_suffix('.o')}" for source in unit]
+        lines += [f"FILES_{out.with_suffix('.o')} := {' '.join(str(each.path) for each in unit)}"]
+    return lines
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--files", type=int, default=24, help="the most files in a unit")
@@ -87,17 +104,19 @@ def main() -> None:
     parser.add_argument("sources", type=Path, nargs="*")
     options = parser.parse_args()
     paths = sorted(options.sources, key=lambda path: (path.parent, path.name))
-    for _, files in itertools.groupby(paths, lambda path: path.parent.parts[:options.depth]):
-        for unit in group([Source(path) for path in files], options.files):
-            first = unit[0].path
-            out = options.build / str(first.parent).removeprefix("src/") / f"{first.stem}.unit.cc"
-            text = unit_text(unit)
-            if not out.exists() or out.read_text() != text:
-                out.parent.mkdir(parents=True, exist_ok=True)
-                out.write_text(text)
-            for source in unit:
-                print(f"UNIT_{source.path} := {out.with_suffix('.o')}")
-            print(f"FILES_{out.with_suffix('.o')} :=", *(source.path for source in unit))
+    # Reading every source takes seconds, so the results of unchanged folders are kept.
+    cache = options.build / "units.json"
+    earlier, results = json.loads(cache.read_text()) if cache.exists() else {}, {}
+    for _, members in itertools.groupby(paths, lambda path: path.parent.parts[:options.depth]):
+        files = list(members)
+        key = " ".join([str(options.files), *(
+            f"{path}@{path.stat().st_mtime_ns}" for path in (Path(__file__), *files))])
+        results[key] = (earlier[key] if key in earlier
+                        else write_units(files, options.build, options.files))
+    print(*itertools.chain(*results.values()), sep="\n")
+    draft = cache.with_suffix(f".{os.getpid()}")
+    draft.write_text(json.dumps(results))
+    draft.replace(cache)
 
 
 if __name__ == "__main__":

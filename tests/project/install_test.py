@@ -97,12 +97,13 @@ class InstallTest(unittest.TestCase):
 
     def test_warnings_are_errors_only_in_development(self):
         for goal, expected in (("all", False), ("install", False), ("unit-binaries", True)):
-            commands = make("--dry-run", f"BUILD={self.directory}", goal).stdout
+            commands = make("--dry-run", f"BUILD={self.directory}", goal, UNITY="").stdout
             self.assertIn("-Wall", commands)
             self.assertEqual("-Werror" in commands, expected, goal)
 
     def test_the_flags_of_the_user_are_added(self):
-        commands = make("--dry-run", f"BUILD={self.directory}", "CXXFLAGS=-Os", LDFLAGS="-s").stdout
+        commands = make("--dry-run", f"BUILD={self.directory}", "CXXFLAGS=-Os", LDFLAGS="-s",
+                        UNITY="").stdout
         self.assertRegex(commands, r"-ffp-contract=off .*-O2 .*-Os ")
         self.assertRegex(commands, r" -s .*--wrap=strcoll")
 

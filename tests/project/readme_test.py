@@ -68,7 +68,7 @@ class ReadmeTest(unittest.TestCase):
         """Returns the process and the file that receives its output."""
         # With make as the only required package, `make deps` installs nothing.
         environment = {"PATH": os.environ["PATH"], "PREBUILT": metastore_binary(),
-                       "MAKEFLAGS": "BUILD_PACKAGES=make"}
+                       "MAKEFLAGS": "BUILD_PACKAGES=make", "UNITY": ""}
         with tempfile.NamedTemporaryFile(dir=self.directory, delete=False) as output:
             process = subprocess.Popen(["bash", "-c", SHELL_PRELUDE + command], env=environment,
                                        cwd=self.directory, stdin=subprocess.DEVNULL,
