@@ -8,4 +8,5 @@ model:
 
 ## quick-model: Does the same with smaller bounds and four of the faults.
 quick-model:
+	$(call install_packages,gcc libc6-dev python3 spin)
 	python3 tests/model/run.py --quick

@@ -15,17 +15,17 @@ SHORT_FILTER := GTEST_FILTER='-$(subst $() *,:*,$(LONG_NAMES:%=*%*))'
 .PHONY: test run-test unit quick-test unit-binaries run-unit asan tsan torture sim
 test: SHELL := /bin/bash
 test: unit-deps
-ifdef ONLY
-	+@MAKE=$(MAKE) $(PYTHON_TEST) -m runner.by_name $(BUILD) '$(ONLY)'
-else
 	@mkdir -p $(BUILD)
 	+@set -o pipefail; $(AGAIN) run-test 2>&1 | tee $(BUILD)/test.log
 	@python3 tools/skips.py $(BUILD)/test.log
-endif
 run-test:
+ifdef ONLY
+	+@MAKE=$(MAKE) $(PYTHON_TEST) -m runner.by_name $(BUILD) '$(ONLY)'
+else
 	+@$(AGAIN) all run-unit
 	$(PYTHON_TEST) tests/project/smoke_test.py -v
-run-feature-%:
+endif
+run-feature-%: test-deps
 	+@$(AGAIN) test ONLY=tests/features/$*_test.py
 
 ## unit: Runs the tests that start no server.
@@ -63,9 +63,9 @@ test-all: test-deps
 ## compat-test: Runs client libraries and job queues, and compares replies with Redis and Valkey.
 ## demanding-test: Runs large pipelines, slow readers, endless scripts and TTL storms.
 ## manual-test: Runs the checks of `make test-all` that read the manual.
-$(STAGES): %-test: $(BUILD)/metaStore
+$(STAGES): %-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore $(filter %/$*_test,$(BUILD)/tests/cluster_test)
 	@$(SUITE) --stages $*
-cluster-test: $(BUILD)/tests/cluster_test
 
 .PHONY: long-test without-test
 ## long-test: Runs the tests in tests/long_tests.txt, which the other targets leave out.

@@ -4,6 +4,7 @@ Every server gets free ports of 127.0.0.1 and a fresh directory. Leaving a `Serv
 all of them and removes the directories, also when the program is told to end (see `end_on_signals`).
 """
 
+import atexit
 import contextlib
 import os
 import pathlib
@@ -42,7 +43,7 @@ def end_on_signals():
 
     def end(number, _frame):
         signal.signal(number, signal.SIG_IGN)
-        raise SystemExit(128 + number)
+        raise KeyboardInterrupt
 
     signal.signal(signal.SIGTERM, end)
     signal.signal(signal.SIGINT, end)
@@ -109,9 +110,12 @@ class Servers:
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix=self.prefix, dir=self.parent))
         self.all = []
         self.reservations = contextlib.ExitStack()
+        # unittest runs no cleanups after an interrupt.
+        atexit.register(self.__exit__)
         return self
 
     def __exit__(self, *_):
+        atexit.unregister(self.__exit__)
         self.stop(self.all)
         self.reservations.close()
         shutil.rmtree(self.directory, ignore_errors=True)

@@ -13,9 +13,11 @@ from pathlib import Path
 from unittest import mock
 
 from runner import by_name, release, suite
-from runner.release_steps import Step, steps
+from runner.release_steps import COMMITTED, Step, steps
 from runner.schedule import Job, Load, Schedule
-from servers import ROOT
+from servers import ROOT, metastore_binary
+
+SERVER = metastore_binary()
 
 
 class Case(unittest.TestCase):
@@ -44,6 +46,20 @@ class ScheduleTest(Case):
 
         ended = self.run_jobs(meet("a", "b"), meet("b", "a"), Job("s", "c", "ls *.ended"))
         self.assertEqual([command.has_passed() for command in ended.values()], [True] * 3)
+
+    def test_an_interrupt_leaves_no_server_behind(self):
+        Path("a_test.py").write_text(
+            "import pathlib, time, unittest, servers\nclass A(unittest.TestCase):\n"
+            "    def test_a(self):\n"
+            "        (node,) = self.enterContext(servers.Servers()).metastore()\n"
+            "        pathlib.Path('pid').write_text(str(node.pid))\n"
+            "        time.sleep(600)\nunittest.main()\n")
+        environment = {**os.environ, "PYTHONPATH": str(ROOT / "tests/compat"), "METASTORE": SERVER}
+        jobs = (Job("s", "test", f"{sys.executable} a_test.py"),
+                Job("s", "wait", "timeout 120 sh -c 'until [ -s pid ]; do sleep 0.1; done'"))
+        with contextlib.closing(Schedule(jobs, Path("logs"), environment, 2).run()) as run:
+            next(run)
+        self.assertRaises(ProcessLookupError, os.kill, int(Path("pid").read_text()), 0)
 
     def test_without_overlap_a_job_that_computes_runs_alone(self):
         with mock.patch.dict(os.environ, OVERLAP="no"):
@@ -102,6 +118,7 @@ class ReleaseTest(Case):
     def test_a_step_that_fails_or_cannot_run_fails_the_check_and_is_not_recorded(self):
         for bad in (self.step("failed", "false"), self.step("skips", "echo 'skip  a: no npm'"),
                     self.step("edits", "echo more >> src/a.cc"),
+                    self.step("clones", needs=(COMMITTED,)),
                     self.step("lacks", needs=("no-such-program",))):
             for _ in range(2):
                 self.assertFalse(self.check(bad, self.step("good"))[0], bad.name)

@@ -42,8 +42,11 @@ def find_python(name: str) -> list[list[str]]:
         text = path.read_text()
         if name in (path.stem, path.name, str(path)):
             found.append([str(path), "-v"])
-        elif name.rpartition(".")[2] in text and any(name in test for test in python_tests(text)):
-            found.append([str(path), "-v", "-k", name])
+        elif name.rpartition(".")[2] in text:
+            if tests := [test for test in python_tests(text) if name in test]:
+                # -k also finds a test in the classes that inherit it, but only among the defaults.
+                selection = tests if "defaultTest=" in text else ["-k", name]
+                found.append([str(path), "-v", *selection])
     return found
 
 

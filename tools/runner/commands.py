@@ -5,12 +5,10 @@ import os
 import signal
 import subprocess
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from pathlib import Path
 from types import FrameType
 from typing import Optional
-
-STOP_TIMEOUT_S = 30
 
 
 class Command:
@@ -43,16 +41,22 @@ class Command:
     def output(self) -> str:
         return self.log.read_text(errors="replace")
 
-    def stop(self) -> None:
-        """SIGTERM comes first, because a test has servers to stop."""
-        deadline = time.monotonic() + STOP_TIMEOUT_S
+    def send(self, number: int) -> None:
         with contextlib.suppress(ProcessLookupError):
-            os.killpg(self.process.pid, signal.SIGTERM)
-            while not self.has_ended() and time.monotonic() < deadline:
-                time.sleep(0.05)
-            if not self.has_ended():
-                os.killpg(self.process.pid, signal.SIGKILL)
-        self.has_ended(wait=True)
+            os.killpg(self.process.pid, number)
+
+
+def stop(commands: Collection[Command], timeout_s: float) -> None:
+    """Does what Ctrl-C would, so that the tests stop their servers, and kills what remains."""
+    for command in commands:
+        command.send(signal.SIGINT)
+    deadline = time.monotonic() + timeout_s
+    while not all(command.has_ended() for command in commands) and time.monotonic() < deadline:
+        time.sleep(0.05)
+    for command in commands:
+        if not command.has_ended():
+            command.send(signal.SIGKILL)
+            command.has_ended(wait=True)
 
 
 def interrupt_on_signals() -> None:

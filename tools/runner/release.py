@@ -17,12 +17,16 @@ from pathlib import Path
 
 from skips import find_skips
 
-from .commands import Command, clock, interrupt_on_signals, outside_make, table
-from .release_steps import Step, steps
+from .commands import Command, clock, interrupt_on_signals, outside_make, stop, table
+from .release_steps import COMMITTED, Step, steps
 
 DIRECTORY = Path("build/release-check")
 PASSED = ("passed", "passed earlier")
 LOG_TAIL_LINES = 30
+STOP_TIMEOUT_S = 60  # a step may have jobs of its own to stop
+# With one of these, a step would check less or something else, and still be recorded as passed.
+NARROWING = ("CONFIG", "PREBUILT", "METASTORE", "PGO", "STEPS", "LOADS", "GTEST_FILTER", "SEED",
+             "SEEDS", "SHARDS", "ROUTE", "FUZZERS", "DEBIAN13_GOALS", "AGEING_ELEMENTS")
 
 
 def project_files() -> list[str]:
@@ -43,8 +47,12 @@ def inputs_hash(step: Step) -> str:
 
 
 def missing_needs(step: Step) -> list[str]:
-    return [need for need in step.needs
-            if (os.geteuid() != 0 if need == "root" else shutil.which(need) is None)]
+    def has(need: str) -> bool:
+        if need == COMMITTED:
+            return not subprocess.check_output(["git", "status", "--porcelain", "--", *step.inputs])
+        return os.geteuid() == 0 if need == "root" else shutil.which(need) is not None
+
+    return [need for need in step.needs if not has(need)]
 
 
 def run(step: Step) -> tuple[float, str]:
@@ -58,11 +66,12 @@ def run(step: Step) -> tuple[float, str]:
         return 0, f"COULD NOT RUN: it needs {', '.join(missing)}"
     log = record.with_suffix(".log")
     print(f"{step.name}: {step.command} > {log}", flush=True)
-    command = Command(step.command, log, outside_make())
+    command = Command(step.command, log, {name: value for name, value in outside_make().items()
+                                          if name not in NARROWING})
     try:
         command.has_ended(wait=True)
     except KeyboardInterrupt:
-        command.stop()
+        stop([command], STOP_TIMEOUT_S)
         return command.seconds, "INTERRUPTED"
     if not command.has_passed():
         print(*command.output().splitlines()[-LOG_TAIL_LINES:], sep="\n", flush=True)

@@ -7,6 +7,9 @@ from pathlib import Path
 CODE = ("Makefile", "Procfile", ".ci/*", ".clang-*", ".flake8", *(f"{folder}/*" for folder in (
     "src", "tests", "mk", "tools", "bench", "conf", "examples", "deploy", "debian", "packaging")))
 
+# What a step needs that clones the repository.
+COMMITTED = "committed changes"
+
 # What one core does in a minute, roughly. These runs count seeds instead of time.
 SIMULATOR_SEEDS_PER_MINUTE = 240
 REPLICA_SEEDS_PER_MINUTE = 10
@@ -18,7 +21,7 @@ PROCEDURES_PER_MINUTE = 8
 class Step:
     name: str
     command: str
-    needs: tuple[str, ...] = ()  # programs that make does not install, and "root"
+    needs: tuple[str, ...] = ()  # programs that make does not install, "root" and COMMITTED
     inputs: tuple[str, ...] = CODE
     may_skip: bool = False  # it has checks that do not apply to its build or its release
 
@@ -79,8 +82,8 @@ def steps(minutes: int) -> list[Step]:
         target("object-storage-test", "micromamba", pages=("docs/operating/backup.md",)),
         target("pgo-test"),
         target("sick-members-test", "root"),
-        target("package-test", "root"),
-        target("platform-test", "root", may_skip=True),
+        target("package-test", "root", COMMITTED),
+        target("platform-test", "root", COMMITTED, may_skip=True),
         target("first-day-test", "root", pages=("docs/operating/first-day.md",)),
         target("runbook-test", "root",
                pages=("docs/operating/first-day.md", "docs/operating/runbook.md")),

@@ -10,9 +10,10 @@ from enum import Enum
 from pathlib import Path
 from shlex import quote
 
-from .commands import Command
+from .commands import Command, stop
 
 POLL_S = 0.1
+STOP_TIMEOUT_S = 30
 
 
 class Load(Enum):
@@ -63,8 +64,7 @@ class Schedule:
                     self.ended[job] = self.running.pop(job)
                     yield job, self.ended[job]
         finally:
-            for command in self.running.values():
-                command.stop()
+            stop(self.running.values(), STOP_TIMEOUT_S)
 
     def may_start(self, job: Job) -> bool:
         passed = {other.name for other, command in self.ended.items() if command.has_passed()}

@@ -55,8 +55,7 @@ def all_jobs(build: str, also: Sequence[str]) -> list[Job]:
     return [
         make("server", "all preloads", Load.COMPUTES),
         make("references", "references", Load.WAITS),
-        *(Job("compat", f"compat {part}", f"{COMPAT} {part}", after=("server", "references"))
-          for part in ("--nodes 3", "--nodes 1")),
+        Job("compat", "compat", COMPAT, after=("server", "references")),
         Job("demanding", "demanding", f"{sys.executable} tests/demanding/torture.py",
             after=("server",)),
         *(python_job(stage, path) for stage, path in python_files()),
