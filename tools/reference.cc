@@ -147,7 +147,7 @@ void PrintVersions() {
   for (uint32_t i = 0; i < table.size(); ++i) {
     const Command& command = table.at(i);
     const commands::CommandSpec& spec = *command.spec;
-    if (spec.machine_version == 0) continue;
+    if (spec.machine_version == 0 || (spec.flags & commands::kNeedsCluster) != 0) continue;
     if (spec.handler.read == nullptr && spec.handler.write == nullptr) continue;
     std::string call = command.full_name;
     std::ranges::replace(call, '|', ' ');

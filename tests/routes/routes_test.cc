@@ -33,8 +33,12 @@ TEST(RoutesTest, EveryCommandSucceedsInSomeSequence) {
     for (const PlainRun::Step& step : plain.steps()) {
       for (size_t n = 0; n < step.replies.size(); ++n) {
         const Request& request = step.entry.requests[n];
-        if (!request.is_command() || step.replies[n].starts_with('-')) continue;
-        unseen.erase(names[request.calls[0].spec]);
+        if (!request.is_command()) continue;
+        const std::string& name = names[request.calls[0].spec];
+        // The log refuses every valid FT.HYBRID in this way. CheckTrials then runs it on a View.
+        const bool is_for_a_view = name == "ft.hybrid" && step.replies[n].starts_with(
+                                                              "-ERR a query with words or vectors");
+        if (is_for_a_view || !step.replies[n].starts_with('-')) unseen.erase(name);
       }
     }
   }

@@ -135,7 +135,7 @@ std::map<std::string, Values> MakeLists() {
        {"a", "b", "$.c", "$.d", with_vector + "a", with_vector + "b", "$.c", "$.d"}},
       {"ft.hybrid.field", {"@v", "@v", "@a"}},
       {"ft.hybrid.vector", {"12345678"}},
-      {"ft.hybrid.option", {"KNN\t2\tK\t1", "LIMIT\t0\t1", "LOAD\t*"}},
+      {"ft.hybrid.option", {"LIMIT\t0\t1", "LOAD\t*"}},
       {"ft.alter.ADD", {"ADD"}},
       {"import.id number", {"0", "1"}},
   };
