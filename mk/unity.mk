@@ -2,8 +2,8 @@
 # this applies to. With `UNITY=`, or without Python, each file is compiled by itself.
 
 export UNITY ?= src tests
-# A debug build is for quick edits, so its groups are small.
-UNITY_debug := --files 4
+# In a debug build, a file leaves its group when it is edited, so that the next edit compiles only it.
+UNITY_debug := --apart-after $(BUILD)/packages.ok
 
 own_objects = $(patsubst %.cc,$(BUILD)/%.o,$(1:src/%=%))
 # The objects that hold the sources $(1).

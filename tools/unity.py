@@ -10,6 +10,7 @@ and mk/unity.mk compiles its files one by one.
 import argparse
 import itertools
 import json
+import math
 import os
 import re
 from pathlib import Path
@@ -81,12 +82,13 @@ def unit_text(unit: list[Source]) -> str:
     return "\n".join(lines) + "\n"
 
 
-def write_units(paths: list[Path], build: Path, max_files: int) -> list[str]:
-    """Returns the lines for make."""
+def write_units(paths: list[Path], build: Path, max_files: int, edited_ns: float) -> list[str]:
+    """Returns the lines for make. Files that were edited after that time leave their units."""
     lines = []
     for unit in group([Source(path) for path in paths], max_files):
         first = unit[0].path
         out = build / str(first.parent).removeprefix("src/") / f"{first.stem}.unit.cc"
+        unit = [source for source in unit if source.path.stat().st_mtime_ns <= edited_ns]
         text = unit_text(unit)
         if not out.exists() or out.read_text() != text:
             out.parent.mkdir(parents=True, exist_ok=True)
@@ -100,10 +102,13 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--files", type=int, default=24, help="the most files in a unit")
     parser.add_argument("--depth", type=int, help="also join the folders below this depth")
+    parser.add_argument("--apart-after", type=Path, help="leave out the files newer than this one")
     parser.add_argument("build", type=Path)
     parser.add_argument("sources", type=Path, nargs="*")
     options = parser.parse_args()
     paths = sorted(options.sources, key=lambda path: (path.parent, path.name))
+    stamp = options.apart_after
+    edited_ns = stamp.stat().st_mtime_ns if stamp and stamp.exists() else math.inf
     # Reading every source takes seconds, so the results of unchanged folders are kept.
     cache = options.build / "units.json"
     earlier, results = json.loads(cache.read_text()) if cache.exists() else {}, {}
@@ -112,7 +117,7 @@ def main() -> None:
         key = " ".join([str(options.files), *(
             f"{path}@{path.stat().st_mtime_ns}" for path in (Path(__file__), *files))])
         results[key] = (earlier[key] if key in earlier
-                        else write_units(files, options.build, options.files))
+                        else write_units(files, options.build, options.files, edited_ns))
     print(*itertools.chain(*results.values()), sep="\n")
     draft = cache.with_suffix(f".{os.getpid()}")
     draft.write_text(json.dumps(results))
