@@ -167,13 +167,21 @@ class AbsenceTest(Case):
         self.assertIsNone(run(node, "GET", "late"))
 
     def test_a_write_does_not_wait_out_the_backlog_of_a_node_that_was_away(self):
+        self.check_backlog(loses_a_member=False)
+
+    def test_a_write_does_not_wait_out_the_backlog_while_a_member_is_down(self):
+        self.check_backlog(loses_a_member=True)
+
+    def check_backlog(self, loses_a_member):
         self.start()
         with stopped(self.first):
-            end = time.monotonic() + 2 * AWAY_S
+            end = time.monotonic() + 4 * AWAY_S
             while time.monotonic() < end:
                 run(self.leader, "EVAL", "for i = 1, 3e6 do end redis.call('INCR', KEYS[1])",
                     1, "n")
         until(lambda: info(self.first, "raft")["raft_absences"] > 0)
+        if loses_a_member:
+            self.servers.kill(self.second)
         # The node may hear of several absences, and closes this connection at each of them.
         time.sleep(0.3)
         client = self.send(self.first.port, "GET n\r\nSET order paid\r\nQUIT\r\n")
