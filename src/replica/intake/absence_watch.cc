@@ -92,9 +92,10 @@ void AbsenceWatch::WatchCatchUp(const Links& links, int64_t now_ns) {
   const auto is_ahead = [&](raft::NodeId id) {
     return id != node.id() && links.at(id).fitness.value_or(Fitness()).applied_index > applied;
   };
-  // While a member is down, the others commit with the help of this node's log.
+  // While a member is down, the others commit with the help of this node's log. A member's report
+  // is dropped as soon as its connection breaks, long before it counts as silent.
   const auto is_ahead_or_down = [&](raft::NodeId id) {
-    return is_ahead(id) || !Hears(id, stall_ns_, now_ns);
+    return is_ahead(id) || (id != node.id() && !links.at(id).fitness.has_value());
   };
   if (std::ranges::any_of(links, [&](const auto& link) { return is_ahead(link.first); }) &&
       raft::IsQuorum(node.membership(), is_ahead_or_down)) {
