@@ -289,6 +289,10 @@ void HttpConnection::Respond(HttpResponse response) {
   state_ = State::kSending;
   owes_continue_ = false;
   progress_ms_ = http_->NowMs();
+  // At the limit, active clients take turns. Lingering protects the response from a next request.
+  if (http_->IsFull() && request().keep_alive && input_.empty() && backlog_.empty()) {
+    has_unread_request_ = true;
+  }
   keep_alive_ = request().keep_alive && !has_unread_request_ && !http_->stopping() &&
                 !peer_.lacks_certificate && !must_reconnect &&
                 absences == loop_->dispatcher().batches().absences();
@@ -382,6 +386,18 @@ void HttpConnection::CheckTimeouts() {
   }
   if (state_ == State::kLingering) timeout_ms = kHttpLingerMs;
   if (http_->NowMs() - progress_ms_ >= timeout_ms) Close();
+}
+
+bool HttpConnection::MayYield(int64_t now_ms) const {
+  const bool awaits_head = state_ == State::kReceiving && head_ns_ == 0;
+  const bool is_idle = awaits_head || state_ == State::kHandshake || state_ == State::kLingering;
+  if (!is_idle && state_ != State::kReceiving && state_ != State::kSending) return false;
+  return !scheduled_ && now_ms - progress_ms_ >= (is_idle ? kHttpYieldMs : kHttpStallMs);
+}
+
+bool HttpConnection::HasUnreadInput() const {
+  char byte = 0;
+  return reading_ && ::recv(fd_, &byte, 1, MSG_PEEK | MSG_DONTWAIT) > 0;
 }
 
 void HttpConnection::Close() {

@@ -24,6 +24,9 @@ namespace metastore::net {
 inline constexpr int64_t kHttpIdleTimeoutMs = 300'000;
 // A client that lacks a required certificate has as long again for its only request.
 inline constexpr int64_t kHttpHandshakeTimeoutMs = 3000;
+// At the limit of connections, one that has waited this long for a request may be closed. A client
+// that was active more recently is likely to be sending its next request, which would fail.
+inline constexpr int64_t kHttpYieldMs = 1000;
 // The rest of a refused request is discarded for this long. Closing with unread input resets the
 // connection, and the client might lose the response.
 inline constexpr int64_t kHttpLingerMs = 5000;
@@ -45,6 +48,10 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   // Ends the current request.
   void Respond(HttpResponse response);
   void CheckTimeouts();
+  // Whether the client has been silent for so long that its place may go to a new one.
+  bool MayYield(int64_t now_ms) const;
+  // Whether the silence is this node's, which is about to read from the socket.
+  bool HasUnreadInput() const;
   // Idempotent. The server deletes the connection later.
   void Close();
 

@@ -80,6 +80,7 @@ void HttpServer::OnAccept(evconnlistener*, evutil_socket_t fd, sockaddr* address
   http->connections_[id] = std::make_unique<HttpConnection>(
       http->loop_, http, id, fd, peer.uses_tls ? http->tls_->AcceptHttpClient(fd) : nullptr, peer);
   http->loop_->stats().connections_received.Add(1);
+  http->FreeConnection();
   http->UpdateAccepting();
 }
 
@@ -99,10 +100,26 @@ void HttpServer::OnAcceptError(evconnlistener*, void* self) {
   http->UpdateAccepting();
 }
 
-void HttpServer::UpdateAccepting() {
+bool HttpServer::IsFull() const {
   // Watchers count towards maxclients instead.
-  const size_t watchers = Sum(&HttpExtension::watchers);
-  const bool accept = !resting_ && connections_.size() - watchers < max_connections_;
+  return connections_.size() >= max_connections_ &&
+         connections_.size() - Sum(&HttpExtension::watchers) >= max_connections_;
+}
+
+void HttpServer::FreeConnection() {
+  if (!IsFull()) return;
+  const int64_t now_ms = NowMs();
+  std::vector<HttpConnection*> silent = AllConnections();
+  std::erase_if(silent, [now_ms](const HttpConnection* one) { return !one->MayYield(now_ms); });
+  while (!silent.empty()) {
+    const auto oldest = std::ranges::min_element(silent, {}, &HttpConnection::progress_ms);
+    if (!(*oldest)->HasUnreadInput()) return (*oldest)->Close();
+    silent.erase(oldest);
+  }
+}
+
+void HttpServer::UpdateAccepting() {
+  const bool accept = !resting_ && !IsFull();
   if (std::exchange(accepting_, accept) == accept) return;
   for (evconnlistener* listener : listeners_) {
     if (accept) {
@@ -151,6 +168,7 @@ void HttpServer::OnTick(evutil_socket_t, short, void* self) {
   for (const auto& extension : http->extensions_) extension->Tick();
   http->ResumeReading();
   http->resting_ = false;
+  http->FreeConnection();
   http->UpdateAccepting();
 }
 

@@ -74,6 +74,8 @@ class HttpServer {
   std::unique_ptr<HttpExchange> NewExchange(HttpCaller* caller);
   // Whether other Raft groups have some of the keys.
   bool IsSplit() const { return std::ranges::any_of(extensions_, &HttpExtension::IsSplit); }
+  // Whether the connections have reached their limit.
+  bool IsFull() const;
   bool stopping() const { return stopping_; }
   int64_t NowMs() const;  // monotonic
 
@@ -91,6 +93,8 @@ class HttpServer {
   size_t MaxBufferedBytes() const;
   HttpConnection* LargestBody() const;  // null without connections
   void ResumeReading();
+  // At the limit, closes the connection that has been silent longest, if it may yield.
+  void FreeConnection();
   void UpdateAccepting();
   size_t Sum(size_t (HttpExtension::*count)() const) const;
 
