@@ -212,7 +212,8 @@ void StandbyRecorder::Express(Form form, int db, Args args, std::string_view rep
 }
 
 void StandbyRecorder::OnTouch(int db, std::string_view key) {
-  if (form_ == Form::kKeys || form_ == Form::kDeadlines || form_ == Form::kLibraries) {
+  if (form_ == Form::kKeys || form_ == Form::kDeadlines || form_ == Form::kLibraries ||
+      form_ == Form::kIndexDrop) {
     touched_.emplace(db, key);
   }
 }
