@@ -93,6 +93,9 @@ std::vector<Words> ChangeIndexes(Random& random, uint64_t most_tags) {
   if (random.OneIn(4)) commands.push_back({"FT.DROPINDEX", "hashes", "DD"});
   commands.push_back({"FT.CREATE", "documents", "ON", "JSON", "PREFIX", "1", "doc:", "SCHEMA",
                       "$.n", "AS", "n", "NUMERIC", "$.tags[*]", "AS", "tag", "TAG"});
+  // Before kTemporaryIndexes this is refused, and the next command creates the index.
+  commands.push_back({"FT.CREATE", "hashes", "TEMPORARY", "60", "PREFIX", "1", "doc:", "SCHEMA",
+                      "n", "NUMERIC", "tags", "TAG"});
   commands.push_back(
       {"FT.CREATE", "hashes", "PREFIX", "1", "doc:", "SCHEMA", "n", "NUMERIC", "tags", "TAG"});
   // Before kFullSearch these are refused.

@@ -17,6 +17,15 @@
 
 namespace metastore::engine {
 
-inline constexpr uint8_t kNewestVersion = kEqualRoutes;
+// FT.AGGREGATE and FT.HYBRID page, group and format times as Redis does.
+inline constexpr uint8_t kRedisAggregates = 13;
+// FT.CREATE takes TEMPORARY, and the members vote on the expiry of such an index.
+inline constexpr uint8_t kTemporaryIndexes = kRedisAggregates;
+// SCAN, HSCAN, SSCAN and ZSCAN return cursors of 31 bits (types/core/scan_cursors.h).
+inline constexpr uint8_t kShortCursors = 13;
+// Every member accepts the subkey classes of notify-keyspace-events.
+inline constexpr uint8_t kSubkeyEvents = 13;
+
+inline constexpr uint8_t kNewestVersion = kRedisAggregates;
 
 }  // namespace metastore::engine

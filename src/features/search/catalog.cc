@@ -17,6 +17,7 @@ constexpr char kAliasRow = 'a';
 constexpr char kBuildRow = 'b';
 constexpr char kIndexRow = 'i';
 constexpr char kOutgoingRow = 'o';
+constexpr char kLastUseRow = 't';
 constexpr char kDeletionRow = 'x';
 
 types::Tree Catalog(const engine::View& view) {
@@ -64,6 +65,13 @@ std::optional<Build> DecodeBuild(std::string_view name, std::string_view value) 
   return Build{std::string(name), ReadBig64(value.data())};
 }
 
+std::optional<LastUse> DecodeLastUse(std::string_view value) {
+  LastUse use;
+  if (!TakeBig64(&value, &use.entry)) return std::nullopt;
+  for (uint64_t voter = 0; TakeBig64(&value, &voter);) use.voters.insert(voter);
+  return value.empty() ? std::optional(use) : std::nullopt;
+}
+
 std::optional<Deletion> DecodeDeletion(std::string_view /*id*/, std::string_view value) {
   Deletion deletion;
   uint8_t has_cursor = 0;
@@ -107,14 +115,17 @@ bool IsValidEntry(const engine::View& view, std::string_view key, std::string_vi
   }
   if (key[0] == kIndexRow || key[0] == kOutgoingRow) {
     const std::optional<Index> index = DecodeIndex(name, value);
-    return index && CheckPaths(index->definition).ok();
+    return index && CheckPaths(index->definition).ok() &&
+           (index->definition.idle_s > 0) ==
+               Catalog(view).Get(CatalogKey(kLastUseRow, name), nullptr);
   }
   if (key[0] == kDeletionRow) {
     const std::optional<Deletion> deletion = DecodeDeletion(name, value);
     return deletion && CheckPaths(deletion->index.definition).ok();
   }
-  return key[0] == kBuildRow && DecodeBuild(name, value) &&
-         Catalog(view).Get(CatalogKey(kIndexRow, name), nullptr);
+  const bool decodes = key[0] == kLastUseRow ? DecodeLastUse(value).has_value()
+                                             : key[0] == kBuildRow && DecodeBuild(name, value);
+  return decodes && Catalog(view).Get(CatalogKey(kIndexRow, name), nullptr);
 }
 
 }  // namespace
@@ -175,6 +186,9 @@ void SaveIndex(engine::Txn& txn, const Index& index) {
 
 void EraseIndex(engine::Txn& txn, const Index& index) {
   if (!index.is_outgoing) SetBuildCursor(txn, index.name, std::nullopt);
+  if (!index.is_outgoing && index.definition.idle_s > 0) {
+    WritableCatalog(txn).Erase(CatalogKey(kLastUseRow, index.name));
+  }
   WritableCatalog(txn).Erase(CatalogKey(index.is_outgoing ? kOutgoingRow : kIndexRow, index.name));
 }
 
@@ -227,6 +241,22 @@ void SetBuildCursor(engine::Txn& txn, std::string_view name, std::optional<uint6
   std::string value;
   PutBig64(&value, *cursor);
   WritableCatalog(txn).Put(CatalogKey(kBuildRow, name), value);
+}
+
+std::optional<LastUse> FindLastUse(const engine::View& view, std::string_view name) {
+  std::string value;
+  if (name.size() > kMaxIndexNameBytes ||
+      !Catalog(view).Get(CatalogKey(kLastUseRow, name), &value)) {
+    return std::nullopt;
+  }
+  return Intact(DecodeLastUse(value));
+}
+
+void SaveLastUse(engine::Txn& txn, std::string_view name, const LastUse& use) {
+  std::string value;
+  PutBig64(&value, use.entry);
+  for (const uint64_t voter : use.voters) PutBig64(&value, voter);
+  WritableCatalog(txn).Put(CatalogKey(kLastUseRow, name), value);
 }
 
 std::vector<Deletion> FirstDeletions(const engine::View& view, size_t limit) {

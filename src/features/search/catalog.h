@@ -5,12 +5,14 @@
 //   'b' name          → cursor:be64     the SCAN cursor of an unfinished build
 //   'i' name          → index
 //   'o' name          → index           the outgoing index, which serves during a rebuild
+//   't' name          → entry:be64 voter:be64*      see LastUse
 //   'x' first_id:be64 → prefix:u8 revision:be64 (0 | 1 cursor:be64) index     see Deletion
 //   index := first_id:be64 definition
 #pragma once
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -62,6 +64,12 @@ struct Deletion {
   std::optional<uint64_t> cursor = {};  // the build had not reached the keys from here on
 };
 
+// Each TEMPORARY index has one (temporary.h).
+struct LastUse {
+  uint64_t entry = 0;              // its log index
+  std::set<uint64_t> voters = {};  // the members that have found the index idle since
+};
+
 std::optional<Index> FindIndex(const engine::View& view, std::string_view name);
 std::optional<Index> FindOutgoing(const engine::View& view, std::string_view name);
 // In the order of their names, and without the outgoing ones.
@@ -89,6 +97,9 @@ inline std::optional<uint64_t> BuildCursor(const engine::View& view, const Index
 }
 std::vector<Build> AllBuilds(const engine::View& view);
 void SetBuildCursor(engine::Txn& txn, std::string_view name, std::optional<uint64_t> cursor);
+
+std::optional<LastUse> FindLastUse(const engine::View& view, std::string_view name);
+void SaveLastUse(engine::Txn& txn, std::string_view name, const LastUse& use);
 
 std::vector<Deletion> FirstDeletions(const engine::View& view, size_t limit);
 void SaveDeletion(engine::Txn& txn, const Deletion& deletion);

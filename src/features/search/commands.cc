@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "commands/core/rows.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/slot_states.h"
 #include "features/search/access.h"
 #include "features/search/aggregate/hybrid.h"
@@ -11,6 +12,7 @@
 #include "features/search/background.h"
 #include "features/search/indexer.h"
 #include "features/search/replies.h"
+#include "features/search/temporary.h"
 #include "machine/shards/shard_map.h"
 #include "types/core/keyspace_rows.h"
 
@@ -76,13 +78,16 @@ Status FtCreate(WriteContext& ctx, Args args, resp::Writer& reply) {
     return OverLimit("ERR the name of an index is limited to {} bytes", kMaxIndexNameBytes);
   }
   if (ResolveIndex(ctx.txn(), name)) return Refusal("Index already exists");
-  Result<Definition> definition = Definition::Parse(args.subspan(2), RuleSetForIndex(ctx.txn()));
+  Result<Definition> definition = Definition::Parse(args.subspan(2), RuleSetForIndex(ctx.txn()),
+                                                    ctx.Has(engine::kTemporaryIndexes));
   if (!definition.ok()) return definition.status();
   {
     json::Work work(ctx.Has(engine::kFullBudget) ? &ctx.txn() : nullptr, UINT64_MAX);
     RETURN_IF_ERROR(CheckPaths(*definition, &work));
   }
-  RETURN_IF_ERROR(MayUse(ctx.user(), args, *definition));
+  // The expiry of an index deletes its documents.
+  RETURN_IF_ERROR(MayUse(ctx.user(), args, *definition,
+                         definition->idle_s > 0 ? Access::kReadAndWrite : Access::kRead));
   Index index{std::string(name), std::move(*definition)};
   RETURN_IF_ERROR(CheckRoomFor(ctx.txn(), index));
   Indexer::Of(ctx.txn()).Create(std::move(index));
@@ -186,6 +191,7 @@ Result<Index> OpenForQuery(ReadContext& ctx, Args args) {
   std::optional<Index> index = ResolveIndex(ctx.view(), args[1]);
   if (!index) return Refusal("{} {}: no such index", kUnknownIndex, Quoted(args[1]));
   RETURN_IF_ERROR(MayUse(ctx.user(), args, index->definition));
+  NoteQuery(*index);
   for (const std::string_view word : args) ctx.view().CountSteps(word.size());
   return std::move(*index);
 }
@@ -282,8 +288,8 @@ constexpr CommandSpec kOldHybrid = Refused("ft.hybrid [argument...]");
 
 constexpr CommandSpec kSearchCommands[] = {
     FtRow("ft.create name [ON source(HASH|JSON)] [PREFIX (count prefix...)] [SCORE score] "
-          "[LANGUAGE language] [STOPWORDS (count [word...])] SCHEMA (field [AS alias] "
-          "type(TAG|NUMERIC|TEXT|GEO|VECTOR) [option...])...",
+          "[LANGUAGE language] [TEMPORARY seconds] [STOPWORDS (count [word...])] "
+          "SCHEMA (field [AS alias] type(TAG|NUMERIC|TEXT|GEO|VECTOR) [option...])...",
           -5, commands::kWrite | commands::kDenyOom, FtCreate,
           "O(1), and O(N) in the background for N keys",
           "Creates an index of hashes or JSON documents.")

@@ -60,6 +60,7 @@ bool TakeExtension(std::string_view in, Definition* definition) {
   definition->rule_set = commands::RuleSet{rule_set};
   definition->has_stop_words = has_stop_words != 0;
   if (!in.empty() && !TakeString(&in, &definition->language)) return false;
+  if (!in.empty() && !TakeVarint(&in, &definition->idle_s)) return false;
   return in.empty() && definition->rule_set <= commands::RuleSet::kRedis88;
 }
 
@@ -104,6 +105,7 @@ void Definition::AppendTo(std::string* out) const {
   out->push_back(static_cast<char>(rule_set));
   out->push_back(has_stop_words ? '\1' : '\0');
   PutBytes(out, language);
+  if (idle_s > 0) PutVarint(out, idle_s);
 }
 
 std::string Definition::PathOf(std::string_view identifier) const {

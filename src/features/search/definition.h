@@ -1,7 +1,8 @@
 // Definition: what FT.CREATE declares about an index.
 //
 //   definition := source:u8 score:bytes strings strings count:varint field*    prefixes, stop words
-//                 [rule_set:u8 has_stop_words:u8 [language:bytes]]             from version 11
+//                 [rule_set:u8 has_stop_words:u8 [language:bytes [idle_s:varint]]]     from version
+//                 11
 //   strings    := count:varint string:bytes*
 //   field      := type:u8 options:u8 identifier:bytes name:bytes separator:bytes [text | vector]
 //   text       := weight:bytes
@@ -84,7 +85,8 @@ struct Field {
 struct Definition {
   // `args` follow the index's name in FT.CREATE. JSON paths are not validated.
   static Result<Definition> Parse(commands::Args args,
-                                  commands::RuleSet rule_set = commands::RuleSet::kRedis88);
+                                  commands::RuleSet rule_set = commands::RuleSet::kRedis88,
+                                  bool takes_temporary = true);
   // `args` follow the index's name in FT.ALTER.
   Result<Definition> Altered(commands::Args args, commands::RuleSet new_rule_set) const;
   static std::optional<Definition> Decode(std::string_view bytes);
@@ -106,6 +108,7 @@ struct Definition {
   Source source = Source::kHash;
   std::vector<std::string> prefixes;  // at least one, which may be empty
   std::vector<Field> fields;
+  uint64_t idle_s = 0;  // of TEMPORARY, from version 13; 0: the index never expires
   // The rest only concerns TEXT fields.
   std::string language = "english";
   std::string score = "1";

@@ -34,7 +34,12 @@ Status TakeWords(Arguments& args, uint64_t max, std::vector<std::string>* words)
   return Status::Ok();
 }
 
-Status TakeIndexOption(Arguments& args, Definition* definition) {
+Status TakeIndexOption(Arguments& args, bool takes_temporary, Definition* definition) {
+  if (takes_temporary && definition->rules().has_all_types && args.Skip("TEMPORARY")) {
+    const bool is_time =
+        args.TakeNumber(INT64_MAX, &definition->idle_s).ok() && definition->idle_s > 0;
+    return is_time ? Status::Ok() : Refusal("ERR TEMPORARY needs a positive number of seconds");
+  }
   if (args.Skip("ON")) return TakeSource(args, &definition->source);
   if (args.Skip("PREFIX")) return TakeWords(args, kMaxPrefixes, &definition->prefixes);
   if (args.Skip("SCORE")) return TakeScore(args, &definition->score);
@@ -195,12 +200,13 @@ Status CheckSize(size_t bytes, commands::Args words) {
 
 }  // namespace
 
-Result<Definition> Definition::Parse(commands::Args words, commands::RuleSet rule_set) {
+Result<Definition> Definition::Parse(commands::Args words, commands::RuleSet rule_set,
+                                     bool takes_temporary) {
   RETURN_IF_ERROR(CheckSize(0, words));
   Definition definition;
   definition.rule_set = rule_set;
   Arguments args(words);
-  while (!args.Skip("SCHEMA")) RETURN_IF_ERROR(TakeIndexOption(args, &definition));
+  while (!args.Skip("SCHEMA")) RETURN_IF_ERROR(TakeIndexOption(args, takes_temporary, &definition));
   if (definition.prefixes.empty()) definition.prefixes.emplace_back();
   RETURN_IF_ERROR(TakeFields(args, &definition));
   return definition;

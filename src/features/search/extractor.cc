@@ -134,10 +134,14 @@ Extractor::Extractor(const Definition& definition) : definition_(definition) {
   }
 }
 
+bool Extractor::Reads(types::Type type) const {
+  return type == (definition_.source == Source::kJson ? json::kJsonType : types::Type::kHash);
+}
+
 Result<Document> Extractor::Extract(const engine::View& view, int db, std::string_view key,
                                     const types::Header& header, Content* content) const {
+  if (!Reads(header.type)) return Status::NotFound();
   const bool of_json = definition_.source == Source::kJson;
-  if (header.type != (of_json ? json::kJsonType : types::Type::kHash)) return Status::NotFound();
   if (key.size() > kMaxKeyBytes) return Refusal("the key is longer than {} bytes", kMaxKeyBytes);
   DocumentBuilder builder(definition_, key, header, content);
   const Status status =

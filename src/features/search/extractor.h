@@ -33,6 +33,8 @@ class Extractor {
   // type or all its fields have expired. Any other error says why it cannot be indexed.
   Result<Document> Extract(const engine::View& view, int db, std::string_view key,
                            const types::Header& header, Content* content = nullptr) const;
+  // Whether keys of this type can be documents.
+  bool Reads(types::Type type) const;
 
  private:
   Status FromHash(const engine::View& view, int db, std::string_view key,

@@ -22,6 +22,11 @@ std::optional<MemoryBudget> UnchargedDeletion(const engine::Txn& txn) {
   return std::optional<MemoryBudget>(std::in_place, UINT64_MAX);
 }
 
+void RestartIdleTime(engine::Txn& txn, const Index& index) {
+  if (index.definition.idle_s == 0 || index.is_outgoing) return;
+  SaveLastUse(txn, index.name, {txn.entry_index()});
+}
+
 }  // namespace
 
 Indexer& Indexer::Of(engine::Txn& txn) {
@@ -64,6 +69,7 @@ void Indexer::Create(Index index) {
   CreateTrees(*txn_, &index);
   SaveIndex(*txn_, index);
   SetBuildCursor(*txn_, index.name, 0);
+  RestartIdleTime(*txn_, index);
   txn_->observers().Add(this);
 }
 
@@ -114,8 +120,10 @@ void Indexer::UpdateIndexesOf(std::string_view key, Update update) {
 void Indexer::OnPut(int db, std::string_view key, const types::Header& header,
                     std::string_view /*payload*/) {
   if (db != 0) return;
-  UpdateIndexesOf(
-      key, [&](const Cached& each) { IndexKey(*txn_, each.index, each.extractor, key, header); });
+  UpdateIndexesOf(key, [&](const Cached& each) {
+    IndexKey(*txn_, each.index, each.extractor, key, header);
+    if (each.extractor.Reads(header.type)) RestartIdleTime(*txn_, each.index);
+  });
 }
 
 void Indexer::OnRemove(int db, std::string_view key, engine::Removal /*cause*/) {

@@ -161,6 +161,7 @@ void WriteInfo(const engine::View& view, const Index& index, resp::Writer& reply
     if (alias.index == index.name) aliases.push_back(alias.name);
   }
   if (!aliases.empty()) map.Strings("aliases", aliases);
+  if (definition.idle_s > 0) map.Count("temporary", definition.idle_s);
   // These differ between nodes, so apply must not see them.
   if (definition.has_content() && !view.in_apply()) {
     const std::shared_ptr<const Snapshot> snapshot = FindSnapshot(view, index);

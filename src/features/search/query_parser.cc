@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/memory_budget.h"
+#include "engine/core/machine_version.h"
 #include "features/search/query_scanner.h"
 #include "features/search/shared_values.h"
 #include "types/geo.h"
@@ -422,6 +423,7 @@ QueryOptions QueryOptions::For(const engine::View& view) {
               is_exact ? static_cast<uint64_t>(settings.Shared<SharedValues>().default_dialect) : 1,
           .rule_set = rule_set,
           .is_exact = is_exact,
+          .is_like_redis = is_exact && view.machine_version() >= engine::kRedisAggregates,
           .in_apply = view.in_apply()};
 }
 

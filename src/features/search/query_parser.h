@@ -48,7 +48,8 @@ struct QueryOptions {
   // In dialect 1, a condition on a field that is not indexed matches nothing. Later ones refuse it.
   uint64_t dialect = 1;
   commands::RuleSet rule_set = commands::RuleSet::kRedis88;
-  bool is_exact = true;  // from engine::kExactAggregates
+  bool is_exact = true;       // from engine::kExactAggregates
+  bool is_like_redis = true;  // from engine::kRedisAggregates
   bool in_apply = false;
   bool is_verbatim = false;
   bool keeps_stop_words = false;

@@ -23,7 +23,8 @@ constexpr Rules kRedis88Rules = {.has_all_types = true,
                                  .returns_sort_field = true,
                                  .reprints_numbers = true,
                                  .hides_default_stop_words = true,
-                                 .may_skip_total = true};
+                                 .may_skip_total = true,
+                                 .folds_sortable_values = true};
 
 }  // namespace
 

@@ -34,6 +34,8 @@ struct Rules {
   bool hides_default_stop_words = false;
   // With WITHOUTCOUNT, the total may count only the matches up to the end of the page.
   bool may_skip_total = false;
+  // Without LOAD, steps compute with the lower case of a hash's SORTABLE field; from version 13.
+  bool folds_sortable_values = false;
 };
 
 const Rules& RulesOf(commands::RuleSet set);

@@ -1,10 +1,13 @@
 #include "features/search/search.h"
 
 #include "engine/core/cluster_settings.h"
+#include "engine/core/machine_version.h"
 #include "features/search/background.h"
 #include "features/search/index_trees.h"
 #include "features/search/indexer.h"
+#include "features/search/temporary.h"
 #include "machine/cleanup_job.h"
+#include "machine/item_check.h"
 #include "machine/shards/items.h"
 
 namespace metastore::search {
@@ -58,6 +61,12 @@ void Search::Apply(const replica::Item& item, bool /*own*/, std::string* /*reply
     const std::vector<Build> builds = AllBuilds(txn());
     if (!builds.empty()) return ContinueBuild(txn(), builds.front());
     if (const std::optional<Index> index = FirstOutdatedIndex(txn())) RenewIndex(txn(), *index);
+  } else if (!item.args.empty() && txn().machine_version() >= engine::kTemporaryIndexes) {
+    if (!ApplyIdleItem(txn(), item.args)) return;
+    // As a command, the drop reaches standbys, and is refused while the cluster is read-only.
+    const replica::Item drop = {.args = {"FT.DROPINDEX", item.args[0], "DD"}};
+    std::string ignored;
+    host().run_command(drop, **CheckItem(drop, host().find_command), /*own=*/false, &ignored);
   } else {
     for (Deletion& first : FirstDeletions(txn(), 1)) ContinueDeletion(txn(), std::move(first));
   }

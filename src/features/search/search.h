@@ -6,7 +6,8 @@
 
 namespace metastore::search {
 
-// One step of background.h each; from state machine 10.
+// One step of background.h each; from state machine 10. From 13, kDeleteDocuments with arguments
+// is a report or a vote of temporary.h.
 inline constexpr replica::ItemKind kBuildIndex{16};
 inline constexpr replica::ItemKind kDeleteDocuments{17};
 

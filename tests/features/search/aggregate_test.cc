@@ -95,7 +95,7 @@ TEST_F(AggregateTest, FunctionsGiveTheirValues) {
       {"abs('x')", "ERR the function abs needs a number, not 'x'"},
       {"abs(1, 2)", "ERR the function abs cannot take 2 arguments"},
       {"format('%d%', 1)", "ERR format takes only %% and %s, with one argument for each %s"},
-      {"timefmt(0, '%s')", "ERR the time conversion '%s' is not supported"},
+      {"timefmt(0, '%Q')", "ERR the time conversion '%Q' is not supported"},
       {"matched_terms()", "ERR the function 'matched_terms' is not supported"}};
   for (const auto& [expression, value] : cases) EXPECT_EQ(Value(expression), value) << expression;
   EXPECT_TRUE(Value("year(1709210096000)").starts_with("ERR the function year needs seconds"));

@@ -118,7 +118,7 @@ class Expression::Parser : private QueryScanner {
     });
     if (double number = 0; ParseDouble(word, &number)) return Emit({Op::kConstant, 0, number});
     if (word.empty() || !Skip("(")) return ErrorAt(offset, "expected a number, a string or @name");
-    *called = options_.is_exact ? FindBuiltin(word) : nullptr;
+    *called = options_.is_exact ? FindBuiltin(word, options_.is_like_redis) : nullptr;
     if (*called != nullptr) return Status::Ok();
     if (!EqualsIgnoreCase(word, "exists"))
       return Refusal("ERR the function {} is not supported", Quoted(word));

@@ -165,9 +165,9 @@ Result<Cell> Builtin::Call(std::span<Cell> arguments) const {
   return run(arguments);
 }
 
-const Builtin* FindBuiltin(std::string_view name) {
+const Builtin* FindBuiltin(std::string_view name, bool is_like_redis) {
   for (const std::span<const Builtin> table :
-       {std::span<const Builtin>(kBuiltins), TimeBuiltins()}) {
+       {std::span<const Builtin>(kBuiltins), TimeBuiltins(is_like_redis)}) {
     for (const Builtin& each : table) {
       if (EqualsIgnoreCase(each.name, name)) return &each;
     }

@@ -26,10 +26,10 @@ struct Builtin {
   Result<Cell> (*run)(Values values);
 };
 
-// In any case. Null if there is none.
-const Builtin* FindBuiltin(std::string_view name);
+// In any case. Null if there is none. `is_like_redis` is that of QueryOptions.
+const Builtin* FindBuiltin(std::string_view name, bool is_like_redis);
 // For FindBuiltin.
-std::span<const Builtin> TimeBuiltins();
+std::span<const Builtin> TimeBuiltins(bool is_like_redis);
 
 // A row of a function without optional arguments.
 template <auto kRun>

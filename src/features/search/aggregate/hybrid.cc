@@ -77,8 +77,26 @@ class Hybrid {
     field_ = *field;
     RETURN_IF_ERROR(args_.Take(&vector_));
     if (args_.SkipAny({"KNN", "RANGE"})) RETURN_IF_ERROR(TakeMethod(kVector));
-    if (args_.Skip("FILTER")) RETURN_IF_ERROR(args_.Take(&filter_));
+    if (args_.Skip("FILTER")) RETURN_IF_ERROR(TakeFilter());
     return args_.Skip("YIELD_SCORE_AS") ? args_.Take(&names_[kVector]) : Status::Ok();
+  }
+
+  // `FILTER [count] query [option...]`. A number is a count if so many words follow it.
+  Status TakeFilter() {
+    if (!common_.query.is_like_redis) return args_.Take(&filter_);
+    uint64_t count = 0;
+    const bool is_counted = ParseUint64(args_.next(), &count) && count < args_.rest().size();
+    commands::Args words;
+    if (is_counted) RETURN_IF_ERROR(args_.TakeList(count, &words));
+    if (is_counted && words.empty()) return Refusal("ERR FILTER needs a query");
+    Arguments counted(words);
+    Arguments& list = is_counted ? counted : args_;
+    RETURN_IF_ERROR(list.Take(&filter_));
+    // The first two tell Redis how to search, and do not change the matches.
+    for (std::string_view ignored; list.SkipAny({"POLICY", "BATCH_SIZE", "YIELD_SCORE_AS"});) {
+      RETURN_IF_ERROR(list.Take(list.option() == "YIELD_SCORE_AS" ? &names_[kVector] : &ignored));
+    }
+    return counted.empty() ? Status::Ok() : counted.Unknown();
   }
 
   Status TakeCombination() {

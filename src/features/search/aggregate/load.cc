@@ -98,7 +98,13 @@ class LoadStage final : public Stage {
           return hash->Get(source.identifier, &value) ? std::optional(std::move(value))
                                                       : std::nullopt;
         },
-        [](const Loaded&, Cell*) {});
+        [](const Loaded& loaded, Cell* cell) {
+          if (!loaded.folds_case) return;
+          MemoryBudget::Hold(BytesOf(*cell));
+          std::string folded = std::get<std::string>(*cell);
+          FoldCase(&folded);
+          *cell = WithText(std::move(folded), std::get<std::string>(std::move(*cell)));
+        });
     if (!loads_all_) return Status::Ok();
     row->others.clear();
     hash->ForEach([&](std::string_view name, std::string_view value) {

@@ -13,6 +13,7 @@ struct Loaded {
   Returned source;
   size_t column;
   std::optional<FieldType> type;  // if the value is indexed
+  bool folds_case = false;        // steps compute with the lower case
 };
 
 // The View and the definition must outlive it. With `loads_all`, it also fills Row::others.

@@ -27,6 +27,7 @@ class PipelineParser {
     pipeline_.request.limits = SearchLimits::For(view_);
     pipeline_.request.count = pipeline_.request.limits.candidates;
     pipeline_.is_exact = is_exact_;
+    counts_filters_ = common_.query.is_like_redis && !own_option.empty();
     while (!args_.empty()) {
       if (own_option.empty() || !args_.Skip(own_option)) RETURN_IF_ERROR(TakeOption());
     }
@@ -89,7 +90,7 @@ class PipelineParser {
         std::string_view name = Bare(identifier);
         if (list.Skip("AS")) RETURN_IF_ERROR(list.Take(&name));
         const std::optional<size_t> own = FindOwn(Bare(identifier));
-        if (own && name == Bare(identifier)) {
+        if (own && name == Bare(identifier) && !folded_.contains(*own)) {
           pipeline_.hidden.erase(*own);
         } else if (is_exact_ && own && *own < first_columns_) {
           RETURN_IF_ERROR(Compute(name, [column = *own](const Row& row, const Pace& pace) {
@@ -99,6 +100,9 @@ class PipelineParser {
         } else {
           RETURN_IF_ERROR(Load(name, Bare(identifier)).status());
         }
+      }
+      for (const size_t column : loads_all ? std::exchange(folded_, {}) : std::set<size_t>()) {
+        RETURN_IF_ERROR(Load(pipeline_.columns[column], pipeline_.columns[column]).status());
       }
       has_all_ |= loads_all;
       FlushLoads(loads_all);
@@ -127,6 +131,8 @@ class PipelineParser {
       if (fields.size() + reducers.size() == kMaxColumns) return TooManyColumns();
       RETURN_IF_ERROR(TakeReducer(&reducers.emplace_back()));
     }
+    open_limit_.reset();
+    awaits_sort_ = common_.query.is_like_redis;
     return Later([this, fields, reducers] { return AddGroup(fields, reducers); });
   }
 
@@ -150,6 +156,7 @@ class PipelineParser {
     pipeline_.counted = pipeline_.stages.back().get();
     pipeline_.hidden.clear();
     field_of_.clear();
+    folded_.clear();
     pipeline_.columns = std::move(names);
     column_of_.clear();
     named_columns_ = 0;
@@ -164,24 +171,43 @@ class PipelineParser {
     uint64_t max = 0;
     RETURN_IF_ERROR(args_.TakeList(kMaxColumns, &words));
     if (args_.Skip("MAX")) RETURN_IF_ERROR(args_.TakeNumber(INT64_MAX, &max));
-    return Later([this, words, max] {
-      std::vector<SortKey> keys;
-      std::set<size_t> is_key;
-      for (Arguments list(words); !list.empty();) {
-        std::string_view name;
-        RETURN_IF_ERROR(list.Take(&name));
-        keys.push_back({0, list.SkipAny({"ASC", "DESC"}) && list.option() == "DESC"});
-        RETURN_IF_ERROR(Find(Bare(name), &keys.back().column));
-        // A repeated key decides nothing.
-        if (!is_key.insert(keys.back().column).second) keys.pop_back();
-      }
-      const auto limit = std::make_shared<uint64_t>(max > 0 ? max : kDefaultSortedRows);
-      Add(MakeSort(is_exact_ ? AsInSearch(std::move(keys)) : SortOrder{std::move(keys)}, limit));
-      if (max > 0) pipeline_.page_size = max;
-      sorted_rows_ = max > 0 ? nullptr : limit;
-      keeps_rows_ = has_sorted_ = true;
-      return Status::Ok();
-    });
+    awaits_sort_ = false;
+    if (!open_limit_) return Later([this, words, max] { return AddSort(words, max); });
+    // As in Redis, an earlier LIMIT pages the sorted rows. Both run in the place of the LIMIT, or
+    // here if the steps between them provide a sort key.
+    std::function<Status()>& earlier = steps_[*std::exchange(open_limit_, std::nullopt)];
+    const auto both = [this, words, max, limit = earlier] {
+      RETURN_IF_ERROR(AddSort(words, max));
+      return limit();
+    };
+    const auto is_early = std::make_shared<bool>();
+    earlier = [this, words, both, is_early] {
+      *is_early = std::ranges::all_of(words, [this](std::string_view word) {
+        return EqualsIgnoreCase(word, "ASC") || EqualsIgnoreCase(word, "DESC") ||
+               FindOwn(Bare(word)) || CanLoad(Bare(word));
+      });
+      return *is_early ? both() : Status::Ok();
+    };
+    return Later([both, is_early] { return *is_early ? Status::Ok() : both(); });
+  }
+
+  Status AddSort(commands::Args words, uint64_t max) {
+    std::vector<SortKey> keys;
+    std::set<size_t> is_key;
+    for (Arguments list(words); !list.empty();) {
+      std::string_view name;
+      RETURN_IF_ERROR(list.Take(&name));
+      keys.push_back({0, list.SkipAny({"ASC", "DESC"}) && list.option() == "DESC"});
+      RETURN_IF_ERROR(Find(Bare(name), &keys.back().column));
+      // A repeated key decides nothing.
+      if (!is_key.insert(keys.back().column).second) keys.pop_back();
+    }
+    const auto limit = std::make_shared<uint64_t>(max > 0 ? max : kDefaultSortedRows);
+    Add(MakeSort(is_exact_ ? AsInSearch(std::move(keys)) : SortOrder{std::move(keys)}, limit));
+    if (max > 0) pipeline_.page_size = max;
+    sorted_rows_ = max > 0 ? nullptr : limit;
+    keeps_rows_ = has_sorted_ = true;
+    return Status::Ok();
   }
 
   // Indexed fields other than numbers are sorted by their terms, in which case is folded. Equal
@@ -206,6 +232,9 @@ class PipelineParser {
     const bool is_filter = args_.option() == "FILTER";
     std::string_view text;
     RETURN_IF_ERROR(args_.Take(&text));
+    // FT.HYBRID may count the words of a filter.
+    if (is_filter && counts_filters_ && text == "1" && !args_.empty())
+      RETURN_IF_ERROR(args_.Take(&text));
     std::string_view name = text;
     if (!is_filter && args_.Skip("AS")) RETURN_IF_ERROR(args_.Take(&name));
     return Later(
@@ -251,6 +280,7 @@ class PipelineParser {
     uint64_t offset = 0, count = 0;
     RETURN_IF_ERROR(args_.TakeNumber(INT64_MAX, &offset));
     RETURN_IF_ERROR(args_.TakeNumber(INT64_MAX, &count));
+    if (awaits_sort_ && !open_limit_) open_limit_ = steps_.size();
     return Later([=, this] {
       // The stage before need not produce the rows after the end.
       const bool follows_query = keeps_rows_ && !has_sorted_;
@@ -283,6 +313,7 @@ class PipelineParser {
   Result<size_t> Claim(std::string_view name) {
     if (const std::optional<size_t> column = FindOwn(name)) {
       field_of_.erase(*column);
+      folded_.erase(*column);
       pipeline_.hidden.erase(*column);
       return *column;
     }
@@ -310,15 +341,35 @@ class PipelineParser {
     return column;
   }
 
+  bool CanLoad(std::string_view name) const {
+    return !is_grouped_ && (has_all_ || name == "__key" || definition_.FindField(name));
+  }
+
+  // Without LOAD, Redis takes such a field from its sort values, which are in lower case.
+  bool IsReadFolded(std::string_view name) const {
+    const std::optional<size_t> found = definition_.FindField(name);
+    if (!found || has_all_ || definition_.source != Source::kHash || !common_.query.is_like_redis ||
+        !RulesOf(common_.query.rule_set).folds_sortable_values) {
+      return false;
+    }
+    const Field& field = definition_.fields[*found];
+    return (field.type == FieldType::kText || field.type == FieldType::kTag) &&
+           field.Has(kSortable) && !field.Has(kUnnormalized) && !field.Has(kCaseSensitive);
+  }
+
   // The column that a step reads. An indexed field is loaded first.
   Status Find(std::string_view name, size_t* column) {
-    const bool can_load =
-        !is_grouped_ && (has_all_ || name == "__key" || definition_.FindField(name));
     const std::optional<size_t> own = FindOwn(name);
-    if (!own && !can_load) return Refusal("ERR Property {} not loaded nor in schema", Quoted(name));
+    if (!own && !CanLoad(name))
+      return Refusal("ERR Property {} not loaded nor in schema", Quoted(name));
     const Result<size_t> found = own ? *own : Load(name, name);
-    if (found.ok()) *column = *found;
-    return found.status();
+    if (!found.ok()) return found.status();
+    *column = *found;
+    if (!own && IsReadFolded(name)) {
+      loads_.back().folds_case = true;
+      folded_.insert(*column);
+    }
+    return Status::Ok();
   }
 
   void FlushLoads(bool loads_all = false) {
@@ -345,6 +396,12 @@ class PipelineParser {
   size_t named_columns_ = 0;
   size_t first_columns_ = 0;           // those that come from the query
   std::map<size_t, size_t> field_of_;  // by column, if it holds an indexed field
+  std::set<size_t> folded_;            // the columns with Loaded::folds_case
+  // While the steps are delimited: no SORTBY has come since the query or the last GROUPBY, and the
+  // first LIMIT among those steps.
+  bool awaits_sort_ = common_.query.is_like_redis;
+  std::optional<size_t> open_limit_;
+  bool counts_filters_ = false;
   bool has_all_ = false;
   bool is_grouped_ = false;
   bool has_sorted_ = false;

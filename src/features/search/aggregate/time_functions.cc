@@ -15,6 +15,10 @@ namespace chrono = std::chrono;
 // These depend on neither the time zone nor the version of the C library. The locale is always C.
 constexpr std::string_view kConversions = "aAbBdDeFHIjmMnpRStTuwyYz%";
 constexpr size_t kMaxConvertedBytes = 10;
+// Those that state machine 13 adds. strptime ignores or miscomputes weeks, so it gets fewer.
+constexpr std::string_view kMoreParsed = "chklrxX";
+constexpr std::string_view kMoreFormatted = "cCgGhklPrUVWxX";
+constexpr size_t kMaxMoreConvertedBytes = 24;
 
 chrono::sys_seconds TimeOf(Builtin::Values values) {
   return chrono::sys_seconds(
@@ -56,18 +60,56 @@ double PartOf(Builtin::Values values) {
   return DateOf(values).*kPart + kBase;
 }
 
-Status CheckConversions(const std::string& format) {
+Status Unsupported(std::string_view conversion) {
+  return Refusal("ERR the time conversion {} is not supported", Quoted(conversion));
+}
+
+bool IsAmong(char letter, std::string_view letters) {
+  return letters.find(letter) != std::string_view::npos;
+}
+
+Status CheckConversions(const std::string& format, std::string_view more = {}) {
   for (size_t at = 0; (at = format.find('%', at)) != std::string::npos; at += 2) {
-    if (kConversions.find(format[at + 1]) != std::string_view::npos) continue;
-    return Refusal("ERR the time conversion {} is not supported", Quoted(format.substr(at, 2)));
+    if (IsAmong(format[at + 1], kConversions) || IsAmong(format[at + 1], more)) continue;
+    return Unsupported(format.substr(at, 2));
   }
   return Status::Ok();
 }
 
+// Checks the format, and fills in the conversions for which strftime would use the node's time
+// zone.
+Status ResolveConversions(chrono::sys_seconds time, std::string* format) {
+  std::string resolved;
+  for (size_t at = 0; at < format->size(); ++at) {
+    const size_t start = at;
+    if ((*format)[at] == '%') {
+      const char flag = IsAmong((*format)[at + 1], "-_0^EO") ? (*format)[++at] : '\0';
+      const char letter = (*format)[++at];
+      if (flag == '\0' && IsAmong(letter, "sZ")) {
+        resolved += letter == 'Z' ? "GMT" : std::to_string(time.time_since_epoch().count());
+        continue;
+      }
+      const bool is_known = flag == '\0'
+                                ? IsAmong(letter, kConversions) || IsAmong(letter, kMoreFormatted)
+                            : flag == '^' ? IsAmong(letter, "aAbBhp")
+                            : flag == 'E' ? IsAmong(letter, "cCxXyY")
+                                          : IsAmong(letter, "deHIjklmMSuUVwWy");
+      if (!is_known) return Unsupported(format->substr(start, at + 1 - start));
+    }
+    resolved.append(*format, start, at + 1 - start);
+  }
+  *format = std::move(resolved);
+  return Status::Ok();
+}
+
+template <bool kHasMore>
 Result<Cell> FormatTime(Builtin::Values values) {
-  const std::string format = values.size() > 1 ? std::get<std::string>(values[1]) : "%FT%TZ";
-  RETURN_IF_ERROR(CheckConversions(format));
-  const size_t most_bytes = format.size() * kMaxConvertedBytes / 2 + 1;
+  std::string format = values.size() > 1 ? std::get<std::string>(values[1]) : "%FT%TZ";
+  const size_t most_bytes =
+      format.size() * (kHasMore ? kMaxMoreConvertedBytes : kMaxConvertedBytes) / 2 + 1;
+  if (kHasMore) MemoryBudget::Require(most_bytes);
+  RETURN_IF_ERROR(kHasMore ? ResolveConversions(TimeOf(values), &format)
+                           : CheckConversions(format));
   MemoryBudget::Hold(most_bytes);
   std::string text(most_bytes, '\0');
   const std::tm parts = DateOf(values);
@@ -76,9 +118,13 @@ Result<Cell> FormatTime(Builtin::Values values) {
 }
 
 // The result is missing if the text does not have the format.
+template <bool kHasMore>
 Result<Cell> ParseTime(Builtin::Values values) {
   const auto &text = std::get<std::string>(values[0]), &format = std::get<std::string>(values[1]);
-  RETURN_IF_ERROR(CheckConversions(format));
+  if (int64_t seconds = 0; kHasMore && format == "%s") {
+    return ParseInt64(text, &seconds) ? Cell(static_cast<double>(seconds)) : Cell();
+  }
+  RETURN_IF_ERROR(CheckConversions(format, kHasMore ? kMoreParsed : ""));
   std::tm parts = {};
   parts.tm_year = 70;
   parts.tm_mday = 1;
@@ -90,6 +136,7 @@ Result<Cell> ParseTime(Builtin::Values values) {
                         chrono::seconds(parts.tm_sec - parts.tm_gmtoff)));
 }
 
+template <bool kHasMore>
 constexpr Builtin kTimeBuiltins[] = {Fixed<StartOf<chrono::minutes>>("minute", "t"),
                                      Fixed<StartOf<chrono::hours>>("hour", "t"),
                                      Fixed<StartOf<chrono::days>>("day", "t"),
@@ -99,11 +146,13 @@ constexpr Builtin kTimeBuiltins[] = {Fixed<StartOf<chrono::minutes>>("minute", "
                                      Fixed<PartOf<&std::tm::tm_yday>>("dayofyear", "t"),
                                      Fixed<PartOf<&std::tm::tm_mon>>("monthofyear", "t"),
                                      Fixed<PartOf<&std::tm::tm_year, 1900>>("year", "t"),
-                                     {"timefmt", "ts", 1, 2, FormatTime},
-                                     {"parsetime", "ss", 2, 2, ParseTime}};
+                                     {"timefmt", "ts", 1, 2, FormatTime<kHasMore>},
+                                     {"parsetime", "ss", 2, 2, ParseTime<kHasMore>}};
 
 }  // namespace
 
-std::span<const Builtin> TimeBuiltins() { return kTimeBuiltins; }
+std::span<const Builtin> TimeBuiltins(bool is_like_redis) {
+  return is_like_redis ? std::span<const Builtin>(kTimeBuiltins<true>) : kTimeBuiltins<false>;
+}
 
 }  // namespace metastore::search

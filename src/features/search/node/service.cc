@@ -13,7 +13,9 @@
 #include "features/search/arguments.h"
 #include "features/search/derived/follower.h"
 #include "features/search/index_trees.h"
+#include "features/search/node/idle_watch.h"
 #include "features/search/node/options.h"
+#include "replica/threaded_replica.h"
 #include "server/node/server.h"
 
 namespace metastore::search {
@@ -68,9 +70,11 @@ std::optional<replica::Alarm> MemoryAlarm(const Follower::Totals& derived) {
 
 class Service final : public server::NodeService {
  public:
-  explicit Service(server::Server& server)
-      : server_(server), follower_({server.config().settings()->data_dir + "/search"}) {
-    server.Provide(this);
+  explicit Service(const server::NodeParts& parts)
+      : server_(parts.server),
+        follower_({server_.config().settings()->data_dir + "/search"}),
+        idle_watch_(&parts.replica, parts.new_lane()) {
+    server_.Provide(this);
   }
 
   // Not in EverySecond, because the check may wait for the disk and other features share that
@@ -113,6 +117,7 @@ class Service final : public server::NodeService {
 
   void Check() {
     next_check_ms_ = NowMs() + 1000;
+    idle_watch_.Check(NowMs());
     Save(/*all=*/false);
     const Totals totals = CountAll(*server_.replica().NewView());
     if (quiet_checks_ > 0 && --quiet_checks_ > 0) return;
@@ -136,6 +141,7 @@ class Service final : public server::NodeService {
 
   server::Server& server_;
   Follower follower_;
+  IdleWatch idle_watch_;
   int64_t next_check_ms_ = 0;
   uint64_t logged_failures_ = 0;
   std::string logged_alarm_;
@@ -149,7 +155,7 @@ class Service final : public server::NodeService {
 }  // namespace
 
 std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts) {
-  return std::make_unique<Service>(parts.server);
+  return std::make_unique<Service>(parts);
 }
 
 void Describe(server::Server& server, server::Report* out) {
