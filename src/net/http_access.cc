@@ -77,7 +77,7 @@ HttpResponse ForeignOriginRefusal() { return HttpResponse::Text(403, kForeignOri
 
 HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpRequest& request) {
   const auto settings = server.config().settings();
-  const HttpTarget target = SplitTarget(request.target);
+  const HttpTarget target = RoutedTarget(request.method, request.target);
   // An orchestrator connects from another host, by IP address and without credentials.
   if (target.is_probe()) return {};
   if (peer.lacks_certificate) {

@@ -11,6 +11,10 @@ HttpTarget SplitTarget(std::string_view target) {
   return url.IsHttp() ? HttpTarget{url.authority, url.path} : HttpTarget{"", target};
 }
 
+HttpTarget RoutedTarget(std::string_view method, std::string_view target) {
+  return SplitTarget(target == "/" && method == "OPTIONS" ? kReadyRoute : target);
+}
+
 bool KeyOfTarget(std::string_view target, std::string* key) {
   key->clear();
   target = SplitTarget(target).path;

@@ -41,6 +41,8 @@ struct HttpTarget {
   std::string_view path;       // includes the query string
 };
 HttpTarget SplitTarget(std::string_view target);
+// Like SplitTarget, but "OPTIONS /", HAProxy's default check, stands for the readiness probe.
+HttpTarget RoutedTarget(std::string_view method, std::string_view target);
 
 // `target` as it stood in the request line: "/key", or absolute, "http://host/key". False when it
 // has no path or a "%" is not followed by two hexadecimal digits.
