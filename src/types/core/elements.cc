@@ -14,6 +14,7 @@
 #include "base/memory_budget.h"
 #include "base/work_watch.h"
 #include "types/core/rows.h"
+#include "types/core/scan_cursors.h"
 #include "types/core/sorted_set_rows.h"
 #include "types/legacy/unpaged.h"
 
@@ -23,7 +24,7 @@ namespace {
 
 // Bytes before the name in a row's key.
 constexpr size_t kRowHead = 8;
-// As in keyspace_rows.h: SCAN's cursors have 53 bits.
+// As in keyspace_rows.h: the position of a scan has 53 bits.
 constexpr int kCursorShift = 64 - 53;
 // A cursor steps over so many rows before it seeks: a seek costs about as much.
 constexpr int kStepsBeforeSeek = 8;
@@ -167,11 +168,12 @@ uint64_t Elements::Scan(uint64_t cursor, const uint64_t& limit, const VisitEleme
     return 0;
   }
   if (cursor > UINT64_MAX >> kCursorShift) return 0;
+  const ScanCursors cursors = ScanCursors::ForClients(view_);
   const auto scan = [&](auto& it, const auto& value) -> uint64_t {
     const bool has_stale = HasStale();
     uint64_t seen = 0, last = 0;
-    for (it.Seek(RowBound(cursor << kCursorShift)); it.Valid(); it.Next()) {
-      const uint64_t place = RowHash(it.key()) >> kCursorShift;
+    for (it.Seek(RowBound(cursors.PositionOf(cursor) << kCursorShift)); it.Valid(); it.Next()) {
+      const uint64_t place = cursors.CursorAt(RowHash(it.key()) >> kCursorShift);
       if (seen >= limit && place != last) return place;
       last = place;
       ++seen;

@@ -62,8 +62,8 @@ class Elements {
   bool Get(std::string_view name, std::string* value) const;
   bool Contains(std::string_view name) const;
   void ForEach(const VisitElement& visit, const NeedsValue& needs = {}) const;
-  // SCAN's contract (keyspace.h, Scan). A packed collection comes whole.
-  // `visit` may lower `limit` to end the page early.
+  // SCAN's contract (keyspace.h, Scan), with the cursors of clients (scan_cursors.h). A packed
+  // collection comes whole. `visit` may lower `limit` to end the page early.
   uint64_t Scan(uint64_t cursor, const uint64_t& limit, const VisitElement& visit,
                 const NeedsValue& needs = {}) const;
 

@@ -186,7 +186,7 @@ engine::KeyCounts DatabaseCounts(const engine::View& view, int db);
 // as many (expired ones are counted and not shown), and returns the cursor to go on with; 0 is
 // the start and the end. A cursor is a place in the order of hashes, so it means the same on every
 // node and whatever was written meanwhile: a key that is there throughout is seen exactly once.
-// Cursors fit into 53 bits, which is what clients that read numbers as doubles can carry.
+// These cursors are the long ones of scan_cursors.h, which fit into the 53 bits of a double.
 // `visit` may lower `count` to end the page early.
 uint64_t Scan(const engine::View& view, int db, uint64_t cursor, const uint64_t& count,
               const std::function<void(std::string_view key, const Header& header)>& visit);

@@ -22,7 +22,7 @@ inline constexpr char kFieldExpiryTag = 'h';
 inline constexpr char kElementTag = 'i';
 
 inline constexpr int kSlotBits = 14;
-// SCAN's cursor is the hash without its low bits: 53 bits are left, the integers of a double.
+// A long cursor is the hash without its low bits: 53 bits are left, the integers of a double.
 // Keys that share those 53 bits are visited in one call.
 inline constexpr int kCursorShift = 64 - 53;
 

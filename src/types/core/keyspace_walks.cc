@@ -7,6 +7,7 @@
 #include "base/memory_budget.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/scan_cursors.h"
 #include "types/core/slot_scan.h"
 #include "types/core/slot_walks.h"
 
@@ -15,26 +16,26 @@ namespace metastore::types {
 using engine::Family;
 using engine::View;
 
-uint64_t Scan(const View& view, int db, uint64_t cursor, const uint64_t& count,
-              const std::function<void(std::string_view, const Header&)>& visit) {
-  return ScanSlot(view, db, /*slot=*/-1, cursor, count, visit);
-}
+namespace {
 
-uint64_t ScanSlot(const View& view, int db, int slot, uint64_t cursor, const uint64_t& count,
+uint64_t ScanKeys(const View& view, int db, int slot, ScanCursors cursors, uint64_t cursor,
+                  const uint64_t& count,
                   const std::function<void(std::string_view, const Header&)>& visit) {
   constexpr int kPlaceBits = 64 - kSlotBits - kCursorShift;  // within a slot
   if (cursor > UINT64_MAX >> kCursorShift) return 0;
   const uint64_t end = slot < 0 ? UINT64_MAX : static_cast<uint64_t>(slot + 1) << kPlaceBits;
-  if (slot >= 0) cursor = std::max(cursor, static_cast<uint64_t>(slot) << kPlaceBits);
+  uint64_t first = cursors.PositionOf(cursor);
+  if (slot >= 0) first = std::max(first, static_cast<uint64_t>(slot) << kPlaceBits);
   const uint8_t prefix = PrefixOf(view, db);
   auto it = NewVisibleKeys(view, db);
   uint64_t seen = 0;
   uint64_t last = 0;
-  for (it->Seek(HashBound(prefix, cursor << kCursorShift)); it->Valid(); it->Next()) {
-    uint64_t place = HashOf(it->key()) >> kCursorShift;
+  for (it->Seek(HashBound(prefix, first << kCursorShift)); it->Valid(); it->Next()) {
+    const uint64_t place = HashOf(it->key()) >> kCursorShift;
     if (place >= end) break;
-    if (seen >= count && place != last) return place;
-    last = place;
+    const uint64_t next = cursors.CursorAt(place);
+    if (seen >= count && next != last) return next;
+    last = next;
     ++seen;
     std::string_view record = it->value();
     Header header = Record::TakeHeader(&record);
@@ -42,8 +43,6 @@ uint64_t ScanSlot(const View& view, int db, int slot, uint64_t cursor, const uin
   }
   return 0;
 }
-
-namespace {
 
 constexpr int kShift = 64 - kSlotBits;
 
@@ -107,6 +106,16 @@ std::optional<std::string> DrawKey(const View& view, int db, uint64_t keys, Rand
 }
 
 }  // namespace
+
+uint64_t Scan(const View& view, int db, uint64_t cursor, const uint64_t& count,
+              const std::function<void(std::string_view, const Header&)>& visit) {
+  return ScanKeys(view, db, /*slot=*/-1, ScanCursors::Long(), cursor, count, visit);
+}
+
+uint64_t ScanSlot(const View& view, int db, int slot, uint64_t cursor, const uint64_t& count,
+                  const std::function<void(std::string_view, const Header&)>& visit) {
+  return ScanKeys(view, db, slot, ScanCursors::ForClients(view), cursor, count, visit);
+}
 
 uint64_t CountKeysInSlot(const View& view, int db, int slot) {
   if (!IsVisibleSlot(view, slot)) return 0;

@@ -5,7 +5,8 @@
 
 namespace metastore::types {
 
-// Like Scan, with the same cursors, but it ends with the slot. A negative slot stands for all.
+// Like Scan, but with the cursors of clients (scan_cursors.h), and it ends with the slot. A
+// negative slot stands for all.
 uint64_t ScanSlot(const engine::View& view, int db, int slot, uint64_t cursor,
                   const uint64_t& count,
                   const std::function<void(std::string_view key, const Header& header)>& visit);
