@@ -25,6 +25,7 @@ upgrade-test: test-deps
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_options_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_modules_test.py
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/mixed_commands_test.py
+	RELEASED_METASTORE=$(RELEASE_595e4d67) $(PYTHON_TEST) tests/upgrade/mixed_clients_test.py
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/module_rules_test.py
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
 	RELEASED_METASTORE=$(RELEASE_11332d48) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py

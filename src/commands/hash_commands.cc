@@ -28,13 +28,39 @@ Result<std::optional<Hash>> Find(ReadContext& ctx, std::string_view key) {
   return IfPresent(Hash::Find(ctx.view(), ctx.db(), key, ctx.encoding_limits()));
 }
 
+// The fields that a command has changed. Their names are kept only for subkey notifications.
+class ChangedFields {
+ public:
+  explicit ChangedFields(WriteContext& ctx)
+      : ctx_(ctx), keeps_names_(ctx.events().Notifies(engine::kNotifySubkeys)) {}
+
+  void Add(std::string_view field) {
+    ++count_;
+    if (keeps_names_) [[unlikely]]
+      names_.push_back(field);
+  }
+  uint64_t count() const { return count_; }
+
+  // Also sends "del" if the key was deleted with its last field.
+  void Notify(std::string_view event, std::string_view key) {
+    ctx_.events().NotifyFields(event, ctx_.db(), key, names_);
+    NotifyIfDeleted(ctx_, key);
+  }
+
+ private:
+  WriteContext& ctx_;
+  const bool keeps_names_;
+  uint64_t count_ = 0;
+  std::vector<std::string_view> names_;
+};
+
 Status SetFields(WriteContext& ctx, Args args, std::string_view command, int64_t* added) {
   if (args.size() % 2 != 0) return errors::WrongArity(command);
   Result<WritableHash> hash = WritableHash::Open(ctx.txn(), ctx.db(), args[1]);
   if (!hash.ok()) return hash.status();
   for (size_t i = 2; i < args.size(); i += 2) *added += hash->Set(args[i], args[i + 1]) ? 1 : 0;
   hash->Save();
-  Notify(ctx, engine::kNotifyHash, "hset", args[1]);
+  ctx.events().NotifyFields("hset", ctx.db(), args[1], args.subspan(2), /*width=*/2);
   return Status::Ok();
 }
 
@@ -59,7 +85,7 @@ Status HSetNx(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (set) {
     hash->Set(args[2], args[3]);
     hash->Save();
-    Notify(ctx, engine::kNotifyHash, "hset", args[1]);
+    ctx.events().NotifyFields("hset", ctx.db(), args[1], args.subspan(2, 1));
   }
   reply.Integer(set ? 1 : 0);
   return Status::Ok();
@@ -157,15 +183,17 @@ bool ReplyField(const WritableHash& hash, std::string_view field, resp::Writer& 
 bool DeleteNamedExpired(WriteContext& ctx, std::string_view key, WritableHash& hash, Args fields,
                         size_t width = 1) {
   if (!ctx.Has(engine::kBoundedWork) || !ctx.txn().Expired(hash.field_deadline_ms())) return false;
-  const uint64_t size = hash.size();
+  ChangedFields expired(ctx);
   for (size_t i = 0; i < fields.size(); i += width) {
     std::optional<int64_t> deadline_ms;
-    if (!hash.GetDeadline(fields[i], &deadline_ms) && deadline_ms) hash.Erase(fields[i]);
+    if (hash.GetDeadline(fields[i], &deadline_ms) || !deadline_ms) continue;
+    hash.Erase(fields[i]);
+    expired.Add(fields[i]);
   }
-  if (hash.size() == size) return false;
-  types::CountExpired(ctx.txn(), {.fields = size - hash.size()});
+  if (expired.count() == 0) return false;
+  types::CountExpired(ctx.txn(), {.fields = expired.count()});
   hash.Save();
-  NotifyRemoval(ctx, engine::kNotifyHash, "hexpired", key);
+  expired.Notify("hexpired", key);
   return true;
 }
 
@@ -175,14 +203,14 @@ Status HGetDel(WriteContext& ctx, Args args, resp::Writer& reply) {
   const Result<Args> fields = ParseFields(args);
   if (!fields.ok()) return fields.status();
   if (DeleteNamedExpired(ctx, args[1], *hash, *fields)) return HGetDel(ctx, args, reply);
-  bool changed = false;
+  ChangedFields changed(ctx);
   reply.Array(fields->size());
   for (std::string_view field : *fields) {
-    if (ReplyField(*hash, field, reply)) changed |= hash->Erase(field);
+    if (ReplyField(*hash, field, reply) && hash->Erase(field)) changed.Add(field);
   }
-  if (changed) {
+  if (changed.count() > 0) {
     hash->Save();
-    NotifyRemoval(ctx, engine::kNotifyHash, "hdel", args[1]);
+    changed.Notify("hdel", args[1]);
   }
   return Status::Ok();
 }
@@ -192,13 +220,17 @@ Status HDel(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (!hash.ok()) return hash.status();
   const uint64_t size = hash->size();
   int64_t erased = 0;
-  for (std::string_view field : args.subspan(2)) erased += hash->Erase(field) ? 1 : 0;
+  ChangedFields removed(ctx);
+  for (std::string_view field : args.subspan(2)) {
+    erased += hash->Erase(field) ? 1 : 0;
+    if (hash->size() + removed.count() != size) removed.Add(field);
+  }
   // Fields that had expired are gone without being counted.
-  if (hash->size() != size) {
-    const uint64_t expired = size - hash->size() - static_cast<uint64_t>(erased);
+  if (removed.count() > 0) {
+    const uint64_t expired = removed.count() - static_cast<uint64_t>(erased);
     if (expired > 0) types::CountExpired(ctx.txn(), {.fields = expired});
     hash->Save();
-    NotifyRemoval(ctx, engine::kNotifyHash, erased > 0 ? "hdel" : "hexpired", args[1]);
+    removed.Notify(erased > 0 ? "hdel" : "hexpired", args[1]);
   }
   reply.Integer(erased);
   return Status::Ok();
@@ -210,7 +242,7 @@ Status HIncrBy(WriteContext& ctx, Args args, resp::Writer& reply) {
   Result<int64_t> value = types::IncrementField(ctx.txn(), ctx.db(), args[1], args[2], delta);
   if (value.code() == Code::kNotInteger) return errors::Custom("ERR hash value is not an integer");
   if (!value.ok()) return value.status();
-  Notify(ctx, engine::kNotifyHash, "hincrby", args[1]);
+  ctx.events().NotifyFields("hincrby", ctx.db(), args[1], args.subspan(2, 1));
   reply.Integer(*value);
   return Status::Ok();
 }
@@ -223,7 +255,7 @@ Status HIncrByFloat(WriteContext& ctx, Args args, resp::Writer& reply) {
       types::IncrementFieldByFloat(ctx.txn(), ctx.db(), args[1], args[2], *delta);
   if (value.code() == Code::kNotFloat) return errors::Custom("ERR hash value is not a float");
   if (!value.ok()) return value.status();
-  Notify(ctx, engine::kNotifyHash, "hincrbyfloat", args[1]);
+  ctx.events().NotifyFields("hincrbyfloat", ctx.db(), args[1], args.subspan(2, 1));
   reply.Bulk(*value);
   return Status::Ok();
 }
@@ -300,17 +332,19 @@ Status ExpireFields(WriteContext& ctx, Args args, ExpireUnit unit, std::string_v
     ReplyNoFields(options->fields.size(), reply);
     return Status::Ok();
   }
-  bool changed = false;
+  ChangedFields changed(ctx);
   reply.Array(options->fields.size());
   for (std::string_view field : options->fields) {
     const types::FieldExpiry outcome =
         hash->Expire(field, options->deadline_ms, options->condition);
-    changed |= outcome == types::FieldExpiry::kSet || outcome == types::FieldExpiry::kDeleted;
+    if (outcome == types::FieldExpiry::kSet || outcome == types::FieldExpiry::kDeleted) {
+      changed.Add(field);
+    }
     reply.Integer(static_cast<int64_t>(outcome));
   }
-  if (changed) {
+  if (changed.count() > 0) {
     hash->Save();
-    NotifyRemoval(ctx, engine::kNotifyHash, ExpiryEvent(ctx, options->deadline_ms), args[1]);
+    changed.Notify(ExpiryEvent(ctx, options->deadline_ms), args[1]);
   }
   return Status::Ok();
 }
@@ -346,7 +380,7 @@ Status HPersist(WriteContext& ctx, Args args, resp::Writer& reply) {
   Result<Args> fields = ParseFields(args);
   if (!fields.ok()) return fields.status();
   if (DeleteNamedExpired(ctx, args[1], *hash, *fields)) return HPersist(ctx, args, reply);
-  bool changed = false;
+  ChangedFields changed(ctx);
   reply.Array(fields->size());
   for (std::string_view field : *fields) {
     std::optional<int64_t> deadline_ms;
@@ -356,13 +390,13 @@ Status HPersist(WriteContext& ctx, Args args, resp::Writer& reply) {
       reply.Integer(kNoDeadline);
     } else {
       hash->Persist(field);
-      changed = true;
+      changed.Add(field);
       reply.Integer(1);
     }
   }
-  if (changed) {
+  if (changed.count() > 0) {
     hash->Save();
-    Notify(ctx, engine::kNotifyHash, "hpersist", args[1]);
+    changed.Notify("hpersist", args[1]);
   }
   return Status::Ok();
 }
@@ -373,21 +407,21 @@ Status HGetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
   const Result<FieldOptions> options = ParseGetFields(args, ctx.txn());
   if (!options.ok()) return options.status();
   if (DeleteNamedExpired(ctx, args[1], *hash, options->fields)) return HGetEx(ctx, args, reply);
-  bool changed = false;
+  ChangedFields changed(ctx);
   reply.Array(options->fields.size());
   for (std::string_view field : options->fields) {
     if (!ReplyField(*hash, field, reply) || options->keep_deadline) continue;
     if (options->deadline_ms) {
       hash->Expire(field, *options->deadline_ms, types::FieldExpiryCondition::kAlways);
-      changed = true;
+      changed.Add(field);
     } else if (std::optional<int64_t> old; hash->GetDeadline(field, &old) && old) {
       hash->Persist(field);
-      changed = true;
+      changed.Add(field);
     }
   }
-  if (changed) {
+  if (changed.count() > 0) {
     hash->Save();
-    NotifyRemoval(ctx, engine::kNotifyHash, ExpiryEvent(ctx, options->deadline_ms), args[1]);
+    changed.Notify(ExpiryEvent(ctx, options->deadline_ms), args[1]);
   }
   return Status::Ok();
 }
@@ -427,9 +461,11 @@ Status HSetEx(WriteContext& ctx, Args args, resp::Writer& reply) {
   hash->Save();
   if (expired) types::CountExpired(ctx.txn(), {.fields = options->fields.size() / 2});
   if (expired && !existed) ctx.events().NotifyNew(ctx.db(), args[1]);
-  Notify(ctx, engine::kNotifyHash, "hset", args[1]);
+  ctx.events().NotifyFields("hset", ctx.db(), args[1], options->fields, /*width=*/2);
   if (options->deadline_ms) {
-    NotifyRemoval(ctx, engine::kNotifyHash, ExpiryEvent(ctx, options->deadline_ms), args[1]);
+    ctx.events().NotifyFields(ExpiryEvent(ctx, options->deadline_ms), ctx.db(), args[1],
+                              options->fields, /*width=*/2);
+    NotifyIfDeleted(ctx, args[1]);
   }
   return Status::Ok();
 }

@@ -26,6 +26,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/algorithms/float80.h"
 #include "base/random.h"
@@ -133,8 +134,9 @@ class WritableHash {
   FieldExpiry Expire(std::string_view field, int64_t deadline_ms, FieldExpiryCondition condition);
   // Of a field that is there.
   void Persist(std::string_view field);
-  // Erases at most `limit` fields that have expired and returns how many there were.
-  size_t EraseExpired(size_t limit);
+  // Erases at most `limit` fields that have expired and returns how many there were. Their names
+  // are appended to `names`, unless it is null.
+  size_t EraseExpired(size_t limit, std::vector<std::string>* names = nullptr);
 
   // Once, at the end. An empty hash's key is deleted.
   void Save();

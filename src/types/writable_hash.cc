@@ -253,7 +253,7 @@ void WritableHash::Persist(std::string_view field) {
   SetDeadline(field, old, std::move(value), std::nullopt);
 }
 
-size_t WritableHash::EraseExpired(size_t limit) {
+size_t WritableHash::EraseExpired(size_t limit, std::vector<std::string>* names) {
   if (!has_deadlines_) return 0;
   std::vector<std::pair<std::string, int64_t>> expired;
   const int64_t now_ms = txn().now_ms();
@@ -273,6 +273,9 @@ size_t WritableHash::EraseExpired(size_t limit) {
     }
   }
   for (const auto& [field, deadline_ms] : expired) Remove(field, deadline_ms);
+  if (names != nullptr) {
+    for (auto& [field, deadline_ms] : expired) names->push_back(std::move(field));
+  }
   return expired.size();
 }
 
@@ -339,10 +342,13 @@ size_t DeleteExpiredFields(engine::Txn& txn, std::string_view meta_key, int64_t 
                           ? hash->field_deadline_ms().value_or(INT64_MAX) <= txn.now_ms()
                           : hash->field_deadline_ms() == field_deadline_ms;
   if (!is_due) return 0;
-  const size_t erased = hash->EraseExpired(limit);
+  std::vector<std::string> names;
+  const size_t erased =
+      hash->EraseExpired(limit, txn.events().Notifies(engine::kNotifySubkeys) ? &names : nullptr);
   const bool empty = hash->size() == 0;
   hash->Save();
-  txn.events().Notify(engine::kNotifyHash, "hexpired", place->db, place->key);
+  const std::vector<std::string_view> fields(names.begin(), names.end());
+  txn.events().NotifyFields("hexpired", place->db, place->key, fields);
   if (empty) txn.events().Notify(engine::kNotifyGeneric, "del", place->db, place->key);
   return erased;
 }

@@ -52,7 +52,7 @@ TEST(OptionValuesTest, ClassesOfNotificationsAreShownInRedisOrder) {
   EXPECT_EQ(Shown("notify-keyspace-events", "Eg$K"), "g$KE");
   EXPECT_EQ(Shown("notify-keyspace-events", "Kg$lshzxetd"), "AK");
   EXPECT_EQ(Shown("notify-keyspace-events", "?"),
-            "Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
+            "Invalid event class character. Use 'Ag$lshzxeKEtmdnSTIV'.");
 }
 
 TEST(OptionValuesTest, TheFileHasSizesWithUnitsAndQuotesWhereTheyAreNeeded) {

@@ -22,12 +22,16 @@ inline bool ExistsForNotice(WriteContext& ctx, std::string_view key) {
   return types::Exists(ctx.txn(), ctx.db(), key);
 }
 
+inline void NotifyIfDeleted(WriteContext& ctx, std::string_view key) {
+  if (!ctx.events().Notifies(engine::kNotifyGeneric)) return;
+  if (!ExistsForNotice(ctx, key)) Notify(ctx, engine::kNotifyGeneric, "del", key);
+}
+
 // Of a command that takes elements away: "del" follows where the key went with the last one.
 inline void NotifyRemoval(WriteContext& ctx, engine::NotifyClass notify_class,
                           std::string_view event, std::string_view key) {
   Notify(ctx, notify_class, event, key);
-  if (!ctx.events().Notifies(engine::kNotifyGeneric)) return;
-  if (!ExistsForNotice(ctx, key)) Notify(ctx, engine::kNotifyGeneric, "del", key);
+  NotifyIfDeleted(ctx, key);
 }
 
 // Of a read: "keymiss" for each of its keys that is not there.

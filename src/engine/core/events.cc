@@ -1,5 +1,7 @@
 #include "engine/core/events.h"
 
+#include <fmt/core.h>
+
 #include <utility>
 
 #include "base/algorithms/crc16.h"
@@ -10,7 +12,8 @@ namespace metastore::engine {
 void Events::Add(EventKind kind, int db, std::string_view key, std::string_view message) {
   if (gathered_ == nullptr) gathered_ = std::make_shared<CommitEvents>();
   of_state_ |= kind != EventKind::kMessage && kind != EventKind::kShardMessage &&
-               kind != EventKind::kWaitEnded && kind != EventKind::kReported;
+               kind != EventKind::kSentinel && kind != EventKind::kWaitEnded &&
+               kind != EventKind::kReported;
   std::string& bytes = gathered_->bytes_;
   const size_t begin = bytes.size();
   bytes += key;
@@ -82,18 +85,52 @@ void Events::Replaced() {
   users_ = true;
 }
 
+bool Events::IsInNotifiedSlots(std::string_view key) const {
+  if (!notified_slots_) return true;
+  const int slot = KeySlot(key);
+  return slot >= notified_slots_->first && slot < notified_slots_->second;
+}
+
 void Events::NotifyClients(uint32_t classes, std::string_view event, int db, std::string_view key) {
   vacated_ = false;
-  if (notified_slots_) {
-    const int slot = KeySlot(key);
-    if (slot < notified_slots_->first || slot >= notified_slots_->second) return;
-  }
+  if (!IsInNotifiedSlots(key)) return;
   const std::string number = std::to_string(db);
   if ((classes & kNotifyKeyspace) != 0) {
     AddMessage(EventKind::kMessage, "__keyspace@" + number + "__:" + std::string(key), event);
   }
   if ((classes & kNotifyKeyevent) != 0) {
     AddMessage(EventKind::kMessage, "__keyevent@" + number + "__:" + std::string(event), key);
+  }
+}
+
+void Events::NotifyClientsOfFields(std::string_view event, int db, std::string_view key,
+                                   std::span<const std::string_view> fields, size_t width) {
+  const uint32_t classes = interest_->notify_classes();
+  NotifyClients(classes, event, db, key);
+  if ((classes & kNotifySubkeys) == 0 || fields.empty() || lost_ || !IsInNotifiedSlots(key)) return;
+  // list := length ':' field (',' length ':' field)*
+  std::string list;
+  for (size_t i = 0; i < fields.size(); i += width) {
+    list.append(i == 0 ? "" : ",").append(std::to_string(fields[i].size())).append(":");
+    list.append(fields[i]);
+  }
+  const auto publish = [&](std::string_view kind, std::string_view name, std::string_view message) {
+    AddMessage(EventKind::kMessage, fmt::format("__{}@{}__:{}", kind, db, name), message);
+  };
+  if ((classes & kNotifySubkeyspace) != 0) {
+    publish("subkeyspace", key, fmt::format("{}|{}", event, list));
+  }
+  if ((classes & kNotifySubkeyevent) != 0) {
+    publish("subkeyevent", event, fmt::format("{}:{}|{}", key.size(), key, list));
+  }
+  // A newline in the key would make the channel ambiguous, so Redis omits these messages.
+  if ((classes & kNotifySubkeyspaceItem) != 0 && key.find('\n') == std::string_view::npos) {
+    for (size_t i = 0; i < fields.size() && !lost_; i += width) {
+      publish("subkeyspaceitem", fmt::format("{}\n{}", key, fields[i]), event);
+    }
+  }
+  if ((classes & kNotifySubkeyspaceEvent) != 0) {
+    publish("subkeyspaceevent", fmt::format("{}|{}", event, key), list);
   }
 }
 

@@ -41,6 +41,13 @@ enum NotifyClass : uint32_t {
   kNotifyKeyMiss = 1 << 11,  // m
   kNotifyModule = 1 << 12,   // d
   kNotifyNew = 1 << 13,      // n
+  // These choose the channels that name the fields of a hash.
+  kNotifySubkeyspace = 1 << 14,       // S: __subkeyspace@<db>__:<key>
+  kNotifySubkeyevent = 1 << 15,       // T: __subkeyevent@<db>__:<event>
+  kNotifySubkeyspaceItem = 1 << 16,   // I: __subkeyspaceitem@<db>__:<key>\n<field>
+  kNotifySubkeyspaceEvent = 1 << 17,  // V: __subkeyspaceevent@<db>__:<event>|<key>
+  kNotifySubkeys =
+      kNotifySubkeyspace | kNotifySubkeyevent | kNotifySubkeyspaceItem | kNotifySubkeyspaceEvent,
   kNotifyAll = kNotifyGeneric | kNotifyString | kNotifyList | kNotifySet | kNotifyHash |
                kNotifyZset | kNotifyExpired | kNotifyEvicted | kNotifyStream | kNotifyModule,
 };
@@ -149,6 +156,7 @@ enum class EventKind : uint8_t {
   kEverything,    // any key of any database may have been
   kMessage,       // `message` on `channel`
   kShardMessage,  // the same for shard channels
+  kSentinel,      // the same for Sentinel's events, which alone reach the Sentinel port
   kLost,          // messages that should stand here could not be kept
   kUsers,         // users have changed
   kDenied,        // a script of `origin` was refused a command: `key` says which, `message` why
@@ -276,6 +284,11 @@ class Events {
     return interest_ != nullptr && interest_->messages() &&
            (interest_->notify_classes() & notify_class) != 0;
   }
+  // The same for fields of a hash. Each name in `fields` is followed by `width` - 1 other strings.
+  void NotifyFields(std::string_view event, int db, std::string_view key,
+                    std::span<const std::string_view> fields, size_t width = 1) {
+    if (Notifies(kNotifyHash)) NotifyClientsOfFields(event, db, key, fields, width);
+  }
   // Keys outside the hash slots [first, end) get no notifications.
   void NotifyOnlySlots(int first, int end) { notified_slots_ = {first, end}; }
   void NotifyAllSlots() { notified_slots_.reset(); }
@@ -293,10 +306,9 @@ class Events {
     vacated_db_ = db;
     vacated_key_ = key;
   }
-  void Publish(std::string_view channel, std::string_view message) {
-    if (interest_ != nullptr && interest_->messages()) {
-      AddMessage(EventKind::kMessage, channel, message);
-    }
+  void Publish(std::string_view channel, std::string_view message,
+               EventKind kind = EventKind::kMessage) {
+    if (interest_ != nullptr && interest_->messages()) AddMessage(kind, channel, message);
   }
   void PublishToShard(std::string_view channel, std::string_view message) {
     if (interest_ != nullptr && interest_->messages()) {
@@ -369,6 +381,9 @@ class Events {
   bool IsOwn() const { return interest_ != nullptr && !origin_.elsewhere(); }
   void TouchForClients(int db, std::string_view key);
   void NotifyClients(uint32_t classes, std::string_view event, int db, std::string_view key);
+  void NotifyClientsOfFields(std::string_view event, int db, std::string_view key,
+                             std::span<const std::string_view> fields, size_t width);
+  bool IsInNotifiedSlots(std::string_view key) const;
   void AddMessage(EventKind kind, std::string_view channel, std::string_view message);
   void Add(EventKind kind, int db, std::string_view key, std::string_view message);
 

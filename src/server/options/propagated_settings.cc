@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "config/config.h"
 #include "config/option_values.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/propagated_names.h"
 #include "machine/settings_item.h"
 #include "replica/patience.h"
@@ -18,10 +19,25 @@ namespace metastore::server {
 namespace {
 
 constexpr int64_t kPendingPollNs = 20'000'000;
+// A new stamp leaves one free below it, for ItemForOlderNodes.
+constexpr int64_t kStampStep = 2;
 
 std::optional<std::string> SettingIn(const engine::SettingValues& values, const std::string& name) {
   const auto found = values.find(name);
   return found == values.end() ? std::nullopt : std::optional(found->second);
+}
+
+// A release before the subkey classes refuses a value of notify-keyspace-events that has one, and
+// keeps the value before it. This returns an item that sets the other classes and is meant to go
+// first, or nothing if none is needed. Its stamp is the free one below that of the whole value.
+std::string ItemForOlderNodes(const engine::SettingValues& pending) {
+  const std::string name = "notify-keyspace-events";
+  std::string classes = SettingIn(pending, name).value_or("");
+  const auto is_subkey_class = [](char c) { return c == 'S' || c == 'T' || c == 'I' || c == 'V'; };
+  if (std::erase_if(classes, is_subkey_class) == 0) return "";
+  engine::SettingValues values = {{name, classes}};
+  engine::SetStamp(name, engine::StampOf(pending, name) - 1, &values);
+  return SettingsBatch(replica::SettingsAction::kSet, raft::kNoNode, values);
 }
 
 }  // namespace
@@ -60,7 +76,7 @@ bool PropagatedSettings::Propose(const engine::SettingValues& values, bool can_w
   for (const auto& [name, value] : values) {
     const int64_t known = std::max(engine::StampOf(stored_, name), engine::StampOf(pending_, name));
     pending_[name] = value;
-    engine::SetStamp(name, std::max(known + 1, server_->clock().WallMs()), &pending_);
+    engine::SetStamp(name, std::max(known + kStampStep, server_->clock().WallMs()), &pending_);
     unanswered_.erase(name);
   }
   has_pending_ = true;
@@ -91,7 +107,7 @@ void PropagatedSettings::OnStored(const engine::SettingValues& stored) {
     // that is still unanswered may take effect now, so it follows that value whatever the clocks
     // say.
     if (pending != value && unanswered_.contains(name)) {
-      engine::SetStamp(name, stamp + 1, &pending_);
+      engine::SetStamp(name, stamp + kStampStep, &pending_);
       submit_at_ns_ = 0;
       continue;
     }
@@ -125,8 +141,13 @@ bool PropagatedSettings::TrySubmit(int64_t now_ns) {
   if (declared != nullptr && !declared->stored()) return false;
   if (replica.Info().leader == raft::kNoNode) return false;
   submit_at_ns_ = now_ns + server_->config().settings()->request_timeout_ms * 1'000'000;
-  replica.Submit(replica::kNoLane, /*ticket=*/0,
-                 SettingsBatch(replica::SettingsAction::kSet, raft::kNoNode, pending_), 1);
+  std::string items;
+  if (replica.interest().machine_version() < engine::kSubkeyEvents) {
+    items = ItemForOlderNodes(pending_);
+  }
+  const uint32_t count = items.empty() ? 1 : 2;
+  items += SettingsBatch(replica::SettingsAction::kSet, raft::kNoNode, pending_);
+  replica.Submit(replica::kNoLane, /*ticket=*/0, std::move(items), count);
   return true;
 }
 
