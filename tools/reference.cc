@@ -49,8 +49,13 @@ void PrintConfiguration() {
     if (!TopicStartedBy(option).empty()) std::cout << "\n## " << TopicStartedBy(option) << '\n';
     std::cout << "\n# " << option.why << '\n';
     if (!option.allowed.unit.empty()) std::cout << "# Unit: " << option.allowed.unit << ".\n";
+    const std::string_view recommended = RecommendedValue(option);
+    if (!recommended.empty()) {
+      std::cout << "# With `defaults " << kRecommendedDefaults << "`: " << recommended << ".\n";
+    }
     // Setting these has an effect even with the default value.
-    if (option.name == "id" || option.name == "module-rules" || option.name == "request-timeout") {
+    if (option.name == "id" || option.name == "module-rules" || option.name == "request-timeout" ||
+        option.name == "defaults" || !recommended.empty()) {
       std::cout << "# ";
     }
     std::cout << option.name << ' ' << OrQuotes(option.default_value) << '\n';
@@ -62,7 +67,8 @@ void PrintOptions() {
       << kGenerated
       << "# Options\n\n"
          "Set an option with a flag (`--name value`) or in a file (`--config FILE`); see\n"
-         "[conf/metastore.conf](../../conf/metastore.conf).\n\n"
+         "[conf/metastore.conf](../../conf/metastore.conf). A new deployment should set\n"
+         "[`defaults 0.6`](running.md#recommended-defaults).\n\n"
          "The column CONFIG SET shows whether an option can change while the node runs:\n\n"
          "- `no`: the node reads the option only when it starts.\n"
          "- `yes`: `CONFIG SET` changes it on the connected node only. Repeat it on each node.\n"
@@ -74,8 +80,11 @@ void PrintOptions() {
                 << "\n\n| Option | Default | Values | CONFIG SET | Description "
                    "|\n|---|---|---|---|---|\n";
     }
-    std::cout << "| `" << option.name << "` | `" << OrQuotes(option.default_value) << "` | "
-              << Values(option) << " | "
+    std::cout << "| `" << option.name << "` | `" << OrQuotes(option.default_value) << '`';
+    if (const std::string_view value = RecommendedValue(option); !value.empty()) {
+      std::cout << ", or `" << value << "` with `defaults " << kRecommendedDefaults << '`';
+    }
+    std::cout << " | " << Values(option) << " | "
               << (option.change == OptionChange::kClusterWide  ? "cluster-wide"
                   : option.change == OptionChange::kPropagated ? "propagated"
                   : option.change == OptionChange::kAtRunTime  ? "yes"

@@ -16,6 +16,10 @@
 namespace metastore::server {
 namespace {
 
+std::string_view FixedValue(const FixedOption& option, const Settings& settings) {
+  return option.name == "databases" && settings.cluster_enabled ? "1" : option.value;
+}
+
 Status SetOne(std::string_view name, std::string_view text, Settings* settings) {
   const OptionSpec* option = FindOption(name);
   const FixedOption* fixed = FindFixedOption(name);
@@ -24,7 +28,9 @@ Status SetOne(std::string_view name, std::string_view text, Settings* settings) 
                               std::string(name) + "'"};
   }
   // Tools say what they need; where it is so already, they may go on.
-  if (fixed != nullptr && text == fixed->value) return Status::Ok();
+  if (fixed != nullptr && (text == fixed->value || text == FixedValue(*fixed, *settings))) {
+    return Status::Ok();
+  }
   if (fixed != nullptr || option->change == OptionChange::kAtStart) {
     return SetError(name, "can't set immutable config");
   }
@@ -67,6 +73,8 @@ Result<std::unique_ptr<Config>> Config::FromFlags(const std::vector<std::string>
   for (const std::string& error : flags.errors) loader.AddError("", error);
   for (const Directive& flag : flags.directives) loader.ReadFlag(flag);
   loader.Finish();
+  loader.ChooseDefaults();
+  loader.ApplyDefaults(loader.loaded().settings.defaults);
   loader.CheckDefaultDirectory(environment);
   loader.CheckTogether();
   loader.ReadNamedFiles();
@@ -82,6 +90,7 @@ Result<std::unique_ptr<Config>> Config::FromText(std::string_view file_text,
   Loader loader(Dialect::kNative);
   loader.ReadText(file_text, std::string(file_name), /*on_disk=*/false);
   loader.Finish();
+  loader.ApplyDefaults(loader.loaded().settings.defaults);
   RETURN_IF_ERROR(loader.status());
   *config->loaded_ = loader.loaded();
   RETURN_IF_ERROR(config->Begin(loader.loaded().settings));
@@ -139,7 +148,7 @@ std::vector<Config::Pair> Config::Get(std::span<const std::string_view> patterns
   }
   for (const FixedOption& option : FixedOptions()) {
     if (!wanted(option.name) || FindInertOption(option.name) != nullptr) continue;
-    pairs.emplace_back(option.name, option.value);
+    pairs.emplace_back(option.name, FixedValue(option, *now));
   }
   MutexLock lock(mutex_);
   for (const InertOption& option : InertOptions()) {
@@ -210,8 +219,8 @@ Status Config::Rewrite(const engine::ClusterSettings* shared) {
   if (!written.id_is_set) target.skipped.insert(FindOption("id"));
   if (written.http_port < 0) target.skipped.insert(FindOption("port"));
   // Each cluster has its own default, so a copy of the file must not carry it to another.
-  if (const OptionSpec* rules = FindOption("module-rules"); !loaded_->given.contains(rules)) {
-    target.skipped.insert(rules);
+  for (const OptionSpec* option : {FindOption("module-rules"), FindOption("defaults")}) {
+    if (!loaded_->given.contains(option)) target.skipped.insert(option);
   }
   // Secrets are passed through the environment to keep them out of the file.
   for (const OptionSpec* option : loaded_->from_environment) {

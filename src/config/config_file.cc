@@ -30,10 +30,12 @@ std::string FormatLine(const OptionSpec& option, const Settings& settings, Diale
   return name + " " + value + "\n";
 }
 
-Loader Load(std::string_view text, const RewriteTarget& target) {
+// With the running node's `defaults`, which need not come from the file.
+Loader Load(std::string_view text, const RewriteTarget& target, const Settings& settings) {
   Loader loader(target.dialect);
   loader.ReadText(text, target.path, /*on_disk=*/!target.path.empty());
   loader.Finish();
+  loader.ApplyDefaults(settings.defaults);
   return loader;
 }
 
@@ -71,7 +73,7 @@ std::string RewriteConfigText(std::string_view old_text, const Settings& setting
   const auto differs = [&settings](const OptionSpec& option, const Loader& file) {
     return FormatValue(option, file.loaded().settings) != FormatValue(option, settings);
   };
-  const Loader before = Load(old_text, target);
+  const Loader before = Load(old_text, target, settings);
   const bool readable = before.status().ok();
   const Result<std::string> decoded = DecodeText(old_text);
   if (decoded.ok()) old_text = *decoded;
@@ -91,14 +93,14 @@ std::string RewriteConfigText(std::string_view old_text, const Settings& setting
     }
   }
   // Appends the options that the text lacks, or that an included file overrides.
-  Loader after = Load(text, target);
+  Loader after = Load(text, target, settings);
   for (const OptionSpec& option : Options()) {
     if (target.skipped.contains(&option) || !differs(option, after)) continue;
     if (!marked) text.append(kRewriteMark) += '\n';
     marked = true;
     text += FormatLine(option, settings, target.dialect);
     // A line can affect later options, as `dir` does.
-    after = Load(text, target);
+    after = Load(text, target, settings);
   }
   return text;
 }

@@ -31,8 +31,11 @@ std::string HelpText() {
     if (!topic.empty()) text += "\n" + std::string(topic) + ":\n";
     text += "  --" + std::string(option.name) + "  (";
     if (!option.allowed.unit.empty()) text += std::string(option.allowed.unit) + ", ";
-    text +=
-        "default " + Quoted(option.default_value) + ")\n      " + std::string(option.why) + '\n';
+    text += "default " + Quoted(option.default_value);
+    if (const std::string_view value = RecommendedValue(option); !value.empty()) {
+      text += ", or " + Quoted(value) + " with --defaults " + std::string(kRecommendedDefaults);
+    }
+    text += ")\n      " + std::string(option.why) + '\n';
   }
   return text;
 }

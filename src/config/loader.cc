@@ -9,6 +9,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/check.h"
 #include "base/parse.h"
 #include "config/option_values.h"
 #include "config/text_file.h"
@@ -141,6 +142,7 @@ void Loader::ReadDefaults(const Environment& environment) {
   for (const Environment::Value& value : environment.defaults) {
     const Status set = SetValue(*value.option, value.text, &loaded_.settings);
     if (!set.ok()) AddError(value.variable, set.message());
+    from_default_variables_.insert(value.option);
   }
 }
 
@@ -275,6 +277,38 @@ void Loader::Finish() {
   if (ignored_.empty()) return;
   loaded_.warnings.push_back(
       fmt::format("ignoring Redis options that do not apply: {}", fmt::join(ignored_, ", ")));
+}
+
+void Loader::ChooseDefaults() {
+  const OptionSpec* option = FindOption("defaults");
+  if (!from_default_variables_.contains(option) || loaded_.given.contains(option)) return;
+  const Result<Settings> node = Complete(loaded_.settings);
+  if (!node.ok()) return;
+  const fs::path directory = node->data_dir;
+  const std::string path = directory / kDefaultsFile;
+  std::error_code error;
+  if (fs::exists(path, error)) {
+    const Result<std::string> text = ReadTextFile(path);
+    std::string_view rest = text.ok() ? *text : std::string_view();
+    const Status set =
+        text.ok() ? SetValue(*option, TakeLine(&rest), &loaded_.settings) : text.status();
+    if (!set.ok()) AddError(path, set.message() + "; correct the file, or set defaults");
+    return;
+  }
+  // An empty node that enters a cluster, or restores one, may belong to an old deployment.
+  loaded_.records_defaults = !fs::exists(directory / "IDENTITY", error) && !node->joins() &&
+                             !node->replace_empty_member && node->restore_from.empty() &&
+                             node->cluster_slots != "assigned";
+  if (!loaded_.records_defaults) loaded_.settings.defaults = option->default_value;
+}
+
+void Loader::ApplyDefaults(std::string_view version) {
+  if (version != kRecommendedDefaults) return;
+  for (const OptionSpec& option : Options()) {
+    const std::string_view value = RecommendedValue(option);
+    const bool is_set = IsSet(option.name) || from_default_variables_.contains(&option);
+    if (!value.empty() && !is_set) CHECK_OK(SetValue(option, value, &loaded_.settings));
+  }
 }
 
 void Loader::FinishRedisDialect() {

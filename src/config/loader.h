@@ -19,6 +19,8 @@ namespace metastore::server {
 
 inline constexpr size_t kMaxIncludeDepth = 16;
 inline constexpr size_t kMaxConfigFiles = 1000;
+// A file in the data directory that holds a value of `defaults`.
+inline constexpr std::string_view kDefaultsFile = "defaults";
 
 // A line of a file, or a flag.
 struct Directive {
@@ -39,6 +41,8 @@ struct Loaded {
   // The options that were set, and whether a file has the last word on them.
   std::map<const OptionSpec*, bool> given;
   std::vector<std::string> warnings;
+  // A new data directory must record `defaults` (see Loader::ChooseDefaults).
+  bool records_defaults = false;
 };
 
 class Loader {
@@ -58,6 +62,11 @@ class Loader {
 
   // After the last source: fills in what depends on several directives.
   void Finish();
+  // After Finish: METASTORE_DEFAULT_DEFAULTS applies only to a node that founds a cluster, and then
+  // lasts as long as its data directory, so that a new image does not change an old deployment.
+  void ChooseDefaults();
+  // After Finish: gives the options that no source has set their defaults of this version.
+  void ApplyDefaults(std::string_view version);
   // After Finish: checks the options against each other.
   void CheckTogether();
   // After Finish: reads aclfile, and looks for data that Redis left in the data directory.
@@ -84,6 +93,7 @@ class Loader {
   std::vector<std::string> errors_;
   size_t error_count_ = 0;
   std::map<std::string_view, std::string> places_;  // where each option was last set
+  std::set<const OptionSpec*> from_default_variables_;
   std::set<std::string> ignored_;
   std::vector<std::string> open_files_;
   size_t files_read_ = 0;

@@ -148,6 +148,12 @@ constexpr std::pair<char, engine::NotifyClass> kNotifyLetters[] = {
     {'x', engine::kNotifyExpired}, {'e', engine::kNotifyEvicted}, {'t', engine::kNotifyStream},
     {'d', engine::kNotifyModule},
 };
+constexpr std::pair<char, engine::NotifyClass> kSubkeyLetters[] = {
+    {'S', engine::kNotifySubkeyspace},
+    {'T', engine::kNotifySubkeyevent},
+    {'I', engine::kNotifySubkeyspaceItem},
+    {'V', engine::kNotifySubkeyspaceEvent},
+};
 
 Status ParseNotifyClasses(std::string_view text, int64_t* classes) {
   *classes = 0;
@@ -161,7 +167,10 @@ Status ParseNotifyClasses(std::string_view text, int64_t* classes) {
     for (const auto& [known, notify_class] : kNotifyLetters) {
       if (letter == known) added = notify_class;
     }
-    if (added == 0) return Bad("Invalid event class character. Use 'Ag$lshzxeKEtmdn'.");
+    for (const auto& [known, notify_class] : kSubkeyLetters) {
+      if (letter == known) added = notify_class;
+    }
+    if (added == 0) return Bad("Invalid event class character. Use 'Ag$lshzxeKEtmdnSTIV'.");
     *classes |= added;
   }
   return Status::Ok();
@@ -179,6 +188,9 @@ std::string FormatNotifyClasses(int64_t classes) {
   if ((classes & engine::kNotifyKeyspace) != 0) text += 'K';
   if ((classes & engine::kNotifyKeyevent) != 0) text += 'E';
   if ((classes & engine::kNotifyKeyMiss) != 0) text += 'm';
+  for (const auto& [letter, notify_class] : kSubkeyLetters) {
+    if ((classes & notify_class) != 0) text += letter;
+  }
   // Redis does not show it behind an A.
   if (all) text += new_keys;
   return text;
@@ -340,11 +352,13 @@ std::string Quoted(std::string_view text) {
   return quoted + '"';
 }
 
-Settings Defaults() {
+Settings Defaults(std::string_view version) {
   Settings settings;
   for (const OptionSpec& option : Options()) {
+    std::string_view value = version == kRecommendedDefaults ? RecommendedValue(option) : "";
+    if (value.empty()) value = option.default_value;
     // "" is the default of texts only, which an unset Settings has already.
-    if (!option.default_value.empty()) CHECK_OK(SetValue(option, option.default_value, &settings));
+    if (!value.empty()) CHECK_OK(SetValue(option, value, &settings));
   }
   settings.id_is_set = false;
   return settings;

@@ -29,7 +29,7 @@ inline Settings WithClusterSettings(Settings settings, const engine::ClusterSett
   return settings;
 }
 
-// Every option at its default.
-Settings Defaults();
+// Every option at its default, under this value of `defaults`.
+Settings Defaults(std::string_view version = {});
 
 }  // namespace metastore::server

@@ -24,6 +24,8 @@ constexpr OptionSpec kOptions[] = {
      "name."},
     {"cluster", kList, &Settings::cluster, kDefaultPeerUrl, kAny, kAtStart,
      "Peer URLs (http://host:port) of members 1 to n; use the same list on every node."},
+    {"defaults", kChoice, &Settings::defaults, "0.5", OneOf("0.5 0.6"), kAtStart,
+     "Version of the defaults for options that are not set; use 0.6 in a new deployment."},
     {"data-dir", kText, &Settings::data_dir, "", kAny, kAtStart,
      "Directory for the log and the data; empty means data/<id>.", "dir"},
     {"bind", kList, &Settings::bind, "127.0.0.1", kAny, kAtStart,
@@ -168,7 +170,7 @@ constexpr OptionSpec kOptions[] = {
      Range(0, kMaxLatencyMs, "ms"), kAtRunTime,
      "Record commands, fsyncs and commits that take at least this long in LATENCY; 0 disables it."},
     {"notify-keyspace-events", kNotifyClasses, &Settings::notify_classes, "", kAny, kPropagated,
-     "Keyspace events to publish: K and E select the channels, A means g$lshzxetd."},
+     "Keyspace events to publish: K, E, S, T, I and V select the channels, A means g$lshzxetd."},
     {"request-timeout", kInteger, &Settings::request_timeout_ms, "5000", Range(100, 3600000, "ms"),
      kAtStart,
      "A request gets an error if the cluster or the disk makes no progress for this long. "
@@ -214,6 +216,9 @@ constexpr OptionSpec kOptions[] = {
      "Master name in SENTINEL MASTERS; other SENTINEL commands accept any name."},
     {"sentinel-port", kInteger, &Settings::sentinel_port, "0", Range(0, 65535, "port"), kAtStart,
      "Port on which this node identifies as a Sentinel; 0 disables it."},
+    {"balancer-port", kInteger, &Settings::balancer_port, "0", Range(0, 65535, "port"), kAtStart,
+     "Redis port for a load balancer, on which every node reports itself as a master; 0 disables "
+     "it."},
     {"replica-priority", kInteger, &Settings::replica_priority, "100", Range(0, INT32_MAX),
      kAtRunTime,
      "Of equally healthy members, the lowest number leads; 0 leads only if no other can.",
@@ -222,6 +227,13 @@ constexpr OptionSpec kOptions[] = {
      "This node's zone, for clients that read from nearby nodes and for `metaStore doctor`."},
     {"announce-role", kChoice, &Settings::announce_role, "raft", OneOf("raft master"), kAtRunTime,
      "Role in INFO, ROLE and HELLO; use master if all nodes share one address."},
+    {"shutdown-notice", kInteger, &Settings::shutdown_notice_ms, "0", Range(0, 60000, "ms"),
+     kAtRunTime,
+     "After SIGTERM, a node with peers asks its clients to move and serves them for up to this "
+     "long."},
+    {"moving-address", kChoice, &Settings::moving_address, "none", OneOf("none announced"),
+     kAtRunTime,
+     "Whether a stopping node may send its clients to the announced address of another member."},
     {"record-cache", kMemoryOrShare, &Settings::record_cache_bytes, "auto",
      Range(0, kMaxBytes, "bytes"), kAtRunTime,
      "Cache of frequently used small values and small collections; 0 disables it."},
@@ -306,6 +318,15 @@ constexpr OptionSpec kOptions[] = {
      Range(0, kMaxBytes, "bytes"), kPropagated, kWithoutEffect},
 };
 
+// Deployments rely on these values, so other ones need a new version of `defaults`. The reasons
+// are in docs/operating/running.md.
+constexpr std::pair<std::string_view, std::string_view> kRecommended[] = {
+    {"require-all-founders", "yes"}, {"protected-mode", "yes"},
+    {"enable-debug-command", "no"},  {"client-scope", "cluster"},
+    {"cluster-slots", "leader"},     {"cluster-keyspace-events", "own"},
+    {"shutdown-notice", "3000"},
+};
+
 // The first option of each topic, and its title.
 constexpr std::pair<std::string_view, std::string_view> kTopics[] = {
     {"id", "Common options"},
@@ -339,7 +360,7 @@ constexpr FixedOption kFixedOptions[] = {
     {"busy-reply-threshold", "0", kNeverBusy},
     {"cluster-require-full-coverage", "yes", "Every slot always has a node."},
     {"daemonize", "no", "The process stays in the foreground."},
-    {"databases", "16", "As Redis's default."},
+    {"databases", "16", "As Redis's default. With cluster-enabled, CONFIG GET reports 1."},
     {"hz", "10", "Expired keys are deleted within 0.1 s."},
     {"import-mode", "no", "Use REPLICAOF to follow another server."},
     {"latency-tracking", "yes", "LATENCY HISTOGRAM and INFO latencystats have all commands."},
@@ -382,6 +403,13 @@ std::string_view TopicStartedBy(const OptionSpec& option) {
   for (const FeatureSpec* spec : FeatureSpecs()) {
     const OptionGroup* const group = spec->options;
     if (group != nullptr && group->options.front().name == option.name) return group->title;
+  }
+  return {};
+}
+
+std::string_view RecommendedValue(const OptionSpec& option) {
+  for (const auto& [name, value] : kRecommended) {
+    if (name == option.name) return value;
   }
   return {};
 }

@@ -122,6 +122,11 @@ std::span<const FixedOption> FixedOptions();
 // Options() is grouped by topic. Returns the title for the first option of each, else nothing.
 std::string_view TopicStartedBy(const OptionSpec& option);
 
+// The value of `defaults` for new deployments.
+inline constexpr std::string_view kRecommendedDefaults = "0.6";
+// The option's default under kRecommendedDefaults. Empty if that is its default_value.
+std::string_view RecommendedValue(const OptionSpec& option);
+
 // By name or alias, in any case; nullptr: there is none.
 const OptionSpec* FindOption(std::string_view name);
 const FixedOption* FindFixedOption(std::string_view name);

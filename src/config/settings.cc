@@ -96,8 +96,12 @@ Status CheckTogether(const Settings& s) {
   for (const auto& [name, port] :
        {std::pair("port", s.http_port), std::pair("redis-port", s.redis_port),
         std::pair("tls-port", s.tls_port)}) {
-    if (port == 0 || port != s.sentinel_port) continue;
-    refuse("sentinel-port and " + std::string(name) + " are both " + std::to_string(port));
+    const std::string both = std::string(name) + " are both " + std::to_string(port);
+    if (port != 0 && port == s.sentinel_port) refuse("sentinel-port and " + both);
+    if (port != 0 && port == s.balancer_port) refuse("balancer-port and " + both);
+  }
+  if (s.balancer_port != 0 && s.balancer_port == s.sentinel_port) {
+    refuse("balancer-port and sentinel-port are both " + std::to_string(s.sentinel_port));
   }
   if (!s.cluster_announce_ip.empty() && !replica::IsClientHost(s.cluster_announce_ip)) {
     refuse("cluster-announce-ip: '" + s.cluster_announce_ip + "' is not a valid host");

@@ -33,6 +33,8 @@ struct Settings : engine::ClusterSettings {
   }
   ValuesByType of_features;
 
+  std::string defaults;  // see RecommendedValue in options.h
+
   // Who this node is. Fixed for the run.
   int64_t id = 0;
   bool id_is_set = false;            // otherwise the node finds its id at start
@@ -135,7 +137,10 @@ struct Settings : engine::ClusterSettings {
   int64_t cluster_announce_tls_port = 0;  // 0: none comes by TLS
   std::string sentinel_master_name;
   int64_t sentinel_port = 0;  // 0: none
+  int64_t balancer_port = 0;  // 0: none
   std::string announce_role;
+  int64_t shutdown_notice_ms = 0;
+  std::string moving_address;
 
   // Storage.
   int64_t block_cache_bytes = 0;

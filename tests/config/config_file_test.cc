@@ -78,7 +78,10 @@ TEST(ConfigFileTest, TheShippedFileListsEveryOptionWithItsDefaultAndReason) {
     if (!option.allowed.unit.empty()) {
       block += "# Unit: " + std::string(option.allowed.unit) + ".\n";
     }
-    if (option.name == "id" || option.name == "module-rules" || option.name == "request-timeout")
+    const std::string recommended(RecommendedValue(option));
+    if (!recommended.empty()) block += "# With `defaults 0.6`: " + recommended + ".\n";
+    if (option.name == "id" || option.name == "module-rules" || option.name == "request-timeout" ||
+        option.name == "defaults" || !recommended.empty())
       block += "# ";
     block += std::string(option.name) + " " + value + "\n";
     EXPECT_NE(text.find(block), text.npos) << "missing in conf/metastore.conf:\n" << block;
