@@ -224,6 +224,22 @@ Verdict CheckOptions(const Nodes& nodes) {
   return verdict;
 }
 
+// Not a finding: an upgrade keeps the old defaults on purpose. A node of an older release would
+// refuse the option, and CheckOptions reports nodes that disagree.
+void SuggestDefaults(const Nodes& nodes, std::vector<Verdict>* verdicts) {
+  const auto is_old = [](const Node& node) { return node.Option("defaults") == "0.5"; };
+  if (!std::ranges::all_of(nodes, is_old)) return;
+  std::string changes;
+  for (const server::OptionSpec& option : server::Options()) {
+    const std::string name(option.name);
+    const std::string_view value = server::RecommendedValue(option);
+    if (value.empty() || nodes.front().Option(name) != option.default_value) continue;
+    changes += fmt::format("{} {} {}", changes.empty() ? ", which gives" : ",", name, value);
+  }
+  verdicts->push_back({"defaults", fmt::format("those of 0.5; consider defaults {} on all nodes{}",
+                                               server::kRecommendedDefaults, changes)});
+}
+
 bool IsBeyondLoopback(std::string_view host) {
   if (host.starts_with('-')) host.remove_prefix(1);
   return !host.starts_with("127.") && host != "::1" && host != "localhost";
@@ -305,6 +321,7 @@ std::vector<Verdict> JudgeGroup(const Nodes& members) {
                            CheckFileSystem, CheckMemory, CheckOptions, CheckPorts}) {
     verdicts.push_back(check(examined));
   }
+  SuggestDefaults(examined, &verdicts);
   CheckZones(members, &verdicts);
   for (const FeatureSpec* spec : FeatureSpecs()) {
     if (spec->judge_group != nullptr) spec->judge_group(examined, &verdicts);

@@ -10,8 +10,8 @@ namespace {
 
 constexpr char kNodeTemplate[] = R"(# Node {id}, on {host}. `man metaStore` lists all options.
 id {id}
+{defaults}
 cluster {cluster}
-require-all-founders yes
 data-dir {data}
 
 {listen}
@@ -22,8 +22,6 @@ port {http_port}
 cluster-secret {secret}
 requirepass {password}
 user monitor on #{monitor_hash} +info
-protected-mode yes
-enable-debug-command no
 
 tls-cluster yes
 tls-http yes
@@ -152,7 +150,8 @@ std::string NodeConfiguration(const Plan& plan, size_t index, const Secrets& sec
                      fmt::arg("secret", secrets.cluster_secret),
                      fmt::arg("password", secrets.password),
                      fmt::arg("monitor_hash", commands::HashPassword(secrets.monitor_password)),
-                     fmt::arg("config", plan.config_dir), fmt::arg("backup", plan.backup_dir)) +
+                     fmt::arg("config", plan.config_dir), fmt::arg("backup", plan.backup_dir),
+                     fmt::arg("defaults", plan.defaults)) +
          plan.more_options;
 }
 
