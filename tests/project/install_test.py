@@ -52,6 +52,7 @@ class InstallTest(unittest.TestCase):
     def test_a_second_install_keeps_the_configuration(self):
         config = self.directory / "etc/metastore/metastore.conf"
         self.install(f"DESTDIR={self.directory}")
+        self.assertIn("\ndefaults 0.6\n", config.read_text())
         config.write_text("maxclients 7\n")
         readme = self.directory / "usr/local/share/doc/metastore/README.md"
         readme.write_text("of an older version")
@@ -82,7 +83,9 @@ class InstallTest(unittest.TestCase):
         (archive,) = self.directory.glob("metastore_2.3-4_*.deb")
         subprocess.run(["dpkg-deb", "--raw-extract", archive, package], check=True)
         control = {path.name: path.read_text() for path in (package / "DEBIAN").iterdir()}
-        self.assertEqual(control["conffiles"], "/etc/metastore/metastore.conf\n")
+        self.assertNotIn("conffiles", control)
+        self.assertIn("\ndefaults 0.6\n",
+                      (package / "usr/share/metastore/metastore.conf").read_text())
         self.assertRegex(control["control"], r"Version: 1:2\.3-4\n(?s:.*)Depends: adduser, libc6")
         self.assertRegex(control["control"], r"Built-Using: hnswlib .*, lua5\.1 .*, rocksdb ")
         self.assertEqual(re.findall(r"deb-systemd-invoke (\S+)", control["postinst"]),
