@@ -1,4 +1,5 @@
-# Three nodes on one machine. Create the two secret files first: see docs/operating/installing.md#compose.
+# Three nodes on one machine. First create .env and the two secret files: see
+# docs/operating/installing.md#compose.
 name: metastore
 
 x-node: &node
@@ -8,7 +9,11 @@ x-node: &node
   environment:
     METASTORE_CLUSTER: http://node1:12379,http://node2:12379,http://node3:12379
     METASTORE_REPLACE_EMPTY_MEMBER: "yes"
-    METASTORE_ANNOUNCE_ROLE: master
+    # A new project sets these two in .env. The fallbacks keep the behaviour of older projects.
+    METASTORE_DEFAULTS: "${METASTORE_DEFAULTS:-0.5}"
+    METASTORE_ANNOUNCE_ROLE: "${METASTORE_ANNOUNCE_ROLE:-master}"
+    # A client on the host uses one published port, so each of them must lead to a master.
+    METASTORE_BALANCER_PORT: "6380"
     METASTORE_PEER_LISTEN: 0.0.0.0:12379
     METASTORE_REQUIREPASS_FILE: /run/secrets/password
     METASTORE_CLUSTER_SECRET_FILE: /run/secrets/cluster-secret
@@ -23,17 +28,17 @@ services:
   node1:
     <<: *node
     hostname: node1
-    ports: ["127.0.0.1:6379:6379", "127.0.0.1:12380:12380"]
+    ports: ["127.0.0.1:6379:6380", "127.0.0.1:12380:12380"]
     volumes: ["data1:/data"]
   node2:
     <<: *node
     hostname: node2
-    ports: ["127.0.0.1:6380:6379", "127.0.0.1:22380:12380"]
+    ports: ["127.0.0.1:6380:6380", "127.0.0.1:22380:12380"]
     volumes: ["data2:/data"]
   node3:
     <<: *node
     hostname: node3
-    ports: ["127.0.0.1:6381:6379", "127.0.0.1:32380:12380"]
+    ports: ["127.0.0.1:6381:6380", "127.0.0.1:32380:12380"]
     volumes: ["data3:/data"]
 
 volumes:

@@ -5,7 +5,7 @@ DEPLOY_TOOLS ?= $(abspath build/deploy-tools)
 ## deploy-test: Lints and renders deploy/, and runs the result in namespaces. It needs root,
 ##   micromamba and npm.
 deploy-test: $(BUILD)/metaStore $(DEPLOY_TOOLS)/bin/dockerfile-utils
-	$(call install_packages,python3-yaml python3-redis iproute2 curl openssl)
+	$(call install_packages,python3-yaml python3-redis iproute2 curl openssl debhelper)
 	PATH="$(DEPLOY_TOOLS)/bin:$$PATH" $(PYTHON_TEST) tests/deploy/deploy_test.py
 
 $(DEPLOY_TOOLS)/bin/dockerfile-utils:

@@ -29,6 +29,8 @@ CHART = ROOT / "deploy/helm/metastore"
 TLS = {"tls": {"enabled": True, "existingSecret": "certificate"}}
 # Without it, each rendering generates another password.
 OWN_SECRET = {"auth": {"existingSecret": "mine"}}
+# The last commit whose deployments have no `defaults`.
+BEFORE_DEFAULTS = "e4379aa2"
 
 
 def render(values, *options, chart=CHART):
@@ -50,7 +52,7 @@ def pod_of(values):
 
 
 class InstalledRelease(http.server.BaseHTTPRequestHandler):
-    """As much of the Kubernetes API as Helm needs to look up the server's `stateful_sets`."""
+    """As much of the Kubernetes API as Helm needs to look up the server's `objects`."""
 
     RESOURCES = {"/api/v1": ("Secret", "Service", "ServiceAccount", "Pod"),
                  "/apis/apps/v1": ("StatefulSet",),
@@ -69,8 +71,13 @@ class InstalledRelease(http.server.BaseHTTPRequestHandler):
             yield path, {"kind": "APIResourceList", "groupVersion": path.split("/", 2)[2],
                          "resources": [{"name": kind.lower() + "s", "kind": kind,
                                         "namespaced": True, "verbs": ["get"]} for kind in kinds]}
-        for item in self.server.stateful_sets:
-            yield f"/apis/apps/v1/namespaces/prod/statefulsets/{item['metadata']['name']}", item
+        for item in self.server.objects:
+            # Helm adds these when it applies an object.
+            item["metadata"].setdefault("annotations", {}).update(
+                {"meta.helm.sh/release-name": "db", "meta.helm.sh/release-namespace": "prod"})
+            group = "/api/v1" if item["apiVersion"] == "v1" else f"/apis/{item['apiVersion']}"
+            yield (f"{group}/namespaces/prod/{item['kind'].lower()}s/{item['metadata']['name']}",
+                   item)
 
     def do_GET(self):
         document = dict(self.documents()).get(self.path.partition("?")[0])
@@ -83,16 +90,121 @@ class InstalledRelease(http.server.BaseHTTPRequestHandler):
         pass
 
 
-def render_upgrade(installed, values):
+def render_beside(objects, values, *options):
+    """Renders the chart for a namespace that has these objects."""
     with http.server.ThreadingHTTPServer(("127.0.0.1", 0), InstalledRelease) as server:
-        server.stateful_sets = of_kind(render(installed), "StatefulSet")
+        server.objects = objects
         threading.Thread(target=server.serve_forever, daemon=True).start()
         try:
-            return render(values, "--dry-run=server", "--is-upgrade",
+            return render(values, "--dry-run=server", *options,
                           "--disable-openapi-validation", "--kubeconfig", os.devnull,
                           "--kube-apiserver", f"http://127.0.0.1:{server.server_port}")
         finally:
             server.shutdown()
+
+
+def render_upgrade(installed, values):
+    return render_beside(render(installed), values, "--is-upgrade")
+
+
+def variables_of(objects):
+    container = of_kind(objects, "StatefulSet")[0]["spec"]["template"]["spec"]["containers"][0]
+    return {variable["name"]: variable["value"] for variable in container["env"]}
+
+
+def service_target(service_objects, pod_objects):
+    """The port to which one rendering's Service sends Redis clients in another's pods."""
+    name = of_kind(service_objects, "Service")[0]["spec"]["ports"][0]["targetPort"]
+    container = of_kind(pod_objects, "StatefulSet")[0]["spec"]["template"]["spec"]["containers"][0]
+    port, = (port["containerPort"] for port in container["ports"] if port["name"] == name)
+    return port
+
+
+def files_of_0_5_0(case, *paths):
+    directory = pathlib.Path(case.enterContext(tempfile.TemporaryDirectory()))
+    run("git", "-C", ROOT, "archive", "--output", directory / "tar", BEFORE_DEFAULTS, *paths)
+    run("tar", "-xf", "tar", cwd=directory)
+    return directory
+
+
+class DefaultsTest(unittest.TestCase):
+    def setUp(self):
+        self.old = render({}, chart=files_of_0_5_0(self, "deploy/helm") / "deploy/helm/metastore")
+
+    def version(self, objects):
+        return variables_of(objects)["METASTORE_DEFAULTS"]
+
+    def test_a_new_release_has_no_separate_overrides(self):
+        mine = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "mine"},
+                "data": {"password": "YQ==", "cluster-secret": "Yg=="}}
+        for objects in (render_beside([], {}), render_beside([mine], OWN_SECRET)):
+            self.assertEqual(self.version(objects), "0.6")
+            self.assertFalse(variables_of(objects).keys() & {"METASTORE_ANNOUNCE_ROLE",
+                                                             "METASTORE_REQUIRE_ALL_FOUNDERS"})
+
+    def test_an_upgrade_of_an_older_chart_keeps_its_options_and_ports(self):
+        for installed in (self.old, of_kind(self.old, "Service")):
+            upgraded = render_beside(installed, {}, "--is-upgrade")
+            self.assertEqual(variables_of(upgraded),
+                             {**variables_of(self.old), "METASTORE_DEFAULTS": "0.5"})
+            self.assertEqual(service_target(upgraded, upgraded), 6379)
+            self.assertEqual(self.version(render_beside(upgraded, {}, "--is-upgrade")), "0.5")
+
+    def test_a_version_lasts_until_the_values_change_it(self):
+        for version, other in (("0.5", 0.6), ("0.6", "0.5")):
+            installed = render({"defaults": version})
+            self.assertEqual(self.version(render_beside(installed, {}, "--is-upgrade")), version)
+            changed = render_beside(installed, {"defaults": other}, "--is-upgrade")
+            self.assertEqual(self.version(changed), str(other))
+            # `helm uninstall` leaves the Secret and the volumes.
+            self.assertEqual(self.version(render_beside(of_kind(installed, "Secret"), {})), version)
+
+    def test_a_rendering_that_cannot_see_the_release_changes_nothing(self):
+        self.assertEqual(self.version(render(OWN_SECRET)), "0.5")
+        self.assertEqual(self.version(render({}, "--is-upgrade")), "0.5")
+
+    def test_every_service_reaches_old_and_new_pods(self):
+        new = render({})
+        for service in (self.old, new):
+            self.assertEqual([service_target(service, pods) for pods in (self.old, new)],
+                             [6379, int(variables_of(new)["METASTORE_BALANCER_PORT"])])
+
+
+class PackageTest(unittest.TestCase):
+    """dpkg runs in a mount namespace, on temporary layers over the system's directories."""
+
+    CONFIG = "/etc/metastore/metastore.conf"
+
+    def setUp(self):
+        self.old = files_of_0_5_0(self, "LICENSE", "conf", "debian", "docs/operating/options.md",
+                                  "deploy/monitoring", "packaging", "src/base/version.h")
+        for tree, name in ((self.old, "1"), (ROOT, "2")):
+            run("packaging/make_deb.sh", "/bin/true", self.old / name, cwd=tree,
+                env={**os.environ, "DEB_VERSION": f"{name}-1", "SOURCE_DATE_EPOCH": "1"})
+
+    def isolated(self, script):
+        layers = """mkdir -p layers; mount -t tmpfs layers layers; mount -t tmpfs run /run
+            for top in etc usr var; do
+              mkdir layers/$top layers/$top.work
+              mount -t overlay -o lowerdir=/$top,upperdir=layers/$top,workdir=layers/$top.work \
+                layer /$top
+            done
+            put() { dpkg --install $1/*.deb </dev/null >&2; }\n"""
+        return run("unshare", "--mount", "sh", "-ec", layers + script, cwd=self.old)
+
+    def test_an_upgrade_and_a_downgrade_keep_the_configuration(self):
+        shipped = (self.old / "debian/metastore.conf").read_text()
+        for edit in ("", "timeout 7\n"):
+            self.assertEqual(self.isolated(
+                f"put 1; printf '{edit}' >>{self.CONFIG}; put 2; cat {self.CONFIG}; put 1; "
+                f"cat {self.CONFIG}; put 2; dpkg --purge metastore >&2; test ! -e /etc/metastore"),
+                2 * (shipped + edit))
+
+    def test_a_new_installation_gets_the_recommended_defaults(self):
+        self.assertEqual(self.isolated(
+            f"put 2; grep ^defaults {self.CONFIG}; stat -c '%U %a' /etc/metastore {self.CONFIG}; "
+            "dpkg --purge metastore >&2; test ! -e /etc/metastore"),
+            "defaults 0.6\nmetastore 750\nmetastore 640\n")
 
 
 class LintTest(unittest.TestCase):
@@ -106,11 +218,10 @@ class LintTest(unittest.TestCase):
         version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
         self.assertIn(f" {version} ", run(metastore_binary(), "--version"))
 
-    def test_pods_announce_a_master_unless_config_overrides_it(self):
+    def test_pods_with_old_defaults_announce_a_master_unless_config_overrides_it(self):
         for config, role in (({}, "master"), ({"announce-role": "raft"}, "raft")):
-            pod = of_kind(render({"config": config}), "StatefulSet")[0]["spec"]["template"]
-            self.assertIn({"name": "METASTORE_ANNOUNCE_ROLE", "value": role},
-                          pod["spec"]["containers"][0]["env"])
+            variables = variables_of(render({"defaults": "0.5", "config": config}))
+            self.assertEqual(variables["METASTORE_ANNOUNCE_ROLE"], role)
 
     def test_selectors_match_the_pods(self):
         objects = render({})
@@ -267,7 +378,7 @@ class LintTest(unittest.TestCase):
         self.assertEqual(policy["podSelector"]["matchExpressions"][0]["values"],
                          ["metastore", "metastore-s1"])
         self.assertEqual(nodes, {"from": [{"podSelector": policy["podSelector"]}]})
-        self.assertEqual(clients["ports"], [{"port": 6379}, {"port": 12380}])
+        self.assertEqual(clients["ports"], [{"port": 6379}, {"port": 6380}, {"port": 12380}])
         self.assertEqual(scrapers, {"from": [scraper], "ports": [{"port": 12380}]})
         for hook in (shards_jobs(objects)[0]["spec"]["template"], *of_kind(objects, "Pod")):
             self.assertEqual(clients["from"],
@@ -294,6 +405,8 @@ class LintTest(unittest.TestCase):
         for values, named in (({"tls": {"enabled": True}}, "tls.existingSecret"),
                               ({"replicas": 0}, "replicas"), ({"replica": 3}, "replica"),
                               ({"config": {"id": 1}}, "config.id"),
+                              ({"defaults": "0.7"}, "defaults"),
+                              ({"config": {"defaults": "0.6"}}, "config.defaults"),
                               ({"image": {"digest": "latest"}}, "digest"),
                               ({"s3": {"backupPath": "bucket"}}, "backup.enabled"),
                               ({"s3": {"restorePath": "s3://bucket"}}, "restorePath"),
@@ -342,6 +455,13 @@ class RunningTest(unittest.TestCase):
             self.assertFalse(written - self.until(lambda: self.ask(node, "SMEMBERS", "history")))
             self.until(lambda: self.ask(node, "INFO", "raft")["raft_role"]
                        in ("leader", "follower"))
+
+    def roles(self, port):
+        return sorted(self.ask(node, "ROLE", port=port)[0] for node in self.nodes)
+
+    def assert_true_roles_and_a_balancer_port(self):
+        self.until(lambda: self.roles(6379) == ["master", "slave", "slave"])
+        self.assertEqual(self.roles(6380), ["master"] * 3)
 
     def start(self, nodes):
         self.nodes += nodes
@@ -427,6 +547,7 @@ class ChartTest(RunningTest):
         for pod in self.nodes:
             self.network.publish(pod.name, pod.address)
         self.assert_whole()
+        self.assert_true_roles_and_a_balancer_port()
         with self.assertRaises(redis.AuthenticationError):
             self.ask(self.nodes[0], "GET", "k", password=None)
         for pod in reversed(self.nodes):
@@ -459,9 +580,20 @@ class ChartTest(RunningTest):
     def test_the_same_with_tls_and_existing_secrets(self):
         self.issue_certificate()
         self.secrets["mine"] = {"password": "word\n", "cluster-secret": "other\n"}
-        self.exercise({**TLS, **OWN_SECRET})
+        self.exercise({**TLS, **OWN_SECRET, "defaults": "0.6"})
         with self.assertRaises(redis.ConnectionError):
             self.ask(self.nodes[0], "PING", ssl_keyfile=None, ssl_certfile=None)
+
+    def test_the_defaults_change_one_pod_at_a_time(self):
+        self.start(self.pods({"defaults": "0.5"}))
+        self.assert_whole()
+        self.assertEqual(self.roles(6379), ["master"] * 3)
+        for pod in self.pods({"defaults": "0.6"}):
+            self.nodes.pop(0).stop(signal.SIGTERM)
+            self.start([pod])
+            self.assert_whole()
+            self.until(lambda: all(self.probe(node, "readiness") for node in self.nodes))
+        self.assert_true_roles_and_a_balancer_port()
 
     def test_more_replicas_join_the_existing_cluster(self):
         self.start(self.pods({"replicas": 1}))
@@ -544,15 +676,41 @@ class ChartTest(RunningTest):
 
 
 class ImageTest(RunningTest):
+    def project(self, env_file):
+        return json.loads(run("docker-compose", "--file", ROOT / "deploy/compose.yaml",
+                              "--env-file", env_file, "config", "--format", "json"))
+
+    def test_an_older_compose_project_keeps_its_options(self):
+        for service in self.project(os.devnull)["services"].values():
+            self.assertEqual([service["environment"][f"METASTORE_{name}"]
+                              for name in ("DEFAULTS", "ANNOUNCE_ROLE")], ["0.5", "master"])
+
+    def test_a_volume_keeps_the_defaults_with_which_it_began(self):
+        # An empty variable counts as unset, as in an older image.
+        for name, first, version, scope in (("old", "", "0.5", "node"),
+                                            ("new", "0.6", "0.6", "cluster")):
+            node = Container(self.network, name, name, {"METASTORE_REQUIREPASS": "word"})
+            self.nodes.append(node)
+            for value in (first, "0.6"):
+                node.env["METASTORE_DEFAULT_DEFAULTS"] = value
+                node.start()
+                self.until(lambda: self.write(node))
+                self.assertEqual(
+                    self.ask(node, "CONFIG GET", "defaults", "client-scope", "protected-mode"),
+                    {"defaults": version, "client-scope": scope, "protected-mode": "yes"})
+                node.stop()
+
     def test_compose(self):
-        project = json.loads(run("docker-compose", "--file", ROOT / "deploy/compose.yaml", "config",
-                                 "--format", "json"))
+        project = self.project(ROOT / "deploy/recommended.env")
+        self.assertEqual({service["ports"][0]["target"]
+                          for service in project["services"].values()}, {6380})
         self.start([Container(self.network, service["hostname"], name, service["environment"],
                               service.get("command") or (),
                               {secret["target"]: "word\n" for secret in service["secrets"]},
                               service["volumes"][0]["target"])
                     for name, service in project["services"].items()])
         self.assert_whole()
+        self.assert_true_roles_and_a_balancer_port()
         self.nodes[1].lose_volume()
         self.nodes[1].start()
         self.assert_whole()

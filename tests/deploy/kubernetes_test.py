@@ -41,7 +41,8 @@ TLS = {"tls": {"enabled": True, "existingSecret": "certificate"}}
 
 def make_images(directory):
     env = dict(pair.split("=", 1) for pair in shlex.split(image()["ENV"]))
-    old_env = {name.replace("_DEFAULT_", "_"): value for name, value in env.items()}
+    old_env = {name.replace("_DEFAULT_", "_"): value for name, value in env.items()
+               if name != "METASTORE_DEFAULT_DEFAULTS"}
     images = {}
     for name, program, source, variables in (
             ("metastore:new", "metaStore", metastore_binary(), env),
@@ -195,6 +196,21 @@ class Steps(unittest.TestCase):
         self.assert_replaced_one_by_one()
         self.release.until(lambda: before < self.release.ask(
             PODS[0], "INFO", "raft")["raft_state_machine_version"])
+        self.assertEqual(self.roles(), ["master"] * 3)
+        self.assert_nothing_lost()
+
+    def roles(self):
+        return sorted(self.release.ask(pod, "ROLE")[0] for pod in PODS)
+
+    def test_defaults(self):
+        self.install({"defaults": "0.5"})
+        self.release.upgrade({"defaults": "0.6"})
+        self.assert_replaced_one_by_one()
+        self.release.until(lambda: self.roles() == ["master", "slave", "slave"])
+        self.assertEqual({self.release.connect().execute_command("ROLE")[0] for _ in range(20)},
+                         {"master"})
+        self.release.helm("rollback", "db", "1")
+        self.assertEqual(self.roles(), ["master"] * 3)
         self.assert_nothing_lost()
 
     def test_scale(self):

@@ -117,6 +117,33 @@ labels:
 {{- end -}}
 
 {{/*
+The release's version of `defaults`. Unless the values set it, an installed release keeps the one in
+its annotation, which is on objects that outlive the StatefulSet; older charts wrote none. Under
+`helm template` every release looks new, but there the existing Secret cannot be found either.
+*/}}
+{{- define "metastore.defaults" -}}
+{{- $name := include "metastore.name" . -}}
+{{- $installed := lookup "v1" "Service" .Release.Namespace (print $name "-peers") -}}
+{{- if not (or $installed .Values.auth.existingSecret) -}}
+{{- $installed = lookup "v1" "Secret" .Release.Namespace $name -}}
+{{- end -}}
+{{- if .Values.defaults -}}
+{{- .Values.defaults -}}
+{{- else if $installed -}}
+{{- get ($installed.metadata.annotations | default dict) "metastore/defaults" | default "0.5" -}}
+{{- else if and .Release.IsInstall (include "metastore.secretData" . | fromJson) -}}
+0.6
+{{- else -}}
+0.5
+{{- end -}}
+{{- end -}}
+
+{{/* Not empty if the pods have a port for the Service, and report their true roles on 6379. */}}
+{{- define "metastore.balancerPort" -}}
+{{- if ne (include "metastore.defaults" .) "0.5" }}6380{{ end -}}
+{{- end -}}
+
+{{/*
 Nodes read their Secrets at start, so a change must make the pods outdated. rollout.sh compares the
 digests of the cluster secrets to learn whether old and new pods accept each other.
 */}}
@@ -152,7 +179,12 @@ peer-listen: "{{ ternary "[::]" "0.0.0.0" .Values.ipv6 }}:12379"
 data-dir: /data/node
 port: 12380
 replace-empty-member: {{ .Values.replaceEmptyMember }}
+defaults: {{ include "metastore.defaults" . | quote }}
+{{- with include "metastore.balancerPort" . }}
+balancer-port: {{ . }}
+{{- else }}
 require-all-founders: {{ not .Values.replaceEmptyMember }}
+{{- end }}
 requirepass-file: /etc/metastore/auth/password
 cluster-secret-file: /etc/metastore/auth/cluster-secret
 redis-port: {{ ternary 0 6379 .Values.tls.enabled }}
@@ -183,8 +215,10 @@ restore-from: /restore
 {{- define "metastore.env" -}}
 {{- $options := include "metastore.options" . | fromYaml -}}
 {{- $reserved := concat (keys $options) (list "id" "peer-url" "join" "requirepass" "cluster-secret") -}}
+{{- if not (include "metastore.balancerPort" .) -}}
 {{- /* The Service gives all pods one address. `config` may override this. */ -}}
 {{- $_ := set $options "announce-role" "master" -}}
+{{- end -}}
 {{- range $name, $value := .Values.config -}}
 {{- if has $name $reserved -}}
 {{- fail (printf "config.%s is managed by the chart; remove it and see values.yaml" $name) -}}

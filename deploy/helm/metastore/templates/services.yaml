@@ -44,6 +44,8 @@ kind: Service
 metadata:
   name: {{ include "metastore.name" . }}-peers
   {{- include "metastore.metadata" . | nindent 2 }}
+  annotations:
+    metastore/defaults: {{ include "metastore.defaults" . | quote }}
 spec:
   clusterIP: None
   # Pods need each other's names to become ready.
@@ -56,7 +58,7 @@ spec:
     {{- include "metastore.selector" . | nindent 4 }}
     {{- end }}
   ports:
-    - {name: redis, port: 6379, targetPort: redis}
+    - {name: redis, port: 6379, targetPort: 6379}
     - {name: peer, port: 12379, targetPort: peer}
     {{- if (.Values.sentinel).enabled }}
     - {name: sentinel, port: 26379, targetPort: sentinel}

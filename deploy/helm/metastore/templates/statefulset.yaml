@@ -76,7 +76,14 @@ spec:
           env:
             {{- include "metastore.env" . | trim | nindent 12 }}
           ports:
+            {{- with include "metastore.balancerPort" . }}
+            # Kubernetes resolves the Service's target `redis` for each pod. With one name for both
+            # ports, old and new pods stay in the Service while `defaults` changes.
+            - {name: redis, containerPort: {{ . }}}
+            - {name: node, containerPort: 6379}
+            {{- else }}
             - {name: redis, containerPort: 6379}
+            {{- end }}
             - {name: peer, containerPort: 12379}
             - {name: http, containerPort: 12380}
             {{- if (.Values.sentinel).enabled }}
