@@ -249,6 +249,10 @@ Status OpenDirectory(Node* node) {
   auto directory = engine::DataDirectory::Open(settings.data_dir, node->founding.cluster, id);
   RETURN_IF_ERROR(directory.status());
   node->directory = std::move(*directory);
+  if (node->config->loaded().records_defaults) {
+    const std::string path = settings.data_dir + "/" + std::string(server::kDefaultsFile);
+    RETURN_IF_ERROR(engine::WriteFileAtomically(path, settings.defaults + "\n"));
+  }
   // After the directory's lock, so that a second start cannot take the file from a running node.
   node->pid_file.emplace(settings.pidfile);
   node->declared_settings.emplace(node->config.get(), id);
@@ -402,6 +406,7 @@ net::IoOptions MakeIoOptions(Node* node) {
   options.redis_port = settings.redis_port == 0 ? -1 : static_cast<int>(settings.redis_port);
   options.tls_port = settings.tls_port == 0 ? -1 : static_cast<int>(settings.tls_port);
   if (settings.sentinel_port != 0) options.sentinel_port = static_cast<int>(settings.sentinel_port);
+  if (settings.balancer_port != 0) options.balancer_port = static_cast<int>(settings.balancer_port);
   options.unix_socket = settings.unixsocket;
   options.unix_socket_mode =
       static_cast<mode_t>(std::strtoul(settings.unixsocketperm.c_str(), nullptr, 8));
@@ -463,6 +468,20 @@ void AwaitStopSignal(Node& node, server::Server* server) {
   NotifyServiceManager("STOPPING=1");
 }
 
+// Keeps serving while load balancers and clients move to the other members. A second signal ends
+// the wait.
+void GiveNotice(const Node& node, server::Server* server) {
+  const int64_t notice_ms = server->config().settings()->shutdown_notice_ms;
+  if (notice_ms == 0 || node.removed || node.replica->Info().peers.empty()) return;
+  server->is_leaving = true;
+  node.replica->HandOver();
+  server->stops_at_ns = server->clock().BootNs() + notice_ms * 1'000'000;
+  const timespec step = {.tv_sec = 0, .tv_nsec = 20'000'000};
+  while (server->clients().count() > 0 && server->clock().BootNs() < server->stops_at_ns) {
+    if (sigtimedwait(&node.signals, nullptr, &step) > 0) return;
+  }
+}
+
 // Serves clients until a signal arrives, and returns the exit code.
 int Serve(Node* node, CertificateWatch* certificates) {
   const server::Settings& settings = *node->settings;
@@ -521,6 +540,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
   });
   AnnounceReadiness(*node, loops);
   AwaitStopSignal(*node, &server);
+  GiveNotice(*node, &server);
   replica->HandOver();
   loops.Stop(kStopGraceMs);
   for (const auto& service : services) service->Stop();

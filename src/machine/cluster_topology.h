@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "base/log.h"
 #include "engine/core/slot_states.h"
 #include "machine/feature.h"
 #include "machine/state_machine.h"
@@ -35,22 +36,19 @@ class ClusterTopology final : public Feature {
   }
 
   void Load() override {
-    topology_ = {};
-    moved_.clear();
+    announced_ = topology_ = {};
     std::string record;
     if (!txn().Get(engine::Family::kSystem, engine::kTopologyKey, &record)) return;
     std::optional<Topology> stored = DecodeTopology(record);
     CHECK(stored.has_value());
-    topology_ = std::move(*stored);
+    announced_ = topology_ = std::move(*stored);
   }
 
   void Apply(const Item& item, bool /*own*/, std::string* /*reply*/) override {
-    const Topology before = topology_;
     if (!ApplyTopologyItem(item.args, &topology_)) return;
     txn().digest().State(EncodeTopology(topology_));
     dirty_ = true;
-    if (auto moved = SwitchMasterMessage(before, topology_, master_by_tls_)) moved_ = *moved;
-    AnnounceSwitch();
+    Announce();
   }
 
   // All nodes derive their slots from the same entry, so each event has exactly one master.
@@ -67,6 +65,7 @@ class ClusterTopology final : public Feature {
   void OnMembershipChanged() override {
     ApplyMembership(host().membership.membership, &topology_);
     dirty_ = true;
+    Announce();
   }
 
   void BeforeCommit() override {
@@ -81,22 +80,39 @@ class ClusterTopology final : public Feature {
     return CheckTopologySpeaker(item.args, item.sender);
   }
 
-  void AnnounceSwitch() {
+  // Publishes what Sentinel would about the changes since the last announcement.
+  void Announce() {
     engine::Events& events = txn().events();
-    if (moved_.empty() || events.listeners() == nullptr) return;
-    if (topology_.term < events.listeners()->Shared<CurrentTerm>().term) return;
-    const std::string addresses = std::exchange(moved_, {});
+    const TopologyNode* leader = FindNode(topology_, topology_.leader);
+    if (leader == nullptr || events.listeners() == nullptr) return;
+    if (topology_.term < events.listeners()->Shared<CurrentTerm>().term) {
+      if (announced_.leader == raft::kNoNode) announced_ = topology_;
+      return;
+    }
+    const Topology before = std::exchange(announced_, topology_);
+    const std::optional<std::string> moved = SwitchMasterMessage(before, topology_, master_by_tls_);
+    const engine::SentinelDirectory::Names names = events.listeners()->sentinels().names();
+    // Without Sentinel clients, these would only surprise a program that subscribes to "*".
+    const auto replicas =
+        ReplicaEvents(names.empty() ? topology_ : before, topology_, master_by_tls_);
     const auto announce = [&](const std::string& name) {
-      events.Publish("+switch-master", name + " " + addresses);
+      if (moved)
+        events.Publish("+switch-master", name + " " + *moved, engine::EventKind::kSentinel);
+      for (const auto& [channel, replica] : replicas) {
+        events.Publish(channel,
+                       fmt::format("{} @ {} {} {}", replica, name, leader->host,
+                                   leader->PortFor(master_by_tls_)),
+                       engine::EventKind::kSentinel);
+      }
     };
     announce(master_name_);
-    for (const auto& [name, asked_at] : events.listeners()->sentinels().names()) {
+    for (const auto& [name, asked_at] : names) {
       if (name != master_name_) announce(name);
     }
   }
 
   Topology topology_;
-  std::string moved_;  // the last change of address, until it is announced
+  Topology announced_;  // what this node's Sentinel clients have been told
   bool dirty_ = false;
   std::string master_name_;
   bool master_by_tls_ = false;

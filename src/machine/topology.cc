@@ -233,4 +233,31 @@ std::optional<std::string> SwitchMasterMessage(const Topology& before, const Top
          std::to_string(to_port);
 }
 
+std::vector<std::pair<std::string_view, std::string>> ReplicaEvents(const Topology& before,
+                                                                    const Topology& after,
+                                                                    bool by_tls) {
+  const auto describe = [by_tls](const TopologyNode& node) {
+    const std::string port = std::to_string(node.PortFor(by_tls));
+    return "slave " + node.host + ":" + port + " " + node.host + " " + port;
+  };
+  std::vector<std::pair<std::string_view, std::string>> events;
+  // Sentinel never forgets a replica, so to its clients one that has left is down.
+  for (const TopologyNode& node : before.nodes) {
+    const TopologyNode* now = FindNode(after, node.id);
+    const bool has_left = now == nullptr || describe(*now) != describe(node);
+    if (has_left && !node.down) events.emplace_back("+sdown", describe(node));
+  }
+  for (const TopologyNode& node : after.nodes) {
+    if (node.id == after.leader) continue;
+    const TopologyNode* known = FindNode(before, node.id);
+    const bool is_new =
+        known == nullptr || before.leader != after.leader || describe(*known) != describe(node);
+    if (is_new) events.emplace_back("+slave", describe(node));
+    if (node.down != (!is_new && known->down)) {
+      events.emplace_back(node.down ? "+sdown" : "-sdown", describe(node));
+    }
+  }
+  return events;
+}
+
 }  // namespace metastore::replica

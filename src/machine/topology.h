@@ -91,4 +91,10 @@ struct ClusterState {
 std::optional<std::string> SwitchMasterMessage(const Topology& before, const Topology& after,
                                                bool by_tls = false);
 
+// Sentinel's events about replicas: "+slave", "+sdown" or "-sdown", with the replica's part of the
+// message. `after` must have a leader.
+std::vector<std::pair<std::string_view, std::string>> ReplicaEvents(const Topology& before,
+                                                                    const Topology& after,
+                                                                    bool by_tls);
+
 }  // namespace metastore::replica

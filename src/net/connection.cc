@@ -604,15 +604,22 @@ void Connection::Finish() {
   CloseIfDone();
 }
 
-void Connection::ReleaseIfListening() {
+void Connection::ReleaseIfListening(bool regardless) {
   if (closed() || session_->close_after_reply) return;
-  if (!session_->blocked && session_->subscriptions() == 0 && !session_->tracking) return;
+  if (!regardless && !session_->blocked && session_->subscriptions() == 0 && !session_->tracking) {
+    return;
+  }
   Release(session_->blocked ? server::Waiter::End::kCutOff : server::Waiter::End::kNone);
 }
 
 void Connection::ReleaseIfWriting() {
   if (!session_->has_written && !session_->is_shard) return;
   if (loop_->dispatcher().batches().IsOutdated(*session_)) Release(server::Waiter::End::kClosing);
+}
+
+bool Connection::IsIdle() const {
+  return !session_->has_slots() && session_->transaction == nullptr && input_.empty() &&
+         backlog_.empty() && BytesInSocket() == 0;
 }
 
 bool Connection::IsInsideWrite() const {
@@ -634,6 +641,7 @@ void Connection::Sweep(int64_t now_ms) {
     if (now_ms - lingers_since_ms_ >= kLingerMs) Close();
     return;
   }
+  if (session_->must_reconnect && IsIdle()) return Finish();
   if (in_turns_) Publish();
   if (RunsScript(*session_)) {
     // A client that has stopped sending may still read, so its script runs until others need the

@@ -93,10 +93,13 @@ class Connection {
   void Finish();
   // Once a second: idle and output limits.
   void Sweep(int64_t now_ms);
-  // The node is cut off. Ends a client that is blocked, subscribed or tracking keys.
-  void ReleaseIfListening();
+  // The node is cut off. Ends a client that is blocked, subscribed or tracking keys, or any client
+  // with `regardless`.
+  void ReleaseIfListening(bool regardless);
   // The node was away. Ends a client that has written; the others end at their first write.
   void ReleaseIfWriting();
+  // Whether closing it now would fail no command that has arrived.
+  bool IsIdle() const;
   // Whether a library that closed now could repeat a write that runs here. Batches are not covered.
   bool IsInsideWrite() const;
 

@@ -90,7 +90,7 @@ void HttpExchange::Advance() {
 }
 
 void HttpExchange::Route() {
-  const HttpTarget target = SplitTarget(request_.target);
+  const HttpTarget target = RoutedTarget(request_.method, request_.target);
   const std::string_view route = target.route();
   if (http_->stopping() && route != kLiveRoute) return Finish(503, "shutting down");
   if (IsBrowserAtRoot(request_, target)) return Finish(RedirectToStatusPage());
@@ -137,7 +137,11 @@ server::MaxStaleness HttpExchange::RequestedStaleness(const HttpTarget& target) 
 }
 
 void HttpExchange::RouteStatus(std::string_view route) {
-  if (!request_.is_read()) return Finish(HttpResponse::MethodNotAllowed("GET, HEAD"));
+  // HAProxy checks with OPTIONS unless it is told otherwise, and needs the verdict of a GET.
+  const bool is_check = route == kHealthRoute || SplitTarget(route).is_probe();
+  if (!request_.is_read() && !(is_check && request_.method == "OPTIONS")) {
+    return Finish(HttpResponse::MethodNotAllowed(is_check ? "GET, HEAD, OPTIONS" : "GET, HEAD"));
+  }
   if (route == kLiveRoute) return Finish(200, "live");
   if (route == kMayStopRoute) {
     const std::string reason = replica::ReasonToWait(loop_->server().replica().Info());
@@ -605,7 +609,10 @@ bool HttpExchange::Require(std::initializer_list<std::string_view> command) {
 
 void HttpExchange::FinishProbe(bool read_succeeded) {
   const replica::ReplicaInfo info = server::InfoForProbes(loop_->server());
-  const HttpTarget target = SplitTarget(request_.target);
+  const HttpTarget target = RoutedTarget(request_.method, request_.target);
+  if (target.is_probe() && loop_->server().is_leaving) {
+    return Finish(HttpResponse::Text(503, "not ready: stopping"));
+  }
   if (target.route() == kLeaderRoute) return Finish(LeaderResponse(info, read_succeeded));
   Finish(target.is_probe() ? ReadyResponse(info, read_succeeded)
                            : HealthResponse(info, read_succeeded));

@@ -14,7 +14,6 @@
 #include "engine/reads/disk_wait.h"
 #include "net/connection.h"
 #include "net/event_base.h"
-#include "server/node/isolation.h"
 #include "server/offload/disk_readers.h"
 
 namespace metastore::net {
@@ -513,6 +512,7 @@ void IoLoop::OnTick(evutil_socket_t, short, void* self) {
 
 void IoLoop::Tick() {
   int64_t now_ns = server_->clock().BootNs();
+  if (guide_.HasNews()) guide_.Tell(AllConnections());
   if (now_ns - last_sweep_ns_ < kSweepNs) return;
   last_sweep_ns_ = now_ns;
   stats_->MeasureRates(now_ns);
@@ -524,12 +524,7 @@ void IoLoop::Tick() {
       session->absences = std::max<uint64_t>(session->absences, dispatcher_.batches().absences());
     }
   }
-  if (!server::IsCutOff(*server_)) return;
-  // A client that comes back to this node waits as long as the others did, instead of spinning.
-  const int64_t connected_by_ms = dispatcher_.now_ms() - server::CutOffAfterMs(*server_);
-  for (Connection* connection : AllConnections()) {
-    if (connection->session()->created_ms <= connected_by_ms) connection->ReleaseIfListening();
-  }
+  if (guide_.CheckCutOff()) guide_.Release(AllConnections());
 }
 
 // --- IoLoops ---------------------------------------------------------------------------------
@@ -572,12 +567,15 @@ Status IoLoops::Open(const char* flag, int port, int* bound, std::vector<int>* s
 }
 
 Status IoLoops::Start() {
-  std::vector<int> redis_sockets, tls_sockets, sentinel_sockets, http_sockets;
-  int sentinel_port = 0;
+  std::vector<int> redis_sockets, tls_sockets, sentinel_sockets, balancer_sockets, http_sockets;
+  int bound = 0;
   Status opened = Open("--redis-port", options_.redis_port, &redis_port_, &redis_sockets);
   if (opened.ok()) opened = Open("--tls-port", options_.tls_port, &tls_port_, &tls_sockets);
   if (opened.ok()) {
-    opened = Open("--sentinel-port", options_.sentinel_port, &sentinel_port, &sentinel_sockets);
+    opened = Open("--sentinel-port", options_.sentinel_port, &bound, &sentinel_sockets);
+  }
+  if (opened.ok()) {
+    opened = Open("--balancer-port", options_.balancer_port, &bound, &balancer_sockets);
   }
   if (opened.ok() && !options_.unix_socket.empty()) {
     Result<int> socket =
@@ -590,13 +588,16 @@ Status IoLoops::Start() {
     for (int fd : redis_sockets) ::close(fd);
     for (int fd : tls_sockets) ::close(fd);
     for (int fd : sentinel_sockets) ::close(fd);
+    for (int fd : balancer_sockets) ::close(fd);
     return opened;
   }
   IoLoop* home = loops_[0].get();
   std::vector<IoLoop*> all;
   for (auto& loop : loops_) all.push_back(loop.get());
   auto listener = std::make_unique<Listener>(server_, home, all, redis_sockets, tls_sockets);
-  listener->AddSentinelSockets(sentinel_sockets, redis_port_ == 0 && tls_port_ != 0);
+  const bool has_only_tls = redis_port_ == 0 && tls_port_ != 0;
+  listener->Add(sentinel_sockets, has_only_tls, server::ClientPort::kSentinel);
+  listener->Add(balancer_sockets, has_only_tls, server::ClientPort::kBalancer);
   home->set_listener(std::move(listener));
   // A shard serves the requests that other shards forward even without a port of its own.
   home->set_http(std::make_unique<HttpServer>(home, http_sockets, options_.http_connections,

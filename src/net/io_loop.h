@@ -25,6 +25,7 @@
 #include "base/status.h"
 #include "base/thread_role.h"
 #include "disk/spill_file.h"
+#include "net/client_guide.h"
 #include "net/http_server.h"
 #include "net/input_turns.h"
 #include "net/listener.h"
@@ -181,6 +182,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   server::LoopStats* const stats_;
   server::Dispatcher dispatcher_;
   ThreadRole role_;
+  ClientGuide guide_{server_, &dispatcher_};
   replica::Intake::Loop& intake_ = server_->replica().intake().loops.emplace_back();
   int64_t returned_ns_ = 0;  // from the last absence
   event_base* base_;
@@ -236,6 +238,7 @@ struct IoOptions {
   int tls_port = -1;            // the same
   int http_port = 12380;        // the same
   int sentinel_port = -1;       // the same; it uses TLS if only tls_port is open
+  int balancer_port = -1;       // as sentinel_port
   std::string unix_socket;      // a path; empty: none
   mode_t unix_socket_mode = 0;  // 0: as the umask says
   bool http_by_tls = false;

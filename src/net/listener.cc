@@ -150,24 +150,22 @@ Listener::Listener(server::Server* server, IoLoop* home, std::vector<IoLoop*> lo
       loops_(std::move(loops)),
       reserve_fd_(::open("/dev/null", O_RDONLY | O_CLOEXEC)) {
   event_assign(&rest_event_, home->base(), -1, 0, &OnRested, this);
-  for (int fd : sockets) Add(fd, false);
-  for (int fd : tls_sockets) Add(fd, true);
+  Add(sockets, false, server::ClientPort::kRedis);
+  Add(tls_sockets, true, server::ClientPort::kRedis);
 }
 
-void Listener::AddSentinelSockets(const std::vector<int>& sockets, bool tls) {
-  for (int fd : sockets) Add(fd, tls, /*sentinel=*/true);
-}
-
-void Listener::Add(int fd, bool tls, bool sentinel) {
-  auto socket = std::make_unique<Socket>();
-  socket->listener = this;
-  socket->fd = fd;
-  socket->tls = tls;
-  socket->sentinel = sentinel;
-  event_assign(&socket->event, home_->base(), fd, EV_READ | EV_PERSIST, &OnAcceptable,
-               socket.get());
-  CHECK_EQ(event_add(&socket->event, nullptr), 0);
-  sockets_.push_back(std::move(socket));
+void Listener::Add(const std::vector<int>& sockets, bool tls, server::ClientPort port) {
+  for (const int fd : sockets) {
+    auto socket = std::make_unique<Socket>();
+    socket->listener = this;
+    socket->fd = fd;
+    socket->tls = tls;
+    socket->port = port;
+    event_assign(&socket->event, home_->base(), fd, EV_READ | EV_PERSIST, &OnAcceptable,
+                 socket.get());
+    CHECK_EQ(event_add(&socket->event, nullptr), 0);
+    sockets_.push_back(std::move(socket));
+  }
 }
 
 Listener::~Listener() {
@@ -214,7 +212,7 @@ bool Listener::Accept(Socket* socket) {
   for (int i = 0; i < kMaxAcceptsPerTurn; ++i) {
     int fd = ::accept4(socket->fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
     if (fd >= 0) {
-      Welcome(fd, socket->tls, socket->sentinel);
+      Welcome(fd, socket->tls, socket->port);
       continue;
     }
     if (errno == EAGAIN || errno == EWOULDBLOCK) return true;
@@ -235,7 +233,7 @@ bool Listener::Accept(Socket* socket) {
   return false;
 }
 
-void Listener::Welcome(int fd, bool by_tls, bool by_sentinel_port) {
+void Listener::Welcome(int fd, bool by_tls, server::ClientPort port) {
   home_->stats().connections_received.Add(1);
   server::Limits limits = server_->limits();
   const size_t sockets = server_->clients().count() + server_->lingering_sockets;
@@ -272,9 +270,9 @@ void Listener::Welcome(int fd, bool by_tls, bool by_sentinel_port) {
   session->local_address = LocalAddress(fd);
   session->fd = fd;
   session->has_hung_up = &HasHungUp;
-  if (!by_sentinel_port) session->absences = home_->dispatcher().batches().absences();
   session->by_tls = by_tls;
-  session->by_sentinel_port = by_sentinel_port;
+  session->port = port;
+  if (!session->by_sentinel_port()) session->absences = home_->dispatcher().batches().absences();
   session->came_early = !server_->knows_users;
   session->authenticated = server_->users()->AreOpen(limits);
   if (!server::IsLocal(*session) && server::RefusesRemoteClients(*server_)) {

@@ -45,8 +45,8 @@ class Listener {
            const std::vector<int>& sockets, const std::vector<int>& tls_sockets);
   ~Listener();
 
-  // Takes over the sockets of sentinel-port.
-  void AddSentinelSockets(const std::vector<int>& sockets, bool tls);
+  // Takes over the sockets of another port.
+  void Add(const std::vector<int>& sockets, bool tls, server::ClientPort port);
   // Accepts or closes every client that has connected so far.
   void EmptyQueues();
   // Closes the sockets.
@@ -57,15 +57,14 @@ class Listener {
     Listener* listener;
     int fd;
     bool tls;
-    bool sentinel;
+    server::ClientPort port;
     struct event event;
   };
   static void OnAcceptable(evutil_socket_t, short, void* socket);
   static void OnRested(evutil_socket_t, short, void* self);
   // True: the queue is empty.
   bool Accept(Socket* socket);
-  void Add(int fd, bool tls, bool sentinel = false);
-  void Welcome(int fd, bool by_tls, bool by_sentinel_port);
+  void Welcome(int fd, bool by_tls, server::ClientPort port);
   void Rest();
 
   server::Server* const server_;

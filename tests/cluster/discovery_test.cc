@@ -88,7 +88,7 @@ TEST_F(DiscoveryTest, EveryNodeTellsTheSame) {
   std::vector<std::string> names;
   for (int i = 0; i < 3; ++i) {
     EXPECT_EQ(MasterOf(port(i)), port(leader));
-    EXPECT_EQ(RoleOf(port(i)), i == leader ? "master" : "slave");
+    EXPECT_EQ(RoleOf(port(i)), "master") << "each of them has slots";
     names.push_back(Client(port(i)).Run({"CLUSTER", "MYID"}).text);
     EXPECT_EQ(names.back().size(), 40u);
   }

@@ -11,7 +11,7 @@ import redis
 import servers
 from support.clients import Client, address
 from support.nodes import crash, stopped
-from support.waiting import until
+from support.waiting import by_role, until
 
 DEADLINE_S = 30
 COUNT_IN_SCRIPT = "return redis.call('publish', ARGV[1], 'x')"
@@ -27,12 +27,9 @@ class NodesTest(unittest.TestCase):
         cls.nodes = cls.running.metastore(cls.NODES, extra=("--io-threads", "2", *cls.OPTIONS))
 
     def setUp(self):
-        def leader_comes_first():
-            flushed = all(servers.ask(node.port, "FLUSHALL", DEADLINE_S) == "+OK"
-                          for node in self.nodes)
-            self.nodes.sort(key=lambda node: "master" not in servers.ask(node.port, "ROLE"))
-            return flushed and "master" in servers.ask(self.nodes[0].port, "ROLE")
-        until(leader_comes_first)
+        until(lambda: all(servers.ask(node.port, "FLUSHALL", DEADLINE_S) == "+OK"
+                          for node in self.nodes))
+        self.nodes[:] = by_role(self.nodes)
         self.client = self.connect()
 
     def connect(self, node=0):

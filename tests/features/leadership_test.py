@@ -140,7 +140,7 @@ class ListenersTest(Case):
 
         with stopped(self.second):
             for blocked in workers[1], reader:
-                self.assertRegex(read_until(blocked, None), b"^-CLUSTERDOWN this node is cut off")
+                self.assertRegex(read_until(blocked, None), b"^-LOADING this node is cut off")
             for listener in subscriber, cache:
                 self.assertNotIn(b"-", read_until(listener, None))
             until(lambda: info(standby)["master_link_status"] == "down")

@@ -80,7 +80,7 @@ OTHERS = """
 object|freq: k7
 echo auth select subscribe psubscribe ssubscribe script|debug module|unload: 1
 client|caching client|capa client|import-source client|no-evict client|no-touch: on
-client|reply client|setname client|tracking: on
+client|maint_notifications client|reply client|setname client|tracking: on
 client|setinfo: lib-name test
 client|kill: ID 999999
 client|pause client|unblock: 0

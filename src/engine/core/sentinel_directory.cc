@@ -48,6 +48,11 @@ SentinelDirectory::Names SentinelDirectory::names() const {
   return names_;
 }
 
+bool SentinelDirectory::IsInUse() const {
+  const MutexLock lock(mutex_);
+  return !names_.empty();
+}
+
 bool SentinelDirectory::TakeNews() {
   const MutexLock lock(mutex_);
   return std::exchange(has_news_, false);

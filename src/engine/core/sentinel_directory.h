@@ -30,6 +30,8 @@ class SentinelDirectory {
   void Ask(std::string_view name);
   void Merge(const Names& names);
   Names names() const;
+  // Whether a Sentinel client has asked any node since all of them last started together.
+  bool IsInUse() const;
   // Whether Ask has added a name since the last call.
   bool TakeNews();
 

@@ -114,20 +114,19 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   reply.set_protocol(session.protocol);
 
   const Limits limits = ctx.server().limits();
-  const AnnouncedRole role =
-      AnnouncedRoleOf(ctx.replica().Info(), ctx.server(), session.by_sentinel_port);
+  const AnnouncedRole role = AnnouncedRoleOf(ctx.replica().Info(), ctx.server(), session.port);
   const std::string zone = ctx.server().config().settings()->availability_zone;
   reply.Map((role == AnnouncedRole::kSentinel ? 6 : 7) + (zone.empty() ? 0 : 1));
   WriteField("server", "redis", reply);
   WriteField("version", AnnouncedRedisVersion(ctx.server()), reply);
   WriteField("proto", session.protocol, reply);
   WriteField("id", static_cast<int64_t>(session.id()), reply);
-  WriteField("mode", AnnouncedMode(limits, session.by_sentinel_port), reply);
+  WriteField("mode", AnnouncedMode(limits, session.port), reply);
   if (role != AnnouncedRole::kSentinel) {
     WriteField("role", role == AnnouncedRole::kMaster ? "master" : "replica", reply);
   }
   reply.Bulk("modules");
-  if (session.by_sentinel_port) {
+  if (session.by_sentinel_port()) {
     reply.Array(0);
   } else {
     WriteModules(AnnouncedModules(ctx.server()), reply);
@@ -169,6 +168,7 @@ Status Reset(LocalContext& ctx, Args, Writer& reply) {
   session.no_evict = false;
   session.no_touch = false;
   session.readonly = false;
+  session.notice = Session::Notice::kNone;
   session.max_staleness.reset();
   session.sync = {};
   session.transaction.reset();

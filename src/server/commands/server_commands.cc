@@ -179,13 +179,17 @@ Status ConfigResetStat(LocalContext& ctx, Args, Writer& reply) {
 // --- INFO, TIME, ROLE ----------------------------------------------------------------------------
 
 Status Info(LocalContext& ctx, Args args, Writer& reply) {
-  const Session& session = ctx.session();
+  Session& session = ctx.session();
+  // Libraries and monitors that send any other INFO do not choose a node by it.
+  if (args.size() == 2 && EqualsIgnoreCase(args[1], "replication")) {
+    NoteRoleQuestion(ctx.server(), &session);
+  }
   ReplyFromState(
       ctx, reply,
       [server = &ctx.server(), names = std::vector<std::string>(args.begin() + 1, args.end()),
-       by_tls = session.by_tls, by_sentinel_port = session.by_sentinel_port](Writer& out) {
+       by_tls = session.by_tls, port = session.port](Writer& out) {
         const std::vector<std::string_view> sections(names.begin(), names.end());
-        out.Verbatim(InfoText(*server, sections, by_tls, by_sentinel_port));
+        out.Verbatim(InfoText(*server, sections, by_tls, port));
       });
   return Status::Ok();
 }
@@ -200,9 +204,10 @@ Status Time(LocalContext& ctx, Args, Writer& reply) {
 
 // Offsets are log indexes.
 Status Role(LocalContext& ctx, Args, Writer& reply) {
+  NoteRoleQuestion(ctx.server(), &ctx.session());
   const replica::ReplicaInfo info = ctx.replica().Info();
   const bool by_tls = ctx.session().by_tls;
-  const AnnouncedRole role = AnnouncedRoleOf(info, ctx.server(), ctx.session().by_sentinel_port);
+  const AnnouncedRole role = AnnouncedRoleOf(info, ctx.server(), ctx.session().port);
   if (role == AnnouncedRole::kSentinel) {
     reply.Array(2);
     reply.Bulk("sentinel");

@@ -106,7 +106,7 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
     *refusal = errors::Custom(kDebugDisabledError);
   } else if ((spec.flags & commands::kNeedsCluster) != 0 && !limits_->cluster_enabled) {
     *refusal = errors::Custom("ERR This instance has cluster support disabled");
-  } else if (session->by_sentinel_port && !(*refusal = CheckOnSentinelPort(*command)).ok()) {
+  } else if (session->by_sentinel_port() && !(*refusal = CheckOnSentinelPort(*command)).ok()) {
     // The refusal names the port to use.
   } else if (session->monitor && (handler.read != nullptr || handler.write != nullptr)) {
     *refusal = errors::Custom("ERR Replica can't interact with the keyspace");

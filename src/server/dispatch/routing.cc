@@ -102,21 +102,33 @@ bool Dispatcher::MustWait(Session* session) {
 bool Dispatcher::RefuseLate(Session* session, const Command& command, bool writes) {
   const commands::CommandSpec& spec = *command.spec;
   const bool administers = (spec.flags & commands::kAdmin) != 0 && !session->sync.is_streaming;
+  // As after a restart, a library reconnects and sends again what it still waits for.
+  const auto drop = [&] {
+    session->close_after_reply = true;
+    sessions_.MarkDirty(session);
+    return true;
+  };
   if (batches_.IsOutdated(*session) && (writes || administers)) {
     if (session->kind() == SessionKind::kHttp) {
       return Reroute(session, command, errors::Custom(kWasAwayError));
     }
-    // As after a restart, a library reconnects and sends again what it still waits for.
-    session->close_after_reply = true;
-    sessions_.MarkDirty(session);
-    return true;
+    return drop();
   }
   // Such a read would only wait for a timeout of its own.
   const bool is_futile = !late_writes_.is_open() && spec.handler.local == nullptr &&
                          !OpenTransactions::IsOpen(*session) &&
                          AcceptedStaleness(*session, spec, limits_) == kLinearizable;
-  return !session->refusal.empty() && (writes || is_futile) &&
-         Reroute(session, command, errors::Custom(session->refusal));
+  if (session->refusal.empty() || (!writes && !is_futile)) return false;
+  // ioredis reads on after it has left a master. It resends only what gets no reply.
+  if (session->refusal == kClientLeftError && !session->lib_name.empty()) return drop();
+  // A worker that has been released connects again, and may write before it waits. redis-py may
+  // repeat a pipeline after LOADING, so no earlier write of the connection may have run.
+  const bool is_worker =
+      (commands::BlockingOf(spec) != nullptr && session->kind() == SessionKind::kResp) ||
+      (!session->has_written && session->lib_name.starts_with("redis-py"));
+  const std::string_view line = kCutOffError.substr(1, kCutOffError.size() - 3);
+  return Reroute(session, command,
+                 errors::Custom(is_worker && server_->was_cut_off ? line : session->refusal));
 }
 
 bool Dispatcher::Dispatch(Session* session, Args args) {
@@ -148,6 +160,8 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
       return Postpone(session, WaitsFor::kIntake);
     }
     session->has_written = session->in_write_pipeline = true;
+    // Libraries also send PUBLISH and scripts to a replica while they know no master.
+    if ((command->spec->flags & commands::kWrite) != 0) session->awaits_promotion = false;
   } else if (late_writes_.IsResuming() && (command->spec->flags & commands::kAdmin) != 0) {
     return Postpone(session, WaitsFor::kResumption);
   }

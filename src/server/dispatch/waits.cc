@@ -13,6 +13,13 @@
 #include "server/dispatch/executor.h"
 
 namespace metastore::server {
+namespace {
+
+bool GetsCutOffError(const Server& server, const Session& session) {
+  return server.was_cut_off && session.kind() == SessionKind::kResp;
+}
+
+}  // namespace
 
 using commands::Args;
 using replica::BatchOutcome;
@@ -198,6 +205,11 @@ bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view re
     AwaitNextTry(waiter, /*stale=*/true);
     return true;
   }
+  if (outcome == BatchOutcome::kNotApplied && !waiter->for_lock() &&
+      GetsCutOffError(*server_, *session)) {
+    Answer(session, reply);
+    return true;
+  }
   if (outcome != BatchOutcome::kApplied || !(queued || commands::FoundNothing(reply))) {
     End(session, reply);
     return false;
@@ -235,11 +247,13 @@ bool Waits::TryEnded(Session* session, const engine::View& view, Args args,
 }
 
 void Waits::Answer(Session* session, std::string_view reply) {
+  session->RefuseWritesAfter(reply);
+  if (reply.starts_with("-CLUSTERDOWN ") && GetsCutOffError(*server_, *session))
+    reply = kCutOffError;
   const std::string owned(reply);  // it may be the waiter's
   const uint64_t slot = session->waiter->slot;
   if (session->waiter->for_lock()) LeaveLockQueue(*session->waiter);
   End(session, owned);
-  session->RefuseWritesAfter(owned);
   session->Fill(slot, std::string_view(owned));
   sessions_->MarkDirty(session);
 }

@@ -8,24 +8,44 @@
 #include "config/limits.h"
 #include "machine/shards/published.h"
 #include "replica/replica.h"
+#include "server/node/cluster_view.h"
 #include "server/node/server.h"
+#include "server/session/client_port.h"
 
 namespace metastore::server {
 
 enum class AnnouncedRole : uint8_t { kMaster, kReplica, kSentinel };
 
-// With several shards the role must match CLUSTER NODES, so `announce-role` has no effect.
+// In cluster mode the role is the one in CLUSTER NODES. Only a single group can be told to differ.
 inline AnnouncedRole AnnouncedRoleOf(const replica::ReplicaInfo& info, Server& server,
-                                     bool by_sentinel_port) {
-  if (by_sentinel_port) return AnnouncedRole::kSentinel;
-  const bool always_master = server.limits().announces_master &&
-                             shards::PublishedOf(server.replica().interest()).map() == nullptr;
-  const bool is_master = always_master || info.role == raft::Role::kLeader;
-  return is_master ? AnnouncedRole::kMaster : AnnouncedRole::kReplica;
+                                     ClientPort port) {
+  using enum AnnouncedRole;
+  if (port == ClientPort::kSentinel) return kSentinel;
+  const Limits limits = server.limits();
+  if ((limits.announces_master || port == ClientPort::kBalancer) &&
+      shards::PublishedOf(server.replica().interest()).map() == nullptr) {
+    return kMaster;
+  }
+  if (limits.cluster_enabled) {
+    const ClusterView view = ViewForClients(server, info, /*by_tls=*/false);
+    if (const NodeView* self = view.Find(info.id)) return self->replica ? kReplica : kMaster;
+  }
+  return info.role == raft::Role::kLeader ? kMaster : kReplica;
 }
 
-inline std::string_view AnnouncedMode(const Limits& limits, bool by_sentinel_port) {
-  if (by_sentinel_port) return "sentinel";
+// Call this when a client has asked for nothing but the role, as one does that chooses among the
+// nodes and remembers the answer. A client that writes here already has made its choice.
+inline void NoteRoleQuestion(Server& server, Session* session) {
+  const replica::ReplicaInfo info = server.replica().Info();
+  const bool hears_replica =
+      AnnouncedRoleOf(info, server, session->port) == AnnouncedRole::kReplica;
+  session->awaits_promotion =
+      info.role != raft::Role::kLeader && session->port == ClientPort::kRedis &&
+      (hears_replica || (!session->has_written && !server.limits().cluster_enabled));
+}
+
+inline std::string_view AnnouncedMode(const Limits& limits, ClientPort port) {
+  if (port == ClientPort::kSentinel) return "sentinel";
   return limits.cluster_enabled ? "cluster" : "standalone";
 }
 

@@ -142,6 +142,12 @@ class Server {
   // Unix time, or 0 without TLS. Set before the loops start.
   std::function<int64_t()> certificate_expiry_s = [] { return int64_t{0}; };
 
+  // A planned stop has been announced, and the boot time at which it is due. The time is 0 until
+  // the node has handed over its leadership.
+  std::atomic<bool> is_leaving{false};
+  std::atomic<int64_t> stops_at_ns{0};
+  std::atomic<bool> was_cut_off{false};  // IsCutOff, as of the last second
+
   // Ports that are open, for INFO; set by the listeners.
   std::atomic<int> redis_port{0};
   std::atomic<int> tls_port{0};

@@ -42,7 +42,7 @@ PubSub::~PubSub() {
   for (const auto& [session, client] : clients_) {
     for (size_t kind = 0; kind < kChannelKinds; ++kind) {
       for (const auto& [name, subscription] : client[kind]) {
-        node_->Remove(static_cast<ChannelKind>(kind), name);
+        if (!session->by_sentinel_port()) node_->Remove(static_cast<ChannelKind>(kind), name);
       }
     }
     interest_->AddMessages(-1);
@@ -90,7 +90,7 @@ void PubSub::Subscribe(Session* session, ChannelKind kind, std::string_view name
   Channel* channel = it->second.get();
   const Subscription added = {session, channel, channel->subscriptions.size(), changes_at_};
   channel->subscriptions.push_back(&own.emplace(channel->name, added).first->second);
-  node_->Add(kind, name);
+  if (!session->by_sentinel_port()) node_->Add(kind, name);
   session->standing_bytes.Add(name.size() + kSubscriptionBytes);
   Publish(session, client->second);
 }
@@ -114,7 +114,7 @@ void PubSub::Unsubscribe(Session* session, ChannelKind kind, std::string_view na
   // Its key is the name within the channel, which may go.
   auto node = own.extract(found);
   session->standing_bytes.Add(-(name.size() + kSubscriptionBytes));
-  node_->Remove(kind, name);
+  if (!session->by_sentinel_port()) node_->Remove(kind, name);
   node.mapped().has_ended = true;
   if (changes_at_ == 0) {
     Remove(kind, node.mapped());
@@ -195,13 +195,14 @@ size_t PubSub::Push(Session* session, const engine::Origin& origin,
   return bytes->size();
 }
 
-size_t PubSub::SendTo(const Channel& channel, const engine::Origin& origin,
+size_t PubSub::SendTo(const Channel& channel, const Event& event,
                       std::initializer_list<std::string_view> parts) {
   const std::shared_ptr<const std::string> resp2 = Encode(2, parts), resp3 = Encode(3, parts);
   size_t bytes = 0;
   for (const Subscription* subscription : channel.subscriptions) {
     if (subscription->from_report > reached_report_) continue;
-    bytes += Push(subscription->session, origin, resp2, resp3);
+    if (subscription->session->by_sentinel_port() && event.kind != EventKind::kSentinel) continue;
+    bytes += Push(subscription->session, event.origin, resp2, resp3);
   }
   return bytes;
 }
@@ -213,18 +214,17 @@ size_t PubSub::Handle(const Event& event) {
     return 0;
   }
   const bool shard = event.kind == EventKind::kShardMessage;
-  if (!shard && event.kind != EventKind::kMessage) return 0;
+  if (!shard && event.kind != EventKind::kMessage && event.kind != EventKind::kSentinel) return 0;
   const std::string_view name = event.key;
   size_t bytes = 0;
   const Channels& channels = channels_[IndexOf(shard ? ChannelKind::kShard : ChannelKind::kPlain)];
   if (const auto it = channels.find(name); it != channels.end()) {
-    bytes +=
-        SendTo(*it->second, event.origin, {shard ? "smessage" : "message", name, event.message});
+    bytes += SendTo(*it->second, event, {shard ? "smessage" : "message", name, event.message});
   }
   if (shard) return bytes;
   for (const auto& [pattern, channel] : channels_[IndexOf(ChannelKind::kPattern)]) {
     if (!GlobMatch(pattern, name)) continue;
-    bytes += SendTo(*channel, event.origin, {"pmessage", pattern, name, event.message});
+    bytes += SendTo(*channel, event, {"pmessage", pattern, name, event.message});
   }
   return bytes;
 }

@@ -91,7 +91,7 @@ class PubSub : public EventListener {
   };
 
   // `parts` of a push, the first one its type.
-  size_t SendTo(const Channel& channel, const engine::Origin& origin,
+  size_t SendTo(const Channel& channel, const engine::Event& event,
                 std::initializer_list<std::string_view> parts);
   size_t Push(Session* session, const engine::Origin& origin,
               const std::shared_ptr<const std::string>& resp2,

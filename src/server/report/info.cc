@@ -60,10 +60,11 @@ uint64_t DatasetBytes(const MemoryInfo& memory, const engine::EngineStats& engin
 }
 
 std::string InfoText(Server& server, std::span<const std::string_view> sections, bool by_tls,
-                     bool by_sentinel_port) {
+                     ClientPort port) {
+  const bool by_sentinel_port = port == ClientPort::kSentinel;
   Source source(server);
   source.by_tls = by_tls;
-  source.by_sentinel_port = by_sentinel_port;
+  source.port = port;
   std::string text;
   const auto add = [&](const Section& section) {
     if (!Wanted(section, sections)) return;

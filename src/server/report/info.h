@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/redis_version.h"
+#include "server/session/client_port.h"
 
 namespace metastore::engine {
 struct EngineStats;
@@ -20,7 +21,7 @@ struct MemoryInfo;
 // The text of INFO with these arguments (section names in any case; none: the default sections),
 // for a client that came by TLS or not. The Sentinel port has only the sections of a Sentinel.
 std::string InfoText(Server& server, std::span<const std::string_view> sections,
-                     bool by_tls = false, bool by_sentinel_port = false);
+                     bool by_tls = false, ClientPort port = ClientPort::kRedis);
 
 // Of the allocated memory what holds data, which is a copy of what is on disk: caches, and
 // memtables until they are flushed.

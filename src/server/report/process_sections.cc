@@ -39,7 +39,7 @@ void ServerSection(const Source& s, Report* out) {
   out->Field("redis_git_sha1", "00000000");
   out->Field("redis_git_dirty", 0);
   out->Field("redis_build_id", "0");
-  out->Field("redis_mode", AnnouncedMode(s.server.limits(), s.by_sentinel_port));
+  out->Field("redis_mode", AnnouncedMode(s.server.limits(), s.port));
   out->Field("metastore_version", kVersion);
   out->Field("os", fmt::format("{} {} {}", system.sysname, system.release, system.machine));
   out->Field("arch_bits", sizeof(void*) * 8);
@@ -51,8 +51,9 @@ void ServerSection(const Source& s, Report* out) {
   const int tls_port = s.server.tls_port.load();
   const int redis_port = s.server.redis_port.load();
   const int data_port = redis_port != 0 ? redis_port : tls_port;
-  out->Field("tcp_port",
-             s.by_sentinel_port ? s.server.config().settings()->sentinel_port : data_port);
+  out->Field("tcp_port", s.port == ClientPort::kSentinel
+                             ? s.server.config().settings()->sentinel_port
+                             : data_port);
   out->Field("http_port", s.server.http_port.load());
   out->Field("server_time_usec", s.server.clock().WallMs() * 1000);
   out->Field("uptime_in_seconds", uptime)

@@ -25,8 +25,7 @@ void SyncFields(const replica::ReplicaInfo& info, Report* out) {
 
 void ReplicationSection(const Source& s, Report* out) {
   const replica::ReplicaInfo& info = s.replica;
-  const bool is_master =
-      AnnouncedRoleOf(info, s.server, s.by_sentinel_port) == AnnouncedRole::kMaster;
+  const bool is_master = AnnouncedRoleOf(info, s.server, s.port) == AnnouncedRole::kMaster;
   out->Field("role", is_master ? "master" : "slave");
   if (!is_master) {
     const replica::PeerInfo* leader = FindPeer(info, info.leader);

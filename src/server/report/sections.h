@@ -22,7 +22,7 @@ struct Source {
   engine::EngineStats engine;
   MemoryInfo memory;
   bool by_tls = false;  // how the client came that asks
-  bool by_sentinel_port = false;
+  ClientPort port = ClientPort::kRedis;
 };
 
 void ServerSection(const Source& s, Report* out);

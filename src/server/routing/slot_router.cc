@@ -83,6 +83,7 @@ Status SlotRouter::Decide(Session* session, const Command& command, Args args) {
     slots_.Refresh();
     if (!slots_.has_map()) return commands::errors::Custom(kNoShardMapError);
   }
+  if (!slots_.has_map()) RETURN_IF_ERROR(redirects_.Check(session, command, args));
   if (slots_.states() == nullptr && held_.empty()) {
     return limits_->cluster_enabled ? CheckDatabases(command, args) : Status::Ok();
   }
@@ -158,6 +159,7 @@ void SlotRouter::Hold(Batches::Target&& target, std::string_view item) {
 void SlotRouter::Close(const Session& session) {
   stalled_.erase(&session);
   timed_out_.erase(&session);
+  redirects_.Close(session);
 }
 
 void SlotRouter::Refresh() {
@@ -175,6 +177,7 @@ void SlotRouter::Refresh() {
 void SlotRouter::EndOfTurn() {
   Refresh();
   if (!active_) return;
+  redirects_.EndOfTurn();
   const int64_t now_ns = turn_->boot_ns();
   if (catch_up_.EndOfTurn(now_ns)) ++changes_;
   if (held_.EndOfTurn(now_ns)) ++changes_;

@@ -14,6 +14,7 @@
 #include "server/node/server.h"
 #include "server/pubsub/pubsub.h"
 #include "server/routing/catch_up.h"
+#include "server/routing/failover_redirects.h"
 #include "server/routing/held_commands.h"
 #include "server/routing/known_slots.h"
 #include "server/session/event_listener.h"
@@ -70,6 +71,7 @@ class SlotRouter : public EventListener {
   KnownSlots slots_;
   CatchUp catch_up_;
   HeldCommands held_;
+  FailoverRedirects redirects_{server_, &slots_, turn_};
   std::unordered_map<const Session*, Stall> stalled_;
   // They have waited in vain since the slots last changed, and do not wait again. Otherwise each
   // command of a pipeline would delay those for other slots by a whole timeout.

@@ -21,6 +21,7 @@
 #include "base/published.h"
 #include "config/staleness.h"
 #include "engine/core/events.h"
+#include "server/session/client_port.h"
 #include "server/session/group_commit.h"
 #include "server/session/output_buffer.h"
 #include "server/session/queued_read.h"
@@ -146,7 +147,14 @@ class Session {
   bool (*has_hung_up)(int fd) = nullptr;  // whether the client has closed, even behind unread input
   bool by_tls = false;
   bool by_unix_socket = false;
-  bool by_sentinel_port = false;
+  ClientPort port = ClientPort::kRedis;
+  bool by_sentinel_port() const { return port == ClientPort::kSentinel; }
+
+  // See ClientGuide.
+  bool awaits_promotion = false;  // it has asked for the role, and would write to a leader
+  bool must_reconnect = false;    // it is closed once nothing is in flight
+  enum class Notice : uint8_t { kNone, kWithoutAddress, kWithAddress };
+  Notice notice = Notice::kNone;  // what it accepts before a planned stop
 
   // --- published for CLIENT LIST and limits ---------------------------------------------------
   Published<int64_t> created_ms;

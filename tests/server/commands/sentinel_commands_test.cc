@@ -56,16 +56,21 @@ TEST_F(SentinelCommandsTest, AnyNameIsTheLeaders) {
     }
   }
   replica_.info.leader = 3;
-  EXPECT_EQ(Raw({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "x"}), "*-1\r\n")
+  EXPECT_EQ(Run({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "x"}),
+            Value::Array({Bulk("10.0.0.1"), Bulk("6379")}))
       << "the log does not say so yet";
   ClusterOf(&replica_.info).topology.leader = 3;
   EXPECT_EQ(Run({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "x"}),
             Value::Array({Bulk("10.0.0.3"), Bulk("6379")}));
 }
 
-TEST_F(SentinelCommandsTest, WithoutALeaderThereIsNoAddress) {
+TEST_F(SentinelCommandsTest, OnlyANodeThatIsCutOffWithholdsTheLastAddress) {
   replica_.info.leader = 0;
-  EXPECT_EQ(Raw({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "x"}), "*-1\r\n");
+  EXPECT_EQ(Run({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "x"}),
+            Value::Array({Bulk("10.0.0.1"), Bulk("6379")}));
+  server_.was_cut_off = true;
+  EXPECT_TRUE(Raw({"SENTINEL", "GET-MASTER-ADDR-BY-NAME", "x"}).starts_with("-IDONTKNOW "));
+  EXPECT_EQ(Raw({"sentinel", "get-master-addr-by-name", "x"}), "*-1\r\n") << "for redis-rb 4";
   const Value masters = Run({"SENTINEL", "MASTERS"});
   ASSERT_EQ(masters.children.size(), 1u);
   EXPECT_EQ(Field(masters.children[0], "flags"), "s_down,o_down,master");

@@ -42,6 +42,15 @@ Source Look(LocalContext& ctx) {
   return source;
 }
 
+// The others may have replaced a leader that is cut off. Clients that ask a random node for the
+// slots would keep returning to it.
+Status CheckSlotsAreKnown(LocalContext& ctx) {
+  if (!ctx.server().was_cut_off) return Status::Ok();
+  const replica::ReplicaInfo info = ctx.replica().Info();
+  if (info.cluster->topology.leader != info.id) return Status::Ok();
+  return Error("CLUSTERDOWN this node is cut off and may have lost its slots; ask another node");
+}
+
 // The nodes that clients may read from instead of this one.
 std::vector<const NodeView*> ReplicasOfNode(const ClusterView& view, const NodeView& node) {
   std::vector<const NodeView*> replicas;
@@ -114,6 +123,7 @@ std::string NodeLine(const NodeView& node, int64_t now_ms) {
 }
 
 Status ClusterNodes(LocalContext& ctx, Args, Writer& reply) {
+  RETURN_IF_ERROR(CheckSlotsAreKnown(ctx));
   const ClusterView view = Look(ctx).view;
   std::string text;
   for (const NodeView& node : view.nodes) text += NodeLine(node, ctx.now_ms()) + '\n';
@@ -144,6 +154,7 @@ void WriteSlotsNode(const NodeView& node, Writer& reply) {
 }
 
 Status ClusterSlots(LocalContext& ctx, Args, Writer& reply) {
+  RETURN_IF_ERROR(CheckSlotsAreKnown(ctx));
   const ClusterView view = Look(ctx).view;
   std::vector<std::pair<SlotRange, const NodeView*>> ranges;
   for (const NodeView& node : view.nodes) {
@@ -181,6 +192,7 @@ void WriteShardsNode(const Source& source, const NodeView& node, Writer& reply) 
 }
 
 Status ClusterShards(LocalContext& ctx, Args, Writer& reply) {
+  RETURN_IF_ERROR(CheckSlotsAreKnown(ctx));
   const Source source = Look(ctx);
   const auto& nodes = source.view.nodes;
   reply.Array(static_cast<size_t>(std::count_if(

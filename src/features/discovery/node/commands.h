@@ -9,6 +9,7 @@
 namespace metastore::server {
 std::span<const commands::CommandSpec> ClusterCommands();
 std::span<const commands::CommandSpec> SentinelCommands();
+std::span<const commands::CommandSpec> MaintenanceSubcommands();  // of CLIENT
 }  // namespace metastore::server
 
 namespace metastore::discovery {

@@ -11,6 +11,7 @@
 #include "config/config.h"
 #include "features/discovery/node/commands.h"
 #include "raft/membership.h"
+#include "replica/catch_up.h"
 #include "server/dispatch/local_spec.h"
 #include "server/node/topology.h"
 
@@ -22,6 +23,7 @@ using resp::Writer;
 
 // A member that was heard so lately can be reached: they all speak to each other every second.
 constexpr int64_t kHeardMs = 2500;
+constexpr int64_t kJustNowNs = 500'000'000;
 // Sentinel's default; an election takes less than two seconds as a rule.
 constexpr int64_t kFailoverTimeoutMs = 180'000;
 
@@ -141,6 +143,7 @@ bool HasMaster(const Source& source) { return source.view.Find(source.leader) !=
 Status NoMaster() { return errors::Custom("ERR No such master with that name"); }
 
 Status Masters(LocalContext& ctx, Args, Writer& reply) {
+  RememberName(ctx, ctx.config().settings()->sentinel_master_name);
   const Source source = Look(ctx);
   reply.Array(HasMaster(source) ? 1 : 0);
   if (HasMaster(source)) {
@@ -173,7 +176,7 @@ Status Sentinels(LocalContext& ctx, Args args, Writer& reply) {
   const Source source = Look(ctx);
   if (!HasMaster(source)) return NoMaster();
   std::vector<NodeView> others = ReplicasOf(source.view, source.info.id);
-  if (ctx.session().by_sentinel_port) {
+  if (ctx.session().by_sentinel_port()) {
     // This client may accept only an address that identifies as a Sentinel.
     for (NodeView& node : others) node.port = ctx.replica().interest().sentinels().PortOf(node.id);
     std::erase_if(others, [](const NodeView& node) { return node.port == 0; });
@@ -183,14 +186,28 @@ Status Sentinels(LocalContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-// Null while this node knows no leader: clients then ask the next one, and again. The last leader's
-// address would hold them up at a node that is gone, or that leads no longer and does not know.
-// Null also until the log says who leads: who was told of one, and listens, is told of the next.
+// Whether the other members may long since have another leader than the one in this node's log.
+bool IsOutOfTouch(LocalContext& ctx, const replica::ReplicaInfo& info) {
+  if (info.leader == info.cluster->topology.leader && info.leader != raft::kNoNode) return false;
+  const int64_t cut_off_ns = ctx.replica().intake().cut_off_ns;
+  return replica::IsFarBehind(info) || ctx.server().was_cut_off ||
+         (cut_off_ns != 0 && ctx.server().clock().BootNs() - cut_off_ns < kJustNowNs);
+}
+
+// During an election this is still the last leader, as with Sentinel, and the client hears of the
+// next. Lettuce and Redisson take null to mean that no Sentinel knows the name, so a node that is
+// out of touch answers with an error, after which they ask the next one.
 Status GetMasterAddress(LocalContext& ctx, Args args, Writer& reply) {
   RememberName(ctx, args[2]);
   const replica::ReplicaInfo info = ctx.replica().Info();
-  const std::optional<ClientAddress> address = AddressOf(info, info.leader, ctx.session().by_tls);
-  if (!address || info.cluster->topology.leader != info.leader) {
+  const std::optional<ClientAddress> address =
+      AddressOf(info, info.cluster->topology.leader, ctx.session().by_tls);
+  const bool is_out_of_touch = IsOutOfTouch(ctx, info);
+  // redis-rb 4 moves on only after null. Unlike the Java clients, it sends lower case.
+  if (is_out_of_touch && args[0] != "sentinel") {
+    return errors::Custom("IDONTKNOW this node is cut off or catching up; ask another node");
+  }
+  if (!address || is_out_of_touch) {
     reply.NullArray();
     return Status::Ok();
   }
