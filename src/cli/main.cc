@@ -181,6 +181,7 @@ struct Node {
   uint64_t sector_bytes = 0;
   std::unique_ptr<engine::LogStore> log_store;
   std::atomic<bool> removed = false;
+  std::atomic<bool> is_leaving = false;      // it must not get the leadership back
   std::atomic<uint64_t> commands_per_s = 0;  // for the reports to peers
   server::Server* admitting = nullptr;       // set before the transport runs
   std::unique_ptr<replica::Transport> transport;
@@ -316,7 +317,8 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   options.commands_per_s = [node] { return node->commands_per_s.load(); };
   options.placement = [node] {
     const auto now = node->config->settings();
-    return replica::Placement{static_cast<uint32_t>(now->replica_priority), now->availability_zone};
+    const auto priority = static_cast<uint32_t>(node->is_leaving ? 0 : now->replica_priority);
+    return replica::Placement{priority, now->availability_zone};
   };
   options.topology.own.id = id;
   options.topology.own.name = server::NodeName(identity.cluster_id, id, identity.disk_incarnation);
@@ -470,10 +472,10 @@ void AwaitStopSignal(Node& node, server::Server* server) {
 
 // Keeps serving while load balancers and clients move to the other members. A second signal ends
 // the wait.
-void GiveNotice(const Node& node, server::Server* server) {
+void GiveNotice(Node& node, server::Server* server) {
   const int64_t notice_ms = server->config().settings()->shutdown_notice_ms;
   if (notice_ms == 0 || node.removed || node.replica->Info().peers.empty()) return;
-  server->is_leaving = true;
+  server->is_leaving = node.is_leaving = true;
   node.replica->HandOver();
   server->stops_at_ns = server->clock().BootNs() + notice_ms * 1'000'000;
   const timespec step = {.tv_sec = 0, .tv_nsec = 20'000'000};

@@ -20,7 +20,7 @@ from wire import STALL_S, Error, Wire, call, until
 
 ENDLESS = "redis.call('SET', KEYS[1], 1) while true do end"
 # What a client may get while the cluster has no leader.
-FAILOVER_ERRORS = ("CLUSTERDOWN", "UNKNOWNOUTCOME")
+FAILOVER_ERRORS = ("CLUSTERDOWN", "LOADING", "UNKNOWNOUTCOME")
 
 
 def value_of(number):

@@ -21,7 +21,7 @@ def checked(reply, *allowed):
         for element in reply:
             checked(element, *allowed)
     elif isinstance(reply, Error) and not any(text in reply for text in allowed):
-        if reply.startswith(("CLUSTERDOWN", "UNKNOWNOUTCOME")):
+        if reply.startswith(("CLUSTERDOWN", "LOADING", "UNKNOWNOUTCOME")):
             raise Failover(reply)
         raise AssertionError(f"unexpected error: {reply}")
     return reply

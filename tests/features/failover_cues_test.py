@@ -11,7 +11,7 @@ from servers import HOST, ask, end_on_signals, redis_binary
 from support.cases import ServersCase
 from support.clients import info, run, script
 from support.nodes import stopped
-from support.resp import Wire, dictionary
+from support.resp import Wire, dictionary, read_until
 from support.waiting import PATIENCE_S, by_role, leader_of, until, until_writable
 from support.web import readiness
 
@@ -71,7 +71,9 @@ class RoleTest(Case):
         node = self.first
         askers = [self.wire(node, "INFO replication"), self.wire(node, "ROLE", "PUBLISH c m")]
         others = [self.wire(node, "ROLE", "SET k 1"), self.wire(node, "INFO", "GET k"),
-                  self.wire(node, "HELLO 3"), self.wire(self.second, "ROLE")]
+                  self.wire(node, "HELLO 3"), self.wire(self.second, "ROLE"),
+                  self.wire(node, "ROLE", "MULTI", "SET k 1", "EXEC"),
+                  self.wire(node, "ROLE", ("EVAL", "return 1", 0))]
         transaction = self.wire(node, "ROLE", "MULTI", "GET k")
         worker = self.wire(node, "ROLE")
         worker.send(["XREAD BLOCK 0 STREAMS s $"])
@@ -208,12 +210,27 @@ class CutOffTest(Case):
         self.assert_closed(wire)
         self.assertIsNone(run(node, "GET", "n"))
 
+    def test_a_worker_sees_a_crash_if_its_pop_is_uncertain(self):
+        self.start_three()
+        worker, writer = self.wire(self.leader), self.wire(self.leader)
+        worker.send(["BLMOVE jobs taken LEFT LEFT 0"])
+        until(lambda: info(self.leader, "clients")["blocked_clients"] == 1)
+        with stopped(self.first, self.second, wait=True):
+            writer.send(["SET unrelated 1"])
+            # The write is held instead of proposed if the leader has already missed its peers.
+            self.assertRegex(read_until(worker.socket, None), b"^(-LOADING .*\r\n)?$")
+
     def test_a_worker_sees_a_server_that_is_loading_and_a_plain_client_stays(self):
         self.start_three()
         plain, worker = self.wire(self.leader, "SET k v"), self.wire(self.leader)
         worker.send(["BLMOVE jobs taken LEFT LEFT 0"])
-        until(lambda: info(self.leader, "clients")["blocked_clients"] == 1)
+        # redis-py would repeat this pipeline after LOADING.
+        caller = self.wire(self.leader)
+        caller.send(["RPUSH requests r", "BLPOP replies 0"])
+        self.assertEqual(caller.read(), (":", b"1"))
+        until(lambda: info(self.leader, "clients")["blocked_clients"] == 2)
         with stopped(self.first, self.second):
+            self.assertRegex(caller.read()[1], b"^CLUSTERDOWN ")
             self.assertRegex(worker.read()[1], b"^LOADING ")
             self.assert_closed(worker)
             again = [self.wire(self.leader) for _ in range(2)]
@@ -227,20 +244,20 @@ class CutOffTest(Case):
 
 
 class ClusterTest(Case):
-    def start(self, slots):
-        self.start_three("--cluster-enabled", "yes", "--cluster-slots", slots)
+    def start(self, slots, *options):
+        self.start_three("--cluster-enabled", "yes", "--cluster-slots", slots, *options)
         for node in self.nodes:
             until(lambda: run(node, "CLUSTER", "NODES").count(b" connected") == 3
                   and len(run(node, "CLUSTER", "SLOTS")) == (3 if slots == "even" else 1))
 
     def test_only_the_cluster_client_of_redis_rs_is_redirected_and_only_once(self):
-        self.start("leader")
+        self.start("leader", "--defaults", "0.6", "--shutdown-notice", "0")
         survivors = self.first, self.second
         handshakes = ("HELLO 3", *REDIS_RS, "PING"), (*REDIS_RS, "READONLY")
         cluster = {node.port: [self.wire(node, *each) for each in handshakes] for node in survivors}
         plain = [self.wire(node, *each) for node in survivors for each in (
             ("PING",), ("READONLY", "CLUSTER SLOTS"), (*REDIS_RS, "PING"), ("HELLO 3", *REDIS_RS))]
-        writers = [self.wire(node, *handshakes[0], "SET k v") for node in survivors]
+        writers = [self.wire(node, *each, "SET k v") for node in survivors for each in handshakes]
         time.sleep(3.1)  # after which a client that brings other nodes' keys counts as plain
         self.servers.kill(self.leader)
         owner, other = by_role(survivors)
@@ -280,10 +297,13 @@ class PlannedStopTest(Case):
     def test_a_node_hands_over_and_serves_until_its_clients_have_left(self):
         self.start_three(*self.NOTICE)
         told, untold = self.opted_in(self.leader), self.wire(self.leader, "HELLO 3")
+        run(self.leader, "CONFIG", "SET", "replica-priority", 1)
         self.leader.process.terminate()
         self.assertIsNone(self.address_in_push(told))
         self.assertEqual(readiness(self.leader), 503)
         self.assertNotEqual(info(self.leader, "raft")["raft_role"], "leader")
+        until(lambda: b"0" in [dictionary(row)[b"slave-priority"]
+                               for row in run(self.first, "SENTINEL", "REPLICAS", "a")])
         for wire in told, untold:
             self.assertEqual(wire.call("SET", "k", "v"), OK)
             wire.__exit__()

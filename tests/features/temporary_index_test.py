@@ -27,8 +27,10 @@ class TemporaryIndexTest(BackupCase):
     def test_only_the_index_that_no_node_uses_expires(self):
         nodes = by_role(self.servers.metastore(3))
         leader, follower, other = map(connect, nodes)
-        for name in "queried", "scripted", "written":
+        for name in "queried", "scripted", "written", "thinned":
             create(leader, name, 3)
+        leader.eval("for i = 1, 3000 do redis.call('HSET', 'thinned:' .. i, 'n', i) end", 0)
+        remaining = iter(range(1, 3000))
         create(leader, "year", 365 * 86400)
         leader.execute_command("FT.ALIASADD", "alias", "queried")
         create(leader, "idle", 6)
@@ -40,11 +42,12 @@ class TemporaryIndexTest(BackupCase):
             self.assertEqual(follower.execute_command("FT.SEARCH", "alias", "*")[0], 1)
             other.eval("return redis.call('FT.AGGREGATE', 'scripted', '*')", 0)
             other.hset("written:1", "n", 2)
+            self.assertEqual(other.delete(f"thinned:{next(remaining)}"), 1)
             return leader.keys("idle:*") == [b"idle:string"]
 
-        until(is_idle_one_gone)
-        self.assertEqual(indexes(other), {"queried", "scripted", "written", "year"})
-        until(lambda: indexes(other) == {"year"})
+        until(is_idle_one_gone, poll_s=0.05)
+        self.assertEqual(indexes(other), {"queried", "scripted", "written", "thinned", "year"})
+        until(lambda: indexes(other) == {"year"} and other.dbsize() == 2)
         self.assertCountEqual(other.keys(), [b"idle:string", b"year:1"])
         self.servers.stop(nodes)
         subprocess.run([servers.metastore_binary(), "check", "--data-dir", nodes[0].data],

@@ -25,6 +25,8 @@ inline constexpr uint8_t kTemporaryIndexes = kRedisAggregates;
 inline constexpr uint8_t kShortCursors = 13;
 // Every member accepts the subkey classes of notify-keyspace-events.
 inline constexpr uint8_t kSubkeyEvents = 13;
+// All members accept CLIENT MAINT_NOTIFICATIONS.
+inline constexpr uint8_t kMaintenanceNotices = 13;
 
 inline constexpr uint8_t kNewestVersion = kRedisAggregates;
 

@@ -126,11 +126,13 @@ void Indexer::OnPut(int db, std::string_view key, const types::Header& header,
   });
 }
 
-void Indexer::OnRemove(int db, std::string_view key, engine::Removal /*cause*/) {
+void Indexer::OnRemove(int db, std::string_view key, engine::Removal cause) {
   if (db != 0) return;
   const auto uncharged = UnchargedDeletion(*txn_);
-  UpdateIndexesOf(
-      key, [&](const Cached& each) { UpdateRows(*txn_, each.index, key, Status::NotFound()); });
+  UpdateIndexesOf(key, [&](const Cached& each) {
+    UpdateRows(*txn_, each.index, key, Status::NotFound());
+    if (cause == engine::Removal::kDeleted) RestartIdleTime(*txn_, each.index);
+  });
 }
 
 void Indexer::OnFlush(int db) {

@@ -42,6 +42,13 @@ bool StartsWrite(const Session& session, const commands::CommandSpec& spec) {
   return spec.handler.write != nullptr || (spec.flags & commands::kWrite) != 0;
 }
 
+// Whether this write shows that its client takes the node for a master. While they know none,
+// libraries send PUBLISH to a replica, and StackExchange.Redis sends scripts there too.
+bool ShowsChoice(const Session& session, const commands::CommandSpec& spec) {
+  if ((spec.flags & commands::kRunsScript) != 0) return !session.lib_name.starts_with("SE.Redis");
+  return (spec.flags & commands::kPubsub) == 0;
+}
+
 }  // namespace
 
 bool Dispatcher::MayServe(Session* session) {
@@ -121,14 +128,14 @@ bool Dispatcher::RefuseLate(Session* session, const Command& command, bool write
   if (session->refusal.empty() || (!writes && !is_futile)) return false;
   // ioredis reads on after it has left a master. It resends only what gets no reply.
   if (session->refusal == kClientLeftError && !session->lib_name.empty()) return drop();
-  // A worker that has been released connects again, and may write before it waits. redis-py may
-  // repeat a pipeline after LOADING, so no earlier write of the connection may have run.
-  const bool is_worker =
-      (commands::BlockingOf(spec) != nullptr && session->kind() == SessionKind::kResp) ||
-      (!session->has_written && session->lib_name.starts_with("redis-py"));
-  const std::string_view line = kCutOffError.substr(1, kCutOffError.size() - 3);
-  return Reroute(session, command,
-                 errors::Custom(is_worker && server_->was_cut_off ? line : session->refusal));
+  // A worker that has been released connects again, and may write before it waits. redis-py
+  // repeats a pipeline after LOADING, so no earlier write of that may have run.
+  const bool is_worker = commands::BlockingOf(spec) != nullptr
+                             ? session->kind() == SessionKind::kResp && !session->in_write_pipeline
+                             : !session->has_written && session->lib_name.starts_with("redis-py");
+  return Reroute(
+      session, command,
+      errors::Custom(is_worker && server_->was_cut_off ? kWorkerCutOffError : session->refusal));
 }
 
 bool Dispatcher::Dispatch(Session* session, Args args) {
@@ -154,14 +161,16 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
     const Status routed = router_.Route(session, *command, args);
     if (!routed.ok()) return Reroute(session, *command, routed);
   }
+  const bool follows_write = session->in_write_pipeline;
   if (starts_write) {
     if (late_writes_.Holds(*session)) {
       session->had_replies = session->bytes_out > 0;
       return Postpone(session, WaitsFor::kIntake);
     }
     session->has_written = session->in_write_pipeline = true;
-    // Libraries also send PUBLISH and scripts to a replica while they know no master.
-    if ((command->spec->flags & commands::kWrite) != 0) session->awaits_promotion = false;
+    if (session->awaits_promotion && ShowsChoice(*session, *command->spec)) [[unlikely]] {
+      session->awaits_promotion = false;
+    }
   } else if (late_writes_.IsResuming() && (command->spec->flags & commands::kAdmin) != 0) {
     return Postpone(session, WaitsFor::kResumption);
   }
@@ -196,6 +205,7 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
   }
   if (const commands::Blocking* blocking = commands::BlockingOf(*command->spec)) {
     if (const std::optional<int64_t> timeout_ms = commands::TimeoutMs(*blocking, args)) {
+      session->waits_behind_write = follows_write;
       return TakeBlocking(session, command, *blocking, *timeout_ms, args);
     }
   }

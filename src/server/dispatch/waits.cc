@@ -15,8 +15,9 @@
 namespace metastore::server {
 namespace {
 
-bool GetsCutOffError(const Server& server, const Session& session) {
-  return server.was_cut_off && session.kind() == SessionKind::kResp;
+// A library may repeat a whole pipeline after LOADING or a closed connection.
+bool IsStrandedWorker(const Server& server, const Session& session) {
+  return server.was_cut_off && session.kind() == SessionKind::kResp && !session.waits_behind_write;
 }
 
 }  // namespace
@@ -206,7 +207,7 @@ bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view re
     return true;
   }
   if (outcome == BatchOutcome::kNotApplied && !waiter->for_lock() &&
-      GetsCutOffError(*server_, *session)) {
+      IsStrandedWorker(*server_, *session)) {
     Answer(session, reply);
     return true;
   }
@@ -248,9 +249,15 @@ bool Waits::TryEnded(Session* session, const engine::View& view, Args args,
 
 void Waits::Answer(Session* session, std::string_view reply) {
   session->RefuseWritesAfter(reply);
-  if (reply.starts_with("-CLUSTERDOWN ") && GetsCutOffError(*server_, *session))
-    reply = kCutOffError;
-  const std::string owned(reply);  // it may be the waiter's
+  std::string owned(reply);  // it may be the waiter's
+  if (IsStrandedWorker(*server_, *session)) [[unlikely]] {
+    if (owned.starts_with("-CLUSTERDOWN ")) owned = "-" + std::string(kWorkerCutOffError) + "\r\n";
+    // A closed connection says the same, and is what a worker sees when Redis crashes.
+    if (owned.starts_with("-UNKNOWNOUTCOME ")) {
+      owned.clear();
+      session->close_after_reply = true;
+    }
+  }
   const uint64_t slot = session->waiter->slot;
   if (session->waiter->for_lock()) LeaveLockQueue(*session->waiter);
   End(session, owned);

@@ -38,9 +38,12 @@ class Executor;
 
 inline constexpr std::string_view kUnblockedError =
     "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
-// Workers outlive a Redis that restarts, which answers LOADING. Some exit at any other error.
 inline constexpr std::string_view kCutOffError =
-    "-LOADING this node is cut off from the cluster; the command was not applied\r\n";
+    "-CLUSTERDOWN this node is cut off from the cluster, so the wait has ended; use another "
+    "node\r\n";
+// Workers outlive a Redis that restarts, which answers LOADING. Some exit at any other error.
+inline constexpr std::string_view kWorkerCutOffError =
+    "LOADING this node is cut off from the cluster; the command was not applied";
 
 // From this many blocked clients on a node, the timeouts of repeated polls are aligned.
 inline constexpr int64_t kManyBlockedClients = 16;

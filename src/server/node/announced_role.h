@@ -34,14 +34,14 @@ inline AnnouncedRole AnnouncedRoleOf(const replica::ReplicaInfo& info, Server& s
 }
 
 // Call this when a client has asked for nothing but the role, as one does that chooses among the
-// nodes and remembers the answer. A client that writes here already has made its choice.
+// nodes and remembers the answer. A client that writes here already has made its choice. Cluster
+// clients follow the slots instead.
 inline void NoteRoleQuestion(Server& server, Session* session) {
   const replica::ReplicaInfo info = server.replica().Info();
-  const bool hears_replica =
-      AnnouncedRoleOf(info, server, session->port) == AnnouncedRole::kReplica;
-  session->awaits_promotion =
-      info.role != raft::Role::kLeader && session->port == ClientPort::kRedis &&
-      (hears_replica || (!session->has_written && !server.limits().cluster_enabled));
+  const Limits limits = server.limits();
+  session->awaits_promotion = info.role != raft::Role::kLeader &&
+                              session->port == ClientPort::kRedis && !limits.cluster_enabled &&
+                              (!limits.announces_master || !session->has_written);
 }
 
 inline std::string_view AnnouncedMode(const Limits& limits, ClientPort port) {

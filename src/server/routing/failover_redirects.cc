@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "commands/core/errors.h"
+#include "config/config.h"
 #include "server/node/cluster_view.h"
 
 namespace metastore::server {
@@ -48,9 +49,11 @@ void FailoverRedirects::Recognize(Session* session, const Command& command) {
   Client& client = clients_[session];
   client.handshake += " " + command.full_name;
   // The cluster client of redis-rs subscribes only in RESP3, which is not the library's default.
+  // A pool of plain connections can start in the same way, so older deployments are left alone.
   if (session->lib_name.starts_with("redis-rs") &&
       (client.handshake.ends_with("setinfo readonly") ||
-       (client.handshake.ends_with("setinfo ping") && session->protocol == 3))) {
+       (client.handshake.ends_with("setinfo ping") && session->protocol == 3 &&
+        server_->config().settings()->defaults != "0.5"))) {
     client.library = Library::kRedisRs;
   } else if (client.handshake.ends_with("client|id info cluster|info")) {
     client.library = Library::kFred;
@@ -94,7 +97,7 @@ Status FailoverRedirects::CheckClient(Session* session, const Command& command,
   const NodeView* failed = former == nullptr ? nullptr : view_.FindName(former->name);
   const bool is_explained = !client.has_used_keys || (failed != nullptr && failed->down);
   if (failure_epoch_ <= client.epoch || !is_explained) {
-    if (client.strayed_ns == 0 && !session->readonly) client.strayed_ns = turn_->boot_ns();
+    if (client.strayed_ns == 0) client.strayed_ns = turn_->boot_ns();
     return Status::Ok();
   }
   // The library repeats a whole pipeline after a redirect, so none of it may run.

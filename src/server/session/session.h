@@ -224,8 +224,9 @@ class Session {
   int64_t waits_since_ns = 0;                // 0: no command is postponed
   Published<uint64_t> absences{UINT64_MAX};  // that this node had had when the client connected
   bool has_written = false;
-  bool had_replies = false;        // when its write was held
-  bool in_write_pipeline = false;  // more input follows a write that was taken
+  bool had_replies = false;         // when its write was held
+  bool in_write_pipeline = false;   // more input follows a write that was taken
+  bool waits_behind_write = false;  // its blocking command is not the first write of a pipeline
   // Unless it is empty, the error for all writes that have arrived. The connection clears it.
   std::string_view refusal;
   // Libraries repeat a whole pipeline after some errors, so its later writes must not run.

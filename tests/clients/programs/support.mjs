@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 export const url = process.env.REDIS_URL;
 export const WRITES = 300;
 const WRITERS = 4;
-const OUTAGE = /Socket closed|ECONNRESET|EPIPE|CLUSTERDOWN|UNKNOWNOUTCOME/;
+const OUTAGE = /Socket closed|ECONNRESET|EPIPE|CLUSTERDOWN|LOADING|UNKNOWNOUTCOME/;
 
 // The libraries catch failures of their telemetry, so throwing here would hide an outside call.
 const connectSocket = Socket.prototype.connect;

@@ -15,7 +15,7 @@ from checks import equal
 
 URL = os.environ["REDIS_URL"]
 DIMENSIONS = 32
-OUTAGE = re.compile("Connection (closed|reset)|Broken pipe|CLUSTERDOWN|UNKNOWNOUTCOME")
+OUTAGE = re.compile("Connection (closed|reset)|Broken pipe|CLUSTERDOWN|LOADING|UNKNOWNOUTCOME")
 COLORS = ["red", "green", "blue", "grey", "white"]
 ANIMALS = ["fox", "owl", "bear", "wolf", "hare", "crow", "seal"]
 NOTES = [{"n": n, "text": f"{COLORS[n % 5]} {ANIMALS[n % 7]} running past marker{n}",

@@ -13,7 +13,7 @@ namespace {
 
 namespace errors = commands::errors;
 
-constexpr uint8_t kVersion = engine::kRedisAggregates;
+constexpr uint8_t kVersion = engine::kMaintenanceNotices;
 constexpr std::array<std::string_view, 5> kEndpointTypes = {"none", "internal-ip", "internal-fqdn",
                                                             "external-ip", "external-fqdn"};
 
