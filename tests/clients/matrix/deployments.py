@@ -183,7 +183,8 @@ class MetaStore(Deployment):
         others = []
         if self.mode == "sentinel":
             for follower in self.followers(self.await_leader()):
-                follower.client.client_kill_filter(laddr=f"{follower.address}:{PORT}", skipme=True)
+                wait_for(lambda: [follower.client.client_kill_filter(
+                    laddr=f"{follower.address}:{PORT}", skipme=True)], "CLIENT KILL")
         if self.mode == "address":
             others = self.balancer_targets()
             del others[self.nodes.index(node)]
@@ -307,11 +308,16 @@ class Redis(Deployment):
         """Fails over if the node is a master, and waits until it has become a replica."""
         if node.client.info("replication")["role"] != "master":
             return
-        if self.is_cluster:
-            self.followers(node)[0].client.execute_command("CLUSTER", "FAILOVER")
-        else:
-            wait_for(lambda: node.sentinel.execute_command("SENTINEL", "FAILOVER", MASTER_NAME),
-                     "a replica that Sentinel can promote")
-        wait_for(lambda: node.client.info("replication")["role"] == "slave", "the failover")
+        until(lambda: self._fail_over(node), "the failover", poll_s=1,
+              ignoring=(redis.RedisError, AssertionError))
         self.settle()
         time.sleep(SHUTDOWN_NOTICE_MS / 1000)  # as long as metaStore's clients have to move
+
+    def _fail_over(self, node):
+        """Redis may give up a failover, so this may have to be repeated."""
+        if self.is_cluster:
+            self.followers(node)[0].client.execute_command("CLUSTER", "FAILOVER")
+        elif self.leader() is node:
+            node.sentinel.execute_command("SENTINEL", "FAILOVER", MASTER_NAME)
+        return until(lambda: node.client.info("replication")["role"] == "slave",
+                     ignoring=redis.RedisError, patience_s=30, poll_s=0.1)

@@ -32,6 +32,7 @@ MIN_FAULT_S, SILENT_AFTER_S, STUCK_AFTER_S = 4, 12, 25
 RECENT_S = 1
 # After the cluster is whole again, a program that needs longer to recover is restarted.
 RECOVERY_S = 10
+START_S = 90
 RESTART_INTERVAL_S = 2
 PUBLISH_INTERVAL_S = 0.2
 
@@ -113,14 +114,11 @@ class Run:
                 for name, tag in itertools.product(program.names, programs.TAGS):
                     self.deployment.on_key("DEL", tag + name)
                 program.start()
-        self.await_start()
-
-    def await_start(self):
         now = time.monotonic()
         for program in self.programs:
             for client in program.clients.values():
                 until(lambda: client.works_since(now), f"{client.name} to write and to listen",
-                      patience_s=60, poll_s=0.1,
+                      patience_s=START_S, poll_s=0.1,
                       explain=lambda: f"{client.writes[-1:]}\n{program.log.read_text()[-3000:]}")
 
     def measure(self, event):
@@ -198,7 +196,7 @@ def run_mode(kind, mode, options):
         for program in run.programs:
             stack.callback(program.stop)
         stack.enter_context(repeating(run.publish))
-        run.await_start()
+        run.make_all_work(START_S)
         for event in options.events:
             print(f"{kind.name}, {MODES[mode]}: {EVENTS[event]}")
             yield from run.measure(event)
@@ -227,9 +225,9 @@ def main():
     for mode in options.modes:
         if is_control and mode == "shards":
             continue
-        cells = []
         for cell, errors in run_mode(kind, mode, options):
-            cells.append(cell)
+            if options.record:
+                results.record(kind.name, [cell])
             control = results.control_of(cell, controls)
             beside = "" if is_control else f"Redis: {control}"
             print(f"  {cell.library:20} {cell!s:40} {beside}", *errors[:2], sep="\n      ")
@@ -237,9 +235,8 @@ def main():
                 name = ", ".join(cell.key)
                 failures += [f"FAILED {name}: {text}" for text in results.faults(cell, control)]
                 misses += [f"MISSED {name}: {text}" for text in results.misses(cell, control)]
-        if options.record:
-            results.record(kind.name, cells)
-            manual.rewrite()
+    if options.record:
+        manual.rewrite()
     print(*misses, *failures, f"{len(failures)} failures, {len(misses)} missed targets", sep="\n")
     return 1 if failures else 0
 

@@ -61,7 +61,8 @@ class Program:
         with open(self.log, "a") as log:
             self.process = subprocess.Popen(
                 [*self._command(), mode, *self.names], stdin=subprocess.PIPE, stderr=log,
-                stdout=subprocess.PIPE, text=True, env=environment, cwd=self.deployment.directory)
+                stdout=subprocess.PIPE, text=True, env=environment, cwd=self.deployment.directory,
+                start_new_session=True)
         self.reader = threading.Thread(target=self._read, daemon=True)
         self.reader.start()
 

@@ -2,6 +2,7 @@
 
 import csv
 import dataclasses
+import fcntl
 
 from libraries import EVENTS, LIBRARIES, MODES, SOURCES
 
@@ -45,7 +46,12 @@ def load(server):
 
 def record(server, cells):
     """Replaces these cells, and keeps the others."""
-    merged = load(server) | {cell.key: cell for cell in cells}
+    with open(SOURCES / "results.py") as lock:  # several modes may run side by side
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        _save(server, load(server) | {cell.key: cell for cell in cells})
+
+
+def _save(server, merged):
     keys = [(mode, event, library) for mode in MODES for event in EVENTS for library in LIBRARIES]
     rows = [[field.name for field in dataclasses.fields(Cell)],
             *(dataclasses.astuple(merged[key]) for key in keys if key in merged)]

@@ -25,12 +25,23 @@ public class Matrix {
     }
   }
 
+  /** On a busy machine, loading the classes can outlast the timeout of the first connection. */
+  static Library connect(String name, String mode) {
+    for (; ; pause()) {
+      try {
+        return switch (name) {
+          case "Jedis" -> new WithJedis(mode);
+          case "Lettuce" -> new WithLettuce(mode);
+          default -> new WithRedisson(mode);
+        };
+      } catch (RuntimeException error) {
+        System.err.println(error);
+      }
+    }
+  }
+
   static void run(String name, String mode) {
-    Library library = switch (name) {
-      case "Jedis" -> new WithJedis(mode);
-      case "Lettuce" -> new WithLettuce(mode);
-      default -> new WithRedisson(mode);
-    };
+    Library library = connect(name, mode);
     new Thread(() -> listen(library)).start();
     for (int number = 1; ; number++, pause()) {
       try {

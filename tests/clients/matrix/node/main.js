@@ -28,7 +28,7 @@ function connectNodeRedis(mode) {
   }
   let client;
   if (mode === "address") {
-    client = createClient({ url: "redis://10.0.0.9:6379", maintEndpointType: "none" });
+    client = createClient({ url: "redis://10.0.0.9:6379", maintNotifications: "disabled" });
   } else if (mode === "sentinel") {
     client = createSentinel({ name: "mymaster", sentinelRootNodes: nodes(26379), nodeClientOptions: options,
                               sentinelClientOptions: { ...options, pingInterval: 500,
