@@ -113,11 +113,9 @@ void ClientGuide::TellOfStop(const replica::ReplicaInfo& info, Connections conne
   for (Connection* connection : connections) {
     Session* session = connection->session();
     if (session->notice == Session::Notice::kNone || session->protocol != 3) continue;
-    // node-redis keeps a new address for good, and exits if it has asked for one and gets none.
-    if (session->notice == Session::Notice::kWithAddress &&
-        session->lib_name.starts_with("node-redis")) {
-      continue;
-    }
+    // node-redis 6.4 keeps a new address for good. Without one, it exits or loses its
+    // subscriptions.
+    if (session->lib_name.starts_with("node-redis")) continue;
     const auto to = gives_address ? NextAddress(info, *session) : std::nullopt;
     session->notice = Session::Notice::kNone;
     dispatcher_->Deliver(session, Moving(sequence, seconds, to));
