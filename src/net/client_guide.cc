@@ -127,11 +127,8 @@ bool ClientGuide::CheckCutOff() { return server_->was_cut_off = server::IsCutOff
 void ClientGuide::Release(Connections connections) {
   // A Sentinel client asks for the master again only after a timeout or a closed connection.
   const replica::ReplicaInfo info = server_->replica().Info();
-  const bool was_master = info.cluster->topology.leader == info.id;
-  const bool has_sentinel_clients = server_->replica().interest().sentinels().IsInUse();
-  // Several cluster libraries are no different. A plain client may never reconnect, though.
-  const bool has_cluster_clients =
-      dispatcher_->limits().cluster_enabled && server_->config().settings()->defaults != "0.5";
+  const bool was_master = info.cluster->topology.leader == info.id &&
+                          server_->replica().interest().sentinels().IsInUse();
   // A client that comes back to this node waits as long as the others did, instead of spinning.
   const int64_t connected_by_ms = dispatcher_->now_ms() - server::CutOffAfterMs(*server_);
   for (Connection* connection : connections) {
@@ -140,8 +137,7 @@ void ClientGuide::Release(Connections connections) {
     const server::Command* last = session.last_command;
     const bool uses_data =
         last != nullptr && last->spec->handler.local == nullptr && !session.max_staleness;
-    const bool must_leave = was_master && (has_sentinel_clients || has_cluster_clients) &&
-                            session.port == server::ClientPort::kRedis &&
+    const bool must_leave = was_master && session.port == server::ClientPort::kRedis &&
                             (uses_data || session.has_written);
     connection->ReleaseIfListening(must_leave);
   }

@@ -271,6 +271,17 @@ class ClusterTest(Case):
         for wire in *plain, *writers, *cluster[owner.port], *cluster[other.port]:
             self.assertEqual(wire.call("SET", "{b}k", "v"), OK)
 
+    def test_a_former_leader_that_is_cut_off_redirects_writes_to_another_member(self):
+        self.start("leader", "--defaults", "0.6", "--shutdown-notice", "0")
+        with stopped(self.first, self.second):
+            until(lambda: "CLUSTERDOWN" in ask(self.leader.port, "CLUSTER SLOTS"))
+            moved, rest = self.wire(self.leader).pipeline(["INCR {b}n", "INCR {b}n"])
+        self.assertIn(moved[1].decode(), [f"MOVED 3300 {HOST}:{node.port}"
+                                          for node in (self.first, self.second)])
+        self.assertEqual(rest[0], "-")
+        until_writable(self.leader)
+        self.assertIsNone(run(self.leader, "GET", "{b}n"))
+
     def test_fred_reconnects_when_slots_go_to_nodes_that_it_knows(self):
         self.start("even")
         fred = self.wire(self.leader, "PING", "CLIENT ID", "INFO server", "CLUSTER INFO")

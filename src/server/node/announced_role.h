@@ -35,13 +35,17 @@ inline AnnouncedRole AnnouncedRoleOf(const replica::ReplicaInfo& info, Server& s
 
 // Call this when a client has asked for nothing but the role, as one does that chooses among the
 // nodes and remembers the answer. A client that writes here already has made its choice. Cluster
-// clients follow the slots instead.
+// clients follow the slots instead, except for StackExchange.Redis.
 inline void NoteRoleQuestion(Server& server, Session* session) {
   const replica::ReplicaInfo info = server.replica().Info();
   const Limits limits = server.limits();
-  session->awaits_promotion = info.role != raft::Role::kLeader &&
-                              session->port == ClientPort::kRedis && !limits.cluster_enabled &&
-                              (!limits.announces_master || !session->has_written);
+  const bool relies_on_role =
+      limits.cluster_enabled
+          ? session->lib_name.starts_with("SE.Redis") &&
+                AnnouncedRoleOf(info, server, session->port) == AnnouncedRole::kReplica
+          : !limits.announces_master || !session->has_written;
+  session->awaits_promotion =
+      relies_on_role && info.role != raft::Role::kLeader && session->port == ClientPort::kRedis;
 }
 
 inline std::string_view AnnouncedMode(const Limits& limits, ClientPort port) {

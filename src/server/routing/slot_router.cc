@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <memory>
+#include <string>
 #include <utility>
+#include <vector>
 
 #include "commands/core/errors.h"
 #include "commands/slots/strict_rules.h"
+#include "config/config.h"
 #include "machine/prefix.h"
 #include "machine/routing/gate.h"
 #include "machine/shards/removed_shard.h"
@@ -47,6 +50,27 @@ Status CheckMessaging(Server& server, const Command& command) {
       "CLUSTERDOWN this shard is removed or detached, and relays no messages; use another shard");
 }
 
+// Several cluster clients stay with a master that is cut off until they are redirected. The node
+// does not know its successor, but any other member serves its slots. The write would fail here
+// anyway, so a plain client only gets another error.
+Status SendAway(Server& server, Session* session, const routing::Demand& demand) {
+  if (!demand.writes() || demand.slot() < 0 || session->kind() != SessionKind::kResp ||
+      session->has_slots() || session->in_write_pipeline ||
+      server.config().settings()->defaults == "0.5") {
+    return Status::Ok();
+  }
+  const replica::ReplicaInfo info = server.replica().Info();
+  if (info.leader != raft::kNoNode || info.cluster->topology.leader != info.id) return Status::Ok();
+  std::vector<replica::TopologyNode> others = info.cluster->topology.nodes;
+  std::erase_if(others, [&](const auto& node) { return node.down || node.id == info.id; });
+  if (others.empty()) return Status::Ok();
+  // It takes turns, because one of them may have failed since.
+  const replica::TopologyNode& other = others[server.uptime_s() % others.size()];
+  session->RefuseWritesAfter("-TRYAGAIN ");
+  return commands::errors::Custom("MOVED " + std::to_string(demand.slot()) + " " + other.host +
+                                  ":" + std::to_string(other.PortFor(session->by_tls)));
+}
+
 }  // namespace
 
 SlotRouter::SlotRouter(Server* server, const Limits* limits, const TurnClock* turn,
@@ -82,6 +106,9 @@ Status SlotRouter::Decide(Session* session, const Command& command, Args args) {
     if (!HasCaughtUp(session)) return Wait();
     slots_.Refresh();
     if (!slots_.has_map()) return commands::errors::Custom(kNoShardMapError);
+  }
+  if (server_->was_cut_off && limits_->cluster_enabled) [[unlikely]] {
+    RETURN_IF_ERROR(SendAway(*server_, session, slots_.DemandOf(*session, command, args)));
   }
   if (!slots_.has_map()) RETURN_IF_ERROR(redirects_.Check(session, command, args));
   if (slots_.states() == nullptr && held_.empty()) {

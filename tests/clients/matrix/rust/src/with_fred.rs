@@ -17,6 +17,8 @@ fn builder(mode: &str) -> Result<Builder, Error> {
         config.connection_timeout = Duration::from_secs(1);
         config.internal_command_timeout = Duration::from_secs(1);
     });
+    // A node that resumes sends the missed messages at once. More than this ends `on_message`.
+    builder.with_performance_config(|config| config.broadcast_channel_capacity = 4096);
     // end fred
     Ok(builder)
 }
