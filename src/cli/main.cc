@@ -315,6 +315,9 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   options.find_command = server::FindCommandSpec;
   options.shared_options = [node] { return server::SharedOptions(*node->config->settings()); };
   options.commands_per_s = [node] { return node->commands_per_s.load(); };
+  options.clients_follow_events = [node] {
+    return !node->settings->cluster_enabled || node->replica->interest().sentinels().IsInUse();
+  };
   options.placement = [node] {
     const auto now = node->config->settings();
     const auto priority = static_cast<uint32_t>(node->is_leaving ? 0 : now->replica_priority);

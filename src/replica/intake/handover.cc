@@ -40,9 +40,9 @@ void Handover::OnRoleChange(bool leads, int64_t now_ns, int64_t round_ns) {
   Enter(HandoverPhase::kHolding, now_ns);
 }
 
-void Handover::OnAnnounced(bool leads, int64_t now_ns, int64_t round_ns) {
+void Handover::OnAnnounced(bool leads, bool clients_leave, int64_t now_ns, int64_t round_ns) {
   is_master_ = leads;
-  hold_until_ns_ = now_ns + (leads ? kReadRepliesNs : kLeaveNs + round_ns);
+  hold_until_ns_ = now_ns + (leads || !clients_leave ? kReadRepliesNs : kLeaveNs + round_ns);
 }
 
 void Handover::OnTurn(const RaftDriver& driver, int64_t now_ns) {

@@ -19,8 +19,9 @@ class Handover {
   // Call it in every turn until it returns true, and then start the transfer.
   bool Drain(int64_t now_ns, int64_t round_ns);
   void OnRoleChange(bool leads, int64_t now_ns, int64_t round_ns);
-  // This node has applied the entry that names the current leader to Sentinel clients.
-  void OnAnnounced(bool leads, int64_t now_ns, int64_t round_ns);
+  // This node has applied the entry that names the current leader to Sentinel clients. Other
+  // clients leave at any time, and a held write would only be more likely to be in flight then.
+  void OnAnnounced(bool leads, bool clients_leave, int64_t now_ns, int64_t round_ns);
   void OnTurn(const RaftDriver& driver, int64_t now_ns);
 
  private:

@@ -235,7 +235,7 @@ void RaftRole::OnAppliedTopology(const std::shared_ptr<const ClusterState>& stat
   host_->Post([this, state] {
     topology_watch_.OnApplied(state);
     if (state->topology.term >= driver_->node().term())
-      handover_.OnAnnounced(leads_, now_ns_, round_ns());
+      handover_.OnAnnounced(leads_, options_.clients_follow_events(), now_ns_, round_ns());
   });
   const std::shared_ptr<const ClusterState> before = info_.SetCluster(state);
   if (std::optional<std::string> moved = SwitchMasterMessage(before->topology, state->topology)) {

@@ -41,6 +41,8 @@ struct RaftRoleOptions {
   std::function<std::vector<std::string>()> shared_options;  // see PeerReportsOptions
   std::function<uint64_t()> commands_per_s = nullptr;        // likewise
   std::function<Placement()> placement = nullptr;            // see FitnessOptions
+  // Whether clients may leave a former leader as soon as its successor is announced.
+  std::function<bool()> clients_follow_events = [] { return true; };
 };
 
 // The node around the raft role. All but Post are called in that role.
