@@ -186,7 +186,7 @@ class AbsenceTest(Case):
         time.sleep(0.3)
         client = self.send(self.first.port, "GET n\r\nSET order paid\r\nQUIT\r\n")
         time.sleep(AWAY_S)
-        run(self.leader, "SET", "order", "shipped")
+        until(lambda: run(self.leader, "SET", "order", "shipped") == b"OK")
         self.await_end(client)
         until_writable(self.first)
         self.assertEqual(run(self.first, "GET", "order"), b"shipped")

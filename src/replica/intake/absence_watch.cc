@@ -92,15 +92,14 @@ void AbsenceWatch::WatchCatchUp(const Links& links, int64_t now_ns) {
   const auto is_ahead = [&](raft::NodeId id) {
     return id != node.id() && links.at(id).fitness.value_or(Fitness()).applied_index > applied;
   };
-  // While a member is down, the others commit with the help of this node's log. A member's report
-  // is dropped as soon as its connection breaks, long before it counts as silent.
+  if (std::ranges::none_of(links, [&](const auto& link) { return is_ahead(link.first); })) return;
+  // The lag goes on even while another member's report is out of date, as after a pause.
+  returning_ns_ = now_ns;
+  // While a member is down, the others commit with the help of this node's log.
   const auto is_ahead_or_down = [&](raft::NodeId id) {
     return is_ahead(id) || (id != node.id() && !links.at(id).fitness.has_value());
   };
-  if (std::ranges::any_of(links, [&](const auto& link) { return is_ahead(link.first); }) &&
-      raft::IsQuorum(node.membership(), is_ahead_or_down)) {
-    intake_->catching_up_ns = returning_ns_ = now_ns;
-  }
+  if (raft::IsQuorum(node.membership(), is_ahead_or_down)) intake_->catching_up_ns = now_ns;
 }
 
 void AbsenceWatch::NoticeEndOfHang(int64_t now_ns) {
