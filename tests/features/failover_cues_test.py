@@ -69,6 +69,8 @@ class RoleTest(Case):
     def test_a_promotion_closes_only_idle_clients_that_have_asked_for_the_role(self):
         self.start_three()
         node = self.first
+        run(self.second, "CONFIG", "SET", "replica-priority", 0)
+        self.assertEqual(info(self.second)["slave_priority"], 0)
         askers = [self.wire(node, "INFO replication"), self.wire(node, "ROLE", "PUBLISH c m")]
         others = [self.wire(node, "ROLE", "SET k 1"), self.wire(node, "INFO", "GET k"),
                   self.wire(node, "HELLO 3"), self.wire(self.second, "ROLE"),

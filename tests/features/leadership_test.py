@@ -67,7 +67,6 @@ class RuleTest(Case):
         self.assertEqual(run(self.leader, "CONFIG", "SET", "replica-priority", 0), b"OK")
         self.assertEqual(run(self.second, "CONFIG", "SET", "slave-priority", 10), b"OK")
         self.await_leader(self.second)
-        self.assertEqual(info(self.leader)["slave_priority"], 0)
 
         def priorities():
             replicas = redis.Redis(HOST, self.second.port).sentinel_slaves("mymaster")
