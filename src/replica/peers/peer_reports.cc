@@ -33,7 +33,11 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
     peer::DiskState report;
     if (!report.ParseFromArray(data, size)) return false;
     disk_reports_.OnReport(from, report.nearly_full(), now_ns);
-    gauges_.OnReport(from, GaugesIn(report, options_.self), clock_->BootNs());
+    PeerGauges::Report gauges = GaugesIn(report, options_.self);
+    // A report that has waited for this node says nothing of distance. If it were the first sample,
+    // it would stretch every timeout, and for good if its sender then failed.
+    if (gauges.echo_ns < RunningSinceNs()) gauges.echo_ns.reset();
+    gauges_.OnReport(from, gauges, clock_->BootNs());
     const int64_t wall_ms = TakePace(from, report.sync_ns(), report.wall_ms());
     CompareClocks(from, wall_ms, now_ns);
     CompareOptions(from, {report.shared_options().begin(), report.shared_options().end()});
@@ -75,6 +79,12 @@ int64_t PeerReports::TakePace(raft::NodeId from, int64_t sync_ns, int64_t wall_m
   }
   const int64_t own_ms = clock_->WallMs();
   return wall_ms <= own_ms && wall_ms >= own_ms - pace.round_trip_ns / 1'000'000 ? own_ms : wall_ms;
+}
+
+int64_t PeerReports::RunningSinceNs() {
+  const int64_t now_ns = clock_->BootNs();
+  if (now_ns - std::exchange(ran_ns_, now_ns) > kReportIntervalNs / 2) running_since_ns_ = now_ns;
+  return running_since_ns_;
 }
 
 int64_t PeerReports::SetOwnPace(int64_t sync_ns, bool active) {
@@ -167,6 +177,7 @@ void PeerReports::CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_
 }
 
 void PeerReports::OnTurn(const raft::Node& node, bool disk_nearly_full, int64_t now_ns) {
+  RunningSinceNs();
   const bool is_due = now_ns - last_report_ns_ >= kReportIntervalNs;
   if (is_due) TellDisk(node, disk_nearly_full, now_ns);
   if (std::exchange(has_news_, false))

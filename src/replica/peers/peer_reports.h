@@ -104,6 +104,8 @@ class PeerReports {
   std::string MakeReport(bool disk_nearly_full) const;
   void ReportNewNames(const raft::Node& node, bool disk_nearly_full, int64_t now_ns);
   int64_t TakePace(raft::NodeId from, int64_t sync_ns, int64_t wall_ms);
+  // The end of this node's last pause. Each call counts as a sign that the node runs.
+  int64_t RunningSinceNs();
   void CompareOptions(raft::NodeId peer, const std::vector<std::string>& theirs);
   void CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_ns);
   void TellDisk(const raft::Node& node, bool nearly_full, int64_t now_ns);
@@ -118,6 +120,8 @@ class PeerReports {
   bool has_news_ = false;
   int64_t last_early_report_ns_ = 0;
   int64_t last_report_ns_ = 0;
+  int64_t ran_ns_ = 0;
+  int64_t running_since_ns_ = 0;
   DiskReports disk_reports_;
   PeerGauges gauges_;
   DivergenceWatch divergence_;

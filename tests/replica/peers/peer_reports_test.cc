@@ -102,6 +102,24 @@ TEST_F(PeerReportsTest, ANodeThatStoodStillDoesNotTakeOldReportsForClocksThatAre
   EXPECT_EQ(reports(1).clocks_differ(), 0u);
 }
 
+TEST_F(PeerReportsTest, ANodeThatStoodStillDoesNotTakeItsPauseForDistance) {
+  test::FakeClock& clock = members_[1].clock;
+  const auto hear_echo_after = [&](int64_t ms) {
+    peer::DiskState report;
+    report.set_sent_ns(1);
+    peer::DiskState::Echo* echo = report.add_echoes();
+    echo->set_node(2);
+    echo->set_ns(clock.BootNs());
+    clock.Advance(ms);
+    reports(2).OnFrame(1, {wire::FrameType::kDiskState, report.SerializeAsString()}, now_ns_);
+  };
+  clock.Advance(1);
+  hear_echo_after(5000);
+  EXPECT_EQ(reports(2).RoundTripNs(), 0);
+  hear_echo_after(300);
+  EXPECT_EQ(reports(2).RoundTripNs(), 300'000'000);
+}
+
 TEST_F(PeerReportsTest, EveryNodeHearsThatAMajorityHasNoRoom) {
   Turn({1});
   Turn({1});
