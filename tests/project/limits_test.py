@@ -145,6 +145,7 @@ def sources():
         "Idle connection": of("net/http_connection.h", "kHttpIdleTimeoutMs"),
         "Page of a listing": of("net/keys/listing.h", "kMaxExaminedKeys", "kMaxPageBytes"),
         "Key in a listing": of("net/keys/json.h", "kMaxJsonKeyBytes"),
+        "Connections, without": of("net/io_loop.h", "http_connections"),
         "Watchers": [],
         "Unsent events": of("features/changes/node/watchers.h", "kWatchChunkBytes"),
     }
