@@ -12,7 +12,7 @@ namespace {
 void AddCommands(server::CommandGroups* groups) {
   groups->Add(server::ClusterCommands());
   groups->Add(server::SentinelCommands());
-  groups->AddSubcommands("client", server::MaintenanceSubcommands());
+  groups->AddSubcommands("client", MaintenanceSubcommands());
 }
 
 // How one group presents its slots.

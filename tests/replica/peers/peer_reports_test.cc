@@ -108,7 +108,7 @@ TEST_F(PeerReportsTest, ANodeThatStoodStillDoesNotTakeItsPauseForDistance) {
     peer::DiskState report;
     report.set_sent_ns(1);
     peer::DiskState::Echo* echo = report.add_echoes();
-    echo->set_node(2);
+    echo->set_node(raft::kNoNode);  // the members of this fixture are not told their ids
     echo->set_ns(clock.BootNs());
     clock.Advance(ms);
     reports(2).OnFrame(1, {wire::FrameType::kDiskState, report.SerializeAsString()}, now_ns_);

@@ -9,10 +9,11 @@
 namespace metastore::server {
 std::span<const commands::CommandSpec> ClusterCommands();
 std::span<const commands::CommandSpec> SentinelCommands();
-std::span<const commands::CommandSpec> MaintenanceSubcommands();  // of CLIENT
 }  // namespace metastore::server
 
 namespace metastore::discovery {
+
+std::span<const commands::CommandSpec> MaintenanceSubcommands();  // of CLIENT
 
 // slot_commands.cc
 Status ClusterSlotStats(server::LocalContext& ctx, commands::Args args, resp::Writer& reply);

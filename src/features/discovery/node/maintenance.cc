@@ -8,16 +8,17 @@
 #include "features/discovery/node/commands.h"
 #include "server/dispatch/version_gate.h"
 
-namespace metastore::server {
+namespace metastore::discovery {
 namespace {
 
 namespace errors = commands::errors;
+using server::Session;
 
 constexpr uint8_t kVersion = engine::kMaintenanceNotices;
 constexpr std::array<std::string_view, 5> kEndpointTypes = {"none", "internal-ip", "internal-fqdn",
                                                             "external-ip", "external-fqdn"};
 
-Status MaintNotifications(LocalContext& ctx, commands::Args args, resp::Writer& reply) {
+Status MaintNotifications(server::LocalContext& ctx, commands::Args args, resp::Writer& reply) {
   const bool on = EqualsIgnoreCase(args[2], "on");
   const bool has_type = args.size() == 5 && EqualsIgnoreCase(args[3], "moving-endpoint-type");
   if ((!on && !EqualsIgnoreCase(args[2], "off")) || (args.size() > 3 && !has_type)) {
@@ -35,7 +36,7 @@ Status MaintNotifications(LocalContext& ctx, commands::Args args, resp::Writer& 
   }
   // Once one node has accepted the command, go-redis may treat a refusal by another as fatal.
   if (on && ctx.replica().interest().machine_version() < kVersion) {
-    return NeedsUpgrade("client|maint_notifications", kVersion);
+    return server::NeedsUpgrade("client|maint_notifications", kVersion);
   }
   using enum Session::Notice;
   session.notice = EqualsIgnoreCase(type, "none") ? kWithoutAddress : kWithAddress;
@@ -45,10 +46,10 @@ Status MaintNotifications(LocalContext& ctx, commands::Args args, resp::Writer& 
 }
 
 constexpr commands::CommandSpec kSubcommands[] = {
-    LocalSpec("maint_notifications enabled(ON|OFF) [MOVING-ENDPOINT-TYPE type]", -3,
-              commands::kNoscript | kAnyTime, commands::kAclConnection, MaintNotifications,
-              "connection", "0.6.0", "O(1)",
-              "Sets whether this connection is told to move before the node stops.")
+    server::LocalSpec("maint_notifications enabled(ON|OFF) [MOVING-ENDPOINT-TYPE type]", -3,
+                      commands::kNoscript | server::kAnyTime, commands::kAclConnection,
+                      MaintNotifications, "connection", "0.6.0", "O(1)",
+                      "Sets whether this connection is told to move before the node stops.")
         .Since(kVersion),
 };
 
@@ -56,4 +57,4 @@ constexpr commands::CommandSpec kSubcommands[] = {
 
 std::span<const commands::CommandSpec> MaintenanceSubcommands() { return kSubcommands; }
 
-}  // namespace metastore::server
+}  // namespace metastore::discovery
