@@ -266,6 +266,7 @@ class ClusterTest(Case):
         until(lambda: b"fail" in run(other, "CLUSTER", "NODES"))
         time.sleep(0.2)  # for which the node keeps its view of the slots
         for wire in cluster[other.port]:
+            self.assert_open(wire)  # the loop renews an older view before it replies
             moved, rest = wire.pipeline(["INCR {b}n", "INCR {b}n"])
             self.assertEqual(moved, ("-", f"MOVED 3300 {HOST}:{owner.port}".encode()))
             self.assertEqual(rest[0], "-")
