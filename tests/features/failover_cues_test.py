@@ -62,7 +62,9 @@ def roles(node):
 
 
 def own_line(node):
-    return next(line for line in run(node, "CLUSTER", "NODES").splitlines() if b"myself" in line)
+    """It is empty until the node has applied its own announcement."""
+    return b"".join(line for line in run(node, "CLUSTER", "NODES").splitlines()
+                    if b"myself" in line)
 
 
 class RoleTest(Case):
@@ -114,8 +116,8 @@ class RoleTest(Case):
         for slots, masters in ("even", 3), ("leader", 1):
             nodes = self.servers.metastore(3, slots, ("--cluster-enabled", "yes",
                                                       "--cluster-slots", slots))
-            until(lambda: sum(b"master" in own_line(node) for node in nodes) == masters,
-                  ignoring=StopIteration)
+            until(lambda: all(map(own_line, nodes))
+                  and sum(b"master" in own_line(node) for node in nodes) == masters)
             for node in nodes:
                 self.assertEqual(roles(node), {b"master" in own_line(node)})
             self.servers.stop(nodes)
