@@ -112,7 +112,7 @@ class Setup:
     plain: Path  # the binary of a plain `make`
     large: bool = False  # sizes that take too long for the usual run
     sizes: Mapping[str, int] = field(default_factory=dict)  # from --size
-    rows: Sequence[str] = ()  # of the section `applications`; none means all
+    rows: Sequence[str] = ()  # from --rows; none means all
     labs: list[Lab] = field(default_factory=list)  # those that are open
 
     def sized(self, full: Mapping[str, int]) -> dict[str, int]:

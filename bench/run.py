@@ -23,7 +23,6 @@ from pathlib import Path
 from typing import Any
 
 import measure
-from applications.drive import ROWS
 from driver import ROOT, servers
 from lab import PEERS, Setup
 from page import Page
@@ -41,6 +40,7 @@ LONG = [name for name, section in SECTIONS.items() if getattr(section, "LONG", F
 USUAL = [name for name in SECTIONS if name not in LONG]
 SIZES = {name: size for section in SECTIONS.values()
          for name, size in getattr(section, "SIZES", {}).items()}
+ROWS = {row: name for name in ("applications", "memory") for row in SECTIONS[name].ROWS}
 
 
 def output(*command: object) -> str:
@@ -152,7 +152,8 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--size", type=parse_size, action="append", default=[], metavar="NAME=N",
                         help=f"instead of {', '.join(f'{n}={size}' for n, size in SIZES.items())}")
     parser.add_argument("--rows", type=parse_rows, default=[], metavar="ROW,...",
-                        help=f"only these rows of the section applications: {', '.join(ROWS)}")
+                        help="only these rows of the sections applications and memory: "
+                             f"{', '.join(ROWS)}")
     parser.add_argument("--publish", action="store_true", help="write even a quick run to docs/")
     parser.add_argument("--render", action="store_true", help="publish the stored figures again")
     parser.add_argument("--busy", action="store_true", help="start even if the machine is busy")
@@ -161,10 +162,11 @@ def parse_options() -> argparse.Namespace:
     if unknown := [name for name in options.sections if name not in SECTIONS]:
         parser.error(f"there is no section {unknown[0]}; choose from {', '.join(SECTIONS)}")
     if options.rows:
-        if options.publish or set(options.sections) - {"applications"}:
-            parser.error("--rows measures a part of the section applications, and cannot be "
-                         "combined with --publish or other sections")
-        options.sections = ["applications"]
+        sections = list(dict.fromkeys(ROWS[row] for row in options.rows))
+        if options.publish or set(options.sections) - set(sections):
+            parser.error("--rows measures a part of a section, and cannot be combined with "
+                         "--publish or other sections")
+        options.sections = sections
     return options
 
 
