@@ -1,6 +1,6 @@
 # Demanding but legitimate clients (tests/demanding).
 
-.PHONY: acceptance-test progress-test
+.PHONY: acceptance-test progress-test full-caches-test
 ## acceptance-test: Takes a million keys and 50,000 BullMQ jobs through a script kill and a crash.
 acceptance-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore
@@ -10,3 +10,9 @@ acceptance-test: test-deps
 progress-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/tests/slow_reads.so
 	$(PYTHON_TEST) tests/demanding/progress.py $(ARGS)
+
+## full-caches-test: Runs the demanding clients and the backlog tests in cgroups of 512 MB, with
+##   full caches and during snapshots. It needs root. ARGS=--short runs a part.
+full-caches-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore
+	$(PYTHON_TEST) tests/demanding/full_caches.py $(ARGS)

@@ -47,8 +47,7 @@ class Cluster:
     def __init__(self, running, seed):
         self.running = running
         self.random = Random(seed)
-        options = {name: self.random.choice(values) for name, values in CHOICES.items()}
-        options["io-threads"] = os.environ.get("TORTURE_IO_THREADS") or options["io-threads"]
+        options = self.choose_options()
         flags = [word for name, value in options.items() for word in (f"--{name}", str(value))]
         print(f"TORTURE_SEED={seed}", *flags, flush=True)
         # A busy machine must not turn a slow request into an error.
@@ -60,6 +59,11 @@ class Cluster:
         self.stop = threading.Event()
         self.disturbances = 0  # odd during a crash and its recovery
         self.rounds = collections.Counter()
+
+    def choose_options(self):
+        options = {name: self.random.choice(values) for name, values in CHOICES.items()}
+        options["io-threads"] = os.environ.get("TORTURE_IO_THREADS") or options["io-threads"]
+        return options
 
     def client(self, workloads, random):
         """Completes each of its workloads at least once."""

@@ -1,4 +1,7 @@
-"""Large backlogs on nodes that size themselves for 512 MB. Each test also checks their memory."""
+"""Large backlogs on nodes that size themselves for 512 MB. Each test also checks their memory.
+
+`make full-caches-test` sets FULL_NODES, which gives the nodes a real limit and full caches.
+"""
 
 import concurrent.futures
 import contextlib
@@ -14,11 +17,13 @@ import servers
 from support import small_nodes
 from support.cases import ServersCase
 from support.clients import connect
+from support.full_nodes import FullServers
 from support.nodes import stopped
 from support.programs import checked_tool
 from support.small_nodes import MB
 from support.waiting import until
 
+FULL_NODES = "FULL_NODES" in os.environ
 BACKLOG_BYTES = 64 * MB  # an eighth of the memory
 # How Laravel's queue moves the jobs that are due.
 PROMOTE = """
@@ -67,7 +72,11 @@ class SmallNodeTest(ServersCase):
                 self.assertLess(peak, small_nodes.total_bytes(node))
 
     def start(self, *extra, count=1):
-        self.nodes = small_nodes.start(self.servers, count, extra=extra)
+        if FULL_NODES:
+            self.servers = self.enterContext(FullServers())
+            self.nodes = self.servers.metastore(count, extra=extra)
+        else:
+            self.nodes = small_nodes.start(self.servers, count, extra=extra)
         return self.connect(self.nodes[-1])
 
     def connect(self, node, **options):
@@ -288,7 +297,8 @@ class ClientMemoryTest(SmallNodeTest):
             for client in clients:
                 client.sendall(b"GET page\r\n" * 2)
         until(lambda: call.info("commandstats").get("cmdstat_get", {}).get("calls") == 1800)
-        self.assertLess(small_nodes.peak_bytes(self.nodes[0]), 200 * MB)
+        if not FULL_NODES:
+            self.assertLess(small_nodes.peak_bytes(self.nodes[0]), 200 * MB)
 
     def test_tracked_keys_count_as_client_memory(self):
         call = self.start()
@@ -300,4 +310,5 @@ class ClientMemoryTest(SmallNodeTest):
 
 
 if __name__ == "__main__":
+    servers.end_on_signals()
     unittest.main()

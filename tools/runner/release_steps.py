@@ -81,6 +81,7 @@ def steps(minutes: int) -> list[Step]:
         target("migrate-test", "micromamba", "npm"),
         target("object-storage-test", "micromamba", pages=("docs/operating/backup.md",)),
         target("pgo-test"),
+        target("full-caches-test", "root"),
         target("sick-members-test", "root"),
         target("package-test", "root", COMMITTED),
         target("platform-test", "root", COMMITTED, may_skip=True),
