@@ -21,6 +21,7 @@
 #include "commands/script_locals.h"
 #include "commands/slots/script_slots.h"
 #include "engine/core/cluster_settings.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/metered_view.h"
 #include "engine/core/save_point.h"
 #include "engine/core/uncharged.h"
@@ -284,6 +285,7 @@ class Scripting::Caller final : public Host {
 
   uint64_t work() const override { return work_; }
 
+  uint8_t machine_version() const { return view_.machine_version(); }
   void set_watcher(ScriptWatcher* watcher) { watcher_ = watcher; }
   ScriptProgress Progress(uint64_t steps) const {
     return {steps, steps + call_weight_ > kLongScriptSteps};
@@ -528,9 +530,11 @@ std::shared_ptr<const std::string> Scripting::ReadOnlySource(const types::Script
 Result<script::End> Scripting::Run(const Compiled& compiled, const script::Call& call,
                                    Caller* caller, ScriptWatcher* watcher, resp::Writer& reply) {
   script::PinnedProgram* const pinned = compiled.pinned.get();
+  script::Call versioned = call;
+  versioned.measures_reply = caller->machine_version() >= engine::kMeasuredReplies;
   const auto run = [&] {
-    return pinned != nullptr ? pinned->Run(call, limits_, caller, reply)
-                             : vm().Run(compiled.image, call, limits_, caller, reply);
+    return pinned != nullptr ? pinned->Run(versioned, limits_, caller, reply)
+                             : vm().Run(compiled.image, versioned, limits_, caller, reply);
   };
   if (watcher == nullptr) return run();
   caller->set_watcher(watcher);

@@ -142,8 +142,30 @@ class ValueWriter {
         reply_(reply),
         start_(reply.out()->size()) {}
 
+  // As Write, but a large reply is made twice. The first pass keeps only its size and half of its
+  // charges, and the second fills a buffer of that size.
+  void WriteMeasured() {
+    const uint64_t held_before = held_bytes_ = MemoryBudget::CurrentCharges().held_bytes;
+    measures_ = true;
+    Write();
+    if (measured_bytes_ == 0) return;
+    Measure();
+    measures_ = false;
+    // The reply's second copy is made after the script, and takes the place of the heap.
+    const uint64_t copy_bytes = held_bytes_ - held_before;
+    const uint64_t heap_bytes = static_cast<uint64_t>(lua_gc(lua_, LUA_GCCOUNT, 0)) << 10;
+    MemoryBudget::Hold(copy_bytes - std::min(copy_bytes, heap_bytes));
+    reply_.out()->reserve(start_ + measured_bytes_);
+    const struct Uncharged {
+      MemoryBudget* budget = MemoryBudget::Exchange(nullptr);
+      ~Uncharged() { MemoryBudget::Exchange(budget); }
+    } uncharged;
+    Write();
+  }
+
   // The value on top of the stack.
   void Write() {
+    if (measures_) Measure();
     const size_t bytes = reply_.out()->size() - start_;
     if (bytes > kMaxReplyBytes && limits_size_) luaL_error(lua_, "the reply is longer than 512 MB");
     Charge(lua_, 1);
@@ -166,6 +188,17 @@ class ValueWriter {
   }
 
  private:
+  // Charges decide, because the size of a reply depends on the client's protocol.
+  void Measure() {
+    constexpr uint64_t kSmallChargeBytes = 1 << 20;
+    const uint64_t charged = MemoryBudget::CurrentCharges().held_bytes - held_bytes_;
+    if (measured_bytes_ == 0 && charged < kSmallChargeBytes) return;
+    MemoryBudget::Release(charged / 2);
+    held_bytes_ += charged - charged / 2;
+    measured_bytes_ += reply_.out()->size() - start_;
+    reply_.out()->resize(start_);
+  }
+
   std::string_view Text() {
     size_t size;
     const char* text = lua_tolstring(lua_, -1, &size);
@@ -267,6 +300,9 @@ class ValueWriter {
   const bool limits_size_;
   resp::Writer& reply_;
   const size_t start_;
+  bool measures_ = false;
+  size_t measured_bytes_ = 0;
+  uint64_t held_bytes_ = 0;  // in the budget, after the last Measure
 };
 
 }  // namespace
@@ -291,8 +327,10 @@ int Raise(lua_State* lua, std::string_view line) {
   return lua_error(lua);
 }
 
-void WriteValue(lua_State* lua, int protocol, bool limits_size, resp::Writer& reply) {
-  ValueWriter(lua, protocol, limits_size, reply).Write();
+void WriteValue(lua_State* lua, int protocol, bool limits_size, bool measures,
+                resp::Writer& reply) {
+  ValueWriter writer(lua, protocol, limits_size, reply);
+  measures ? writer.WriteMeasured() : writer.Write();
 }
 
 }  // namespace metastore::script

@@ -21,7 +21,7 @@ int Raise(lua_State* lua, std::string_view line);
 
 // Writes the value on top of the stack, and leaves it there. `protocol` is what the script has
 // chosen with redis.setresp. Charges the script for it and raises an error where it becomes too
-// long, if `limits_size`.
-void WriteValue(lua_State* lua, int protocol, bool limits_size, resp::Writer& reply);
+// long, if `limits_size`. See Call::measures_reply for `measures`.
+void WriteValue(lua_State* lua, int protocol, bool limits_size, bool measures, resp::Writer& reply);
 
 }  // namespace metastore::script

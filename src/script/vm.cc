@@ -149,7 +149,8 @@ void Interface::RunCall(lua_State* lua) {
   }
   try {
     // An error here would keep the script's writes, so newer dialects leave it to the budget.
-    WriteValue(lua, vm.protocol_, /*limits_size=*/vm.dialect_ < Dialect::kValkey9, *vm.reply_);
+    WriteValue(lua, vm.protocol_, /*limits_size=*/vm.dialect_ < Dialect::kValkey9,
+               call.measures_reply, *vm.reply_);
   } catch (const unwind::MemoryExceeded&) {
     // Only Lua's own exceptions may unwind through Lua.
     luaL_error(lua, "the reply exceeds command-memory");

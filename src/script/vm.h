@@ -63,6 +63,9 @@ struct Call {
   std::span<const std::string_view> keys = {};
   std::span<const std::string_view> args = {};
   uint64_t seed = 0;  // of math.random
+  // A large reply is measured before it is written, so that its buffer never grows and the budget
+  // is charged for one copy beside the heap, not two.
+  bool measures_reply = false;
 };
 
 enum class End : uint8_t {

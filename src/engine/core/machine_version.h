@@ -27,6 +27,10 @@ inline constexpr uint8_t kShortCursors = 13;
 inline constexpr uint8_t kSubkeyEvents = 13;
 // All members accept CLIENT MAINT_NOTIFICATIONS.
 inline constexpr uint8_t kMaintenanceNotices = 13;
+// A script's large reply is charged once while its heap exists (script::Call::measures_reply).
+inline constexpr uint8_t kMeasuredReplies = 13;
+// All members accept the frame kReadSample.
+inline constexpr uint8_t kReadSamples = 13;
 
 inline constexpr uint8_t kNewestVersion = kRedisAggregates;
 
