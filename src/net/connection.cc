@@ -42,6 +42,8 @@ constexpr size_t kSmallRequestBytes = 4 << 10;
 constexpr uint64_t kTurnProgressBytes = 64 << 10;
 constexpr int64_t kTurnPeriodMs = 1000;
 constexpr int64_t kExemptTurnPeriodMs = 10'000;
+// A client is slow if the node still waits for its bytes after it has been read for this long.
+constexpr int64_t kSlowTurnMs = 200;
 
 bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
 
@@ -211,7 +213,10 @@ void Connection::Receive() {
     room = std::min(room, std::max(most, tls_ == nullptr ? 0 : TlsStream::kLeastRoom));
   }
   const std::string_view bytes = ReceiveInto(to, room);
-  if (bytes.empty()) return;
+  if (bytes.empty()) {
+    if (is_short && !in_turns_) input_.Shrink();
+    return;
+  }
   if (own_buffer) {
     input_.Filled(bytes.size());
     size_t consumed = Parse(input_.view());
@@ -241,11 +246,13 @@ bool Connection::IsMemoryShort(uint64_t quarters) const {
 
 bool Connection::TakeTurn() {
   if (in_turns_) return MaySend();
-  if (input_.size() + session_->transaction_bytes < kSmallRequestBytes || !session_->authenticated)
-    return true;
+  // TLS yields whole records of up to 16 KB, so a large one has to wait in the socket.
+  const uint64_t coming = tls_ == nullptr ? 0 : tls_->undecrypted_bytes() + BytesInSocket();
+  const uint64_t bytes = input_.size() + session_->transaction_bytes + coming;
+  if (bytes < kSmallRequestBytes || !session_->authenticated) return true;
   in_turns_ = true;
   commands_before_turn_ = session_->commands;
-  progress_ms_ = loop_->dispatcher().now_ms();
+  turn_began_ms_ = progress_ms_ = loop_->dispatcher().now_ms();
   ticket_ = loop_->input_turns().Join(session_->id(), [loop = loop_] { loop->Post([] {}); });
   return MaySend();
 }
@@ -254,8 +261,19 @@ bool Connection::HasTurn() const {
   return in_turns_ && loop_->input_turns().first() == session_->id();
 }
 
-bool Connection::MaySend() const {
-  return HasTurn() || (in_turns_ && loop_->input_turns().IsNearFront(ticket_) && !IsMemoryShort(3));
+bool Connection::MaySend() {
+  if (!in_turns_) return false;
+  InputTurns& turns = loop_->input_turns();
+  if (HasTurn() || (turns.IsNearFront(ticket_) && !IsMemoryShort(3))) return true;
+  // The request, as far as it is announced, must fit twice. That covers the growth of its buffer,
+  // and leaves memory for smaller requests if this one turns out to be too large.
+  const uint64_t request = input_.size() + parser_.bytes_wanted() + kReceiveBytes;
+  const uint64_t growth = std::max<uint64_t>(2 * request, input_.capacity()) - input_.capacity();
+  if (!loop_->IsMemoryShort(4, growth + session_->transaction_bytes + parser_.memory())) {
+    return turns.TakeSecondTurn(session_->id());
+  }
+  turns.PassSecondTurn(session_->id());
+  return false;
 }
 
 void Connection::ReviewTurn(int64_t now_ms) {
@@ -267,6 +285,10 @@ void Connection::ReviewTurn(int64_t now_ms) {
   if (waits_for_node || session_->bytes_in >= progress_bytes_ + kTurnProgressBytes) {
     progress_ms_ = now_ms;
     progress_bytes_ = session_->bytes_in;
+  }
+  if (!waits_for_node && now_ms - turn_began_ms_ >= kSlowTurnMs && BytesInSocket() == 0) {
+    if (HasTurn()) loop_->input_turns().first_is_slow = true;
+    loop_->input_turns().PassSecondTurn(session_->id());
   }
   const bool is_exempt = HasTurn() && loop_->IsMemoryNearlyFull();
   if (now_ms - progress_ms_ >= (is_exempt ? kExemptTurnPeriodMs : kTurnPeriodMs)) LeaveTurns();
@@ -449,7 +471,7 @@ bool Connection::MayServe() {
     if (!IsMemoryShort()) LeaveTurns();
     if (in_turns_ && !MaySend()) return false;
     awaits_turn_ = false;
-    progress_ms_ = loop_->dispatcher().now_ms();
+    turn_began_ms_ = progress_ms_ = loop_->dispatcher().now_ms();
   }
   if (unsent_ >= kMinSpillBytes && loop_->TooMuchUnsent()) return false;
   // A large command is most likely a write, which would only wait in memory.

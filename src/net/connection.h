@@ -119,7 +119,8 @@ class Connection {
   // Whether more of an unfinished request may be read while memory is short.
   bool TakeTurn();
   bool HasTurn() const;
-  bool MaySend() const;
+  // For a client in line. It may take or give up the second turn.
+  bool MaySend();
   // Gives the turn up once the request is complete, or if the client sends too slowly.
   void ReviewTurn(int64_t now_ms);
   void LeaveTurns();
@@ -174,6 +175,7 @@ class Connection {
   bool awaits_turn_ = false;     // and is not read meanwhile
   int64_t progress_ms_ = 0;      // when it got its turn, or last sent enough to keep it
   uint64_t progress_bytes_ = 0;  // Session::bytes_in at that time
+  int64_t turn_began_ms_ = 0;    // when it joined the line, or last had to wait in it
   uint64_t commands_before_turn_ = 0;
   uint64_t ticket_ = 0;
   uint64_t refusal_ends_at_ = 0;      // in Session::bytes_in; 0: not known yet

@@ -208,6 +208,7 @@ ssize_t TlsStream::Receive(char* to, size_t room) {
     Break(error);
     return -1;
   }
+  undecrypted_bytes_ = decrypted > 0 ? 0 : undecrypted_bytes_ + static_cast<size_t>(n);
   if (decrypted > 0 || ended_) return static_cast<ssize_t>(decrypted);
   // A part of a record, or something of TLS's own.
   errno = EAGAIN;

@@ -67,6 +67,8 @@ class TlsStream {
 
   // `room` is at least kLeastRoom.
   ssize_t Receive(char* to, size_t room);
+  // Taken from the socket since Receive last returned bytes: the start of a record.
+  size_t undecrypted_bytes() const { return undecrypted_bytes_; }
   // The other side sends nothing more. Where that came together with bytes no event of the socket
   // follows: the next Receive returns 0.
   bool ended() const { return ended_; }
@@ -94,6 +96,7 @@ class TlsStream {
   std::string_view received_;  // from the socket, and not yet decrypted
   std::string unsent_;         // records that the socket has not taken yet
   size_t encrypted_ = 0;       // offered bytes that are in those records, and not yet reported
+  size_t undecrypted_bytes_ = 0;
   bool begun_ = false;
   bool established_ = false;
   bool ended_ = false;
