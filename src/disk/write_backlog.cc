@@ -34,6 +34,7 @@ Result<size_t> WriteBacklog::Seal() {
                   "the source's disk has no space for the writes that wait to be sent");
   }
   open_block_.clear();
+  if (open_block_.capacity() > kMaxUnspilledBytes) open_block_.shrink_to_fit();
   blocks_.push_back({end_, {}, std::move(spilled)});
   return blocks_.size();
 }

@@ -2,7 +2,23 @@
 
 #include <utility>
 
+#include "base/queue_bytes.h"
+
 namespace metastore::replica {
+namespace {
+
+bool Fits(size_t bytes, size_t copied_bytes = 0) {
+  return bytes <= kMaxQueuedBytes && bytes + copied_bytes <= NodeMemoryBytes() / 8;
+}
+
+}  // namespace
+
+// While a string grows, its old contents exist twice.
+bool ReserveSteps(size_t bytes, std::string* steps) {
+  if (!Fits(steps->size() + bytes, steps->size())) return false;
+  steps->reserve(steps->size() + bytes);
+  return true;
+}
 
 void SpoolQueue::Open(uint64_t id) {
   const MutexLock lock(mutex_);
@@ -15,7 +31,7 @@ void SpoolQueue::Open(uint64_t id) {
 bool SpoolQueue::Push(uint64_t id, Entry entry) {
   const MutexLock lock(mutex_);
   if (id != id_) return false;
-  if (bytes_ + entry.steps.size() > kMaxQueuedBytes) BreakLocked(kQueueOverflow);
+  if (!Fits(bytes_ + entry.steps.size())) BreakLocked(kQueueOverflow);
   if (!failure_.empty()) return false;
   bytes_ += entry.steps.size();
   pushed_bytes_ += entry.steps.size();

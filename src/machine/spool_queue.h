@@ -15,10 +15,13 @@
 
 namespace metastore::replica {
 
-// More than this breaks the recording.
+// More than this, or than an eighth of the node's memory, breaks the recording.
 inline constexpr size_t kMaxQueuedBytes = 256 << 20;
 inline constexpr std::string_view kQueueOverflow =
-    "more than 256 MB were written before they could be passed on";
+    "more than 256 MB, or too much for this node's memory, was written before it could be sent";
+
+// Adds capacity for `bytes` to the steps that an entry has recorded. False: they are too many.
+[[nodiscard]] bool ReserveSteps(size_t bytes, std::string* steps);
 
 class SpoolQueue {
  public:

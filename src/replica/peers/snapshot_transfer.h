@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "base/queue_bytes.h"
 #include "engine/checkpoint.h"
 #include "engine/engine.h"
 #include "raft/types.h"
@@ -91,7 +92,7 @@ class SnapshotSender {
   Worker* const worker_;
   const std::string directory_;
   uint64_t bytes_per_second_;
-  uint64_t window_bytes_ = kSnapshotWindowBytes;
+  uint64_t window_bytes_ = QueueBytes(kSnapshotWindowBytes);
   const Done done_;
   uint64_t next_id_ = 1;
   int64_t next_chunk_ns_ = 0;  // as the rate allows it

@@ -16,6 +16,7 @@ namespace {
 
 // Some tools never acknowledge an offset of 0.
 constexpr uint64_t kFirstOffset = 1;
+constexpr size_t kPartBytes = 1 << 20;
 // Ends the ID of each stream, and tells it from the random IDs of Redis.
 constexpr std::string_view kIdSuffix = "57a2db";
 constexpr std::string_view kPing = "*1\r\n$4\r\nPING\r\n";
@@ -120,8 +121,11 @@ void StandbySource::CollectUpTo(uint64_t index) {
       recording_.queue.Take(number_, index);
   if (!entries.ok()) return CloseLocked(entries.status());
   for (const replica::SpoolQueue::Entry& entry : *entries) {
-    if (Status kept = backlog_->Append(entry.steps); !kept.ok())
-      return CloseLocked(std::move(kept));
+    // The backlog copies what it gets at once, so a large entry goes in parts.
+    for (size_t at = 0; at < entry.steps.size(); at += kPartBytes) {
+      Status kept = backlog_->Append(std::string_view(entry.steps).substr(at, kPartBytes));
+      if (!kept.ok()) return CloseLocked(std::move(kept));
+    }
   }
 }
 

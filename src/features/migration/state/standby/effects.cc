@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/parse.h"
 #include "engine/core/uncharged.h"
@@ -24,6 +25,8 @@ using types::StreamId;
 
 // A larger value reaches the standby in a new snapshot, which does not hold up apply.
 constexpr uint64_t kMaxValueBytes = 64 << 20;
+constexpr size_t kMaxWordFramingBytes = 16;
+constexpr size_t kMaxItemFramingBytes = 80;  // with SELECT, MULTI and EXEC
 
 void AppendHead(char type, size_t number, std::string* out) {
   const fmt::format_int digits(number);
@@ -48,15 +51,19 @@ void Effects::Add(int db, Words words, commands::Args more) {
   const commands::Args head = words.size() > 0 ? commands::Args(words.begin(), words.size()) : more;
   const size_t key = EqualsIgnoreCase(head[0], "XGROUP") ? 2 : 1;
   if (ToLowerAscii(head[0][0]) == 'x' && txn_.observers().IsOwned(db, head[key])) return;
-  if (entry_.size() + item_.size() > replica::kMaxQueuedBytes) {
-    return Fail(std::string(replica::kQueueOverflow));
-  }
-  txn_.OnRollback([this, count = pieces_.size()] {
-    pieces_.resize(count);
-    item_.resize(count == 0 ? 0 : pieces_.back().end);
+  size_t bytes = kMaxItemFramingBytes;
+  for (const std::string_view word : words) bytes += kMaxWordFramingBytes + word.size();
+  for (const std::string_view word : more) bytes += kMaxWordFramingBytes + word.size();
+  if (!replica::ReserveSteps(bytes, &entry_)) return Fail(std::string(replica::kQueueOverflow));
+  txn_.OnRollback([this, size = entry_.size(), selected = selected_db_] {
+    entry_.resize(size);
+    selected_db_ = selected;
+    --item_commands_;
   });
-  AppendCommand(words, more, &item_);
-  pieces_.push_back({item_.size(), db});
+  if (std::exchange(selected_db_, db) != db)
+    AppendCommand({"SELECT", std::to_string(db)}, {}, &entry_);
+  AppendCommand(words, more, &entry_);
+  ++item_commands_;
 }
 
 void Effects::Fail(std::string reason) {
@@ -72,25 +79,18 @@ bool Effects::Require(uint16_t rdb_version, KeyPlace place) {
 }
 
 void Effects::EndItem() {
-  const bool is_block = pieces_.size() > 1;
-  if (is_block) AppendCommand({"MULTI"}, {}, &entry_);
-  size_t begin = 0;
-  for (const Piece& piece : pieces_) {
-    if (std::exchange(selected_db_, piece.db) != piece.db) {
-      AppendCommand({"SELECT", std::to_string(piece.db)}, {}, &entry_);
-    }
-    entry_.append(item_, begin, piece.end - begin);
-    begin = piece.end;
+  if (std::exchange(item_commands_, 0) > 1) {
+    entry_.insert(item_begin_, "*1\r\n$5\r\nMULTI\r\n");
+    AppendCommand({"EXEC"}, {}, &entry_);
   }
-  if (is_block) AppendCommand({"EXEC"}, {}, &entry_);
-  item_.clear();
-  pieces_.clear();
+  item_begin_ = entry_.size();
 }
 
 // A standby can join before any entry, so each selects its database.
 std::string Effects::Take() {
   EndItem();
   selected_db_ = -1;
+  item_begin_ = 0;
   return std::exchange(entry_, {});
 }
 

@@ -5,7 +5,6 @@
 #include <initializer_list>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "commands/core/context.h"
 #include "features/migration/state/portable_libraries.h"
@@ -46,11 +45,6 @@ class Effects final : public types::ElementObserver {
   const Abilities& abilities() const { return abilities_; }
 
  private:
-  struct Piece {
-    size_t end;  // in item_
-    int db;
-  };
-
   void OnField(types::KeyPlace place, std::string_view field, std::optional<std::string_view> value,
                std::optional<int64_t> deadline_ms) override;
   void OnFieldErased(types::KeyPlace place, std::string_view field) override;
@@ -75,9 +69,9 @@ class Effects final : public types::ElementObserver {
   engine::Txn& txn_;
   const Abilities abilities_;
   std::string entry_;
-  int selected_db_ = -1;  // at the end of entry_
-  std::string item_;
-  std::vector<Piece> pieces_;
+  int selected_db_ = -1;   // at the end of entry_
+  size_t item_begin_ = 0;  // in entry_
+  size_t item_commands_ = 0;
   std::string failure_;
   bool has_erased_ = false;    // entries of the stream that is being written
   size_t libraries_hash_ = 0;  // of those that were sent last

@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/queue_bytes.h"
 #include "features/sharding/node/http/forwarder.h"
 #include "features/sharding/node/http/sharded_exchange.h"
 #include "features/sharding/node/messages.h"
@@ -79,7 +80,7 @@ void ForwardedRequests::Begin(std::string message, Answer answer) {
   if (message.size() >= kLargeForwardedBytes) {
     for (const auto& [id, request] : requests_) held_bytes += request->body().size();
   }
-  if (requests_.size() >= kMaxForwardedRequests || held_bytes >= kMaxForwardedBytes) {
+  if (requests_.size() >= kMaxForwardedRequests || held_bytes >= QueueBytes(kMaxForwardedBytes)) {
     return answer(shards::NotYet("it is overloaded"));
   }
   auto request = std::make_unique<Request>(this, next_id_++, std::move(message), std::move(answer));

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/parse.h"
+#include "base/queue_bytes.h"
 #include "features/sharding/node/links/wire.h"
 #include "resp/writer.h"
 
@@ -104,7 +105,7 @@ Connection::Connection(shards::ShardId to, std::string token, std::vector<client
 Connection::~Connection() { Close(Status(Code::kUnavailable, "the connection was closed")); }
 
 Status Connection::Add(std::shared_ptr<LinkCall> call, int64_t now_ms) {
-  if (unsent_bytes_ >= kMaxUnsentBytes || calls() >= kMaxCalls) {
+  if (unsent_bytes_ >= QueueBytes(kMaxUnsentBytes) || calls() >= kMaxCalls) {
     return {Code::kUnavailable, "too many messages are waiting for it"};
   }
   if (calls() == 0) last_progress_ms_ = now_ms;

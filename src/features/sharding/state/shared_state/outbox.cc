@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/queue_bytes.h"
 #include "machine/shards/move_requests.h"
 
 namespace metastore::sharding {
@@ -41,7 +42,8 @@ void Outbox::SetWaker(std::function<void()> wake) {
 }
 
 void Outbox::Trim(int64_t wall_ms) {
-  while (!messages_.empty() && (bytes_ > commands::kMaxRelayedBytes ||
+  const size_t max_bytes = QueueBytes(commands::kMaxRelayedBytes);
+  while (!messages_.empty() && ((bytes_ > max_bytes && messages_.size() > 1) ||
                                 wall_ms - messages_.front().wall_ms > kMaxRelayDelayMs)) {
     bytes_ -= messages_.front().bytes();
     messages_.pop_front();

@@ -12,6 +12,8 @@
 
 namespace metastore::sharding {
 
+constexpr size_t kMaxStepHeadBytes = 32;
+
 class SlotRecorder::Running {
  public:
   Running(SlotRecorder* recorder, Cause cause)
@@ -49,6 +51,7 @@ void SlotRecorder::BeginEntry() {
 bool SlotRecorder::EndEntry() {
   commands::RulesOf(txn_).recorder = nullptr;
   txn_.observers().Remove(this);
+  std::string().swap(body_);  // it may have held a large value
   if (!failure_.empty()) {
     queue_.Break(failure_);
     return false;
@@ -138,7 +141,7 @@ void SlotRecorder::OnSwap(int /*db*/, int /*other_db*/) { Fail("SWAPDB ran on th
 void SlotRecorder::OnAllRevised() { Fail("RAISEREV ran on the source"); }
 
 void SlotRecorder::Add(const Step& step) {
-  if (steps_.size() + step.body.size() > replica::kMaxQueuedBytes)
+  if (!replica::ReserveSteps(kMaxStepHeadBytes + step.body.size(), &steps_))
     return Fail(replica::kQueueOverflow);
   txn_.OnRollback([this, size = steps_.size()] { steps_.resize(size); });
   step.AppendTo(&steps_);
