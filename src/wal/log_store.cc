@@ -125,6 +125,7 @@ class LogStoreImpl final : public LogStore {
   Status StartSegment();
   Status RetireSegments(size_t max_spares = kMaxSpareSegments);
   Status RecordSize();
+  void Share(const Entry& entry) const REQUIRES(mutex_);
   void SetBytes(Segment* segment, uint64_t bytes);
 
   const std::string directory_;
@@ -150,6 +151,8 @@ class LogStoreImpl final : public LogStore {
   EntryTable entries_ GUARDED_BY(mutex_);
   std::deque<SharedSegment> segments_ GUARDED_BY(mutex_);  // consecutive; the last is current_
   std::map<std::string, std::string, std::less<>> records_ GUARDED_BY(mutex_);
+  // Large entries that may still be in memory, so that apply and all followers share one copy.
+  mutable std::map<Position, std::weak_ptr<const std::string>> shared_ GUARDED_BY(mutex_);
 };
 
 Result<std::shared_ptr<Segment>> OpenSegment(const std::string& directory, uint32_t number,
@@ -390,6 +393,7 @@ Status LogStoreImpl::Append(const LogWrite& write) {
     for (size_t i = 0; i < places_.size(); ++i) {
       const Entry& entry = write.entries[i];
       entries_.Set(entry.index, entry.term, entry.type, places_[i]);
+      Share(entry);
     }
     start_ = start;
     last_ = last;
@@ -476,6 +480,8 @@ Result<std::vector<Entry>> LogStoreImpl::Read(Index from, Index to, size_t max_b
       Entry entry = entries_.At(index);
       bytes += place.size + entry.Size();
       if (!entries.empty() && bytes > max_bytes) break;
+      const auto shared = shared_.find({entry.term, index});
+      if (shared != shared_.end()) entry.data = shared->second.lock();
       entries.push_back(std::move(entry));
       places.push_back(place);
     }
@@ -488,7 +494,7 @@ Result<std::vector<Entry>> LogStoreImpl::Read(Index from, Index to, size_t max_b
   std::optional<PayloadReader> reader;
   for (size_t i = 0; i < entries.size(); ++i) {
     const EntryPlace& place = places[i];
-    if (place.size == 0) continue;
+    if (place.size == 0 || entries[i].data != nullptr) continue;
     const Segment& segment = *segments[place.segment - segments.front()->number];
     if (!reader || reader->segment() != place.segment) {
       reader.emplace(segment.fd, segment.path, segment.number);
@@ -503,7 +509,16 @@ Result<std::vector<Entry>> LogStoreImpl::Read(Index from, Index to, size_t max_b
     }
     entries[i].data = std::make_shared<const std::string>(std::move(data));
   }
+  MutexLock lock(mutex_);
+  for (const Entry& entry : entries) Share(entry);
   return entries;
+}
+
+void LogStoreImpl::Share(const Entry& entry) const {
+  constexpr size_t kLargeEntryBytes = 8 << 20;
+  if (entry.Data().size() < kLargeEntryBytes) return;
+  std::erase_if(shared_, [](const auto& shared) { return shared.second.expired(); });
+  shared_[{entry.term, entry.index}] = entry.data;
 }
 
 }  // namespace

@@ -281,10 +281,13 @@ void PeerListener::TakeFrames(Connection* from) {
     input.clear();
     from->consumed = 0;
     if (input.capacity() > 4 * kReadBytes) input.shrink_to_fit();
-  } else if (from->consumed > input.size() / 2 || from->consumed + wanted > input.capacity()) {
+  } else if (from->consumed > input.size() / 2 ||
+             from->consumed + wanted + kReadBytes > input.capacity()) {
     input.erase(0, from->consumed);
     from->consumed = 0;
-    input.reserve(wanted);
+    if (input.capacity() > 4 * kReadBytes + 2 * wanted) input.shrink_to_fit();
+    // The read that completes the frame may also bring the start of the next one.
+    input.reserve(wanted + kReadBytes);
   }
 }
 
