@@ -8,16 +8,22 @@
 namespace metastore::replica {
 
 EntryStamper::EntryStamper(raft::NodeId self, uint64_t command_memory_bytes)
-    : self_(self), clock_(self), command_memory_bytes_{{self, command_memory_bytes}} {}
+    : self_(self), clock_(self), offers_{{self, {command_memory_bytes}}} {}
 
 void EntryStamper::OnTime(int64_t boot_ms, int64_t wall_ms) {
   boot_ms_ = boot_ms;
   clock_.OnSample(self_, wall_ms, boot_ms);
 }
 
-void EntryStamper::OnReport(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes) {
+void EntryStamper::OnReport(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes,
+                            uint64_t lasting_bytes) {
   clock_.OnSample(peer, wall_ms, boot_ms_);
-  command_memory_bytes_[peer] = command_memory_bytes;
+  offers_[peer] = {command_memory_bytes, lasting_bytes};
+}
+
+void EntryStamper::OnSilence(raft::NodeId peer) {
+  Offer& offer = offers_[peer];
+  offer.bytes = std::max(offer.bytes, offer.lasting_bytes);
 }
 
 void EntryStamper::Update(const raft::Membership& membership) {
@@ -42,6 +48,13 @@ void EntryStamper::OnCommitted(const raft::Entry& entry) {
 void EntryStamper::OnLogged(int64_t now_ms, const engine::EntrySettings& settings) {
   if (settings.machine_version >= logged_.machine_version) logged_ = settings;
   committed_ = {{std::max(now_ms, committed_.time.now_ms), logged_.expiry_offset_ms}, boot_ms_};
+  // A member that has not reported may be the one that the logged budget came from, unless another
+  // member's temporary reduction explains that budget.
+  const uint64_t bytes = logged_.command_memory_bytes;
+  const bool is_temporary = std::ranges::any_of(offers_, [bytes](const auto& member) {
+    return member.second.bytes <= bytes && bytes < member.second.lasting_bytes;
+  });
+  if (!is_temporary || unreported_bytes_ == 0) unreported_bytes_ = bytes;
 }
 
 engine::LogTime EntryStamper::Now(uint8_t machine_version) const {
@@ -67,10 +80,8 @@ uint64_t EntryStamper::CommandMemoryBytes(const raft::Membership& membership) co
   uint64_t least = 0;
   for (const auto* ids : {&membership.voters, &membership.voters_outgoing, &membership.learners}) {
     for (const raft::NodeId id : *ids) {
-      const auto reported = command_memory_bytes_.find(id);
-      // A member that has not reported yet may be the one that the logged budget came from.
-      const uint64_t bytes =
-          reported == command_memory_bytes_.end() ? logged_.command_memory_bytes : reported->second;
+      const auto offer = offers_.find(id);
+      const uint64_t bytes = offer == offers_.end() ? unreported_bytes_ : offer->second.bytes;
       if (bytes != 0 && (least == 0 || bytes < least)) least = bytes;
     }
   }

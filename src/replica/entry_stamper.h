@@ -25,9 +25,15 @@ class EntryStamper {
   EntryStamper(raft::NodeId self, uint64_t command_memory_bytes);
 
   void OnTime(int64_t boot_ms, int64_t wall_ms);
-  // `command_memory_bytes` is 0 from a peer that has no such option.
-  void OnReport(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes);
-  void set_own_command_memory_bytes(uint64_t bytes) { command_memory_bytes_[self_] = bytes; }
+  // `command_memory_bytes` is 0 from a peer that has no such option. `lasting_bytes` is what the
+  // node would offer after a restart, or 0 if that is the same.
+  void OnReport(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes,
+                uint64_t lasting_bytes = 0);
+  void set_own_command_memory_bytes(uint64_t bytes, uint64_t lasting_bytes = 0) {
+    offers_[self_] = {bytes, lasting_bytes};
+  }
+  // The peer seems to be down. It will apply today's entries, so its lasting offer still counts.
+  void OnSilence(raft::NodeId peer);
   // Call after reports, and about once per tick.
   void Update(const raft::Membership& membership);
 
@@ -53,11 +59,17 @@ class EntryStamper {
     int64_t boot_ms = 0;  // when this node learned of it
   };
 
+  struct Offer {
+    uint64_t bytes = 0;
+    uint64_t lasting_bytes = 0;
+  };
+
   void OnLogged(int64_t now_ms, const engine::EntrySettings& settings);
 
   const raft::NodeId self_;
   ClusterClock clock_;
-  std::map<raft::NodeId, uint64_t> command_memory_bytes_;
+  std::map<raft::NodeId, Offer> offers_;
+  uint64_t unreported_bytes_ = 0;  // assumed of a member that has not reported
   int64_t boot_ms_ = 0;
   raft::Term committed_term_ = 0;
   engine::EntrySettings logged_;

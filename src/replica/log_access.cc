@@ -3,6 +3,7 @@
 #include <chrono>
 
 #include "base/parse.h"
+#include "commands/core/budgeted.h"
 
 namespace metastore::replica {
 
@@ -36,7 +37,15 @@ uint64_t LogAccess::NewTicket(Pending* pending) {
 LogAccess::Pending LogAccess::Submit(BatchBuilder batch) {
   CHECK_EQ(batch.count(), 1u);
   Pending pending;
-  replica_->Submit(lane_, NewTicket(&pending), batch.Take(), 1);
+  const uint64_t ticket = NewTicket(&pending);
+  if (const uint64_t max_bytes = replica_->intake().max_request_bytes; batch.bytes() > max_bytes) {
+    BatchReply refusal;
+    refusal.ticket = ticket;
+    refusal.bytes = "-" + commands::RequestTooLarge(batch.bytes(), max_bytes).message() + "\r\n";
+    Deliver(std::move(refusal));
+    return pending;
+  }
+  replica_->Submit(lane_, ticket, batch.Take(), 1);
   replica_->EndTurn(/*is_idle=*/false);
   return pending;
 }

@@ -12,14 +12,14 @@ void Pending::Add(Lane lane, uint64_t ticket, std::string body, uint32_t count,
   batch.ticket = ticket;
   batch.count = count;
   batch.deadline_ns = deadline_ns;
-  batch.bytes = std::move(body);
-  bytes_ += batch.bytes.size();
+  batch.bytes = std::make_shared<std::string>(std::move(body));
+  bytes_ += batch.bytes->size();
   batches_.push_back(std::move(batch));
 }
 
 bool Pending::Holds(std::string_view body) const {
   return std::ranges::any_of(batches_, [body](const Batch& batch) {
-    return batch.lane == kNoLane && !batch.answered && batch.bytes.ends_with(body);
+    return batch.lane == kNoLane && !batch.answered && batch.bytes->ends_with(body);
   });
 }
 
@@ -28,32 +28,32 @@ const std::string* Pending::Next() {
   Batch& batch = batches_[handed_];
   if (batch.seq == 0) {
     batch.seq = ++last_seq_;
-    bytes_ -= batch.bytes.size();
-    batch.bytes =
+    bytes_ -= batch.bytes->size();
+    *batch.bytes =
         EncodeBatch({node_, incarnation_, batch.seq, batch.lane, batch.ticket, batch.count},
-                    std::move(batch.bytes));
-    bytes_ += batch.bytes.size();
+                    std::move(*batch.bytes));
+    bytes_ += batch.bytes->size();
   }
-  return &batch.bytes;
+  return batch.bytes.get();
 }
 
-void Pending::Advance() {
+raft::Payload Pending::Advance() {
   CHECK_LT(handed_, batches_.size());
   CHECK_NE(batches_[handed_].seq, 0u);
-  ++handed_;
+  return batches_[handed_++].bytes;
 }
 
 size_t Pending::WaitingBytes(size_t most) const {
   size_t bytes = 0;
   for (size_t i = handed_; i < batches_.size() && bytes < most; ++i) {
-    bytes += batches_[i].bytes.size() + kMaxBatchHeaderBytes;
+    bytes += batches_[i].bytes->size() + kMaxBatchHeaderBytes;
   }
   return bytes;
 }
 
 bool Pending::OnCommitted(uint64_t seq) {
   if (committed_ == batches_.size() || batches_[committed_].seq != seq || seq == 0) return false;
-  committed_bytes_ += batches_[committed_++].bytes.size();
+  committed_bytes_ += batches_[committed_++].bytes->size();
   handed_ = std::max(handed_, committed_);
   unexpired_ = std::max(unexpired_, committed_);
   return true;
@@ -66,10 +66,10 @@ bool Pending::OnApplied(uint64_t seq, bool replies_lost, std::vector<ExpiredBatc
     if (replies_lost && !batch.answered) {
       unknown->push_back({batch.lane, batch.ticket, batch.seq, BatchOutcome::kUnknown});
     }
-    bytes_ -= batch.bytes.size();
+    bytes_ -= batch.bytes->size();
     if (committed_ > 0) {
       --committed_;
-      committed_bytes_ -= batch.bytes.size();
+      committed_bytes_ -= batch.bytes->size();
     }
     batches_.pop_front();
     if (handed_ > 0) --handed_;
@@ -91,7 +91,7 @@ void Pending::Expire(int64_t now_ns, std::vector<ExpiredBatch>* expired) {
   while (unexpired_ < batches_.size() && batches_[unexpired_].deadline_ns <= now_ns) {
     Batch& batch = batches_[unexpired_];
     if (batch.seq == 0) {
-      bytes_ -= batch.bytes.size();
+      bytes_ -= batch.bytes->size();
       expired->push_back({batch.lane, batch.ticket, 0, BatchOutcome::kNotApplied});
       batches_.erase(batches_.begin() + static_cast<ptrdiff_t>(unexpired_));
       continue;
@@ -109,17 +109,18 @@ void Pending::Withdraw(std::vector<ExpiredBatch>* dropped) {
   }
   std::erase_if(batches_, [this, dropped](const Batch& batch) {
     if (batch.lane >= kNoLane || batch.seq != 0) return false;
-    bytes_ -= batch.bytes.size();
+    bytes_ -= batch.bytes->size();
     dropped->push_back({batch.lane, batch.ticket, 0, BatchOutcome::kNotApplied});
     return true;
   });
 }
 
 void Pending::MakeEmpty(Batch* batch) {
-  bytes_ -= batch->bytes.size();
+  bytes_ -= batch->bytes->size();
   batch->count = 0;
-  batch->bytes = EncodeBatch({node_, incarnation_, batch->seq, batch->lane, batch->ticket, 0}, {});
-  bytes_ += batch->bytes.size();
+  batch->bytes = std::make_shared<std::string>(
+      EncodeBatch({node_, incarnation_, batch->seq, batch->lane, batch->ticket, 0}, {}));
+  bytes_ += batch->bytes->size();
 }
 
 }  // namespace metastore::replica

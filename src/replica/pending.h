@@ -7,6 +7,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -36,8 +37,8 @@ class Pending {
   // The next batch that the present leader has not been given, encoded; null when there is none.
   // Good until the next call that is not const.
   const std::string* Next();
-  // That batch was handed to the leader.
-  void Advance();
+  // That batch is handed to the leader. Returns it.
+  raft::Payload Advance();
   // What the batches that Next has still to give out take in an entry, rounded up; `most` or more
   // where it is that much.
   size_t WaitingBytes(size_t most) const;
@@ -81,7 +82,8 @@ class Pending {
     uint32_t count = 0;
     bool answered = false;
     int64_t deadline_ns = 0;
-    std::string bytes;  // the body until it has a seq, the encoded batch from then on
+    // The body until it has a seq. From then on the encoded batch, which a link's queue may share.
+    std::shared_ptr<std::string> bytes;
   };
 
   void MakeEmpty(Batch* batch);

@@ -74,8 +74,9 @@ void RaftDriver::OnTime(int64_t now_ns, int64_t wall_ms) {
   }
 }
 
-void RaftDriver::OnReport(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes) {
-  stamper_.OnReport(peer, wall_ms, command_memory_bytes);
+void RaftDriver::OnReport(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes,
+                          uint64_t lasting_bytes) {
+  stamper_.OnReport(peer, wall_ms, command_memory_bytes, lasting_bytes);
   stamper_.Update(node_.membership());
 }
 
@@ -217,6 +218,7 @@ void RaftDriver::OnPersisted(uint64_t persist_number) {
 
 void RaftDriver::OnApplied(raft::Position position, uint64_t seq) {
   node_.OnApplied(position.index);
+  if (position.index >= large_index_) large_index_ = 0;
   // The entries before a snapshot are applied first, and nothing can be committed meanwhile.
   if (installing_) OnActivity();
   std::vector<ExpiredBatch> none;
@@ -406,6 +408,7 @@ void RaftDriver::FollowLeader() {
     forwarded_runs_.clear();
     stamper_.OnLeaderChange();
     proposed_version_ = 0;
+    large_index_ = 0;
     if (seen_role_ != raft::Role::kLeader) {
       // Their nodes see the same change and send them again, to the right leader.
       forwarded_.clear();
@@ -419,8 +422,12 @@ void RaftDriver::FollowLeader() {
 }
 
 void RaftDriver::ProposeWaiting() {
+  // A slow apply must not make the waiting batches time out, and it may need one as a verdict.
+  if (scanned_ >= large_index_ && now_ns_ - committed_ns_ > options_.request_timeout_ns / 2) {
+    large_index_ = 0;
+  }
   // One entry write at a time: what arrives during its fsync makes up the next entry.
-  if (node_.role() != raft::Role::kLeader || writes_under_way_ > 0) return;
+  if (node_.role() != raft::Role::kLeader || writes_under_way_ > 0 || large_index_ != 0) return;
   if (!stamper_.MayStamp(node_.term())) return;
   if (node_.membership_index() != proposers_at_) DropStrangers();
   const std::string* own = may_propose_own_ ? pending_.Next() : nullptr;
@@ -454,11 +461,13 @@ void RaftDriver::ProposeWaiting() {
   }
   // The log's cache keeps it, and not the room for a large batch that did not fit.
   if (entry.capacity() > 2 * entry.size() + kPageBytes) entry.shrink_to_fit();
+  const bool is_large = entry.size() >= std::max(kLargeWriteBytes, options_.limits.forwarded_bytes);
   if (!node_.Propose(std::make_shared<const std::string>(std::move(entry))).ok()) {
     // Leadership is being handed over, or too much is uncommitted: nothing entered the log.
     pending_.Rewind(own_taken);
     return;
   }
+  if (is_large) large_index_ = node_.last_index();
   stamper_.OnProposed(time);
   proposed_version_ = version;
   own_go_first_ = !own_go_first_;
@@ -503,7 +512,7 @@ void RaftDriver::ForwardWaiting() {
   // A leader takes nothing from strangers, so what is not handed over is certainly not applied.
   if (!has_entered_) return;
   RetryForwards();
-  std::vector<std::string> batches;
+  std::vector<raft::Payload> batches;
   size_t bytes = 0;
   while (const std::string* batch = pending_.Next()) {
     // A full link would drop the batch, and every retry starts from the oldest uncommitted one.
@@ -512,8 +521,7 @@ void RaftDriver::ForwardWaiting() {
       break;
     }
     bytes += batch->size();
-    batches.push_back(*batch);
-    pending_.Advance();
+    batches.push_back(pending_.Advance());
     if (bytes >= options_.limits.forward_frame_bytes) {
       peers_->SendForward(followed_leader_, std::move(batches));
       batches.clear();

@@ -33,7 +33,7 @@ namespace metastore::replica {
 struct DriverLimits {
   size_t entry_bytes = kMaxEntryBytes;
   // Of forwarded batches that wait for the leader's next entries. Past it the forward connections
-  // are not read.
+  // are not read. An entry of this size holds up the next ones (large_index_).
   size_t forwarded_bytes = 128 << 20;
   size_t forward_frame_bytes = 1 << 20;  // a Forward message carries about this much
   size_t log_read_bytes = 4 << 20;       // of one read of the log by the raft role
@@ -84,7 +84,7 @@ class PeerOutputs : public ChangeOutputs {
   virtual void SendRaft(const raft::Message& message) = 0;
   // Whether the link to the leader would take batches of this total size now.
   virtual bool MayForward(raft::NodeId leader, size_t bytes) = 0;
-  virtual void SendForward(raft::NodeId leader, std::vector<std::string> batches) = 0;
+  virtual void SendForward(raft::NodeId leader, std::vector<raft::Payload> batches) = 0;
 };
 
 // What it asks of this node's log and state machine.
@@ -157,7 +157,9 @@ class RaftDriver {
   bool ExpectWrite(size_t bytes);
   // A peer's periodic report; call OnTime before it. A leader proposes nothing until a majority has
   // reported.
-  void OnReport(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes);
+  void OnReport(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes,
+                uint64_t lasting_bytes = 0);
+  void OnSilence(raft::NodeId peer) { stamper_.OnSilence(peer); }
   // At start, after OnTime, and before OnInstalled: see EntryStamper::OnState.
   void OnState(const engine::View& state) { stamper_.OnState(state); }
   // While false, a node with an empty log neither campaigns nor votes for another such node.
@@ -209,7 +211,9 @@ class RaftDriver {
   // Of each script in the entries to come, while this node leads.
   void set_script_limits(const script::Limits& limits) { script_limits_ = limits; }
   const script::Limits& script_limits() const { return script_limits_; }
-  void set_command_memory_bytes(uint64_t bytes) { stamper_.set_own_command_memory_bytes(bytes); }
+  void set_command_memory_bytes(uint64_t bytes, uint64_t lasting_bytes) {
+    stamper_.set_own_command_memory_bytes(bytes, lasting_bytes);
+  }
   // Exactly one AnswerChange with (origin, ticket) comes of it, within the request timeout. The
   // origin is this node or a peer that took this one for the leader.
   void ChangeMembership(raft::NodeId origin, uint64_t ticket, MembershipChange change) {
@@ -246,7 +250,9 @@ class RaftDriver {
   // As the leader: the peers that could not help to commit a new entry soon.
   std::vector<raft::NodeId> PeersBehind(const raft::NodeStatus& status) const;
   const Pace& pace() const { return pace_; }
-  bool WantsForwards() const { return forwarded_bytes_ < options_.limits.forwarded_bytes; }
+  bool WantsForwards() const {
+    return forwarded_bytes_ < options_.limits.forwarded_bytes && large_index_ == 0;
+  }
   const raft::Node& node() const { return node_; }
   const Pending& pending() const { return pending_; }
   uint64_t leader_changes() const { return leader_changes_; }
@@ -349,6 +355,9 @@ class RaftDriver {
   raft::Index proposers_at_ = UINT64_MAX;
   bool may_propose_own_ = false;
   bool own_go_first_ = true;
+  // A large entry that this leader has not applied yet, or 0. Each node holds it several times, so
+  // no further batch is read or proposed meanwhile.
+  raft::Index large_index_ = 0;
   uint8_t proposed_version_ = 0;  // of this leader's last entry
 
   int64_t forward_progress_ns_ = 0;

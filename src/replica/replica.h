@@ -133,7 +133,10 @@ struct OptionChanges {
   std::optional<OwnClientSettings> own_clients = {};
   std::optional<script::Limits> script_limits = {};   // of the entries that this node makes
   std::optional<uint64_t> command_memory_bytes = {};  // that this node offers
+  // With the above: what it would offer without its clients, as after a restart. 0: the same.
+  uint64_t lasting_command_memory_bytes = 0;
   std::optional<engine::CacheSizes> caches = {};
+  std::optional<size_t> prefetch_cache_bytes = {};  // the part of the block cache to count on
   std::optional<uint64_t> snapshot_bytes_per_second = {};
 };
 

@@ -205,12 +205,15 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     if (changes.active_expire) active_expire_.store(*changes.active_expire);
     if (changes.own_clients) apply_role_.SetOwnClientSettings(*changes.own_clients);
     if (changes.caches) engine_->ResizeCaches(*changes.caches);
-    if (changes.caches) apply_role_.prefetcher().SetCacheBytes(changes.caches->block_bytes);
+    if (const auto bytes = changes.prefetch_cache_bytes) {
+      apply_role_.prefetcher().SetCacheBytes(*bytes);
+    }
     Post([this, changes] {
       if (changes.script_limits) driver().set_script_limits(*changes.script_limits);
       if (changes.command_memory_bytes) {
-        driver().set_command_memory_bytes(*changes.command_memory_bytes);
-        role_.reports().SetCommandMemoryBytes(*changes.command_memory_bytes);
+        const uint64_t lasting_bytes = changes.lasting_command_memory_bytes;
+        driver().set_command_memory_bytes(*changes.command_memory_bytes, lasting_bytes);
+        role_.reports().SetCommandMemoryBytes(*changes.command_memory_bytes, lasting_bytes);
       }
       if (changes.snapshot_bytes_per_second) sender_.SetRate(*changes.snapshot_bytes_per_second);
     });

@@ -87,6 +87,7 @@ def sources():
         "Inline command": of("resp/parser.h", "kMaxInlineBytes"),
         "Arguments": of("resp/parser.h", "kMaxArgs"),
         "Memory of a command": [evaluate(find(r"kMaxLargeCommandBytes = ([^;]+);", total)[1]) / 5],
+        "Request of a write": [],
         "Result of DUMP": of("rdb/rdb.h", "kMaxPayloadBytes"),
         "RESTORE": [const("rdb/rdb.h", "kMaxRestoredBytes"), UNCHECKED, UNCHECKED],
         "[ONCE tokens]": [

@@ -124,5 +124,28 @@ TEST_F(EntryStamperTest, TheBudgetIsTheSmallestMembersAlsoWhileThatIsDown) {
   EXPECT_EQ(stamper_.CommandMemoryBytes(members_), 500U);
 }
 
+TEST_F(EntryStamperTest, OnlyTheLastingOfferOfASilentMemberCounts) {
+  stamper_.OnReport(2, TrueMs(), 900);
+  stamper_.OnReport(3, TrueMs(), 200, /*lasting_bytes=*/700);
+  EXPECT_EQ(stamper_.CommandMemoryBytes(members_), 200U);
+  stamper_.OnSilence(3);
+  EXPECT_EQ(stamper_.CommandMemoryBytes(members_), 700U);
+}
+
+TEST_F(EntryStamperTest, ASilentMemberOfAnOlderVersionKeepsItsOffer) {
+  stamper_.OnReport(2, TrueMs(), 900);
+  stamper_.OnReport(3, TrueMs(), 200);
+  stamper_.OnSilence(3);
+  EXPECT_EQ(stamper_.CommandMemoryBytes(members_), 200U);
+}
+
+TEST_F(EntryStamperTest, ATemporaryReductionIsNotAscribedToAMemberThatNeverReported) {
+  Commit({TrueMs(), 0}, 9, 700);
+  stamper_.OnReport(2, TrueMs(), 200, /*lasting_bytes=*/900);
+  Commit({TrueMs(), 0}, 9, 200);
+  stamper_.OnReport(2, TrueMs(), 900, /*lasting_bytes=*/900);
+  EXPECT_EQ(stamper_.CommandMemoryBytes(members_), 700U);
+}
+
 }  // namespace
 }  // namespace metastore::replica

@@ -17,8 +17,9 @@ class Leader : public DriverOutputs,
                public WorkOutputs,
                public raft::LogReader {
  public:
-  Leader() {
+  explicit Leader(const DriverLimits& limits = {}) {
     DriverOptions options;
+    options.limits = limits;
     options.raft.id = 1;
     options.raft.membership = {{1}, {}, {}, {{1, "http://node:1", false, {}}}};
     driver_ = std::make_unique<RaftDriver>(options, this, now_ns_, this, this, this);
@@ -73,8 +74,9 @@ class Leader : public DriverOutputs,
   }
   void SendRaft(const raft::Message& message) override { sent_.push_back(message); }
   bool MayForward(raft::NodeId, size_t bytes) override { return bytes <= link_capacity; }
-  void SendForward(raft::NodeId, std::vector<std::string> batches) override {
-    for (const std::string& batch : batches) {
+  void SendForward(raft::NodeId, std::vector<raft::Payload> batches) override {
+    for (const raft::Payload& payload : batches) {
+      const std::string& batch = *payload;
       BatchHeader header;
       CHECK_OK(ReadBatch(batch, &header));
       if (batch.size() > link_capacity) continue;
@@ -114,6 +116,26 @@ class Leader : public DriverOutputs,
   raft::Position applied_;
   std::unique_ptr<RaftDriver> driver_;
 };
+
+TEST(RaftDriverTest, NothingFollowsALargeEntryUntilItIsApplied) {
+  DriverLimits limits;
+  limits.forwarded_bytes = kLargeWriteBytes;
+  Leader leader(limits);
+  for (int i = 0; i < 25; ++i) leader.Turn();
+  RaftDriver& driver = leader.driver();
+  const raft::Index large = driver.node().last_index() + 1;
+
+  driver.Submit(kNoLane, 0, std::string(kLargeWriteBytes, 'x'), 1);
+  driver.Pump();
+  EXPECT_FALSE(driver.WantsForwards());
+  driver.Submit(kNoLane, 0, "small", 1);
+  leader.Turn();  // It applies the entry after its last Pump.
+  EXPECT_EQ(driver.node().last_index(), large);
+
+  EXPECT_TRUE(driver.WantsForwards());
+  leader.Turn();
+  EXPECT_EQ(driver.node().last_index(), large + 1);
+}
 
 // Before that it votes for nobody, so a leader that counted it and restarted would never lead again
 // (seed 3576 of the simulation).

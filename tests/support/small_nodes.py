@@ -11,10 +11,15 @@ from support.nodes import preload_library
 MB = 1 << 20
 
 
-def start(servers, count=1, megabytes=512, **options):
+def machine(megabytes):
+    """Nodes that start in this context see that much memory."""
     library = preload_library("small_machine")
     assert library.exists(), f"build {library} first"
-    with mock.patch.dict(os.environ, LD_PRELOAD=str(library), MACHINE_MEMORY_MB=str(megabytes)):
+    return mock.patch.dict(os.environ, LD_PRELOAD=str(library), MACHINE_MEMORY_MB=str(megabytes))
+
+
+def start(servers, count=1, megabytes=512, **options):
+    with machine(megabytes):
         return servers.metastore(count, **options)
 
 

@@ -106,6 +106,12 @@ Status RunBudgetedLocal(const CommandSpec& spec, server::LocalContext& context, 
   return status;
 }
 
+Status RequestTooLarge(uint64_t bytes, uint64_t max_bytes) {
+  return OverBudget(max_bytes, " for one request",
+                    "The smallest member cannot hold its " + std::to_string(bytes) +
+                        " bytes; send less at a time, or give that member more memory");
+}
+
 bool IsOverBudget(const Status& status) { return status.message().starts_with(kOverBudget); }
 
 bool IsRefusedByOption(std::string_view line) {

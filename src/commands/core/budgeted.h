@@ -18,6 +18,8 @@ Status RunBudgetedRead(const CommandSpec& spec, ReadContext& context, Args args,
 // A local command pays for its reply as a read does.
 Status RunBudgetedLocal(const CommandSpec& spec, server::LocalContext& context, Args args,
                         resp::Writer& reply);
+// For a request that is refused before the log (replica::Intake::max_request_bytes).
+Status RequestTooLarge(uint64_t bytes, uint64_t max_bytes);
 bool IsOverBudget(const Status& status);
 // Whether an error line reports a command that command-memory, script-memory or script-steps has
 // refused.

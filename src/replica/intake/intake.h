@@ -37,6 +37,8 @@ struct Intake {
   std::atomic<int64_t> catching_up_ns{0};        // when it last lagged behind one, after an absence
   std::atomic<int64_t> timed_out_ns{INT64_MIN};  // writes that have waited since then fail
   std::atomic<uint64_t> timeouts{0};             // of such writes; the loops count them
+  // A larger request must not enter the log, because some member could not receive it.
+  std::atomic<uint64_t> max_request_bytes{UINT64_MAX};
 };
 
 }  // namespace metastore::replica

@@ -6,13 +6,17 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/queue_bytes.h"
 #include "raft/membership.h"
 #include "raft/mixed_copies.h"
+#include "raft/quorum.h"
 #include "replica/pace.h"
 #include "replica/peer.pb.h"
 
 namespace metastore::replica {
 namespace {
+
+constexpr uint64_t kSmallNodeBytes = 512 << 20;  // the least in which the defaults fit
 
 constexpr uint32_t kDigestVersion = 1;
 
@@ -47,8 +51,10 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
       options_.sentinels->Merge(names);
       options_.sentinels->SetPort(from, static_cast<uint16_t>(report.sentinel_port()));
     }
+    memory_bytes_[from] = report.memory_bytes();
     if (options_.on_report) {
-      options_.on_report(from, wall_ms, report.command_memory_bytes());
+      options_.on_report(from, wall_ms, report.command_memory_bytes(),
+                         report.lasting_command_memory_bytes());
     }
     // The next report renews it, unless the last WAIT was before this one.
     if (report.wants_copies()) peers_want_copies_until_ns_ = now_ns + 3 * kReportIntervalNs;
@@ -73,6 +79,7 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
 // difference.
 int64_t PeerReports::TakePace(raft::NodeId from, int64_t sync_ns, int64_t wall_ms) {
   PeerPace& pace = paces_[from];
+  pace.missed_reports = 0;
   pace.sync_ns = std::clamp<int64_t>(sync_ns, 0, Pace::kMaxSyncNs);
   if (const auto us = gauges_.Read(from, clock_->BootNs()).round_trip_us) {
     pace.round_trip_ns = std::min(*us * 1000, Pace::kMaxRoundTripNs);
@@ -100,11 +107,29 @@ int64_t PeerReports::RoundTripNs() const {
   return ns;
 }
 
+// A member holds an entry twice while it receives it, and needs a fifth of its memory for the rest.
+uint64_t PeerReports::MaxRequestBytes(const raft::Membership& membership,
+                                      uint64_t budget_bytes) const {
+  if (budget_bytes == 0) return UINT64_MAX;
+  // Until a member reports its memory, assume that the budget is its default, 5/8 of that.
+  const uint64_t assumed = std::max(kSmallNodeBytes, budget_bytes / 5 * 8);
+  uint64_t least = NodeMemoryBytes();
+  for (const raft::Peer& peer : membership.peers) {
+    if (peer.id == options_.self) continue;
+    const auto known = memory_bytes_.find(peer.id);
+    least = std::min(least,
+                     known == memory_bytes_.end() || known->second == 0 ? assumed : known->second);
+  }
+  // A write may store half of the budget, however that was chosen.
+  return std::max(least / 5 * 2, budget_bytes / 2);
+}
+
 std::string PeerReports::MakeReport(bool disk_nearly_full) const {
   peer::DiskState report;
   report.set_nearly_full(disk_nearly_full);
   report.set_wall_ms(clock_->WallMs());
   report.set_command_memory_bytes(options_.command_memory_bytes);
+  report.set_lasting_command_memory_bytes(lasting_command_memory_bytes_);
   if (options_.shared_options) {
     for (const std::string& option : options_.shared_options()) report.add_shared_options(option);
   }
@@ -116,6 +141,7 @@ std::string PeerReports::MakeReport(bool disk_nearly_full) const {
       asked->set_asked_at(asked_at);
     }
   }
+  report.set_memory_bytes(NodeMemoryBytes());
   report.set_sync_ns(own_sync_ns_);
   report.set_active(is_active_);
   report.set_wants_copies(WantsCopies(clock_->BootNs()));
@@ -187,6 +213,7 @@ void PeerReports::OnTurn(const raft::Node& node, bool disk_nearly_full, int64_t 
   SendDigests(node);
   if (is_due) {
     CompareDigests(node);
+    ForgetSilentPeers(node);
     last_report_ns_ = now_ns;
   }
 }
@@ -225,8 +252,27 @@ void PeerReports::ForgetWhoLeft(const raft::Membership& now) {
     if (raft::IsMember(now, id) && !is_other) continue;
     divergence_.Forget(id);
     paces_.erase(id);
+    memory_bytes_.erase(id);
     told_differing_.erase(id);
   }
+}
+
+// Silence counts only while this node runs and hears a majority. Otherwise the cause may be its own
+// link, or the cluster may need the slow peer and has to wait for it.
+void PeerReports::ForgetSilentPeers(const raft::Node& node) {
+  const auto is_heard = [&](raft::NodeId id) {
+    const auto pace = paces_.find(id);
+    const bool is_recent =
+        pace != paces_.end() && pace->second.missed_reports < kMaxMissedReports / 2;
+    return is_recent || id == node.id() ? raft::Ballot::kGranted : raft::Ballot::kRefused;
+  };
+  if (raft::QuorumVote(node.membership(), is_heard) != raft::VoteResult::kWon) return;
+  for (auto& [peer, pace] : paces_) {
+    if (++pace.missed_reports == kMaxMissedReports && options_.on_silence)
+      options_.on_silence(peer);
+  }
+  std::erase_if(paces_,
+                [](const auto& one) { return one.second.missed_reports == kMaxMissedReports; });
 }
 
 void PeerReports::CompareDigests(const raft::Node& node) {

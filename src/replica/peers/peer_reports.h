@@ -24,6 +24,9 @@
 namespace metastore::replica {
 
 inline constexpr int64_t kReportIntervalNs = 1'000'000'000;
+// A peer that misses this many reports is taken to be down, and what it said of its speed and of
+// its clients' memory expires.
+inline constexpr int kMaxMissedReports = 8;
 // A new master name is reported early, but at most once in this time.
 inline constexpr int64_t kEarlyReportIntervalNs = 20'000'000;
 inline constexpr int64_t kMaxClockDifferenceMs = 1000;
@@ -38,8 +41,10 @@ struct PeerReportsOptions {
   uint64_t command_memory_bytes = 0;
   // The options that should be the same on every node, each as "name value".
   std::function<std::vector<std::string>()> shared_options = nullptr;
-  std::function<void(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes)> on_report =
-      nullptr;
+  std::function<void(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes,
+                     uint64_t lasting_bytes)>
+      on_report = nullptr;
+  std::function<void(raft::NodeId peer)> on_silence = nullptr;  // after kMaxMissedReports
   engine::SentinelDirectory* sentinels = nullptr;  // null: nothing is exchanged
   raft::NodeId self = raft::kNoNode;
   std::function<uint64_t()> commands_per_s = nullptr;  // of this node's clients
@@ -81,13 +86,16 @@ class PeerReports {
   // As of the last Copies. A follower that has not heard them from its leader names all members.
   const std::vector<raft::NodeId>& behind() const { return behind_; }
   // The peers hear of it in the next turn.
-  void SetCommandMemoryBytes(uint64_t bytes) {
+  void SetCommandMemoryBytes(uint64_t bytes, uint64_t lasting_bytes) {
     options_.command_memory_bytes = bytes;
+    lasting_command_memory_bytes_ = lasting_bytes;
     has_news_ = true;
   }
   // For the next reports. Returns the length of a round (pace.h).
   int64_t SetOwnPace(int64_t sync_ns, bool active);
   int64_t RoundTripNs() const;  // the longest
+  // Intake::max_request_bytes, while entries are stamped with this budget.
+  uint64_t MaxRequestBytes(const raft::Membership& membership, uint64_t budget_bytes) const;
 
   // --- any thread ------------------------------------------------------------------------------
   bool majority_nearly_full() const {
@@ -110,6 +118,7 @@ class PeerReports {
   void CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_ns);
   void TellDisk(const raft::Node& node, bool nearly_full, int64_t now_ns);
   void ForgetWhoLeft(const raft::Membership& now);
+  void ForgetSilentPeers(const raft::Node& node);
   void SendDigests(const raft::Node& node);
   void CompareDigests(const raft::Node& node);
   void SendToAll(const raft::Node& node, wire::FrameType type, const std::string& body);
@@ -117,6 +126,7 @@ class PeerReports {
   const Clock* const clock_;
   const Send send_;
   PeerReportsOptions options_;
+  uint64_t lasting_command_memory_bytes_ = 0;
   bool has_news_ = false;
   int64_t last_early_report_ns_ = 0;
   int64_t last_report_ns_ = 0;
@@ -146,8 +156,10 @@ class PeerReports {
   struct PeerPace {
     int64_t round_trip_ns = 0;
     int64_t sync_ns = 0;
+    int missed_reports = 0;
   };
-  std::map<raft::NodeId, PeerPace> paces_;  // the last known, also of a peer that is silent
+  std::map<raft::NodeId, PeerPace> paces_;
+  std::map<raft::NodeId, uint64_t> memory_bytes_;  // likewise
   int64_t own_sync_ns_ = 0;
   bool is_active_ = false;
 

@@ -105,11 +105,10 @@ bool PeerRouter::MayForward(raft::NodeId leader, size_t bytes) {
   return transport_->HasCapacity(leader, Channel::kForward, 2 * bytes + wire::kFrameHeaderBytes);
 }
 
-void PeerRouter::SendForward(raft::NodeId leader, std::vector<std::string> batches) {
-  peer::Forward forward;
-  forward.set_absences(absences_->own_count());
-  for (std::string& batch : batches) *forward.add_batches() = std::move(batch);
-  transport_->Send(leader, Channel::kForward, wire::MakeFrame(FrameType::kForward, forward));
+void PeerRouter::SendForward(raft::NodeId leader, std::vector<raft::Payload> batches) {
+  raft::Payload rest;
+  std::string frame = wire::EncodeForward(batches, absences_->own_count(), &rest);
+  transport_->Send(leader, Channel::kForward, std::move(frame), std::move(rest));
 }
 
 void PeerRouter::SendChange(raft::NodeId leader, uint64_t ticket, const MembershipChange& change) {

@@ -56,7 +56,7 @@ class PeerRouter : public PeerOutputs {
 
   void SendRaft(const raft::Message& message) override;
   bool MayForward(raft::NodeId leader, size_t bytes) override;
-  void SendForward(raft::NodeId leader, std::vector<std::string> batches) override;
+  void SendForward(raft::NodeId leader, std::vector<raft::Payload> batches) override;
   void SendChange(raft::NodeId leader, uint64_t ticket, const MembershipChange& change) override;
   void AnswerChange(raft::NodeId origin, uint64_t ticket, const ChangeResult& result) override;
 

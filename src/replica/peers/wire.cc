@@ -13,6 +13,7 @@ namespace {
 
 // Entries from this size on are worth a piece of their own.
 constexpr size_t kLargeEntryBytes = 16 << 10;
+constexpr uint32_t kLengthDelimited = 2;  // a wire type of protobuf
 
 uint32_t Checksum(uint8_t type, std::string_view body, std::string_view rest = {}) {
   std::string prefix(1, static_cast<char>(type));
@@ -46,7 +47,6 @@ void Encode(const raft::Entry& entry, peer::Entry* out) {
 
 // One more element of peer::Raft's entries, as protobuf writes it, up to where its data begins.
 void PutStart(const raft::Entry& entry, std::string* out) {
-  constexpr uint32_t kLengthDelimited = 2;
   peer::Entry e;
   Encode(entry, &e);
   std::string start = e.SerializeAsString();
@@ -133,6 +133,25 @@ std::string EncodeRaft(const raft::Message& m, std::shared_ptr<const std::string
   PutStart(m.entries.back(), &frame);
   *rest = m.entries.back().data;
   PutHeader(FrameType::kRaft, &frame, **rest);
+  return frame;
+}
+
+std::string EncodeForward(const std::vector<raft::Payload>& batches, uint64_t absences,
+                          raft::Payload* rest) {
+  peer::Forward out;
+  out.set_absences(absences);
+  std::string frame(kFrameHeaderBytes, '\0');
+  CHECK(out.AppendToString(&frame));
+  for (const raft::Payload& batch : batches) {
+    PutVarint(&frame, peer::Forward::kBatchesFieldNumber << 3 | kLengthDelimited);
+    PutVarint(&frame, batch->size());
+    if (&batch == &batches.back() && batch->size() >= kLargeEntryBytes) {
+      *rest = batch;
+    } else {
+      frame += *batch;
+    }
+  }
+  PutHeader(FrameType::kForward, &frame, *rest ? **rest : std::string_view());
   return frame;
 }
 

@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 #include "machine/membership_change.h"
@@ -48,12 +49,13 @@ enum class FrameType : uint8_t {
   kChangeAnswer = 12,
   kDiskState = 13,
   kCopies = 14,
-  kPing = 15,       // empty; both ways, once a second, if the other side's Hello asks for it
-  kChallenge = 16,  // the body is a nonce (net/peer/peer_auth.h)
-  kProof = 17,      // the body is a sequence of HMACs
-  kKeyUses = 20,    // the body reports which keys a node has read
-  kScripts = 24,    // the body is a message of replica/scripts/supervisor.h
-  kPeerCall = 28,   // the body is a message of replica/peers/peer_calls.h
+  kPing = 15,        // empty; both ways, once a second, if the other side's Hello asks for it
+  kChallenge = 16,   // the body is a nonce (net/peer/peer_auth.h)
+  kProof = 17,       // the body is a sequence of HMACs
+  kKeyUses = 20,     // the body reports which keys a node has read
+  kReadSample = 21,  // the body is a sample of engine/read_sample.h
+  kScripts = 24,     // the body is a message of replica/scripts/supervisor.h
+  kPeerCall = 28,    // the body is a message of replica/peers/peer_calls.h
   kProbe = 29,
   kAbsences = 30,
 };
@@ -77,6 +79,9 @@ Result<Frame> TakeFrame(std::string_view* in, size_t* wanted);
 std::string EncodeRaft(const raft::Message& message,
                        std::shared_ptr<const std::string>* rest = nullptr);
 Result<raft::Message> DecodeRaft(std::string_view body);
+// Likewise, a large batch at the end becomes *rest.
+std::string EncodeForward(const std::vector<raft::Payload>& batches, uint64_t absences,
+                          raft::Payload* rest);
 
 // A change that a follower was asked for, and what came of it. The ticket is the follower's.
 struct AskedChange {

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/queue_bytes.h"
 
 namespace metastore::replica {
 namespace {
@@ -43,10 +44,11 @@ RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport
                {.command_memory_bytes = options.driver.command_memory_bytes,
                 .shared_options = options.shared_options,
                 .on_report =
-                    [this](raft::NodeId peer, int64_t wall_ms, uint64_t memory_bytes) {
+                    [this](raft::NodeId peer, int64_t wall_ms, uint64_t bytes, uint64_t lasting) {
                       ReadClock();
-                      driver_->OnReport(peer, wall_ms, memory_bytes);
+                      driver_->OnReport(peer, wall_ms, bytes, lasting);
                     },
+                .on_silence = [this](raft::NodeId peer) { driver_->OnSilence(peer); },
                 .sentinels = sentinels,
                 .self = options.driver.raft.id,
                 .commands_per_s = options.commands_per_s,
@@ -92,6 +94,8 @@ Status RaftRole::Start(
   started_ns_ = now_ns_ = clock_->BootNs();
   DriverOptions options = options_.driver;
   options.raft.earlier_promise_ticks = promise_.recorded_ticks();
+  options.raft.max_unapplied_bytes = QueueBytes(options.raft.max_unapplied_bytes);
+  options.limits.forwarded_bytes = QueueBytes(options.limits.forwarded_bytes);
   known_peers_.ReadAddition(&options);
   DriverOutputs* const out = this;
   driver_ = std::make_unique<RaftDriver>(options, log, now_ns_, out, &peers_, host_);
@@ -373,6 +377,8 @@ void RaftRole::PublishCopies() {
 void RaftRole::Publish() {
   last_info_ns_ = now_ns_;
   host_->BeforePublish(info_);
+  intake_->max_request_bytes =
+      reports_.MaxRequestBytes(membership(), driver_->stamper().CommandMemoryBytes(membership()));
   const raft::NodeStatus status = driver_->node().GetStatus();
   std::vector<raft::Index> copies = reports_.Copies(status, now_ns_, driver_->PeersBehind(status));
   std::vector<Alarm> alarms = history_watch_.Alarms(status.last_index == 0, now_ns_);

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "commands/blocking.h"
+#include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
 #include "commands/core/needs_user.h"
 #include "resp/parser.h"
@@ -40,6 +41,20 @@ bool StartsWrite(const Session& session, const commands::CommandSpec& spec) {
     return (spec.flags & commands::kExecutes) != 0 && session.transaction->writes() > 0;
   }
   return spec.handler.write != nullptr || (spec.flags & commands::kWrite) != 0;
+}
+
+// What a write adds to the log. The result is exact only if it exceeds `max_bytes`.
+uint64_t LoggedBytes(const Session& session, Args args, uint64_t max_bytes) {
+  if (!OpenTransactions::IsOpen(session)) return ArgumentBytes(args);
+  const Transaction& transaction = *session.transaction;
+  if (transaction.broken() || transaction.bytes() <= max_bytes) return 0;
+  uint64_t bytes = 0;
+  for (const replica::WatchedKey& watched : transaction.watched()) bytes += watched.key.size();
+  for (size_t i = 0; i < transaction.size(); ++i) {
+    const Transaction::Queued queued = transaction.at(i);
+    if (queued.in_log()) bytes += ArgumentBytes(queued.args);
+  }
+  return bytes;
 }
 
 // Whether this write shows that its client takes the node for a master. While they know none,
@@ -163,6 +178,10 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
   }
   const bool follows_write = session->in_write_pipeline;
   if (starts_write) {
+    const uint64_t max_bytes = server_->replica().intake().max_request_bytes;
+    if (const uint64_t bytes = LoggedBytes(*session, args, max_bytes); bytes > max_bytes) {
+      return Reroute(session, *command, commands::RequestTooLarge(bytes, max_bytes));
+    }
     if (late_writes_.Holds(*session)) {
       session->had_replies = session->bytes_out > 0;
       return Postpone(session, WaitsFor::kIntake);
@@ -376,6 +395,7 @@ bool Dispatcher::TakeRead(Session* session, const Command* command, Args args) {
                                    session->tracking && tracking_.WouldTake(*session);
     const bool is_large = (command->spec->flags & commands::kLargeReply) != 0;
     if (is_tracked_script || command->spec->Has(commands::Trait::kSendsSnapshot) ||
+        ArgumentBytes(args) > server_->replica().intake().max_request_bytes ||
         !(is_deferred ? MayLogPlaceholder(session) : MayLogRead(session, is_large))) {
       return Postpone(session, WaitsFor::kLog);
     }

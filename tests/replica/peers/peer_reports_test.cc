@@ -120,6 +120,21 @@ TEST_F(PeerReportsTest, ANodeThatStoodStillDoesNotTakeItsPauseForDistance) {
   EXPECT_EQ(reports(2).RoundTripNs(), 300'000'000);
 }
 
+TEST_F(PeerReportsTest, ThePaceOfASilentPeerExpiresOnlyWhileAMajorityIsHeard) {
+  const auto turns_of = [this](std::initializer_list<raft::NodeId> ids) {
+    for (int i = 0; i < kMaxMissedReports; ++i) {
+      now_ns_ += kReportIntervalNs;
+      for (raft::NodeId id : ids) reports(id).OnTurn(members_[id - 1].node, false, now_ns_);
+    }
+  };
+  reports(3).SetOwnPace(3'000'000'000, false);
+  Turn({});
+  turns_of({1});
+  EXPECT_EQ(reports(1).SetOwnPace(0, false), 3'000'000'000);
+  turns_of({1, 2});
+  EXPECT_EQ(reports(1).SetOwnPace(0, false), 0);
+}
+
 TEST_F(PeerReportsTest, EveryNodeHearsThatAMajorityHasNoRoom) {
   Turn({1});
   Turn({1});

@@ -6,9 +6,12 @@
 #include <utility>
 
 #include "base/window.h"
+#include "commands/core/budgeted.h"
 
 namespace metastore::migration {
 namespace {
+
+constexpr size_t kMaxFramingBytes = 64;  // of a step and its item
 
 Status Ended() { return Status(Code::kUnavailable); }
 
@@ -35,6 +38,11 @@ Result<ImportProgress> Feed::Attach(uint64_t generation) {
 Status Feed::Add(const Step& step) {
   if (open_.bytes.empty()) {
     open_.bytes = EncodeRequest(ImportRequest::kSteps, source_, token_, open_.end);
+  }
+  // The log would refuse it at every attempt, so the import must stop.
+  const uint64_t request_bytes = open_.bytes.size() + step.body.size() + kMaxFramingBytes;
+  if (const uint64_t max = log_->replica().intake().max_request_bytes; request_bytes > max) {
+    return Status::Corruption(commands::RequestTooLarge(request_bytes, max).message());
   }
   step.AppendTo(&open_.bytes);
   ++open_.end;
