@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/queue_bytes.h"
 #include "net/http_key.h"
 #include "net/io_loop.h"
 
@@ -22,6 +23,7 @@ bool IsEventSource(const HttpRequest& request) {
 }
 
 constexpr size_t kIdleWatchBufferBytes = 4 << 10;
+constexpr size_t kWaitingRequestBytes = 4 << 10;
 
 bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
 
@@ -100,10 +102,18 @@ void HttpConnection::Receive() {
   }
   if (state_ == State::kSending && !input_ended_) return ReadAhead();
   if (!backlog_.empty()) return SetReading(false);
-  if (state_ == State::kReceiving && !http_->MayReceive(*this)) state_ = State::kPaused;
+  if (state_ == State::kReceiving && reserved_bytes_ == 0 && !http_->MayReceive(*this) &&
+      !ReserveBody(http_->ReservableBytes())) {
+    state_ = State::kPaused;
+  }
   // Removing the event only when it fires saves two system calls on most requests.
   if (state_ != State::kReceiving || !input_.empty()) return SetReading(false);
-  const ssize_t n = net::Receive(fd_, tls_.get(), loop_->receive_buffer(), kReceiveBytes);
+  // Little is read of a request that may have to wait.
+  const size_t least = tls_ == nullptr ? kWaitingRequestBytes : TlsStream::kLeastRoom;
+  const bool is_limited = http_->IsMemoryShort() && (body_.empty() || reserved_bytes_ > 0);
+  const size_t room =
+      is_limited ? std::clamp(reserved_bytes_, least, kReceiveBytes) : kReceiveBytes;
+  const ssize_t n = net::Receive(fd_, tls_.get(), loop_->receive_buffer(), room);
   if (n < 0 && ShouldRetry()) return;
   if (n <= 0) return Close();
   const std::string_view bytes(loop_->receive_buffer(), static_cast<size_t>(n));
@@ -130,7 +140,7 @@ void HttpConnection::ReadAhead() {
 }
 
 bool HttpConnection::IsBacklogFull() const {
-  return keep_alive_ && loop_->http_backlog_bytes() >= kMaxHttpBacklogBytes;
+  return keep_alive_ && loop_->http_backlog_bytes() >= QueueBytes(kMaxHttpBacklogBytes);
 }
 
 size_t HttpConnection::Parse(std::string_view bytes) {
@@ -155,7 +165,8 @@ size_t HttpConnection::Parse(std::string_view bytes) {
       case HttpParser::Event::kBody:
         if (!keeps_body_) break;
         body_.Append(piece);
-        http_->AddBuffered(piece.size());
+        http_->AddBuffered(piece.size() - std::min(piece.size(), reserved_bytes_));
+        reserved_bytes_ -= std::min(piece.size(), reserved_bytes_);
         break;
       case HttpParser::Event::kEnd:
         state_ = State::kServing;
@@ -211,6 +222,14 @@ void HttpConnection::Resume() {
   if (!serving()) return;
   exchange_->Advance();
   FollowExchange();
+}
+
+bool HttpConnection::ReserveBody(size_t most_bytes) {
+  // Between two chunks, nothing is announced.
+  const size_t bytes = std::max<uint64_t>(parser_.remaining_bytes(), kWaitingRequestBytes);
+  if (bytes > most_bytes) return false;
+  http_->AddBuffered(reserved_bytes_ = bytes);
+  return true;
 }
 
 void HttpConnection::Unpause() {
@@ -375,7 +394,7 @@ void HttpConnection::CheckTimeouts() {
       log::warn(
           "an HTTP client closed: it does not read its response, and pipelined requests exceed {} "
           "MB",
-          kMaxHttpBacklogBytes >> 20);
+          QueueBytes(kMaxHttpBacklogBytes) >> 20);
       loop_->stats().query_limit_disconnections.Add(1);
       return Close();
     }
@@ -416,7 +435,7 @@ void HttpConnection::Close() {
 }
 
 void HttpConnection::DropBody() {
-  http_->RemoveBuffered(body_.size());
+  http_->RemoveBuffered(body_.size() + std::exchange(reserved_bytes_, 0));
   body_.Consume(body_.size());
 }
 

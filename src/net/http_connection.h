@@ -64,6 +64,9 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   int64_t progress_ms() const { return progress_ms_; }
   bool serving() const { return state_ == State::kServing; }
   bool paused() const { return state_ == State::kPaused; }
+  // Counts the rest of the body as buffered, unless it exceeds `most_bytes`. The connection is then
+  // not paused until that has arrived.
+  bool ReserveBody(size_t most_bytes);
   // Reads again after HttpServer::MayReceive was false.
   void Unpause();
 
@@ -127,6 +130,7 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   HttpParser parser_;
   int64_t head_ns_ = 0;  // when the request's head was complete; 0 before that
   InputBuffer body_;
+  size_t reserved_bytes_ = 0;  // by ReserveBody, and still to come
   bool keeps_body_ = false;
   bool owes_continue_ = false;
   bool has_unread_request_ = false;

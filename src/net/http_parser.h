@@ -59,6 +59,8 @@ class HttpParser {
   Event Next(std::string_view* input, std::string_view* piece);
 
   const HttpRequest& request() const { return request_; }
+  // What is announced of the body or of its current chunk, and has not arrived.
+  uint64_t remaining_bytes() const { return remaining_bytes_; }
   // After kError: the request line was a command in the Redis protocol.
   bool saw_redis_command() const { return saw_redis_command_; }
   int error_status() const { return error_status_; }

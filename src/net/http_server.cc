@@ -210,8 +210,13 @@ size_t HttpServer::MaxBufferedBytes() const {
 }
 
 bool HttpServer::MayReceive(const HttpConnection& connection) const {
-  return buffered_bytes_ <= MaxBufferedBytes() || connection.body().empty() ||
-         LargestBody() == &connection;
+  return !IsMemoryShort() || connection.body().empty() || LargestBody() == &connection;
+}
+
+// Half of what is left, so that slow clients leave memory for smaller bodies.
+size_t HttpServer::ReservableBytes() const {
+  const size_t limit = 2 * MaxBufferedBytes() + LargestBody()->body().size();
+  return (limit - std::min(limit, buffered_bytes_)) / 2;
 }
 
 HttpConnection* HttpServer::LargestBody() const {
@@ -226,8 +231,13 @@ HttpConnection* HttpServer::LargestBody() const {
 
 void HttpServer::ResumeReading() {
   bool others_wait = false;
+  size_t reservable = connections_.empty() ? 0 : ReservableBytes();
   for (const auto& [id, connection] : connections_) {
     if (buffered_bytes_ <= MaxBufferedBytes() / 2) connection->Unpause();
+    if (connection->paused() && connection->ReserveBody(reservable)) {
+      connection->Unpause();
+      reservable = ReservableBytes();
+    }
     others_wait = others_wait || connection->paused();
   }
   if (!others_wait) return;

@@ -61,6 +61,9 @@ class HttpServer {
   void OnClosed(uint64_t connection_id);
   void AnswerChange(uint64_t connection_id, const Status& result);
   bool MayReceive(const HttpConnection& connection) const;
+  bool IsMemoryShort() const { return buffered_bytes_ > MaxBufferedBytes(); }
+  // For the rest of a body that would otherwise wait for the largest one, whose client may be slow.
+  size_t ReservableBytes() const;
   void AddBuffered(size_t bytes) { buffered_bytes_ += bytes; }
   void RemoveBuffered(size_t bytes) { buffered_bytes_ -= bytes; }
   bool TakeGetSlot(const HttpExchange* exchange);
@@ -89,7 +92,8 @@ class HttpServer {
   static void OnTick(evutil_socket_t, short, void* self);
   std::vector<HttpConnection*> AllConnections() const;
   // Bytes of bodies that have arrived and are not yet answered, of all connections. Above it only
-  // the connection that has received most goes on being read.
+  // the connection that has received most goes on being read, and those that have reserved the rest
+  // of their bodies. They may take as much again.
   size_t MaxBufferedBytes() const;
   HttpConnection* LargestBody() const;  // null without connections
   void ResumeReading();
