@@ -127,6 +127,8 @@ class FullServers(Servers):
             self._wait_for(node, "EXISTS probe:write", ":0")  # until it has applied the filler
         self.report.append(f"caches of {[fill_caches(node) // MB for node in self.all]} MB")
         self.voters = list(nodes)
+        for node in nodes:
+            ask(node.port, "CONFIG RESETSTAT")  # Tests count their own commands.
         self._leave_learner_behind()
         self.snapshots.start()
         return nodes
