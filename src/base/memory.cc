@@ -8,10 +8,10 @@
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>
+#include <functional>
+#include <optional>
 #include <string>
 #include <utility>
-
-#include "base/mutex.h"
 
 // jemalloc's control function, where it is linked in.
 extern "C" __attribute__((weak)) int mallctl(const char* name, void* old_value, size_t* old_size,
@@ -27,11 +27,6 @@ const char* malloc_conf = "narenas:1,dirty_decay_ms:300000,thp:always";
 
 namespace metastore::server {
 namespace {
-
-uint64_t MachineMemory() {
-  return static_cast<uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
-         static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
-}
 
 // These limits also count addresses that hold no memory, such as thread stacks and the allocator's
 // free ranges, so only half is taken as usable.
@@ -50,9 +45,52 @@ uint64_t ReadJemalloc(const char* name) {
   return mallctl(name, &value, &size, nullptr, 0) == 0 ? value : 0;
 }
 
+// The sum of these fields of a file whose lines are a name and a number.
+std::optional<uint64_t> SumOfFields(const std::string& path, std::string_view first,
+                                    std::string_view second = {}) {
+  std::optional<uint64_t> sum;
+  std::ifstream file(path);
+  uint64_t number = 0;
+  for (std::string name; file >> name >> number; file.ignore(INT32_MAX, '\n')) {
+    if (name == first || name == second) sum = sum.value_or(0) + number;
+  }
+  return sum;
+}
+
+// Visits each group of the process, and each around it, that has a limit.
+void VisitLimits(const std::string& groups, const std::string& mounted,
+                 const std::function<void(const std::string& directory, uint64_t bytes)>& visit) {
+  std::ifstream lines(groups);
+  // number:controllers:path, where version 2 has no controllers.
+  for (std::string line; std::getline(lines, line);) {
+    const size_t controllers = line.find(':') + 1;
+    const size_t path = line.find('/', controllers);
+    if (path == line.npos) continue;
+    const std::string_view named(&line[controllers], path - 1 - controllers);
+    if (!named.empty() && named != "memory") continue;
+    const std::string file = named.empty() ? "/memory.max" : "/memory.limit_in_bytes";
+    const std::string top = named.empty() ? mounted : mounted + "/memory";
+    std::string group = line.substr(path);
+    while (true) {
+      uint64_t bytes;
+      // "max" is no number.
+      if (std::ifstream(top + group + file) >> bytes) visit(top + group, bytes);
+      if (group.empty()) break;
+      group.resize(group.rfind('/'));
+    }
+  }
+}
+
 }  // namespace
 
-MemoryInfo ReadMemoryInfo(uint64_t mapped_bytes) {
+uint64_t MachineMemory() {
+  return static_cast<uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
+         static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+}
+
+bool HasAddressLimit() { return UsableUnderRlimits() < RLIM_INFINITY / 2; }
+
+MemoryInfo ReadMemoryInfo() {
   MemoryInfo info;
   const uint64_t page = static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
   info.system_bytes = MachineMemory();
@@ -76,8 +114,10 @@ MemoryInfo ReadMemoryInfo(uint64_t mapped_bytes) {
     mallctl("epoch", &epoch, &size, &epoch, size);
     const uint64_t allocated = ReadJemalloc("stats.allocated");
     const uint64_t active = ReadJemalloc("stats.active");
-    if (allocated != 0) info.allocated_bytes = allocated + mapped_bytes;
-    if (active != 0) info.active_bytes = active + mapped_bytes;
+    if (allocated != 0) info.allocated_bytes = allocated;
+    if (active != 0) info.active_bytes = active;
+    // 4096 is MALLCTL_ARENAS_ALL.
+    info.free_bytes = ReadJemalloc("stats.arenas.4096.pdirty") * page;
   }
   return info;
 }
@@ -90,26 +130,39 @@ uint64_t MemoryLimit() {
 
 uint64_t LimitOfGroups(const std::string& groups, const std::string& mounted) {
   uint64_t least = UINT64_MAX;
-  std::ifstream lines(groups);
-  // number:controllers:path, where version 2 has no controllers.
-  for (std::string line; std::getline(lines, line);) {
-    const size_t controllers = line.find(':') + 1;
-    const size_t path = line.find('/', controllers);
-    if (path == line.npos) continue;
-    const std::string_view named(&line[controllers], path - 1 - controllers);
-    if (!named.empty() && named != "memory") continue;
-    const std::string file = named.empty() ? "/memory.max" : "/memory.limit_in_bytes";
-    const std::string top = named.empty() ? mounted : mounted + "/memory";
-    std::string group = line.substr(path);
-    while (true) {
-      uint64_t bytes;
-      // "max" is no number.
-      if (std::ifstream(top + group + file) >> bytes) least = std::min(least, bytes);
-      if (group.empty()) break;
-      group.resize(group.rfind('/'));
-    }
-  }
+  VisitLimits(groups, mounted, [&](auto&, uint64_t bytes) { least = std::min(least, bytes); });
   return least;
+}
+
+uint64_t KernelRoom(uint64_t memory_bytes) {
+  return std::max(memory_bytes / 8, std::min<uint64_t>(96 << 20, memory_bytes / 4));
+}
+
+int64_t SpareMemory(const std::string& groups, const std::string& mounted,
+                    const std::string& meminfo) {
+  const uint64_t machine = MachineMemory();
+  // The kernel has already set some memory aside in this figure.
+  const uint64_t available = SumOfFields(meminfo, "MemAvailable:").value_or(machine >> 10) << 10;
+  auto spare = static_cast<int64_t>(available - KernelRoom(machine) / 2);
+  // Thread stacks may take more addresses than UsableUnderRlimits has left for them.
+  uint64_t all_pages = 0, data_pages = 0, other = 0;
+  std::ifstream("/proc/self/statm") >> all_pages >> other >> other >> other >> other >> data_pages;
+  for (const auto& [resource, pages] :
+       {std::pair(RLIMIT_AS, all_pages), {RLIMIT_DATA, data_pages}}) {
+    rlimit limit = {};
+    if (::getrlimit(resource, &limit) != 0 || limit.rlim_cur > INT64_MAX) continue;
+    const uint64_t used = pages * static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+    spare = std::min(spare, static_cast<int64_t>(limit.rlim_cur / 4 * 3 - used));
+  }
+  VisitLimits(groups, mounted, [&](const std::string& directory, uint64_t bytes) {
+    if (bytes >= machine) return;
+    std::optional<uint64_t> used = SumOfFields(directory + "/memory.stat", "anon", "shmem");
+    if (const auto older = SumOfFields(directory + "/memory.stat", "total_rss", "total_shmem")) {
+      used = older;
+    }
+    spare = std::min(spare, static_cast<int64_t>(bytes - KernelRoom(bytes) - used.value_or(0)));
+  });
+  return spare;
 }
 
 std::string_view AllocatorName() { return mallctl != nullptr ? "jemalloc" : "libc"; }
@@ -117,19 +170,7 @@ std::string_view AllocatorName() { return mallctl != nullptr ? "jemalloc" : "lib
 void AllowHugePages(bool allow) { ::prctl(PR_SET_THP_DISABLE, allow ? 0 : 1, 0, 0, 0); }
 
 void PurgeMemory() {
-  // 4096 is MALLCTL_ARENAS_ALL.
   if (mallctl != nullptr) mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
-}
-
-void KeepFreePages(bool keep) {
-  static Mutex mutex;
-  static bool keeps = true;
-  const MutexLock lock(mutex);
-  if (std::exchange(keeps, keep) == keep || mallctl == nullptr) return;
-  ssize_t decay_ms = 0;
-  size_t size = sizeof(decay_ms);
-  if (keep) mallctl("opt.dirty_decay_ms", &decay_ms, &size, nullptr, 0);
-  mallctl("arena.0.dirty_decay_ms", nullptr, nullptr, &decay_ms, size);
 }
 
 }  // namespace metastore::server

@@ -14,23 +14,31 @@ struct MemoryInfo {
   uint64_t system_bytes = 0;     // of the machine
   uint64_t allocated_bytes = 0;  // by the program; resident_bytes where the allocator is not asked
   uint64_t active_bytes = 0;     // in pages that hold allocations
+  uint64_t free_bytes = 0;       // resident pages that the allocator keeps for later
 };
-// `mapped_bytes`: what the program uses beside its allocator.
-MemoryInfo ReadMemoryInfo(uint64_t mapped_bytes);
+MemoryInfo ReadMemoryInfo();
 
+uint64_t MachineMemory();
+// Whether `ulimit -v` or `ulimit -d` is set.
+bool HasAddressLimit();
 // What the process may use: the machine's memory, or less where its control groups (cgroups, of
 // either version) or its rlimits allow less. As it was at the first call.
 uint64_t MemoryLimit();
 // The least limit of the groups that the file /proc/self/cgroup names, and of those around them,
 // below the directory where they are mounted; UINT64_MAX: none.
 uint64_t LimitOfGroups(const std::string& groups, const std::string& mounted);
+// What the caches leave free of this much memory, for the kernel's page cache and for sudden needs.
+uint64_t KernelRoom(uint64_t memory_bytes);
+// What all programs on the machine, and in the groups of this process, can still take and leave the
+// kernel its room. Negative if memory is short.
+int64_t SpareMemory(const std::string& groups = "/proc/self/cgroup",
+                    const std::string& mounted = "/sys/fs/cgroup",
+                    const std::string& meminfo = "/proc/meminfo");
 
 std::string_view AllocatorName();  // "jemalloc", "libc"
 // The allocator asks for transparent huge pages. This decides whether the process gets new ones.
 void AllowHugePages(bool allow);
 // Gives free pages back to the system.
 void PurgeMemory();
-// While it is false, pages go back to the system as soon as they are free.
-void KeepFreePages(bool keep);
 
 }  // namespace metastore::server

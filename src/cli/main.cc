@@ -18,6 +18,7 @@
 #include "base/algorithms/elementary.h"
 #include "base/check.h"
 #include "base/clock.h"
+#include "base/heap_gate.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/ticker.h"
@@ -117,8 +118,8 @@ int64_t RaiseDescriptorLimit() {
 }
 
 // For sizes from which the engine derives allocations at start.
-size_t WithinMemory(std::string_view option, int64_t bytes) {
-  const uint64_t limit = server::MemoryLimit();
+size_t WithinMemory(const server::Settings& settings, std::string_view option, int64_t bytes) {
+  const uint64_t limit = server::NodeMemory(settings);
   if (static_cast<uint64_t>(bytes) <= limit) return static_cast<size_t>(bytes);
   log::warn("{} exceeds the memory of this process; using {} bytes, set it lower", option, limit);
   return limit;
@@ -126,7 +127,7 @@ size_t WithinMemory(std::string_view option, int64_t bytes) {
 
 void SetMemoryBudgets(const server::Settings& settings) {
   server::SetCommandMemory(settings);
-  const std::string warning = server::MemoryTotalWarning(settings, server::MemoryLimit());
+  const std::string warning = server::MemoryTotalWarning(settings);
   if (!warning.empty()) log::warn("{}", warning);
 }
 
@@ -221,7 +222,8 @@ Status SetOwnId(Node* node, StartupWait* wait) {
 Status PrepareProcess(Node* node) {
   const server::Settings& settings = *node->settings;
   SetMemoryBudgets(settings);
-  RETURN_IF_ERROR(script::ArenaSpace::Probe(server::LimitsOf(settings).script.memory_bytes));
+  RETURN_IF_ERROR(script::ArenaSpace::Probe(std::min(server::LimitsOf(settings).script.memory_bytes,
+                                                     server::OfferedCommandBytes(settings))));
   if (MathFingerprint() != kPortableMathFingerprint) {
     return Status::InvalidArgument(
         "the installed SLEEF library computes unexpected results, so this replica would diverge: "
@@ -266,10 +268,10 @@ Status OpenStorage(Node* node) {
   log::info("Starting with RocksDB persistent storage");
   engine::EngineOptions options;
   options.directory = settings.data_dir;
-  options.record_cache_bytes = WithinMemory("record-cache", settings.record_cache_bytes);
-  options.page_cache_bytes = WithinMemory("page-cache", settings.page_cache_bytes);
-  options.block_cache_bytes = static_cast<size_t>(settings.block_cache_bytes);
-  options.write_buffer_bytes = WithinMemory("write-buffer", settings.write_buffer_bytes);
+  options.record_cache_bytes = WithinMemory(settings, "record-cache", settings.record_cache_bytes);
+  options.page_cache_bytes = WithinMemory(settings, "page-cache", settings.page_cache_bytes);
+  options.block_cache_bytes = server::ExpectedBlockBytes(settings);
+  options.write_buffer_bytes = WithinMemory(settings, "write-buffer", settings.write_buffer_bytes);
   if (node->descriptors.state_files < kAllFiles) {
     options.max_open_files = static_cast<int>(node->descriptors.state_files);
   }
@@ -301,7 +303,7 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   options.snapshot_bytes_per_second = static_cast<uint64_t>(settings.snapshot_bytes_per_s);
   options.disk_reserve_bytes = static_cast<uint64_t>(settings.disk_reserve_bytes);
   options.log_flush_bytes = static_cast<uint64_t>(settings.log_flush_bytes);
-  options.block_cache_bytes = static_cast<size_t>(settings.block_cache_bytes);
+  options.block_cache_bytes = server::ExpectedBlockBytes(settings);
   options.active_expire = settings.active_expire;
   options.require_all_founders = settings.require_all_founders;
   const server::Limits limits = server::LimitsOf(settings);
@@ -309,7 +311,7 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
                          .slow_ns = limits.slow_ns,
                          .large_reply_bytes = limits.large_reply_bytes};
   options.driver.script_limits = limits.script;
-  options.driver.command_memory_bytes = static_cast<uint64_t>(settings.command_memory_bytes);
+  options.driver.command_memory_bytes = server::OfferedCommandBytes(settings);
   options.master_name = settings.sentinel_master_name;
   options.master_by_tls = settings.tls_cluster;
   options.find_command = server::FindCommandSpec;
@@ -523,7 +525,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
   for (const auto& service : services) service->Start();
   replica->peer_calls()->Start(std::bind_front(server::AnswerPeerCall, &server));
   const Ticker budget_watch("budget", std::chrono::seconds(1),
-                            [&] { memory_watch.OfferCommandMemory(); });
+                            [&] { memory_watch.OfferCommandMemory(server.client_memory); });
   // Reading the files may block, so it has a thread of its own.
   std::optional<Ticker> certificate_watch;
   if (settings.UsesTls()) {
@@ -608,5 +610,6 @@ int main(int argc, char** argv) {
   if (const auto exit_code = metastore::cli::RunSubcommand(args)) return *exit_code;
   // Lua would take a want of memory for an error of the script that runs: on this replica alone.
   std::set_new_handler([] { metastore::CheckFailed(__FILE__, __LINE__, "out of memory"); });
+  metastore::heap_gate::Install();
   return metastore::Main(args);
 }

@@ -1,11 +1,13 @@
 #include "cli/memory_watch.h"
 
+#include <sys/prctl.h>
+
 #include <algorithm>
-#include <chrono>
+#include <cmath>
 #include <functional>
-#include <thread>
 #include <utility>
 
+#include "base/heap_gate.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
@@ -14,36 +16,29 @@
 namespace metastore {
 namespace {
 
+using server::Settings;
+
 constexpr std::chrono::milliseconds kCheckInterval{100};
-constexpr int kChecksWithSmallCaches = 50;
-constexpr uint64_t kSmallCacheDivisor = 8;
-// The block cache keeps up to this much, or a 32nd of the memory, because every read is very slow
-// if the filters and indexes do not fit.
-constexpr uint64_t kMaxKeptBlockBytes = 256 << 20;
+// Memtables and buffers come and go, so the caches take back their memory only slowly.
+constexpr std::chrono::duration<double> kPeakHalfLife{2};
 constexpr uint64_t kLargeHeapBytes = 96 << 20;
-// Resident memory that the allocator does not report: the program, stacks and its own tables.
-constexpr uint64_t kProgramBytes = 48 << 20;
+// Resident memory outside the heap: the program and its stacks.
+constexpr uint64_t kProgramBytes = 40 << 20;
+// If the caches have nothing left to give, the heap grows by this much between two rounds.
+constexpr int64_t kLeastStepBytes = 4 << 20;
 // A write waits so often for a check interval while large reads hold its memory.
 constexpr int kMaxWaitsForReads = 10;
 
-uint64_t LimitOf(const server::Settings& settings) {
-  const uint64_t total = server::MemoryTotal(settings);
-  return total == 0 ? server::MemoryLimit() : std::min(total, server::MemoryLimit());
+uint64_t Less(uint64_t bytes, uint64_t taken) { return bytes - std::min(bytes, taken); }
+
+uint64_t Sum(const engine::CacheSizes& sizes) {
+  return sizes.block_bytes + sizes.record_bytes + sizes.page_bytes;
 }
 
-server::MemoryInfo Measure() { return server::ReadMemoryInfo(/*mapped_bytes=*/0); }
-
-// Under a sanitizer, most resident memory is not the node's.
-bool CanMeasure() { return server::AllocatorName() == "jemalloc"; }
-
-engine::CacheSizes CacheSizesOf(const server::Settings& settings, uint64_t divisor) {
-  const auto part = [&](int64_t bytes) {
-    return std::min(static_cast<uint64_t>(bytes), server::MemoryLimit()) / divisor;
-  };
-  const auto block_bytes = static_cast<uint64_t>(settings.block_cache_bytes);
-  return {std::max(part(settings.block_cache_bytes),
-                   std::min({block_bytes, server::MemoryLimit() / 32, kMaxKeptBlockBytes})),
-          part(settings.record_cache_bytes), part(settings.page_cache_bytes)};
+// What would be resident without the allocator's free pages, once all allocations are touched.
+uint64_t LiveBytes(const server::MemoryInfo& memory) {
+  const uint64_t heap = std::max<int64_t>(0, heap_gate::HeapBytes());
+  return Less(std::max(memory.resident_bytes, heap + kProgramBytes), memory.free_bytes);
 }
 
 }  // namespace
@@ -53,94 +48,135 @@ MemoryWatch::MemoryWatch(const server::Config* config, engine::Engine* engine,
     : config_(config),
       engine_(engine),
       replica_(replica),
-      room_bytes_{UINT64_MAX, UINT64_MAX, UINT64_MAX, UINT64_MAX},
-      ticker_("memory", kCheckInterval, [this] { Check(); }) {
-  if (CanMeasure()) MemoryBudget::SetMakeRoom(std::bind_front(&MemoryWatch::MakeRoom, this));
+      memory_bytes_(server::NodeMemory(*config->settings())) {
+  FitCaches(*config->settings());
+  engine->ResizeCaches(server::CacheSizesOf(*config->settings()));
+  keeper_ = std::thread([this] { Keep(); });
+  if (heap_gate::IsInstalled())
+    MemoryBudget::SetMakeRoom(std::bind_front(&MemoryWatch::MakeRoom, this));
 }
 
-MemoryWatch::~MemoryWatch() { MemoryBudget::SetMakeRoom(nullptr); }
+MemoryWatch::~MemoryWatch() {
+  MemoryBudget::SetMakeRoom(nullptr);
+  is_stopping_ = true;
+  keeper_.join();
+}
 
-void MemoryWatch::Check() {
-  const uint64_t limit = LimitOf(*config_->settings());
-  const server::MemoryInfo memory = Measure();
-  const bool has_much_free = memory.resident_bytes > memory.active_bytes + limit / 8;
-  const bool purges = memory.resident_bytes > limit / 2 && has_much_free;
-  const bool has_room =
-      memory.resident_bytes < limit - limit / 4 && !MemoryBudget::HasLargeCommand();
-  // The kernel would otherwise fill the purged parts of huge pages again.
-  server::AllowHugePages(memory.active_bytes >= kLargeHeapBytes && has_room && !purges);
-  if (purges) server::PurgeMemory();
-  if (!MemoryBudget::HasLargeWrite()) server::KeepFreePages(true);
-  if (!purges && memory.resident_bytes > limit - limit / 16 && CanMeasure()) {
-    MakeRoom(0, /*is_write=*/false);
-  } else if (has_room) {
-    SetCachesSmall(false);
+void MemoryWatch::Keep() {
+  prctl(PR_SET_NAME, "memory");
+  // Under a sanitizer, most resident memory is not the node's.
+  while (!heap_gate::IsInstalled()) {
+    if (is_stopping_) return;
+    std::this_thread::sleep_for(kCheckInterval);
+    FitCaches(*config_->settings());
   }
+  heap_gate::BecomeKeeper();
+  const uint64_t fill_level = server::FillLevel(memory_bytes_);
+  const auto step = static_cast<int64_t>(server::KernelRoom(memory_bytes_) / 6);
+  while (!is_stopping_) {
+    heap_gate::AwaitRound(kCheckInterval);
+    FitCaches(*config_->settings());
+    const auto headroom = [&](const server::MemoryInfo& memory) {
+      const uint64_t used = LiveBytes(memory) + memory.free_bytes;
+      return static_cast<int64_t>(fill_level) + step - static_cast<int64_t>(used);
+    };
+    int64_t heap_bytes = heap_gate::HeapBytes();
+    server::MemoryInfo memory = server::ReadMemoryInfo();
+    const bool has_much_free = memory.free_bytes > memory_bytes_ / 8;
+    const bool purges = headroom(memory) < step / 2 || spare_bytes_ < 0 ||
+                        (has_much_free && memory.resident_bytes > memory_bytes_ / 2);
+    // The kernel would otherwise fill the purged parts of huge pages again.
+    server::AllowHugePages(memory.active_bytes >= kLargeHeapBytes && !purges &&
+                           memory.resident_bytes < memory_bytes_ - memory_bytes_ / 4 &&
+                           !MemoryBudget::HasLargeCommand());
+    if (purges) {
+      server::PurgeMemory();
+      heap_bytes = heap_gate::HeapBytes();
+      memory = server::ReadMemoryInfo();
+    }
+    heap_gate::EndRound(heap_bytes + std::max(headroom(memory), kLeastStepBytes),
+                        heap_bytes + std::max(headroom(memory) + step, kLeastStepBytes));
+  }
+  heap_gate::EndRound(INT64_MAX, INT64_MAX);
+}
+
+void MemoryWatch::FitCaches(const Settings& settings) {
+  engine::CacheRoom room = {
+      .is_block_fixed = !server::IsAuto(settings, &Settings::block_cache_bytes),
+      .is_record_fixed = !server::IsAuto(settings, &Settings::record_cache_bytes),
+      .is_page_fixed = !server::IsAuto(settings, &Settings::page_cache_bytes)};
+  const engine::CacheSizes held = engine_->CachedBytes();
+  const uint64_t fixed = (room.is_block_fixed ? held.block_bytes : 0) +
+                         (room.is_record_fixed ? held.record_bytes : 0) +
+                         (room.is_page_fixed ? held.page_bytes : 0);
+  const server::MemoryInfo memory = server::ReadMemoryInfo();
+  const uint64_t others =
+      heap_gate::IsInstalled() ? Less(LiveBytes(memory), Sum(held)) : memory_bytes_ / 2;
+
+  const auto now = std::chrono::steady_clock::now();
+  const double faded = others_bytes_ * std::exp2(-(now - last_round_) / kPeakHalfLife);
+  others_bytes_ = std::max(static_cast<double>(others), faded);
+  last_round_ = now;
+
+  // Other programs may need memory too, but an idle node has nothing to give them.
+  spare_bytes_ = Sum(held) < kLargeHeapBytes / 4 ? INT32_MAX : server::SpareMemory();
+  const int64_t with_neighbours =
+      static_cast<int64_t>(Sum(held) + memory.free_bytes) + spare_bytes_;
+  room.bytes = std::min({Less(server::FillLevel(memory_bytes_), std::llround(others_bytes_)),
+                         fixed + server::CacheShare(settings),
+                         std::max<uint64_t>(fixed, std::max<int64_t>(0, with_neighbours))});
+  engine_->FitCaches(room);
 }
 
 void MemoryWatch::MakeRoom(uint64_t bytes, bool is_write) {
-  const uint64_t limit = LimitOf(*config_->settings());
-  // A commit frees the Txn while it fills the WriteBatch, faster than Check could purge.
-  if (is_write && Measure().resident_bytes + bytes > limit / 2) server::KeepFreePages(false);
-  const auto is_short = [&] { return Measure().resident_bytes + bytes > limit - limit / 8; };
-  if (!is_short()) return;
-  server::AllowHugePages(false);
-  server::PurgeMemory();
-  if (!is_short()) return;
-  SetCachesSmall(true);
-  server::PurgeMemory();
-  if (!is_write || !is_short()) return;
+  if (!is_write) return;
+  had_large_write_ = true;
+  const uint64_t others = Less(LiveBytes(server::ReadMemoryInfo()), Sum(engine_->CachedBytes()));
+  // A follower may receive the next large write meanwhile, and holds that twice.
+  if (others + bytes + memory_bytes_ / 4 <= server::FillLevel(memory_bytes_)) return;
   // The memtable may still hold the previous large write. The worker reports a failure.
   static_cast<void>(engine_->Flush().ok());
   for (int i = 0; i < kMaxWaitsForReads && MemoryBudget::ReadsHoldTooMuch(); ++i) {
     std::this_thread::sleep_for(kCheckInterval);
   }
-  server::PurgeMemory();
 }
 
-// Resizing empties the record cache, so the caches stay small for a while.
-void MemoryWatch::SetCachesSmall(bool small) {
-  const MutexLock lock(mutex_);
-  if (small) {
-    if (std::exchange(checks_until_regrowth_, kChecksWithSmallCaches) == 0) {
-      log::info("memory is short, so the caches shrink for a few seconds");
-    }
-  } else if (checks_until_regrowth_ == 0 || --checks_until_regrowth_ > 0) {
-    return;
-  }
-  engine_->ResizeCaches(CacheSizesOf(*config_->settings(), small ? kSmallCacheDivisor : 1));
-}
-
-void MemoryWatch::OfferCommandMemory() {
-  if (!CanMeasure() || MemoryBudget::HasLargeWrite()) return;
+void MemoryWatch::OfferCommandMemory(uint64_t client_bytes) {
   const auto settings = config_->settings();
-  const auto option = static_cast<uint64_t>(settings->command_memory_bytes);
+  if (!heap_gate::IsInstalled() || MemoryBudget::HasLargeWrite()) return;
+  const uint64_t option = server::OfferedCommandBytes(*settings);
   const uint64_t reserved = server::ReservedCommandBytes(*settings);
   // CONFIG SET has offered the whole of a new value.
   if (std::exchange(option_bytes_, option) != option) {
-    offered_bytes_ = option;
-    room_bytes_.fill(UINT64_MAX);
+    offered_ = {option, option};
+    rooms_.fill(offered_);
   }
   if (option == reserved) return;
 
-  const engine::EngineStats stats = engine_->Stats();
-  const engine::CacheSizes small = CacheSizesOf(*settings, kSmallCacheDivisor);
-  const uint64_t allocated = Measure().allocated_bytes;
-  const uint64_t gives_way =
-      stats.block_cache_bytes + stats.page_cache_bytes + stats.memtable_bytes;
-  const uint64_t stays = allocated - std::min(allocated, gives_way) + kProgramBytes +
-                         small.block_bytes + small.record_bytes + small.page_bytes;
-  const uint64_t limit = LimitOf(*settings);
-  std::shift_right(room_bytes_.begin(), room_bytes_.end(), 1);
-  room_bytes_[0] = limit - std::min(limit, stays);
+  // What the caches hold has no part in this, and neither have writes on their way to the state.
+  const uint64_t gives_way = Sum(engine_->CachedBytes()) + engine_->Stats().memtable_bytes +
+                             replica_->Info().pending_bytes;
+  const uint64_t stays =
+      Less(server::ReadMemoryInfo().allocated_bytes, gives_way) + server::kBaseBytes;
+  const uint64_t usable = server::UsableBytes(*settings);
+  std::shift_right(rooms_.begin(), rooms_.end(), 1);
+  // A client's buffer can be 2.5 times its contents. What that may explain is not taken to last.
+  rooms_[0] = {Less(usable, stays),
+               std::clamp(rooms_[1].second, Less(usable, Less(stays, client_bytes)),
+                          Less(usable, Less(stays, client_bytes / 2 * 5)))};
+  if (had_large_write_.exchange(false)) rooms_[0] = std::max(rooms_[0], offered_);
 
   // Only lasting use counts. The budget changes in large steps, because each change is stored.
-  const uint64_t room = std::ranges::max(room_bytes_);
-  const uint64_t step = option / 16;
-  const uint64_t offer = room >= option ? option : std::max(reserved, room / step * step);
-  if (std::exchange(offered_bytes_, offer) == offer) return;
-  log::info("this node now has {} of its {} bytes of command-memory free", offer, option);
-  replica_->ChangeOptions({.command_memory_bytes = offer});
+  const auto offer_from = [&](uint64_t Room::*kind) {
+    const uint64_t room = std::ranges::max(rooms_, {}, kind).*kind;
+    const uint64_t step = option / 16;
+    return room >= option ? option : std::max(reserved, room / step * step);
+  };
+  const Room offer = {offer_from(&Room::first), offer_from(&Room::second)};
+  if (std::exchange(offered_, offer) == offer) return;
+  log::info("this node now has {} of its {} bytes of command-memory free", offer.first, option);
+  replica_->ChangeOptions(
+      {.command_memory_bytes = offer.first, .lasting_command_memory_bytes = offer.second});
 }
 
 }  // namespace metastore

@@ -1,19 +1,21 @@
-// MemoryWatch: keeps the node's resident memory within its total while commands borrow from it.
+// MemoryWatch: gives the caches the memory that nothing else holds, and takes it back before the
+// heap grows past the node's budget (base/heap_gate.h).
 //
-// When memory is short, it returns the allocator's free pages to the system and then shrinks the
-// caches. Some memory cannot give way, such as the index of ONCE tokens. If that leaves less than
+// Some memory cannot give way, such as the index of ONCE tokens. If that leaves less than
 // command-memory, the node offers its peers a smaller budget, so that a large command is refused
 // instead of killing all replicas.
 //
 // It also allows huge pages while the heap is large and memory is not short. They save misses of
-// the processor's TLB, but would multiply the resident size of a small node. Any thread.
+// the processor's TLB, but would multiply the resident size of a small node.
 #pragma once
 
 #include <array>
+#include <atomic>
+#include <chrono>
 #include <cstdint>
+#include <thread>
+#include <utility>
 
-#include "base/mutex.h"
-#include "base/ticker.h"
 #include "config/config.h"
 #include "engine/engine.h"
 #include "replica/replica.h"
@@ -30,26 +32,34 @@ class MemoryWatch {
 
   // Call it once a second, on one thread and after the replica has started. It may wait for
   // RocksDB.
-  void OfferCommandMemory();
+  void OfferCommandMemory(uint64_t client_bytes);
 
  private:
-  void Check();
+  void Keep();
+  void FitCaches(const server::Settings& settings);
   // See MemoryBudget::MakeRoom.
   void MakeRoom(uint64_t bytes, bool is_write);
-  void SetCachesSmall(bool small);
 
   const server::Config* const config_;
   engine::Engine* const engine_;
   replica::Replica* const replica_;
+  const uint64_t memory_bytes_;
 
-  Mutex mutex_;
-  int checks_until_regrowth_ GUARDED_BY(mutex_) = 0;  // 0: the caches have their full size
+  // Of the keeper thread: the recent peak of all that is not a cache.
+  double others_bytes_ = 0;
+  std::chrono::steady_clock::time_point last_round_;
+  int64_t spare_bytes_ = 0;
 
-  // What a command could have had in each of the last seconds.
-  std::array<uint64_t, 4> room_bytes_;
+  // What a command could have had in each of the last seconds, and the same without the clients,
+  // which end with the process.
+  using Room = std::pair<uint64_t, uint64_t>;
+  std::array<Room, 4> rooms_;
   uint64_t option_bytes_ = 0;
-  uint64_t offered_bytes_ = 0;
-  Ticker ticker_;
+  Room offered_;
+  std::atomic<bool> had_large_write_ = false;
+
+  std::atomic<bool> is_stopping_ = false;
+  std::thread keeper_;
 };
 
 }  // namespace metastore

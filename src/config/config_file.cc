@@ -35,6 +35,7 @@ Loader Load(std::string_view text, const RewriteTarget& target, const Settings& 
   Loader loader(target.dialect);
   loader.ReadText(text, target.path, /*on_disk=*/!target.path.empty());
   loader.Finish();
+  loader.AssumeNodeMemory(settings.node_memory_bytes);
   loader.ApplyDefaults(settings.defaults);
   return loader;
 }

@@ -32,7 +32,7 @@ Limits LimitsOf(const Settings& settings) {
   limits.proto_max_bulk_bytes = static_cast<uint64_t>(settings.proto_max_bulk_bytes);
   limits.client_query_buffer_bytes = static_cast<uint64_t>(settings.client_query_buffer_bytes);
   limits.client_memory_bytes = static_cast<uint64_t>(settings.client_memory_bytes);
-  limits.large_request_memory_bytes = LargeRequestBytes(settings, MemoryLimit());
+  limits.large_request_memory_bytes = LargeRequestBytes(settings);
   limits.output = settings.client_output_buffer_limit.normal;
   limits.pubsub_output = settings.client_output_buffer_limit.pubsub;
   limits.tracking_table_max_keys = static_cast<uint64_t>(settings.tracking_table_max_keys);

@@ -140,7 +140,7 @@ void Loader::ReadText(std::string_view text, const std::string& path, bool on_di
 
 void Loader::ReadDefaults(const Environment& environment) {
   for (const Environment::Value& value : environment.defaults) {
-    const Status set = SetValue(*value.option, value.text, &loaded_.settings);
+    const Status set = Set(*value.option, value.text);
     if (!set.ok()) AddError(value.variable, set.message());
     from_default_variables_.insert(value.option);
   }
@@ -165,7 +165,7 @@ void Loader::CheckDefaultDirectory(const Environment& environment) {
 void Loader::ReadVariables(const Environment& environment) {
   for (const std::string& error : environment.errors) AddError("", error);
   for (const Environment::Value& value : environment.values) {
-    const Status set = SetValue(*value.option, value.text, &loaded_.settings);
+    const Status set = Set(*value.option, value.text);
     if (!set.ok()) AddError(value.variable, set.message());
     places_[value.option->name] = value.variable;
     loaded_.from_environment.insert(value.option);
@@ -208,7 +208,7 @@ Status Loader::TakeOption(const OptionSpec& option, const Directive& directive,
   if (value.starts_with("\xe2\x80\x9c") || value.starts_with("\xe2\x80\x98")) {
     Warn(place, "the typographic quotes are part of the value of '" + name + "'; use plain ones");
   }
-  if (const Status set = SetValue(option, value, &loaded_.settings); !set.ok()) {
+  if (const Status set = Set(option, value); !set.ok()) {
     if (in_file()) return Bad("'" + name + "': " + set.message());
     return Bad(fmt::format("--{} '{}': {}", name, Visible(value), set.message()));
   }
@@ -271,7 +271,35 @@ Status Loader::Include(const std::string& pattern) {
   return Status::Ok();
 }
 
+Status Loader::Set(const OptionSpec& option, std::string_view text) {
+  RETURN_IF_ERROR(SetValue(option, text, &loaded_.settings));
+  if (option.type == OptionType::kMemory || option.type == OptionType::kMemoryOrShare) {
+    sizes_[&option] = text;
+  }
+  return Status::Ok();
+}
+
+void Loader::AssumeNodeMemory(int64_t bytes) {
+  Settings& settings = loaded_.settings;
+  const int64_t own = std::exchange(settings.node_memory_bytes, bytes);
+  for (const OptionSpec& option : Options()) {
+    const auto given = sizes_.find(&option);
+    const std::string_view text = given == sizes_.end() ? option.default_value : given->second;
+    const bool follows = given != sizes_.end() || text == "auto";
+    if (!follows || option.name == "node-memory") continue;
+    if (option.type != OptionType::kMemory && option.type != OptionType::kMemoryOrShare) continue;
+    if (const Status set = SetValue(option, text, &settings); !set.ok()) {
+      AddError(places_[option.name], fmt::format("'{}': {}", option.name, set.message()));
+    }
+  }
+  settings.node_memory_bytes = own;
+}
+
 void Loader::Finish() {
+  // A smaller one is refused later, with its name.
+  if (const int64_t bytes = loaded_.settings.node_memory_bytes; bytes >= kMinNodeMemoryBytes) {
+    AssumeNodeMemory(bytes);
+  }
   if (tls_replication_) loaded_.settings.tls_cluster = true;
   if (loaded_.dialect == Dialect::kRedis) FinishRedisDialect();
   if (ignored_.empty()) return;

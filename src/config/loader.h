@@ -62,6 +62,8 @@ class Loader {
 
   // After the last source: fills in what depends on several directives.
   void Finish();
+  // For sources that may lack node-memory, because it comes from elsewhere.
+  void AssumeNodeMemory(int64_t bytes);
   // After Finish: METASTORE_DEFAULT_DEFAULTS applies only to a node that founds a cluster, and then
   // lasts as long as its data directory, so that a new image does not change an old deployment.
   void ChooseDefaults();
@@ -77,6 +79,7 @@ class Loader {
   const Loaded& loaded() const { return loaded_; }
 
  private:
+  Status Set(const OptionSpec& option, std::string_view text);
   Status Take(const Directive& directive, const std::string& place);
   Status TakeOption(const OptionSpec& option, const Directive& directive, const std::string& place);
   Status TakeRedisOption(const Directive& directive, const std::string& place);
@@ -94,6 +97,7 @@ class Loader {
   size_t error_count_ = 0;
   std::map<std::string_view, std::string> places_;  // where each option was last set
   std::set<const OptionSpec*> from_default_variables_;
+  std::map<const OptionSpec*, std::string> sizes_;  // as written, because node-memory may follow
   std::set<std::string> ignored_;
   std::vector<std::string> open_files_;
   size_t files_read_ = 0;

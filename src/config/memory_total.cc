@@ -1,56 +1,39 @@
 #include "config/memory_total.h"
 
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <string>
 
 #include "base/memory_budget.h"
-#include "config/options.h"
-#include "machine/feature_spec.h"
-#include "script/arena.h"
+#include "base/queue_bytes.h"
+#include "engine/engine.h"
 #include "script/compiled_cache.h"
-#include "types/core/key_uses.h"
 
 namespace metastore::server {
 namespace {
 
 constexpr uint64_t kMegabyte = 1 << 20;
-// The program, stacks, compactions, peer connections and the threads of slow scripts.
-constexpr uint64_t kBaseBytes = 96 * kMegabyte;
-// Receive buffers, fiber stacks and what a Lua arena keeps between scripts.
-constexpr uint64_t kIoThreadBytes = 6 * kMegabyte;
-// A command is held as a batch, as an entry, in the log's write buffer and in frames to peers.
-constexpr uint64_t kInflightCopies = 4;
 constexpr uint64_t kMaxHttpBodyBytes = 256 * kMegabyte;
-// Larger sizes count as this one, so that the sum cannot overflow.
-constexpr int64_t kMaxCountedBytes = int64_t{1} << 56;
-
-// The defaults leave space for the most threads that io-threads chooses by itself.
-constexpr int64_t kAssumedIoThreads = 8;
-// The rest is for the options of features, which are not scaled.
-constexpr uint64_t kUsablePercent = 95;
-constexpr uint64_t kFullScale = 1 << 16;
-// Below this scale a node would be too limited to be useful, so it warns instead.
-constexpr uint64_t kMinScale = kFullScale / 4;
+// A machine that is too small for several nodes is not divided.
+constexpr uint64_t kMinSharedCacheBytes = 768 * kMegabyte;
 
 // A command that reads and rewrites data needs up to five times its size. The default of
 // command-memory admits an eighth of the memory as data, up to 512 MB.
 constexpr uint64_t kLargeCommandEighths = 5;
 constexpr uint64_t kMaxLargeCommandBytes = 2560 * kMegabyte;
 
+constexpr int64_t Settings::*kCaches[] = {
+    &Settings::record_cache_bytes, &Settings::page_cache_bytes, &Settings::block_cache_bytes};
+
 struct AutoOption {
   int64_t Settings::*member;
   uint64_t percent;
   uint64_t max_bytes = UINT64_MAX;
-  uint64_t min_bytes = kMegabyte;
 };
 
-// For command-memory, this is the reserved part.
 constexpr AutoOption kAutoOptions[] = {
-    {&Settings::record_cache_bytes, 10},
-    {&Settings::page_cache_bytes, 10},
-    {&Settings::block_cache_bytes, 10},
     {&Settings::usage_table_bytes, 3},
-    {&Settings::command_memory_bytes, 20, UINT64_MAX, 4 * kMegabyte},
     {&Settings::client_memory_bytes, 20, 1024 * kMegabyte},
     {&Settings::output_memory_bytes, 4, 128 * kMegabyte},
     // Below about 10 MB, flushes follow each other so closely that writes stall.
@@ -59,77 +42,67 @@ constexpr AutoOption kAutoOptions[] = {
     {&Settings::max_inflight_bytes, 2, 64 * kMegabyte},
 };
 
-uint64_t Bytes(int64_t size) { return static_cast<uint64_t>(std::min(size, kMaxCountedBytes)); }
+uint64_t Bytes(int64_t size) { return static_cast<uint64_t>(size); }
 
-Settings ScaledDefaults(uint64_t memory_bytes, uint64_t scale) {
-  Settings settings;
-  settings.io_threads = kAssumedIoThreads;
-  settings.script_memory_bytes = static_cast<int64_t>(script::Limits().memory_bytes);
-  for (const AutoOption& option : kAutoOptions) {
-    const uint64_t full = std::min(memory_bytes / 100 * option.percent, option.max_bytes);
-    const uint64_t scaled = scale == kFullScale ? full : full / kFullScale * scale;
-    settings.*option.member = static_cast<int64_t>(std::max(scaled, option.min_bytes));
-  }
-  return settings;
-}
-
-uint64_t CompiledBytes(uint64_t reserved_bytes) {
-  return std::min(script::kMaxCompiledBytes, reserved_bytes / 2);
-}
-
-uint64_t SumOf(const Settings& settings, uint64_t command) {
-  const uint64_t caches = Bytes(settings.record_cache_bytes) + Bytes(settings.page_cache_bytes) +
-                          Bytes(settings.block_cache_bytes);
-  const uint64_t usage = Bytes(settings.usage_table_bytes);
-  const uint64_t indexes = usage + std::min<uint64_t>(usage, types::kMaxKeyDirectoryBytes);
-  const uint64_t writes = 2 * Bytes(settings.write_buffer_bytes) + Bytes(settings.log_cache_bytes) +
-                          kInflightCopies * Bytes(settings.max_inflight_bytes);
-  const uint64_t clients = Bytes(settings.client_memory_bytes) +
-                           Bytes(settings.output_memory_bytes) +
-                           HttpBodyBytes(Bytes(settings.client_memory_bytes));
-  // Older state machines do not charge the Lua heap of a write to its command.
-  const uint64_t scripts =
-      std::min({Bytes(settings.script_memory_bytes), script::Limits().memory_bytes, command}) +
-      CompiledBytes(command);
-  uint64_t features = 0;
-  for (const FeatureSpec* spec : FeatureSpecs()) {
-    if (spec->options == nullptr || spec->options->memory_bytes == nullptr) continue;
-    features += Bytes(spec->options->memory_bytes(settings));
-  }
-  return caches + indexes + writes + clients + 2 * command + scripts + features + kBaseBytes +
-         kIoThreadBytes * Bytes(settings.io_threads);
-}
-
-Settings FittingDefaults(uint64_t memory_bytes) {
-  const uint64_t usable_bytes = memory_bytes / 100 * kUsablePercent;
-  uint64_t scale = kMinScale;
-  for (uint64_t step = kFullScale / 2; step > 0; step /= 2) {
-    const uint64_t larger = scale + step;
-    if (larger > kFullScale) continue;
-    const Settings scaled = ScaledDefaults(memory_bytes, larger);
-    if (SumOf(scaled, Bytes(scaled.command_memory_bytes)) <= usable_bytes) scale = larger;
-  }
-  return ScaledDefaults(memory_bytes, scale);
+uint64_t DefaultReservedBytes(uint64_t memory_bytes) {
+  return std::max(ScaledDown(memory_bytes / 5, memory_bytes), 4 * kMegabyte);
 }
 
 }  // namespace
 
-uint64_t ReservedCommandBytes(const Settings& settings, uint64_t memory_bytes) {
-  return Bytes(
-      std::min(settings.command_memory_bytes, FittingDefaults(memory_bytes).command_memory_bytes));
+uint64_t NodeMemory(const Settings& settings) {
+  const uint64_t given = Bytes(settings.node_memory_bytes);
+  return given == 0 ? MemoryLimit() : std::min(given, MemoryLimit());
 }
 
-uint64_t LargeRequestBytes(const Settings& settings, uint64_t memory_bytes) {
+uint64_t MemoryTotal(const Settings& settings) {
+  return settings.client_memory_bytes == 0 ? 0 : UsableBytes(settings);
+}
+
+uint64_t FillLevel(uint64_t memory_bytes) { return memory_bytes - KernelRoom(memory_bytes); }
+
+uint64_t CacheShare(const Settings& settings) {
+  const uint64_t memory = NodeMemory(settings);
+  if (settings.node_memory_bytes != 0 || memory < MachineMemory()) return FillLevel(memory);
+  return std::min(FillLevel(memory), std::max(memory / 4, kMinSharedCacheBytes));
+}
+
+bool IsAuto(const Settings& settings, int64_t Settings::*cache) {
+  return settings.*cache == AutoSize(cache, settings);
+}
+
+engine::CacheSizes CacheSizesOf(const Settings& settings) {
+  const auto capped = [&](int64_t bytes) { return std::min(Bytes(bytes), NodeMemory(settings)); };
+  return {capped(settings.block_cache_bytes), capped(settings.record_cache_bytes),
+          capped(settings.page_cache_bytes)};
+}
+
+uint64_t ExpectedBlockBytes(const Settings& settings) {
+  const uint64_t bytes = CacheSizesOf(settings).block_bytes;
+  return IsAuto(settings, &Settings::block_cache_bytes) ? bytes / 16 : bytes;
+}
+
+uint64_t OfferedCommandBytes(const Settings& settings) {
+  const uint64_t usable = UsableBytes(settings);
+  return std::clamp(usable - std::min(usable, kBaseBytes), ReservedCommandBytes(settings),
+                    Bytes(settings.command_memory_bytes));
+}
+
+uint64_t ReservedCommandBytes(const Settings& settings) {
+  return std::min(Bytes(settings.command_memory_bytes), DefaultReservedBytes(NodeMemory(settings)));
+}
+
+uint64_t LargeRequestBytes(const Settings& settings) {
   const uint64_t limit = Bytes(settings.client_memory_bytes);
-  if (settings.client_memory_bytes != AutoSize(&Settings::client_memory_bytes, memory_bytes))
-    return limit;
-  return std::max(limit, std::min(Bytes(settings.command_memory_bytes), kMaxLargeCommandBytes) / 4);
+  if (!IsAuto(settings, &Settings::client_memory_bytes)) return limit;
+  return std::max(limit, std::min(OfferedCommandBytes(settings), kMaxLargeCommandBytes) / 4);
 }
 
 void SetCommandMemory(const Settings& settings) {
+  NodeMemoryBytes() = NodeMemory(settings);
   const uint64_t reserved = ReservedCommandBytes(settings);
-  MemoryBudget::SetReadPoolBytes(reserved, Bytes(settings.command_memory_bytes));
-  script::CompiledCache::SetCapacity(CompiledBytes(reserved));
+  MemoryBudget::SetReadPoolBytes(reserved, OfferedCommandBytes(settings));
+  script::CompiledCache::SetCapacity(std::min(script::kMaxCompiledBytes, reserved / 2));
 }
 
 uint64_t HttpBodyBytes(uint64_t client_memory_bytes) {
@@ -137,30 +110,49 @@ uint64_t HttpBodyBytes(uint64_t client_memory_bytes) {
   return std::min(kMaxHttpBodyBytes, client_memory_bytes / 4);
 }
 
-uint64_t MemoryTotal(const Settings& settings, uint64_t memory_bytes) {
-  if (settings.client_memory_bytes == 0) return 0;
-  const uint64_t command = Bytes(settings.command_memory_bytes);
-  const uint64_t borrowed = Bytes(*AutoSize(&Settings::command_memory_bytes, memory_bytes));
-  return SumOf(settings, ReservedCommandBytes(settings, memory_bytes)) + command -
-         std::min(command, borrowed);
+uint64_t ScaledDown(uint64_t bytes, uint64_t memory_bytes) {
+  const double megabytes = static_cast<double>(memory_bytes) / kMegabyte;
+  const double scale = std::min(megabytes / 1900, 0.375 + megabytes / 12288);
+  return static_cast<uint64_t>(static_cast<double>(bytes) * std::clamp(scale, 0.25, 1.0));
 }
 
-std::optional<int64_t> AutoSize(int64_t Settings::*option, uint64_t memory_bytes) {
-  if (std::ranges::count(kAutoOptions, option, &AutoOption::member) == 0) return std::nullopt;
-  const int64_t size = FittingDefaults(memory_bytes).*option;
-  if (option != &Settings::command_memory_bytes) return size;
-  const uint64_t large = std::min(memory_bytes / 8 * kLargeCommandEighths, kMaxLargeCommandBytes);
-  return std::max(size, static_cast<int64_t>(large));
+std::optional<int64_t> AutoSize(int64_t Settings::*option, const Settings& settings) {
+  if (option == &Settings::node_memory_bytes) return 0;
+  // It is odd, so that IsAuto does not mistake a size that an operator has chosen for it.
+  if (std::ranges::count(kCaches, option) > 0) return CacheShare(settings) | 1;
+  const uint64_t memory = NodeMemory(settings);
+  if (option == &Settings::command_memory_bytes) {
+    return std::max(DefaultReservedBytes(memory),
+                    std::min(memory / 8 * kLargeCommandEighths, kMaxLargeCommandBytes));
+  }
+  const AutoOption* row = std::ranges::find(kAutoOptions, option, &AutoOption::member);
+  if (row == std::end(kAutoOptions)) return std::nullopt;
+  const uint64_t full = std::min(memory / 100 * row->percent, row->max_bytes);
+  return std::max(ScaledDown(full, memory), kMegabyte);
 }
 
-std::string MemoryTotalWarning(const Settings& settings, uint64_t memory_bytes) {
-  const uint64_t total = MemoryTotal(settings, memory_bytes);
-  if (total == 0) return "maxmemory-clients is 0, so clients can exhaust the memory of this node";
-  if (total <= memory_bytes) return {};
-  return "the memory options add up to " + std::to_string(total / kMegabyte) +
-         " MB, but this process may use only " + std::to_string(memory_bytes / kMegabyte) +
-         " MB and could be killed under load; lower the caches, command-memory or "
-         "maxmemory-clients";
+std::string MemoryTotalWarning(const Settings& settings) {
+  const uint64_t memory = NodeMemory(settings);
+  if (settings.client_memory_bytes == 0)
+    return "maxmemory-clients is 0, so clients can exhaust the memory of this node";
+  if (Bytes(settings.node_memory_bytes) > memory) {
+    return fmt::format("node-memory exceeds the {} MB that this process may use, so that applies",
+                       memory / kMegabyte);
+  }
+  // In megabytes, so that the sum cannot overflow.
+  uint64_t total = kBaseBytes / kMegabyte;
+  for (const AutoOption& option : kAutoOptions) total += Bytes(settings.*option.member) / kMegabyte;
+  total += Bytes(settings.write_buffer_bytes) / kMegabyte;  // a second one is being flushed
+  uint64_t caches = 0;
+  for (const auto cache : kCaches) {
+    if (!IsAuto(settings, cache)) caches += Bytes(settings.*cache) / kMegabyte;
+  }
+  total += std::max(caches, Bytes(settings.command_memory_bytes) / kMegabyte);
+  if (total <= memory / kMegabyte) return {};
+  return fmt::format(
+      "the memory options add up to {} MB, but this process may use only {} MB; lower the caches, "
+      "command-memory or maxmemory-clients",
+      total, memory / kMegabyte);
 }
 
 }  // namespace metastore::server

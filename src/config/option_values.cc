@@ -207,13 +207,13 @@ std::string FormatMemory(int64_t bytes) {
   return std::to_string(bytes);
 }
 
-// "10%" of what the process may use.
-bool ParseShare(std::string_view text, uint64_t* bytes) {
+// "10%" of the whole.
+bool ParseShare(std::string_view text, uint64_t whole_bytes, uint64_t* bytes) {
   int64_t percent;
   if (!text.ends_with('%')) return false;
   if (!ParseInt64(text.substr(0, text.size() - 1), &percent)) return false;
   if (percent < 0 || percent > 100) return false;
-  *bytes = MemoryLimit() / 100 * static_cast<uint64_t>(percent);
+  *bytes = whole_bytes / 100 * static_cast<uint64_t>(percent);
   return true;
 }
 
@@ -243,11 +243,12 @@ Status SetValue(const OptionSpec& option, std::string_view text, Settings* setti
       text.size() > engine::kMaxClusterSettingBytes) {
     return Bad(fmt::format("argument must not exceed {} bytes", engine::kMaxClusterSettingBytes));
   }
+  const uint64_t memory = option.name == "node-memory" ? MemoryLimit() : NodeMemory(*settings);
   if ((option.type == kMemory || option.type == kMemoryOrShare) && EqualsIgnoreCase(text, "auto")) {
     if (option.auto_bytes != nullptr)
-      return SetNumber(option, static_cast<int64_t>(option.auto_bytes(MemoryLimit())), settings);
+      return SetNumber(option, static_cast<int64_t>(option.auto_bytes(memory)), settings);
     const auto* const member = std::get_if<int64_t Settings::*>(&option.member);
-    if (const auto bytes = AutoSize(member != nullptr ? *member : nullptr, MemoryLimit()))
+    if (const auto bytes = AutoSize(member != nullptr ? *member : nullptr, *settings))
       return SetNumber(option, *bytes, settings);
   }
   switch (option.type) {
@@ -264,7 +265,7 @@ Status SetValue(const OptionSpec& option, std::string_view text, Settings* setti
     }
     case kMemoryOrShare: {
       uint64_t bytes;
-      if (!(ParseShare(text, &bytes) || ParseSize(text, &bytes)) || bytes > INT64_MAX) {
+      if (!(ParseShare(text, memory, &bytes) || ParseSize(text, &bytes)) || bytes > INT64_MAX) {
         return Bad("argument must be a memory or percent value");
       }
       return SetNumber(option, static_cast<int64_t>(bytes), settings);
@@ -352,15 +353,17 @@ std::string Quoted(std::string_view text) {
   return quoted + '"';
 }
 
-Settings Defaults(std::string_view version) {
+Settings Defaults(std::string_view version, int64_t node_memory_bytes) {
   Settings settings;
   for (const OptionSpec& option : Options()) {
+    settings.node_memory_bytes = node_memory_bytes;
     std::string_view value = version == kRecommendedDefaults ? RecommendedValue(option) : "";
     if (value.empty()) value = option.default_value;
     // "" is the default of texts only, which an unset Settings has already.
     if (!value.empty()) CHECK_OK(SetValue(option, value, &settings));
   }
   settings.id_is_set = false;
+  settings.node_memory_bytes = 0;
   return settings;
 }
 

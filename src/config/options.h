@@ -103,8 +103,6 @@ struct OptionGroup {
   std::span<const OptionSpec> options;
   // Says why the values do not fit together. Empty if they do.
   std::string_view (*check)(const Settings& settings) = nullptr;
-  // Its part of the memory total (memory_total.h).
-  int64_t (*memory_bytes)(const Settings& settings) = nullptr;
   // One entry for each of the options that is kClusterWide or kPropagated.
   std::span<const engine::StoredOption> stored = {};
 };

@@ -117,6 +117,9 @@ Status CheckTogether(const Settings& s) {
     const Status point = LogPoint::Parse(s.restore_until).status();
     if (!point.ok()) refuse("restore-until: " + point.message());
   }
+  if (s.node_memory_bytes != 0 && s.node_memory_bytes < kMinNodeMemoryBytes) {
+    refuse("node-memory must be at least 128mb, or auto");
+  }
   if (s.sentinel_master_name.empty()) refuse("sentinel-master-name must not be empty");
   if (s.availability_zone.size() > kMaxZoneBytes ||
       PrintableAscii(s.availability_zone) != s.availability_zone) {

@@ -14,6 +14,7 @@
 namespace metastore::server {
 
 inline constexpr int64_t kMaxMembers = 64;
+inline constexpr int64_t kMinNodeMemoryBytes = 128 << 20;
 // Of a node that was told no other one.
 inline constexpr char kDefaultPeerUrl[] = "http://127.0.0.1:9021";
 
@@ -143,6 +144,7 @@ struct Settings : engine::ClusterSettings {
   std::string moving_address;
 
   // Storage.
+  int64_t node_memory_bytes = 0;  // 0: auto
   int64_t block_cache_bytes = 0;
   int64_t page_cache_bytes = 0;
   int64_t record_cache_bytes = 0;

@@ -24,6 +24,7 @@
 #include "engine/flush/stamps.h"
 #include "engine/key_scan.h"
 #include "engine/pages/page_store.h"
+#include "engine/read_sample.h"
 #include "engine/record_cache.h"
 
 namespace metastore::engine {
@@ -88,6 +89,7 @@ class Database {
   // Goes with the generation: its Views read through it as long as they last.
   RecordCache& records() const { return records_; }
   PageStore& pages() const { return pages_; }
+  ReadSample& read_sample() const { return read_sample_; }
 
   // False if no key counts were ever stored for this physical prefix, as for most of them. The Txn
   // sets it before a View can see such counts.
@@ -121,6 +123,7 @@ class Database {
   std::array<rocksdb::ColumnFamilyHandle*, kFamilyCount> families_{};
   mutable RecordCache records_;
   mutable PageStore pages_;
+  mutable ReadSample read_sample_;
   mutable std::array<std::atomic<bool>, 256> has_counts_{};
   DeadSpace dead_space_;
   KeyScan key_scan_;

@@ -16,6 +16,7 @@
 #include "base/mailbox.h"
 #include "disk/file.h"
 #include "engine/blob_files.h"
+#include "engine/cache_shares.h"
 #include "engine/commit/batch_writer.h"
 #include "engine/core/system_keys.h"
 #include "engine/database.h"
@@ -78,7 +79,11 @@ class SnapshotView final : public View {
     } else {
       const RecordCache::Answer answer =
           database.records().Find(family, key, shared_->commit(), value);
-      if (answer != RecordCache::Answer::kUnknown) return answer == RecordCache::Answer::kFound;
+      if (answer == RecordCache::Answer::kFound) {
+        if (database.read_sample().is_open()) database.read_sample().Add(family, key);
+        return true;
+      }
+      if (answer == RecordCache::Answer::kAbsent) return false;
       if (!database.Get(shared_->read_options(), family, key, value)) return false;
     }
     database.records().Fill(family, key, *value, shared_->commit());
@@ -152,6 +157,8 @@ class SnapshotView final : public View {
       StoredPage stored = pages.Load(id, shared_->snapshot(), shared_->commit(), key);
       page = std::move(stored.page);
       if (page == nullptr || stored.excerpt) return page;
+    } else if (ReadSample& sample = shared_->database().read_sample(); sample.is_open()) {
+      sample.Add(id);
     }
     if (page->bytes() > kMaxRecentPageBytes) return page;
     if (recent != nullptr && recent->level() > page->level()) return page;
@@ -200,6 +207,45 @@ std::shared_ptr<Database> Share(std::unique_ptr<Database> database,
             if (owned->remove_on_close()) reaper->Take(std::move(owned));
           }};
 }
+
+constexpr uint64_t kLeastCacheBytes = 4 << 20;
+
+// What each cache adds to its claim (engine/cache_shares.h) for misses that more memory would have
+// avoided. The amounts are in proportion to the cost of such a miss.
+class Earnings {
+ public:
+  // Since the last call.
+  CacheSizes Take(const Database& database, const rocksdb::Statistics& counters) {
+    // RocksDB does not say which misses repeat, but more memory cannot help where it has no hits.
+    const auto avoidable = [&](rocksdb::Tickers hits, rocksdb::Tickers misses, Counts* before) {
+      return std::min(Growth(counters.getTickerCount(hits), &before->first),
+                      Growth(counters.getTickerCount(misses), &before->second));
+    };
+    const uint64_t blocks =
+        avoidable(rocksdb::BLOCK_CACHE_DATA_HIT, rocksdb::BLOCK_CACHE_DATA_MISS, &blocks_);
+    const uint64_t blob_bytes = avoidable(rocksdb::BLOB_DB_CACHE_BYTES_READ,
+                                          rocksdb::BLOB_DB_CACHE_BYTES_WRITE, &blob_bytes_);
+    return {kBlockBytes * blocks + blob_bytes / 2,
+            kRecordBytes * Growth(database.records().repeated_misses(), &records_),
+            kPageBytes * Growth(database.pages().cache().GetStats().repeated_misses, &pages_)};
+  }
+
+ private:
+  static constexpr uint64_t kBlockBytes = 256;
+  static constexpr uint64_t kRecordBytes = 8 << 10;
+  static constexpr uint64_t kPageBytes = 16 << 10;
+  using Counts = std::pair<uint64_t, uint64_t>;
+
+  // The counters of a new generation start again at 0.
+  static uint64_t Growth(uint64_t now, uint64_t* before) {
+    return now - std::min(now, std::exchange(*before, now));
+  }
+
+  Counts blocks_;
+  Counts blob_bytes_;
+  uint64_t records_ = 0;
+  uint64_t pages_ = 0;
+};
 
 class EngineImpl final : public Engine {
  public:
@@ -305,9 +351,7 @@ class EngineImpl final : public Engine {
   Result<uint64_t> CountTombstones() override {
     std::shared_ptr<Database> database = this->database();
     Result<uint64_t> count = database->dead_space().tombstones().Count(*database);
-    const std::lock_guard<std::mutex> lock(resize_mutex_);
     lookup_bytes_ = database->dead_space().tombstones().LookupBytes();
-    ShareCaches();
     return count;
   }
   Status CollectBlobs(bool urgent) override {
@@ -355,6 +399,9 @@ class EngineImpl final : public Engine {
       committed_databases_ = txn_.databases();
     }
     const std::lock_guard<std::mutex> lock(resize_mutex_);
+    // Views of the old state may last long, but their caches would no longer be counted.
+    database->records().Limit(0);
+    database->pages().cache().Resize(0);
     ApplyCacheSizes();
     return Status::Ok();
   }
@@ -378,6 +425,28 @@ class EngineImpl final : public Engine {
     sizes_ = sizes;
     ApplyCacheSizes();
   }
+
+  void FitCaches(const CacheRoom& room) override {
+    const std::lock_guard<std::mutex> lock(resize_mutex_);
+    const CacheSizes held = CachedBytes();
+    const CacheSizes earned = earnings_.Take(*database(), *database_options_.statistics);
+    // A lookup that misses a table's filter or index reads hundreds of KB.
+    const CacheUse blocks = {held.block_bytes, earned.block_bytes, lookup_bytes_ * 3 / 2,
+                             room.is_block_fixed, /*keeps_what_it_takes=*/false};
+    const CacheUse records = {held.record_bytes, earned.record_bytes, 0, room.is_record_fixed};
+    const CacheUse pages = {held.page_bytes, earned.page_bytes, 0, room.is_page_fixed};
+    const CacheShares::Limits limits = shares_.Divide(room.bytes, {blocks, records, pages});
+    limits_ = {limits[0], limits[1], limits[2]};
+    ApplyCacheSizes();
+  }
+
+  CacheSizes CachedBytes() const override {
+    const std::shared_ptr<Database> database = this->database();
+    return {database_options_.block_cache->GetUsage(), database->records().bytes(),
+            database->pages().cache().GetStats().bytes};
+  }
+
+  std::string TakeReadSample() override { return database()->read_sample().Take(); }
 
   EngineStats Stats() const override {
     std::shared_ptr<Database> database = this->database();
@@ -437,17 +506,11 @@ class EngineImpl final : public Engine {
 
   // Under resize_mutex_.
   void ApplyCacheSizes() {
-    database()->records().Resize(sizes_.record_bytes);
-    ShareCaches();
-  }
-  // A lookup that misses a table's filter or index reads hundreds of KB, and one that misses a page
-  // reads 4 KB. The block cache therefore takes what they need from the page cache.
-  void ShareCaches() {
-    const uint64_t wanted = lookup_bytes_ + lookup_bytes_ / 2;
-    const uint64_t lent = std::min<uint64_t>(
-        wanted - std::min<uint64_t>(wanted, sizes_.block_bytes), sizes_.page_bytes / 4 * 3);
-    database()->pages().cache().Resize(sizes_.page_bytes - lent);
-    database_options_.block_cache->SetCapacity(sizes_.block_bytes + lent);
+    const std::shared_ptr<Database> database = this->database();
+    database->records().Resize(sizes_.record_bytes);
+    database->records().Limit(limits_.record_bytes);
+    database->pages().cache().Resize(std::min(sizes_.page_bytes, limits_.page_bytes));
+    database_options_.block_cache->SetCapacity(std::min(sizes_.block_bytes, limits_.block_bytes));
   }
 
   LogTime TxnTime() const { return {txn_.now_ms(), txn_.expiry_offset_ms()}; }
@@ -467,7 +530,10 @@ class EngineImpl final : public Engine {
   std::mutex resize_mutex_;
   CacheSizes sizes_{options_.block_cache_bytes, options_.record_cache_bytes,
                     options_.page_cache_bytes};
-  uint64_t lookup_bytes_ = 0;  // of all filters and indexes
+  CacheSizes limits_{SIZE_MAX, SIZE_MAX, SIZE_MAX};  // of the last FitCaches
+  CacheShares shares_{kLeastCacheBytes};
+  Earnings earnings_;
+  std::atomic<uint64_t> lookup_bytes_ = 0;  // of all filters and indexes
   mutable std::mutex mutex_;
   // Guarded by mutex_; the apply role, which alone changes it, reads it without.
   std::shared_ptr<Database> database_;

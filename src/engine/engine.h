@@ -37,6 +37,14 @@ struct CacheSizes {
   size_t page_bytes = 0;
 };
 
+struct CacheRoom {
+  uint64_t bytes = 0;
+  // A cache whose size was chosen by the operator shrinks last.
+  bool is_block_fixed = false;
+  bool is_record_fixed = false;
+  bool is_page_fixed = false;
+};
+
 struct EngineStats {
   uint64_t memtable_bytes = 0;
   uint64_t sst_bytes = 0;  // live SST files on disk
@@ -111,8 +119,14 @@ class Engine {
   // good until they are dropped.
   virtual Status Install(const std::string& directory) = 0;
 
-  // A new size empties the record cache. Any thread.
+  // The most that each cache may hold. Shrinking evicts the coldest entries. Any thread.
   virtual void ResizeCaches(const CacheSizes& /*sizes*/) {}
+  // Limits the caches further, so that together they fit in the room (engine/cache_shares.h).
+  // Neither of these two waits for the disk. Any thread.
+  virtual void FitCaches(const CacheRoom& /*room*/) {}
+  virtual CacheSizes CachedBytes() const { return {}; }
+  // See engine/read_sample.h. Any thread.
+  virtual std::string TakeReadSample() { return {}; }
   virtual void DropCaches() {}
   virtual EngineStats Stats() const = 0;
 

@@ -1,29 +1,26 @@
 // KeyFilter: a set of hashes, one bit each, that may also report hashes that were never added.
 //
-// Hashes scatter, so a few keys would touch every page of a large bit array. The filter therefore
-// uses only a prefix of its memory, in which one bit stands for several neighbouring bits of the
-// whole array. Its owner serializes all calls.
+// It starts small, with one bit for several neighbouring bits of the whole array, and widens as
+// keys arrive. Its owner serializes all calls.
 #pragma once
 
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <cstring>
+#include <utility>
 #include <vector>
 
 namespace metastore::engine {
 
 class KeyFilter {
  public:
-  // A prefix is abandoned when one in this many of its bits is set.
+  // The filter widens when one in this many of its bits is set.
   static constexpr size_t kBitsPerKey = 64;
   static constexpr size_t kMinBytes = 2 << 10;
 
   KeyFilter() = default;
-  // The memory must be zeroed and outlive the filter.
-  KeyFilter(uint8_t* memory, size_t bytes) : memory_(memory), max_bits_(bytes * 8) {
-    shift_ = ShiftFor(0);
-  }
+  explicit KeyFilter(size_t max_bytes)
+      : max_bits_(std::max<size_t>(1, max_bytes) * 8), shift_(ShiftFor(0)) {}
 
   // Makes space for this many more keys.
   void Reserve(uint64_t keys) { Widen(ShiftFor(added_ + keys)); }
@@ -32,24 +29,24 @@ class KeyFilter {
     if (MayContain(hash)) return;
     // Widening keeps the share of bits that are set, so small steps would add up their errors.
     if (added_ >= Bits(shift_) / kBitsPerKey) Widen(0);
+    bits_.resize((Bits(shift_) + 7) / 8);
     Set(BitOf(hash));
     ++added_;
   }
 
-  bool MayContain(uint64_t hash) const { return added_ > 0 && IsSet(memory_, BitOf(hash)); }
+  bool MayContain(uint64_t hash) const { return added_ > 0 && IsSet(bits_.data(), BitOf(hash)); }
 
   void Clear() {
-    if (added_ > 0) std::memset(memory_, 0, bytes());
+    bits_ = std::vector<uint8_t>();
     added_ = 0;
     shift_ = ShiftFor(0);
   }
 
-  // The memory that may have been touched since the last Clear.
-  size_t bytes() const { return added_ == 0 ? 0 : (Bits(shift_) + 7) / 8; }
+  size_t bytes() const { return bits_.size(); }
 
  private:
   static bool IsSet(const uint8_t* bits, size_t bit) { return (bits[bit / 8] >> bit % 8 & 1) != 0; }
-  void Set(size_t bit) { memory_[bit / 8] |= static_cast<uint8_t>(1 << bit % 8); }
+  void Set(size_t bit) { bits_[bit / 8] |= static_cast<uint8_t>(1 << bit % 8); }
   size_t Bits(int shift) const { return ((max_bits_ - 1) >> shift) + 1; }
   size_t BitOf(uint64_t hash) const { return (hash >> 32) * max_bits_ >> 32 >> shift_; }
 
@@ -61,8 +58,8 @@ class KeyFilter {
 
   void Widen(int shift) {
     if (shift >= shift_) return;
-    const std::vector<uint8_t> old(memory_, memory_ + bytes());
-    std::memset(memory_, 0, old.size());
+    const std::vector<uint8_t> old =
+        std::exchange(bits_, std::vector<uint8_t>(added_ == 0 ? 0 : (Bits(shift) + 7) / 8));
     const int step = shift_ - shift;
     shift_ = shift;
     for (size_t bit = 0; bit < old.size() * 8; ++bit) {
@@ -72,8 +69,8 @@ class KeyFilter {
     }
   }
 
-  uint8_t* memory_ = nullptr;
-  size_t max_bits_ = 0;
+  std::vector<uint8_t> bits_;  // empty until the first key
+  size_t max_bits_ = 8;
   int shift_ = 0;     // a bit in use stands for 2^shift_ bits of the whole array
   size_t added_ = 0;  // hashes that the filter did not report before
 };

@@ -1,8 +1,7 @@
 #include "engine/record_cache.h"
 
-#include <sys/mman.h>
-
 #include <algorithm>
+#include <bit>
 #include <cstring>
 #include <utility>
 
@@ -14,15 +13,21 @@ namespace {
 
 // Many shards, so that threads seldom meet, and none so large that to widen its index is a pause.
 constexpr size_t kShards = 256;
-constexpr size_t kMinShardBytes = 64 << 10;
+constexpr size_t kMinShardBytes = 4 << 20;
 constexpr size_t kMaxShardBytes = 16 << 20;
-// One slot for so many bytes of ring. Where most entries have less the index is full first.
-constexpr size_t kBytesPerSlot = 64;
-constexpr size_t kFirstSlots = 256;
+constexpr size_t kBytesPerFilterByte = 72;
+constexpr size_t kFirstSlots = 64;
 constexpr size_t kMaxEntryBytes = 16 << 10;  // a dense HyperLogLog fits
+constexpr size_t kMinSegmentBytes = 512;
+constexpr size_t kMaxUnpaddedBytes = 8 << 10;
+constexpr size_t kMaxSegmentBytes = 64 << 10;
 constexpr size_t kCacheLine = 64;
-// Entries that are moved instead of dropped to make room for one.
-constexpr int kSecondChances = 8;
+constexpr int8_t kMaxLives = 3;
+// One command may look at its key twice, so it takes more to leave probation.
+constexpr int8_t kHotLives = 2;
+constexpr size_t kProbationDivisor = 8;
+// To make room for one entry.
+constexpr int kMaxFreedSegments = 4;
 
 uint64_t HashOf(Family family, std::string_view key) {
   return TableHash(key, static_cast<uint64_t>(family));
@@ -32,57 +37,45 @@ size_t ShardsOf(size_t bytes) {
   return std::max(std::clamp<size_t>(bytes / kMinShardBytes, 1, kShards), bytes / kMaxShardBytes);
 }
 
-// Not by the allocator, which would count as used what nobody has touched.
-void* Map(size_t size) {
-  void* memory = ::mmap(nullptr, size, PROT_READ | PROT_WRITE,
-                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-  CHECK_MSG(memory != MAP_FAILED, "cannot allocate the record cache: lower record-cache");
-  // Where the system gives huge pages to all, a few entries in each shard would take gigabytes.
-  (void)::madvise(memory, size, MADV_NOHUGEPAGE);
-  return memory;
-}
-
 }  // namespace
 
-RecordCache::RecordCache(size_t bytes) : shards_(ShardsOf(bytes)) { Resize(bytes); }
-
-void RecordCache::Resize(size_t bytes) {
-  size_t shard_bytes = std::min(bytes / shards_.size(), size_t{UINT32_MAX} * kUnit);
-  shard_bytes -= std::min(shard_bytes, kStamps * sizeof(uint64_t));
-  // With one slot nothing fits, and every search ends at once.
-  const size_t max_slots =
-      std::max<size_t>(1, shard_bytes / (kBytesPerSlot + sizeof(uint64_t) + 1));
-  const size_t ring_bytes = max_slots * kBytesPerSlot;
-  const size_t index_bytes = max_slots * sizeof(uint64_t);
-  const size_t filter_bytes = (max_slots + kUnit - 1) / kUnit * kUnit;
-  const size_t old_bytes =
-      memory_bytes_.exchange((ring_bytes + index_bytes + filter_bytes) * shards_.size());
-  if (memory_bytes_ == old_bytes) return;
-  void* const old = std::exchange(memory_, Map(memory_bytes_));
-  char* next = static_cast<char*>(memory_);
-  const auto take = [&next](size_t count) { return std::exchange(next, next + count); };
+RecordCache::RecordCache(size_t bytes) : shards_(ShardsOf(bytes)) {
   for (Shard& shard : shards_) {
     MutexLock lock(shard.mutex);
-    shard.ring_bytes = ring_bytes;
-    shard.max_slots = max_slots;
-    shard.ring = take(ring_bytes);
-    shard.index_hint = shard.index = reinterpret_cast<uint64_t*>(take(index_bytes));
-    shard.filter = KeyFilter(reinterpret_cast<uint8_t*>(take(filter_bytes)), max_slots);
+    Empty(shard);
+  }
+  Resize(bytes);
+}
+
+void RecordCache::Resize(size_t bytes) {
+  bytes = std::min(bytes, shards_.size() * size_t{UINT32_MAX});
+  if (size_bytes_.exchange(bytes) == bytes) return;
+  for (Shard& shard : shards_) {
+    MutexLock lock(shard.mutex);
+    shard.filter = KeyFilter(bytes / shards_.size() / kBytesPerFilterByte);
     shard.scan = Scan::kNone;
     shard.emptied_at = std::max(shard.floor, std::ranges::max(shard.stamps));
-    shard.slots = std::min(max_slots, kFirstSlots);
-    shard.head = shard.tail = shard.entries = 0;
-    shard.rows = {};
   }
-  if (old != nullptr) CHECK_EQ(::munmap(old, old_bytes), 0);
+  Limit(limit_bytes_);
+}
+
+void RecordCache::Limit(size_t bytes) {
+  limit_bytes_ = bytes;
+  const size_t shard_bytes = std::min<size_t>(bytes, size_bytes_) / shards_.size();
+  for (Shard& shard : shards_) {
+    MutexLock lock(shard.mutex);
+    shard.limit_bytes = shard_bytes;
+    // Once the entries that were moved would fill the shard, no more of them can stay.
+    size_t moved = 0;
+    while (shard.probation.bytes + shard.main.bytes > 0 && BytesOf(shard) > shard_bytes) {
+      moved += Evict(shard, moved < shard_bytes ? Keep::kUsed : Keep::kNone);
+    }
+    shard.spare = {};
+  }
 }
 
 bool RecordCache::Fits(const Shard& shard, std::string_view key, std::string_view value) {
-  return BytesOf(key.size(), value.size()) <= std::min(kMaxEntryBytes, shard.ring_bytes / 8);
-}
-
-RecordCache::~RecordCache() {
-  if (memory_ != nullptr) CHECK_EQ(::munmap(memory_, memory_bytes_), 0);
+  return BytesOf(key.size(), value.size()) <= std::min(kMaxEntryBytes, shard.limit_bytes / 16);
 }
 
 RecordCache::Answer RecordCache::Find(Family family, std::string_view key, uint64_t at,
@@ -105,7 +98,7 @@ RecordCache::Answer RecordCache::Find(Family family, std::string_view key, uint6
     return Answer::kUnknown;
   }
   ++shard.hits;
-  entry->state = State::kUsed;
+  if (entry->lives < kMaxLives) ++entry->lives;
   value->assign(entry->value(), entry->value_size);
   return Answer::kFound;
 }
@@ -123,7 +116,7 @@ void RecordCache::BeginScan(uint64_t commit, uint64_t keys) {
   for (Shard& shard : shards_) {
     MutexLock lock(shard.mutex);
     // The scan could miss the keys of a commit that were forgotten on their way to RocksDB.
-    if (shard.scan == Scan::kNone && shard.emptied_at <= commit && shard.max_slots > 1) {
+    if (shard.scan == Scan::kNone && shard.emptied_at <= commit && size_bytes_ > 0) {
       shard.scan = Scan::kRunning;
       shard.filter.Reserve(keys_per_shard);
     }
@@ -191,7 +184,8 @@ void RecordCache::Fill(Family family, std::string_view key, std::string_view val
   if (!Fits(shard, key, value) || shard.floor > at || StampOf(shard, hash) > at) return;
   // Another View was faster: what it left is the same value, good for more Views.
   if (shard.index[FindSlot(shard, hash, family, key)] != 0) return;
-  Store(shard, hash, family, key, value, at);
+  Store(shard, shard.history.Add(hash) ? shard.main : shard.probation, hash, family, key, value,
+        at);
 }
 
 void RecordCache::Put(Family family, std::string_view key, std::string_view value,
@@ -201,22 +195,29 @@ void RecordCache::Put(Family family, std::string_view key, std::string_view valu
   MutexLock lock(shard.mutex);
   StampOf(shard, hash) = number;
   if (HasNone(shard, family, key)) return;
-  size_t found = FindSlot(shard, hash, family, key);
-  if (shard.index[found] != 0) {
-    Entry* entry = EntryAt(shard, shard.index[found]);
-    if (BytesOf(*entry) == BytesOf(key.size(), value.size())) {
+  const size_t found = FindSlot(shard, hash, family, key);
+  const size_t bytes = BytesOf(key.size(), value.size());
+  Queue* queue = &shard.probation;
+  int8_t lives = 0;
+  if (const uint64_t slot = shard.index[found]; slot != 0) {
+    Entry* entry = EntryAt(shard, slot);
+    if (bytes <= entry->bytes && bytes + bytes / 4 >= entry->bytes) {
       entry->since = number;
       entry->value_size = static_cast<uint16_t>(value.size());
       std::memcpy(entry->value(), value.data(), value.size());
       return;
     }
-    entry->state = State::kDead;
+    queue = SegmentAt(shard, slot).queue;
+    lives = entry->lives;
     RemoveSlot(shard, found);
   } else if (family != Family::kMeta) {
     return;
+  } else if (Fits(shard, key, value) && shard.history.Add(~hash)) {
+    // The complement keeps a load and then one read of its keys from counting as repeats.
+    queue = &shard.main;
   }
-  if (Fits(shard, key, value)) {
-    Store(shard, hash, family, key, value, number);
+  if (Entry* entry = Store(shard, *queue, hash, family, key, value, number)) {
+    entry->lives = lives;
   } else if (family == Family::kMeta) {
     shard.filter.Add(hash);
   }
@@ -230,7 +231,7 @@ void RecordCache::Erase(Family family, std::string_view key, uint64_t number) {
   if (HasNone(shard, family, key)) return;
   size_t found = FindSlot(shard, hash, family, key);
   if (shard.index[found] == 0) return;
-  EntryAt(shard, shard.index[found])->state = State::kDead;
+  shard.history.Forget(~hash);
   RemoveSlot(shard, found);
 }
 
@@ -240,21 +241,41 @@ void RecordCache::Clear(uint64_t number) {
     shard.floor = shard.emptied_at = number;
     shard.scan = Scan::kNone;
     shard.filter.Clear();
-    shard.tail = shard.head;
-    shard.entries = 0;
-    shard.rows = {};
-    std::memset(shard.index, 0, SlotsOf(shard) * sizeof(uint64_t));
-    shard.slots = std::min(shard.max_slots, kFirstSlots);
+    Empty(shard);
   }
 }
 
+void RecordCache::Empty(Shard& shard) {
+  shard.probation = shard.main = {};
+  shard.segments = std::vector<Segment>(1);
+  shard.free_numbers.clear();
+  shard.entries = 0;
+  shard.rows = {};
+  shard.history.Fit(0);
+  shard.index.clear();
+  Rehash(shard, kFirstSlots);
+}
+
+size_t RecordCache::BytesOf(const Shard& shard) {
+  return shard.probation.bytes + shard.main.bytes + SlotsOf(shard) * sizeof(uint64_t) +
+         shard.filter.bytes() + shard.history.bytes();
+}
+
 size_t RecordCache::bytes() const {
+  if (size_bytes_ == 0) return 0;
   size_t sum = 0;
   for (const Shard& shard : shards_) {
     MutexLock lock(shard.mutex);
-    if (shard.max_slots == 1) continue;
-    sum += std::min<size_t>(shard.head, shard.ring_bytes) +
-           (SlotsOf(shard) + kStamps) * sizeof(uint64_t) + shard.filter.bytes();
+    sum += BytesOf(shard);
+  }
+  return sum;
+}
+
+uint64_t RecordCache::repeated_misses() const {
+  uint64_t sum = 0;
+  for (const Shard& shard : shards_) {
+    MutexLock lock(shard.mutex);
+    sum += shard.history.repeats();
   }
   return sum;
 }
@@ -279,7 +300,7 @@ bool RecordCache::HasNone(Shard& shard, Family family, std::string_view key) {
   return rows != nullptr && *rows == 0;
 }
 
-// Linear probing. Room keeps the index at most 7/8 full, so a free slot ends every search.
+// Linear probing. Store keeps the index at most 3/4 full, so a free slot ends every search.
 size_t RecordCache::FindSlot(Shard& shard, uint64_t hash, Family family,
                              std::string_view key) const {
   for (size_t i = Home(shard, hash);; i = Next(shard, i)) {
@@ -294,6 +315,8 @@ void RecordCache::RemoveSlot(Shard& shard, size_t slot) const {
   CHECK_NE(shard.index[slot], 0u);
   --shard.entries;
   Entry* entry = EntryAt(shard, shard.index[slot]);
+  entry->lives = Entry::kDead;
+  SegmentAt(shard, shard.index[slot]).queue->dead_bytes += entry->bytes;
   if (uint32_t* rows = RowsLike(shard, entry->family, entry->key_view())) --*rows;
   size_t hole = slot;
   for (size_t i = slot;;) {
@@ -312,10 +335,10 @@ void RecordCache::RemoveSlot(Shard& shard, size_t slot) const {
 }
 
 // What a slot holds of the hash says where it belongs, so that no entry is looked at.
-void RecordCache::Widen(Shard& shard) const {
-  const std::vector<uint64_t> old(shard.index, shard.index + SlotsOf(shard));
-  std::memset(shard.index, 0, old.size() * sizeof(uint64_t));
-  shard.slots = std::min(shard.max_slots, old.size() * 2);
+void RecordCache::Rehash(Shard& shard, size_t slots) {
+  const std::vector<uint64_t> old = std::exchange(shard.index, std::vector<uint64_t>(slots));
+  shard.index_hint = shard.index.data();
+  shard.slots = slots;
   for (uint64_t slot : old) {
     if (slot == 0) continue;
     size_t i = Home(shard, slot);
@@ -324,76 +347,121 @@ void RecordCache::Widen(Shard& shard) const {
   }
 }
 
-size_t RecordCache::Gap(const Shard& shard, size_t bytes) const {
-  size_t left = shard.ring_bytes - shard.head % shard.ring_bytes;
-  return left < bytes ? left : 0;
+size_t RecordCache::NewSegmentBytes(const Shard& shard, const Queue& queue, size_t bytes) {
+  if (!queue.segments.empty()) {
+    const Segment& last = shard.segments[queue.segments.back()];
+    if (last.used_bytes + bytes <= last.bytes) return 0;
+  }
+  const size_t held = std::min(shard.limit_bytes, shard.probation.bytes + shard.main.bytes);
+  const size_t size =
+      std::clamp(std::max(4 * bytes, held / 64), kMinSegmentBytes, kMaxSegmentBytes);
+  // jemalloc adds a page to larger allocations, which only the largest segments can afford.
+  const bool is_large = size > kMaxUnpaddedBytes && shard.limit_bytes >= 8 * kMaxSegmentBytes;
+  return is_large ? kMaxSegmentBytes : std::bit_ceil(size);
 }
 
-bool RecordCache::RingHasRoom(const Shard& shard, size_t bytes) const {
-  return shard.head + Gap(shard, bytes) + bytes - shard.tail <= shard.ring_bytes;
-}
-
-RecordCache::Entry* RecordCache::TakeRoom(Shard& shard, size_t bytes) const {
-  if (size_t gap = Gap(shard, bytes); gap > 0) {
-    if (gap >= sizeof(Entry)) {
-      Entry* filler = At(shard, shard.head);
-      filler->state = State::kDead;
-      filler->key_size = 0;
-      filler->value_size = static_cast<uint16_t>(gap - sizeof(Entry));
+uint32_t RecordCache::Append(Shard& shard, Queue& queue, size_t bytes) {
+  static_assert(kMaxSegmentBytes == kUnit << kOffsetBits);
+  if (const size_t size = NewSegmentBytes(shard, queue, bytes); size > 0) {
+    if (shard.free_numbers.empty()) {
+      CHECK_LT(shard.segments.size(), size_t{1} << (32 - kOffsetBits));
+      shard.free_numbers.push_back(static_cast<uint32_t>(shard.segments.size()));
+      shard.segments.emplace_back();
     }
-    shard.head += gap;
+    queue.segments.push_back(shard.free_numbers.back());
+    shard.free_numbers.pop_back();
+    Segment spare = std::exchange(shard.spare, {});
+    if (spare.bytes != size) spare.data = std::make_unique_for_overwrite<char[]>(size);
+    shard.segments[queue.segments.back()] = {std::move(spare.data), &queue,
+                                             static_cast<uint32_t>(size)};
+    queue.bytes += size;
   }
-  Entry* entry = At(shard, shard.head);
-  shard.head += bytes;
-  return entry;
+  Segment& last = shard.segments[queue.segments.back()];
+  const uint32_t offset = std::exchange(last.used_bytes, last.used_bytes + bytes);
+  return queue.segments.back() << kOffsetBits | offset / kUnit;
 }
 
-void RecordCache::EvictOldest(Shard& shard, bool may_stay) const {
-  CHECK_LT(shard.tail, shard.head);
-  size_t left = shard.ring_bytes - shard.tail % shard.ring_bytes;
-  if (left < sizeof(Entry)) {
-    shard.tail += left;
-    return;
+size_t RecordCache::FreeOldest(Shard& shard, Queue& queue, Keep keep) const {
+  const uint32_t number = queue.segments.front();
+  queue.segments.pop_front();
+  size_t moved = 0;
+  for (size_t offset = 0; offset < shard.segments[number].used_bytes;) {
+    auto* entry = reinterpret_cast<Entry*>(shard.segments[number].data.get() + offset);
+    offset += entry->bytes;
+    if (entry->lives != Entry::kDead) {
+      const uint64_t hash = HashOf(entry->family, entry->key_view());
+      const size_t slot = FindSlot(shard, hash, entry->family, entry->key_view());
+      if (keep == Keep::kAll || (keep == Keep::kUsed && entry->lives > 0)) {
+        Queue& to = entry->lives >= kHotLives ? shard.main : queue;
+        if (keep == Keep::kUsed) --entry->lives;
+        shard.index[slot] = hash >> 32 << 32 | Append(shard, to, entry->bytes);
+        std::memcpy(static_cast<void*>(EntryAt(shard, shard.index[slot])), entry, entry->bytes);
+        moved += entry->bytes;
+        continue;
+      }
+      if (entry->family == Family::kMeta) shard.filter.Add(hash);
+      RemoveSlot(shard, slot);
+    }
+    queue.dead_bytes -= entry->bytes;
   }
-  Entry* entry = At(shard, shard.tail);
-  const size_t bytes = BytesOf(*entry);
-  shard.tail += bytes;
-  if (entry->state == State::kDead) return;
-  const uint64_t hash = HashOf(entry->family, entry->key_view());
-  const size_t slot = FindSlot(shard, hash, entry->family, entry->key_view());
-  if (entry->state == State::kUsed && may_stay && RingHasRoom(shard, bytes)) {
-    entry->state = State::kLive;
-    shard.moved.assign(reinterpret_cast<const char*>(entry), bytes);
-    Entry* place = TakeRoom(shard, bytes);
-    std::memcpy(static_cast<void*>(place), shard.moved.data(), bytes);
-    size_t unit = (reinterpret_cast<char*>(place) - shard.ring) / kUnit;
-    shard.index[slot] = hash >> 32 << 32 | (unit + 1);
-    return;
-  }
-  if (entry->family == Family::kMeta) shard.filter.Add(hash);
-  RemoveSlot(shard, slot);
+  queue.bytes -= shard.segments[number].bytes;
+  shard.spare = std::exchange(shard.segments[number], {});
+  shard.free_numbers.push_back(number);
+  if (SlotsOf(shard) > kFirstSlots + 8 * shard.entries) Rehash(shard, SlotsOf(shard) / 2);
+  return moved;
 }
 
-void RecordCache::Store(Shard& shard, uint64_t hash, Family family, std::string_view key,
-                        std::string_view value, uint64_t since) const {
+size_t RecordCache::Evict(Shard& shard, Keep keep) const {
+  shard.history.Fit(shard.entries);
+  const bool takes_main = shard.main.bytes > (kProbationDivisor - 1) * shard.probation.bytes;
+  return FreeOldest(shard, takes_main ? shard.main : shard.probation, keep);
+}
+
+bool RecordCache::MakeRoom(Shard& shard, const Queue& queue, size_t bytes) const {
+  for (int freed = 0;; ++freed) {
+    const size_t needed = BytesOf(shard) + NewSegmentBytes(shard, queue, bytes);
+    const size_t index_bytes = SlotsOf(shard) * sizeof(uint64_t);
+    if (shard.entries >= SlotsOf(shard) / 2 && needed + index_bytes <= shard.limit_bytes) {
+      Rehash(shard, 2 * SlotsOf(shard));
+    }
+    const bool is_full = needed > shard.limit_bytes || shard.entries >= SlotsOf(shard) / 4 * 3;
+    if (freed == kMaxFreedSegments || shard.probation.bytes + shard.main.bytes == 0)
+      return !is_full;
+    // The space of deleted and replaced entries is reused before the cache grows or evicts.
+    Queue& wasteful =
+        shard.main.dead_bytes > shard.probation.dead_bytes ? shard.main : shard.probation;
+    if (wasteful.dead_bytes > wasteful.bytes / (is_full ? 4 : 2) && wasteful.segments.size() > 1) {
+      FreeOldest(shard, wasteful, Keep::kAll);
+    } else if (is_full) {
+      Evict(shard, Keep::kUsed);
+    } else {
+      return true;
+    }
+  }
+}
+
+RecordCache::Entry* RecordCache::Store(Shard& shard, Queue& queue, uint64_t hash, Family family,
+                                       std::string_view key, std::string_view value,
+                                       uint64_t since) const {
   const size_t bytes = BytesOf(key.size(), value.size());
-  if (shard.entries >= SlotsOf(shard) / 2 && SlotsOf(shard) < shard.max_slots) Widen(shard);
-  for (int evicted = 0; shard.entries >= shard.max_slots * 7 / 8 || !RingHasRoom(shard, bytes);
-       ++evicted) {
-    EvictOldest(shard, /*may_stay=*/evicted < kSecondChances);
-  }
-  Entry* entry = TakeRoom(shard, bytes);
-  entry->since = since;
-  entry->key_size = static_cast<uint16_t>(key.size());
-  entry->value_size = static_cast<uint16_t>(value.size());
-  entry->state = State::kLive;
-  entry->family = family;
+  if (!Fits(shard, key, value)) return nullptr;
+  const bool needs_room =
+      shard.entries >= SlotsOf(shard) / 2 || NewSegmentBytes(shard, queue, bytes) > 0;
+  if (needs_room && !MakeRoom(shard, queue, bytes)) return nullptr;
+  const uint64_t slot = hash >> 32 << 32 | Append(shard, queue, bytes);
+  Entry* entry = EntryAt(shard, slot);
+  *entry = {since,
+            static_cast<uint16_t>(key.size()),
+            static_cast<uint16_t>(value.size()),
+            static_cast<uint16_t>(bytes),
+            /*lives=*/0,
+            family};
   std::memcpy(entry->key(), key.data(), key.size());
   std::memcpy(entry->value(), value.data(), value.size());
-  size_t unit = (reinterpret_cast<char*>(entry) - shard.ring) / kUnit;
-  shard.index[FindSlot(shard, hash, family, key)] = hash >> 32 << 32 | (unit + 1);
+  shard.index[FindSlot(shard, hash, family, key)] = slot;
   ++shard.entries;
   if (uint32_t* rows = RowsLike(shard, family, key)) ++*rows;
+  return entry;
 }
 
 }  // namespace metastore::engine

@@ -16,15 +16,19 @@
 // was evicted or did not fit, and for each key that a scan of RocksDB has found. Once that scan has
 // ended, a key that is neither in the cache nor in the filter is not in RocksDB either.
 //
-// Memory is reserved once and touched as it fills. Each shard is a ring of entries with an open-
-// addressing index over it, of which as much is in use as the entries need; the oldest entry makes
-// room, and stays if it was used meanwhile (FIFO with second chance, as CLOCK).
+// Each shard appends its entries to segments of memory, and finds them with an open-addressing
+// index. The segments form two queues, as in S3-FIFO (Yang et al., SOSP 2023). A new entry is on
+// probation, and moves to the main queue only if it is used again or its key has missed before. So
+// a scan or a bulk load displaces little but itself. To make room, the shard frees the oldest
+// segment of a queue, after it has moved the entries that have lives left.
 #pragma once
 
 #include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -32,6 +36,7 @@
 #include "base/mutex.h"
 #include "engine/core/view.h"
 #include "engine/key_filter.h"
+#include "engine/miss_history.h"
 
 namespace metastore::engine {
 
@@ -39,12 +44,13 @@ class RecordCache {
  public:
   // Uses up to `bytes` of memory; 0 keeps nothing.
   explicit RecordCache(size_t bytes);
-  ~RecordCache();
   RecordCache(const RecordCache&) = delete;
   RecordCache& operator=(const RecordCache&) = delete;
 
-  // Empties the cache, unless the size is the same. Any thread, one at a time.
+  // Both evict the coldest entries. The first sets the size, for which the filter is made anew, and
+  // the second a lower limit for the time being. Any thread, one at a time.
   void Resize(size_t bytes);
+  void Limit(size_t bytes);
 
   static constexpr uint64_t kNow = UINT64_MAX;
 
@@ -80,22 +86,24 @@ class RecordCache {
   void EndScan();
   bool knows_all_keys() const;
 
-  size_t capacity_bytes() const { return memory_bytes_; }
-  // Memory in use: touched rings, indexes and filters.
+  size_t capacity_bytes() const { return size_bytes_; }
+  // Memory in use: segments, indexes and filters.
   size_t bytes() const;
   uint64_t hits() const { return Sum(&Shard::hits); }
   uint64_t misses() const { return Sum(&Shard::misses); }
+  uint64_t repeated_misses() const;
 
  private:
-  enum class State : uint8_t { kDead, kLive, kUsed };
   enum class Scan : uint8_t { kNone, kRunning, kEnded };
-  // An entry in a ring: this, the key and the value, up to a multiple of kUnit. What is left at the
-  // end of the ring is a dead one, or nothing if it is too short for that.
+  static constexpr size_t kUnit = 8;
+  // An entry in a segment: this, the key and the value, up to a multiple of kUnit.
   struct Entry {
+    static constexpr int8_t kDead = -1;
     uint64_t since;
     uint16_t key_size;
     uint16_t value_size;
-    State state;
+    uint16_t bytes;  // a value may have shrunk in place
+    int8_t lives;    // a use adds one, and each move takes one
     Family family;
     char* key() { return reinterpret_cast<char*>(this + 1); }
     char* value() { return key() + key_size; }
@@ -104,34 +112,47 @@ class RecordCache {
       return family == sought && key_view() == sought_key;
     }
   };
-  static constexpr size_t kUnit = 8;
   static constexpr size_t kStamps = 256;
+  // The place of an entry is its segment's number, followed by this many bits that count units.
+  static constexpr int kOffsetBits = 13;
+
+  struct Queue {
+    std::deque<uint32_t> segments;  // oldest first
+    size_t bytes = 0;
+    size_t dead_bytes = 0;
+  };
+  struct Segment {
+    std::unique_ptr<char[]> data;
+    Queue* queue = nullptr;
+    uint32_t bytes = 0;
+    uint32_t used_bytes = 0;
+  };
 
   struct alignas(64) Shard {
     mutable Mutex mutex;
-    char* ring GUARDED_BY(mutex) = nullptr;
-    // Slots: the upper half is the upper half of the key's hash, the lower one the entry's place in
-    // the ring in units, plus one. 0: free.
-    // All slots after those in use are free.
-    uint64_t* index GUARDED_BY(mutex) = nullptr;
-    std::atomic<const uint64_t*> index_hint = nullptr;  // for prefetching without the mutex
-    size_t ring_bytes GUARDED_BY(mutex) = 0;
-    size_t max_slots GUARDED_BY(mutex) = 0;
-    std::atomic<size_t> slots = 0;         // in use; they change under the mutex
+    // Slots: the upper half is the upper half of the key's hash, the lower one the entry's place.
+    // 0: free.
+    std::vector<uint64_t> index GUARDED_BY(mutex);
+    std::vector<Segment> segments GUARDED_BY(mutex);  // by number; 0 is not used
+    // For prefetching without the mutex, under which both change.
+    std::atomic<const uint64_t*> index_hint = nullptr;
+    std::atomic<size_t> slots = 0;
+    uint64_t hits GUARDED_BY(mutex) = 0;
+    uint64_t misses GUARDED_BY(mutex) = 0;
+    size_t limit_bytes GUARDED_BY(mutex) = 0;
     uint64_t floor GUARDED_BY(mutex) = 0;  // the last Clear
     Scan scan GUARDED_BY(mutex) = Scan::kNone;
     uint64_t emptied_at GUARDED_BY(mutex) = 0;  // no later commit's keys were forgotten
-    KeyFilter filter GUARDED_BY(mutex);         // at most one byte per slot
-    // Both only grow; the place in the ring is the rest of the division by its size.
-    uint64_t head GUARDED_BY(mutex) = 0;  // where the next entry goes
-    uint64_t tail GUARDED_BY(mutex) = 0;  // the oldest entry
+    KeyFilter filter GUARDED_BY(mutex);
+    MissHistory history GUARDED_BY(mutex);
+    Queue probation GUARDED_BY(mutex);
+    Queue main GUARDED_BY(mutex);
+    std::vector<uint32_t> free_numbers GUARDED_BY(mutex);
+    Segment spare GUARDED_BY(mutex);  // the last one freed, so that moving entries allocates little
     size_t entries GUARDED_BY(mutex) = 0;
     // How many of them are rows of collections like one, by its id. Where nobody reads what is
     // written that is none, and no row need be looked for, which waits for memory.
     std::array<uint32_t, 64> rows GUARDED_BY(mutex) = {};
-    uint64_t hits GUARDED_BY(mutex) = 0;
-    uint64_t misses GUARDED_BY(mutex) = 0;
-    std::string moved GUARDED_BY(mutex);  // an entry on its way from the tail to the head
     // The last commit that wrote a key of this stamp.
     std::array<uint64_t, kStamps> stamps GUARDED_BY(mutex) = {};
   };
@@ -139,7 +160,7 @@ class RecordCache {
   static size_t BytesOf(size_t key_size, size_t value_size) {
     return (sizeof(Entry) + key_size + value_size + kUnit - 1) / kUnit * kUnit;
   }
-  static size_t BytesOf(const Entry& entry) { return BytesOf(entry.key_size, entry.value_size); }
+  static size_t BytesOf(const Shard& shard) REQUIRES(shard.mutex);
   static bool Fits(const Shard& shard, std::string_view key, std::string_view value)
       REQUIRES(shard.mutex);
 
@@ -157,11 +178,12 @@ class RecordCache {
   static size_t Next(const Shard& shard, size_t slot) {
     return slot + 1 == SlotsOf(shard) ? 0 : slot + 1;
   }
-  Entry* At(Shard& shard, uint64_t position) const REQUIRES(shard.mutex) {
-    return reinterpret_cast<Entry*>(shard.ring + position % shard.ring_bytes);
+  static Segment& SegmentAt(Shard& shard, uint64_t slot) REQUIRES(shard.mutex) {
+    return shard.segments[(slot & UINT32_MAX) >> kOffsetBits];
   }
-  Entry* EntryAt(Shard& shard, uint64_t slot) const REQUIRES(shard.mutex) {
-    return reinterpret_cast<Entry*>(shard.ring + ((slot & UINT32_MAX) - 1) * kUnit);
+  static Entry* EntryAt(Shard& shard, uint64_t slot) REQUIRES(shard.mutex) {
+    const size_t offset = slot % (1 << kOffsetBits) * kUnit;
+    return reinterpret_cast<Entry*>(SegmentAt(shard, slot).data.get() + offset);
   }
   // For a key of Family::kMeta that has no entry.
   static bool IsAbsent(Shard& shard, uint64_t hash, uint64_t at) REQUIRES(shard.mutex);
@@ -174,20 +196,27 @@ class RecordCache {
       REQUIRES(shard.mutex);
   bool Approach(Shard& shard, uint64_t hash) const;
   void RemoveSlot(Shard& shard, size_t slot) const REQUIRES(shard.mutex);
-  // Twice as many slots, or as many as there are.
-  void Widen(Shard& shard) const REQUIRES(shard.mutex);
-  // What stays unused at the end of the ring when an entry of this size is put at the head.
-  size_t Gap(const Shard& shard, size_t bytes) const REQUIRES(shard.mutex);
-  bool RingHasRoom(const Shard& shard, size_t bytes) const REQUIRES(shard.mutex);
-  // Where an entry of this size goes; there must be room.
-  Entry* TakeRoom(Shard& shard, size_t bytes) const REQUIRES(shard.mutex);
-  void EvictOldest(Shard& shard, bool may_stay) const REQUIRES(shard.mutex);
-  void Store(Shard& shard, uint64_t hash, Family family, std::string_view key,
-             std::string_view value, uint64_t since) const REQUIRES(shard.mutex);
+  static void Rehash(Shard& shard, size_t slots) REQUIRES(shard.mutex);
+  static void Empty(Shard& shard) REQUIRES(shard.mutex);
+  // The size of the segment that the queue needs for such an entry; 0 if its last one has space.
+  static size_t NewSegmentBytes(const Shard& shard, const Queue& queue, size_t bytes)
+      REQUIRES(shard.mutex);
+  // Returns the place of a new entry at the end of the queue.
+  static uint32_t Append(Shard& shard, Queue& queue, size_t bytes) REQUIRES(shard.mutex);
+  // What happens to the entries of a segment that is freed.
+  enum class Keep : uint8_t { kAll, kUsed, kNone };
+  // Returns the bytes that were moved.
+  size_t FreeOldest(Shard& shard, Queue& queue, Keep keep) const REQUIRES(shard.mutex);
+  size_t Evict(Shard& shard, Keep keep) const REQUIRES(shard.mutex);
+  // False if that would take long, because the oldest entries are all in use.
+  bool MakeRoom(Shard& shard, const Queue& queue, size_t bytes) const REQUIRES(shard.mutex);
+  // Returns null if the entry is not kept.
+  Entry* Store(Shard& shard, Queue& queue, uint64_t hash, Family family, std::string_view key,
+               std::string_view value, uint64_t since) const REQUIRES(shard.mutex);
   uint64_t Sum(uint64_t Shard::*counter) const;
 
-  void* memory_ = nullptr;  // of all shards
-  std::atomic<size_t> memory_bytes_ = 0;
+  std::atomic<size_t> size_bytes_ = SIZE_MAX;
+  size_t limit_bytes_ = SIZE_MAX;
   std::vector<Shard> shards_;
 };
 

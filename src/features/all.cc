@@ -7,6 +7,7 @@
   FEATURE(changes)                                                  \
   FEATURE(coordination)                                             \
   FEATURE(eviction)                                                 \
+  FEATURE(warming)                                                  \
   FEATURE(json)                                                     \
   FEATURE(bloom)                                                    \
   FEATURE(search, json)                                             \

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/heap_gate.h"
 #include "base/memory_budget.h"
 #include "base/unwind.h"
 #include "script/arena.h"
@@ -11,6 +12,7 @@ namespace metastore::script {
 HeapLoan::~HeapLoan() {
   current_ = outer_;
   if (arena_ != nullptr) arena_->Shrink();
+  if (covered_bytes_ > kFreeBytes) heap_gate::Return(covered_bytes_ - kFreeBytes);
 }
 
 void HeapLoan::Grow(Arena* arena, uint64_t bytes) {
@@ -19,6 +21,7 @@ void HeapLoan::Grow(Arena* arena, uint64_t bytes) {
   try {
     MemoryBudget::Require(more + arena->outside_bytes);
     MemoryBudget::Hold(more);
+    heap_gate::Take(more);
     covered_bytes_ += more;
   } catch (const unwind::MemoryExceeded&) {
     // Only Lua's own exceptions may unwind through Lua. The budget remembers the overrun.

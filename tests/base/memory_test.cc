@@ -43,6 +43,24 @@ TEST_F(MemoryLimitTest, OfVersion1TheMemoryControllerHasIt) {
   EXPECT_EQ(Limit("5:cpu,cpuacct:/b\n4:memory:/a\n0::/"), 6000u);
 }
 
+TEST_F(MemoryLimitTest, SpareMemoryIsWhatTheMachineAndEachGroupHaveLeft) {
+  constexpr int64_t kMb = 1 << 20;
+  const auto spare = [&](const std::string& groups) {
+    Write("groups", groups);
+    return SpareMemory(directory_ / "groups", directory_.path(), directory_ / "meminfo");
+  };
+  Write("meminfo", "MemTotal: 99999999 kB\nMemAvailable: 99999999 kB");
+  Write("a/memory.max", std::to_string(1024 * kMb));
+  Write("a/memory.stat", "anon " + std::to_string(500 * kMb) + "\nfile 999999999\nshmem 0");
+  EXPECT_EQ(spare("0::/a/b"), (1024 - 128 - 500) * kMb);
+  Write("memory/c/memory.limit_in_bytes", std::to_string(1024 * kMb));
+  Write("memory/c/memory.stat", "shmem 0\ntotal_rss " + std::to_string(1000 * kMb));
+  EXPECT_EQ(spare("4:memory:/c"), (1024 - 128 - 1000) * kMb);
+  EXPECT_GT(spare("0::/"), 1024 * kMb);
+  Write("meminfo", "MemTotal: 99999999 kB\nMemAvailable: 1000 kB");
+  EXPECT_LT(spare("0::/"), 0);
+}
+
 TEST_F(MemoryLimitTest, TheSmallestCpuQuotaOfEitherVersionBoundsTheIoThreads) {
   const auto cores = [this](const std::string& groups) {
     Write("groups", groups);

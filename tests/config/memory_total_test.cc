@@ -1,4 +1,4 @@
-// The memory total and the default sizes, for machines of many sizes.
+// The node's memory and the default sizes that follow from it.
 #include "config/memory_total.h"
 
 #include <gmock/gmock.h>
@@ -7,6 +7,7 @@
 #include <algorithm>
 
 #include "base/memory.h"
+#include "config/config.h"
 #include "config/option_values.h"
 
 namespace metastore::server {
@@ -15,32 +16,25 @@ namespace {
 constexpr int64_t kMb = 1 << 20;
 constexpr int64_t kGb = 1 << 30;
 
-Settings DefaultsWith(uint64_t memory_bytes) {
-  Settings settings = Defaults();
-  settings.io_threads = 8;
-  for (const OptionSpec& option : Options()) {
-    if (option.default_value.ends_with('%')) {
-      option.In<int64_t>(settings) =
-          static_cast<int64_t>(memory_bytes / 100) * std::stoi(std::string(option.default_value));
-    }
-    if (option.default_value != "auto" || option.allowed.unit != "bytes") continue;
-    option.In<int64_t>(settings) =
-        option.auto_bytes != nullptr
-            ? static_cast<int64_t>(option.auto_bytes(memory_bytes))
-            : AutoSize(std::get<int64_t Settings::*>(option.member), memory_bytes).value();
-    EXPECT_GE(option.In<int64_t>(settings), option.allowed.min) << option.name;
-  }
+Settings DefaultsWith(int64_t memory_bytes) {
+  Settings settings = Defaults({}, memory_bytes);
+  settings.node_memory_bytes = memory_bytes;
   return settings;
 }
 
+Settings Read(std::string_view text) { return *(*Config::FromText(text, "f"))->settings(); }
+
 TEST(MemoryTotalTest, TheDefaultsFitAndMoreMemoryNeverLowersOne) {
-  Settings smaller = DefaultsWith(16 * kMb);
-  for (uint64_t memory = 512 * kMb; memory < 2048 * kGb; memory += memory / 8) {
+  Settings smaller = DefaultsWith(kMinNodeMemoryBytes);
+  for (int64_t memory = 512 * kMb; memory <= static_cast<int64_t>(MemoryLimit());
+       memory += memory / 8) {
     const Settings settings = DefaultsWith(memory);
-    EXPECT_LE(MemoryTotal(settings, memory), memory);
-    EXPECT_GE(MemoryTotal(settings, memory), memory / 2);
+    EXPECT_LE(MemoryTotal(settings), static_cast<uint64_t>(memory));
+    EXPECT_LT(CacheShare(settings), MemoryTotal(settings));
+    EXPECT_GE(CacheShare(settings), static_cast<uint64_t>(memory / 4 * 3));
     EXPECT_GE(settings.command_memory_bytes, 5 * std::min<int64_t>(memory / 8, 512 * kMb));
-    EXPECT_EQ(MemoryTotalWarning(settings, memory), "");
+    EXPECT_EQ(OfferedCommandBytes(settings), static_cast<uint64_t>(settings.command_memory_bytes));
+    EXPECT_EQ(MemoryTotalWarning(settings), "");
     for (const OptionSpec& option : Options()) {
       if (option.allowed.unit != "bytes") continue;
       EXPECT_GE(option.In<int64_t>(settings), option.In<int64_t>(smaller))
@@ -51,32 +45,40 @@ TEST(MemoryTotalTest, TheDefaultsFitAndMoreMemoryNeverLowersOne) {
 }
 
 TEST(MemoryTotalTest, ALargeMachineGetsTheFullSizes) {
-  const Settings settings = DefaultsWith(16 * kGb);
-  EXPECT_EQ(settings.record_cache_bytes, 16 * kGb / 100 * 10);
-  EXPECT_EQ(settings.command_memory_bytes, 16 * kGb / 100 * 20);
-  EXPECT_EQ(settings.client_memory_bytes, kGb);
-  EXPECT_GE(FindOption("search-memory")->In<int64_t>(settings), 4 * kGb);
-  EXPECT_EQ(settings.write_buffer_bytes, 64 * kMb);
+  for (int64_t memory = 8 * kGb; memory < 2048 * kGb; memory *= 2) {
+    EXPECT_EQ(ScaledDown(kGb, memory), uint64_t{kGb});
+  }
 }
 
-TEST(MemoryTotalTest, OnlySizesOfTheTotalTakeAuto) {
+TEST(MemoryTotalTest, OnlySizesOfMemoryTakeAuto) {
   Settings settings;
   ASSERT_TRUE(SetValue(*FindOption("log-cache"), "auto", &settings).ok());
-  EXPECT_EQ(settings.log_cache_bytes, AutoSize(&Settings::log_cache_bytes, MemoryLimit()));
+  EXPECT_EQ(settings.log_cache_bytes, AutoSize(&Settings::log_cache_bytes, settings));
   EXPECT_FALSE(SetValue(*FindOption("log-retain"), "auto", &settings).ok());
 }
 
-TEST(MemoryTotalTest, ATotalThatExceedsTheMachineIsReported) {
-  Settings settings = DefaultsWith(16 * kGb);
-  const uint64_t before = MemoryTotal(settings, 16 * kGb);
-  settings.command_memory_bytes += 6 * kGb;
-  EXPECT_EQ(MemoryTotal(settings, 16 * kGb), before + 6 * kGb);
-  EXPECT_THAT(MemoryTotalWarning(settings, 16 * kGb), testing::HasSubstr("only 16384 MB"));
-  settings.command_memory_bytes = settings.max_inflight_bytes = INT64_MAX;
-  EXPECT_GT(MemoryTotal(settings), 1024U * kGb);
+TEST(MemoryTotalTest, SharesAndDefaultsFollowNodeMemoryWhereverItStands) {
+  const Settings settings = Read("record-cache 10%\nlog-cache auto\nnode-memory 1000mb\n");
+  EXPECT_EQ(settings.record_cache_bytes, 100 * kMb);
+  EXPECT_FALSE(IsAuto(settings, &Settings::record_cache_bytes));
+  EXPECT_TRUE(IsAuto(settings, &Settings::page_cache_bytes));
+  EXPECT_EQ(settings.log_cache_bytes, DefaultsWith(1000 * kMb).log_cache_bytes);
+  EXPECT_EQ(settings.command_memory_bytes, 625 * kMb);
+  EXPECT_EQ(NodeMemory(Read("node-memory 50%\n")), MemoryLimit() / 100 * 50);
+  EXPECT_THAT(Config::FromText("node-memory 1mb\n", "f").status().message(),
+              testing::HasSubstr("at least 128mb"));
+}
+
+TEST(MemoryTotalTest, ANodeOffersOnlyTheBudgetThatItCanMeet) {
+  Settings settings = Read("node-memory 512mb\ncommand-memory 4gb\n");
+  EXPECT_LT(OfferedCommandBytes(settings), MemoryTotal(settings));
+  EXPECT_THAT(MemoryTotalWarning(settings), testing::HasSubstr("only 512 MB"));
+  settings.max_inflight_bytes = INT64_MAX;
+  EXPECT_THAT(MemoryTotalWarning(settings), testing::HasSubstr("only 512 MB"));
   settings.client_memory_bytes = 0;
   EXPECT_EQ(MemoryTotal(settings), 0U);
-  EXPECT_THAT(MemoryTotalWarning(settings, 16 * kGb), testing::HasSubstr("maxmemory-clients"));
+  EXPECT_THAT(MemoryTotalWarning(settings), testing::HasSubstr("maxmemory-clients"));
+  EXPECT_EQ(NodeMemory(Read("node-memory 1000000gb\n")), MemoryLimit());
 }
 
 }  // namespace

@@ -70,7 +70,7 @@ TEST_F(BeyondCachesTest, PageEditsAreCompactedOnceReadersHavePaidForIt) {
   EXPECT_FALSE(*engine_->CompactDeletions(/*urgent=*/false));
 }
 
-TEST_F(BeyondCachesTest, FiltersAndIndexesTakeMemoryFromThePageCache) {
+TEST_F(BeyondCachesTest, FiltersAndIndexesGetTheirMemoryFirst) {
   constexpr int kKeyCount = 100'000;
   constexpr size_t kBlockCache = 64 << 10, kPageCache = 1 << 20;
   for (int i = 0; i < kKeyCount; ++i) engine_->txn().Put(Family::kMeta, std::to_string(i), "v");
@@ -91,11 +91,13 @@ TEST_F(BeyondCachesTest, FiltersAndIndexesTakeMemoryFromThePageCache) {
   EXPECT_EQ(filter_reads(), 100u);
 
   ASSERT_TRUE(engine_->CountTombstones().ok());
+  engine_->ResizeCaches({.block_bytes = SIZE_MAX, .record_bytes = 0, .page_bytes = SIZE_MAX});
+  LookUpLeaves(1);
+  engine_->FitCaches({.bytes = kPageCache});
 
   EXPECT_LE(filter_reads(), 2u);
   LookUpLeaves(1);
-  const EngineStats stats = engine_->Stats();
-  EXPECT_LE(stats.block_cache_bytes + stats.page_cache_bytes, kBlockCache + kPageCache);
+  EXPECT_LE(filter_reads(), 2u);
 }
 
 TEST_F(BeyondCachesTest, TheCountsOfUnusedDatabasesNeedNoLookup) {

@@ -24,8 +24,7 @@ RecordCache::Answer Ask(RecordCache& cache, std::string_view key, uint64_t at) {
 
 TEST(KeyFilterTest, ItTouchesMemoryInProportionToItsKeysAndForgetsNoneWhenItWidens) {
   constexpr size_t kBytes = 200'003;
-  std::vector<uint8_t> memory(kBytes);
-  KeyFilter filter(memory.data(), kBytes);
+  KeyFilter filter(kBytes);
   std::mt19937_64 random(1);
   std::vector<uint64_t> hashes = {0, UINT64_MAX};
   const auto fill_to = [&](size_t count) {
@@ -34,7 +33,6 @@ TEST(KeyFilterTest, ItTouchesMemoryInProportionToItsKeysAndForgetsNoneWhenItWide
   };
   const auto check = [&](size_t max_bytes) {
     EXPECT_LE(filter.bytes(), max_bytes);
-    for (size_t i = filter.bytes(); i < kBytes; ++i) ASSERT_EQ(memory[i], 0);
     for (const uint64_t hash : hashes) ASSERT_TRUE(filter.MayContain(hash));
     int false_reports = 0;
     for (int i = 0; i < 10'000; ++i) false_reports += filter.MayContain(random()) ? 1 : 0;

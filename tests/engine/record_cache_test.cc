@@ -161,8 +161,58 @@ TEST(RecordCacheTest, MemoryStaysWithinTheBudgetAndUsedEntriesOutliveUnusedOnes)
   }
 }
 
+int CountFound(RecordCache& cache, const std::string& prefix, int count) {
+  int found = 0;
+  for (int i = 0; i < count; ++i) {
+    found += Get(cache, prefix + std::to_string(i), RecordCache::kNow) != "(unknown)" ? 1 : 0;
+  }
+  return found;
+}
+
+TEST(RecordCacheTest, HotKeysOutliveAScanABulkLoadAndShrinking) {
+  constexpr int kHot = 5000, kCold = 200'000;
+  const std::string value(200, 'v');
+  RecordCache cache(8 << 20);
+  for (int i = 0; i < kHot; ++i) cache.Put(Family::kMeta, "hot" + std::to_string(i), value, 1);
+  for (int use = 0; use < 3; ++use) EXPECT_EQ(CountFound(cache, "hot", kHot), kHot);
+  for (int i = 0; i < kCold; ++i) cache.Put(Family::kMeta, "cold" + std::to_string(i), value, 1);
+  for (int i = 0; i < kCold; ++i) cache.Fill(Family::kMeta, "cold" + std::to_string(i), value, 1);
+  EXPECT_GT(cache.bytes(), 7U << 20);
+  cache.Limit(2 << 20);
+  EXPECT_LE(cache.bytes(), 2U << 20);
+  EXPECT_EQ(CountFound(cache, "hot", kHot), kHot);
+}
+
+TEST(RecordCacheTest, NewHotKeysReplaceOldOnesEvenIfTheyAreReadInACycle) {
+  constexpr int kKeys = 25'000;
+  const std::string value(200, 'v');
+  RecordCache cache(8 << 20);
+  for (const std::string prefix : {"old", "new"}) {
+    for (int pass = 0; pass < 12; ++pass) {
+      for (int i = 0; i < kKeys; ++i) {
+        const std::string key = prefix + std::to_string(i);
+        if (Get(cache, key, 1) != value) cache.Fill(Family::kMeta, key, value, 1);
+      }
+    }
+    EXPECT_GT(CountFound(cache, prefix, kKeys), kKeys * 9 / 10) << prefix;
+  }
+  EXPECT_GT(cache.repeated_misses(), uint64_t{kKeys} / 4);
+}
+
+TEST(RecordCacheTest, TheSpaceOfReplacedEntriesIsReused) {
+  constexpr int kKeys = 1000;
+  RecordCache cache(16 << 20);
+  for (int i = 0; i < kKeys; ++i) cache.Put(Family::kMeta, "idle" + std::to_string(i), "v", 1);
+  for (int i = 0; i < 200 * kKeys; ++i) {
+    const std::string value(i / kKeys % 2 == 0 ? 100 : 300, 'v');
+    cache.Put(Family::kMeta, "busy" + std::to_string(i % kKeys), value, 1);
+  }
+  EXPECT_LT(cache.bytes(), 2U << 20);
+  EXPECT_EQ(CountFound(cache, "idle", kKeys), kKeys);
+}
+
 // Views, and the apply role with commits that are refused and built again with more in them, in any
-// order; the rings are so small that everything is moved and dropped all the time. What the cache
+// order; the cache is so small that everything is moved and dropped all the time. What the cache
 // answers must be what the database holds for whoever asks.
 TEST(RecordCacheTest, RandomCommitsAndViewsAgreeWithTheDatabase) {
   Random random(test::Seed());
@@ -251,6 +301,7 @@ TEST(RecordCacheTest, RandomCommitsAndViewsAgreeWithTheDatabase) {
           take_view();
           break;
         case 7:
+          if (random.OneIn(20)) cache.Limit(random.OneIn(4) ? random.Uniform(16 << 10) : SIZE_MAX);
           if (!random.OneIn(50)) break;
           commit();
           cache.Clear(++committed);

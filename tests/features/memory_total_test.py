@@ -12,7 +12,7 @@ MB = 1 << 20
 SMALL = ("--record-cache 4mb --page-cache 4mb --block-cache 4mb --usage-table 1mb "
          "--write-buffer 4mb --log-cache 4mb --max-inflight-bytes 2mb --maxmemory-clients 16mb "
          "--output-memory 4mb --once-max-bytes 1mb --command-memory 48mb --search-memory 0 "
-         "--io-threads 16").split()
+         "--io-threads 16 --node-memory 400mb").split()
 # Holds ARGV[1] megabytes in distinct strings.
 HUNGRY = ("local t, s = {}, string.rep('x', 60000) "
           "for i = 1, ARGV[1] * 16 do t[i] = i .. s end return #t")
@@ -31,10 +31,8 @@ class MemoryTotalTest(ServersCase):
         self.assertNotIn("memory options add up", node.log_tail(100))
         self.assertIn(f"metastore_memory_budget_bytes {total}\n", page(node, "/-/metrics"))
         call.config_set("record-cache", 0)
-        self.assertLess(call.info("memory")["total_memory_budget"], total)
-        call.config_set("record-cache", "auto")
         self.assertEqual(call.info("memory")["total_memory_budget"], total)
-        (large,) = self.servers.metastore(name="large", extra=["--command-memory", "60%"])
+        (large,) = self.servers.metastore(name="large", extra=["--command-memory", "100%"])
         self.assertIn("memory options add up", large.log_tail(100))
 
     def test_scripts_on_many_threads_share_one_budget(self):

@@ -189,7 +189,7 @@ Verdict CheckMemory(const Nodes& nodes) {
     most_percent = std::max(most_percent, percent);
     if (percent > kMaxMemoryPercent) {
       Report(node, fmt::format("it uses {}% of {}", percent, Mib(limit_bytes)),
-             "Add memory, or lower record-cache, page-cache and block-cache.", &verdict);
+             "Add memory. MEMORY STATS shows what holds it.", &verdict);
     } else if (limit_bytes < kMinMemoryLimitBytes) {
       Report(node, "it may use only " + Mib(limit_bytes),
              "Give it 512 MiB or more; the smallest member limits the commands of all.", &verdict);

@@ -1,6 +1,7 @@
 #include "engine/pages/page_cache.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include "base/prefetch.h"
@@ -16,9 +17,17 @@ constexpr uint64_t kMaxPreviousAge = 2;
 // Evicting in slot order would crowd the remaining entries into long probe sequences.
 constexpr size_t kClockStride = 0x9e3779b1;
 
-// Every search passes through branches, so a stream of leaves that are used once must not displace
-// them.
-uint8_t LivesAfterUse(const Page& page) { return page.leaf() ? 1 : 4; }
+constexpr size_t kEvictionSamples = 8;
+// A page with fewer lives has been used only once, or only by writes in quick succession.
+constexpr uint8_t kHotLives = 2;
+constexpr uint8_t kMaxLeafLives = 3;
+// Every search passes through branches, so leaves must not displace them.
+constexpr uint8_t kBranchLives = 6;
+constexpr uint64_t kCommitsOfOneUse = 64;
+
+uint8_t LivesAfterUse(const Page& page, uint8_t lives) {
+  return page.leaf() ? std::min<uint8_t>(lives + 1, kMaxLeafLives) : kBranchLives;
+}
 
 size_t MemoryOf(const std::shared_ptr<Page>& page) {
   return page == nullptr ? 0 : page->memory_bytes() + kPageOverheadBytes;
@@ -48,26 +57,54 @@ bool PageCache::Shard::Admits(const StoredPage& stored) const {
   return stored.page != nullptr && !stored.excerpt && MemoryOf(stored.page) <= capacity_bytes / 2;
 }
 
-// The CLOCK algorithm with a counter: a use gives a page lives, each visit of the hand takes one,
-// and a page that has none left is evicted.
-void PageCache::Shard::Evict() {
+// Evicts the page with the fewest lives among a few. Pages lose lives only if all of those are hot,
+// so a scan or a bulk load of any length displaces mostly its own pages. While the cache shrinks,
+// ties go to the highest address, so that the pages that stay do not pin all the allocator's slabs.
+void PageCache::Shard::Evict(bool shrinks) {
   while (table.size() > 0 && stats.bytes + table.memory_bytes() > capacity_bytes) {
-    auto& slot = table.slot(clock_hand += kClockStride);
-    if (!slot.used()) continue;
-    if (slot.value.lives > 0) {
-      --slot.value.lives;
-      continue;
+    history.Fit(table.size());
+    std::array<PageTable<Cached>::Slot*, kEvictionSamples> samples{};
+    PageTable<Cached>::Slot* victim = nullptr;
+    for (auto& sample : samples) {
+      do sample = &table.slot(clock_hand += kClockStride);
+      while (!sample->used());
+      if (victim == nullptr || sample->value.lives < victim->value.lives ||
+          (shrinks && sample->value.lives == victim->value.lives &&
+           std::greater<>()(sample->value.search_address, victim->value.search_address))) {
+        victim = sample;
+      }
+      if (victim->value.lives == 0 && !shrinks) break;
     }
-    stats.bytes -= slot.value.memory_bytes();
-    table.Erase(slot.id);
+    if (victim->value.lives >= kHotLives) {
+      for (auto* sample : samples) sample->value.lives -= sample->value.lives > 0 ? 1 : 0;
+    }
+    stats.bytes -= victim->value.memory_bytes();
+    table.Erase(victim->id);
   }
 }
 
+// The few pages that are left of many would pin several times their size in the allocator's slabs.
+void PageCache::Shard::Repack() {
+  for (size_t i = 0; i < table.slot_count(); ++i) {
+    Cached& cached = table.slot(i).value;
+    if (cached.page == nullptr) continue;
+    stats.bytes -= cached.memory_bytes();
+    cached.SetPage({std::make_shared<Page>(*cached.page), cached.edit_bytes});
+    stats.bytes += cached.memory_bytes();
+  }
+  peak_bytes = stats.bytes;
+}
+
 void PageCache::Resize(size_t capacity_bytes) {
+  // Only one shard is repacked at a time, because its pages briefly exist twice.
+  bool may_repack = true;
   for (Shard& shard : shards_) {
     const MutexLock lock(shard.mutex);
     shard.capacity_bytes = capacity_bytes / shards_.size();
-    shard.Evict();
+    shard.peak_bytes = std::max<size_t>(shard.peak_bytes, shard.stats.bytes);
+    shard.Evict(/*shrinks=*/true);
+    if (shard.stats.bytes < shard.peak_bytes / 3 && std::exchange(may_repack, false))
+      shard.Repack();
   }
 }
 
@@ -86,7 +123,9 @@ PageRef PageCache::Get(const PageId& id, uint64_t commit) {
   PageRef page = cached->Share(commit);
   if (page == nullptr) return nullptr;
   ++shard.stats.hits;
-  cached->lives = LivesAfterUse(*page);
+  if (commit != kLatest || cached->lives == 0 || !page->leaf()) {
+    cached->lives = LivesAfterUse(*page, cached->lives);
+  }
   return page;
 }
 
@@ -118,14 +157,16 @@ void PageCache::Prefetch(std::span<const PageId> ids) {
 void PageCache::Fill(const PageId& id, StoredPage stored, uint64_t commit) {
   Shard& shard = ShardOf(id);
   const MutexLock lock(shard.mutex);
-  if (stored.page != nullptr) ++shard.stats.misses;
+  if (stored.page == nullptr) return;
+  ++shard.stats.misses;
+  const bool repeats = shard.history.Add(id.Hash());
   if (!shard.Admits(stored) || shard.LastChange(id) > commit) return;
   Cached& cached = shard.table[id];
   if (cached.page != nullptr) return;
   cached.SetPage(std::move(stored));
   cached.since = shard.LastChange(id);
   cached.viewed = commit != kLatest;
-  cached.lives = LivesAfterUse(*cached.page) / 2;
+  cached.lives = repeats || !cached.page->leaf() ? kHotLives : 0;
   shard.stats.bytes += cached.memory_bytes();
   shard.Evict();
 }
@@ -165,6 +206,9 @@ void PageCache::Publish(const PageId& id, StoredPage stored, uint64_t commit) {
     cached.previous = hot ? std::move(cached.page) : nullptr;
     cached.previous_age = hot ? static_cast<uint8_t>(commit - cached.since) : 0;
     cached.SetPage(std::move(stored));
+    if (cached.lives > 0 && commit - cached.since > kCommitsOfOneUse) {
+      cached.lives = LivesAfterUse(*cached.page, cached.lives);
+    }
     cached.since = commit;
     shard.stats.bytes += cached.memory_bytes();
   } else {
@@ -180,6 +224,7 @@ PageCache::Stats PageCache::GetStats() const {
     if (shard.table.size() > 0) sum.bytes += shard.stats.bytes + shard.table.memory_bytes();
     sum.hits += shard.stats.hits;
     sum.misses += shard.stats.misses;
+    sum.repeated_misses += shard.history.repeats();
   }
   return sum;
 }

@@ -13,6 +13,7 @@
 
 #include "base/mutex.h"
 #include "engine/core/page.h"
+#include "engine/miss_history.h"
 #include "engine/pages/page_table.h"
 
 namespace metastore::engine {
@@ -54,7 +55,7 @@ class PageCache {
   void Publish(const PageId& id, StoredPage stored, uint64_t commit);
 
   struct Stats {
-    uint64_t bytes = 0, hits = 0, misses = 0;
+    uint64_t bytes = 0, hits = 0, misses = 0, repeated_misses = 0;
   };
   Stats GetStats() const;
 
@@ -68,7 +69,7 @@ class PageCache {
     uint32_t edit_bytes = 0;
     uint8_t previous_age = 0;  // `previous` was current for so many commits before `since`
     bool viewed = false;
-    uint8_t lives = 0;  // how often eviction passes over it
+    uint8_t lives = 0;  // eviction takes the page with the fewest
     uint8_t prefetched_slots = 0;
 
     void SetPage(StoredPage stored);
@@ -81,8 +82,10 @@ class PageCache {
     mutable Mutex mutex;
     PageTable<Cached> table GUARDED_BY(mutex);
     size_t capacity_bytes GUARDED_BY(mutex) = 0;
+    size_t peak_bytes GUARDED_BY(mutex) = 0;  // since the last Repack
     size_t clock_hand GUARDED_BY(mutex) = 0;
     Stats stats GUARDED_BY(mutex);
+    MissHistory history GUARDED_BY(mutex);
     uint64_t offered_leaves GUARDED_BY(mutex) = 0;
     // The last commit that changed any page whose hash selects the element.
     std::array<uint64_t, 256> changed GUARDED_BY(mutex) = {};
@@ -91,7 +94,8 @@ class PageCache {
       return changed[(id.Hash() >> 40) % changed.size()];
     }
     bool Admits(const StoredPage& stored) const REQUIRES(mutex);
-    void Evict() REQUIRES(mutex);
+    void Evict(bool shrinks = false) REQUIRES(mutex);
+    void Repack() REQUIRES(mutex);
   };
 
   size_t ShardIndex(const PageId& id) const { return (id.Hash() >> 56) % shards_.size(); }

@@ -20,6 +20,7 @@ class PageTable {
   };
 
   size_t size() const { return size_; }
+  size_t slot_count() const { return slots_.size(); }
   size_t memory_bytes() const { return slots_.size() * sizeof(Slot); }
   // Any number names a slot.
   Slot& slot(size_t number) { return slots_[number & (slots_.size() - 1)]; }

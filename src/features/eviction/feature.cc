@@ -75,7 +75,9 @@ std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts)
 
 void Describe(server::Server& server, server::Report* out) {
   const NodeState& state = StateOf(server);
-  if (out->Begin("memory")) out->Field("mem_usage_table", state.usage.memory_bytes());
+  if (out->Begin("memory")) {
+    out->Field("mem_usage_table", state.usage.memory_bytes()).Holds("usage-table", "Usage of keys");
+  }
   if (!out->Begin("stats")) return;
   out->Field("evicted_keys", state.evicted_keys - state.evicted_keys_at_reset)
       .WithTotal(state.evicted_keys)

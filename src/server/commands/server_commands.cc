@@ -39,6 +39,7 @@
 #include "server/options/shard_forwarding.h"
 #include "server/report/data_estimates.h"
 #include "server/report/info.h"
+#include "server/report/overview.h"
 #include "types/core/key_uses.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
@@ -61,24 +62,24 @@ Status Error(std::string_view line) { return errors::Custom(line); }
 
 // A mistyped size must not get a running node killed. Shrinking is always allowed.
 Status CheckCacheSizes(const Settings& before, const Settings& now) {
+  const uint64_t memory = NodeMemory(now);
   if (now.command_memory_bytes > before.command_memory_bytes &&
-      static_cast<uint64_t>(now.command_memory_bytes) > MemoryLimit()) {
+      static_cast<uint64_t>(now.command_memory_bytes) > memory) {
     return SetError("command-memory",
-                    "it would exceed the " + std::to_string(MemoryLimit()) +
+                    "it would exceed the " + std::to_string(memory) +
                         " bytes that this process may use; give the node more memory");
   }
   const char* grown = nullptr;
-  if (now.block_cache_bytes > before.block_cache_bytes) grown = "block-cache";
-  if (now.record_cache_bytes > before.record_cache_bytes) grown = "record-cache";
-  if (now.page_cache_bytes > before.page_cache_bytes) grown = "page-cache";
   uint64_t total = 0;
-  for (const int64_t bytes :
-       {now.block_cache_bytes, now.record_cache_bytes, now.page_cache_bytes}) {
-    total += std::min<uint64_t>(bytes, UINT64_MAX / 3);
+  for (const auto& [name, cache] : {std::pair("block-cache", &Settings::block_cache_bytes),
+                                    std::pair("record-cache", &Settings::record_cache_bytes),
+                                    std::pair("page-cache", &Settings::page_cache_bytes)}) {
+    if (IsAuto(now, cache)) continue;
+    if (now.*cache > before.*cache || IsAuto(before, cache)) grown = name;
+    total += std::min<uint64_t>(now.*cache, UINT64_MAX / 3);
   }
-  if (grown == nullptr || total <= MemoryLimit()) return Status::Ok();
-  return SetError(grown, "the three caches together would exceed the " +
-                             std::to_string(MemoryLimit()) +
+  if (grown == nullptr || total <= memory) return Status::Ok();
+  return SetError(grown, "the three caches together would exceed the " + std::to_string(memory) +
                              " bytes that this process may use; choose a smaller size");
 }
 
@@ -91,15 +92,13 @@ replica::OptionChanges ReplicaChanges(const Settings& before, const Settings& no
                                                    .large_reply_bytes = limits.large_reply_bytes};
   changes.script_limits = limits.script;
   if (before.command_memory_bytes != now.command_memory_bytes) {
-    changes.command_memory_bytes = static_cast<uint64_t>(now.command_memory_bytes);
+    changes.command_memory_bytes = OfferedCommandBytes(now);
   }
   if (now.block_cache_bytes != before.block_cache_bytes ||
       now.record_cache_bytes != before.record_cache_bytes ||
       now.page_cache_bytes != before.page_cache_bytes) {
-    // A size given at start may be above the limit.
-    const auto capped = [](int64_t bytes) { return std::min<uint64_t>(bytes, MemoryLimit()); };
-    changes.caches = {capped(now.block_cache_bytes), capped(now.record_cache_bytes),
-                      capped(now.page_cache_bytes)};
+    changes.caches = CacheSizesOf(now);
+    changes.prefetch_cache_bytes = ExpectedBlockBytes(now);
   }
   if (before.snapshot_bytes_per_s != now.snapshot_bytes_per_s) {
     changes.snapshot_bytes_per_second = static_cast<uint64_t>(now.snapshot_bytes_per_s);
@@ -411,14 +410,13 @@ Status Debug(LocalContext& ctx, Args args, Writer& reply) {
 
 Status MemoryDoctor(LocalContext&, Args, Writer& reply) {
   reply.Verbatim(
-      "Data lives on disk. Memory is bounded by the options record-cache, block-cache, "
-      "write-buffer, log-cache, "
-      "max-inflight-bytes and output-memory; INFO memory has what is used.\n");
+      "Data lives on disk. The option node-memory bounds the memory of this node, and its caches "
+      "take what is free of that. MEMORY STATS shows where the memory is.\n");
   return Status::Ok();
 }
 
 Status MemoryMallocStats(LocalContext&, Args, Writer& reply) {
-  const MemoryInfo memory = ReadMemoryInfo(/*mapped_bytes=*/0);
+  const MemoryInfo memory = ReadMemoryInfo();
   reply.Verbatim(fmt::format("{}\nallocated: {}\nactive: {}\nresident: {}\n", AllocatorName(),
                              memory.allocated_bytes, memory.active_bytes, memory.resident_bytes));
   return Status::Ok();
@@ -432,32 +430,25 @@ Status MemoryPurge(LocalContext&, Args, Writer& reply) {
 
 void WriteMemoryStats(Server* server, Writer& reply) {
   replica::Replica& replica = server->replica();
-  const engine::EngineStats engine = replica.EngineStats();
-  const MemoryInfo memory = ReadMemoryInfo(engine.record_cache_bytes);
-  replica.AwaitShown();
+  Overview overview = CollectOverview(*server);
+  const MemoryInfo& memory = overview.memory;
   std::unique_ptr<engine::View> view = replica.NewView();
   uint64_t keys = 0;
-  for (int db = 0; db < engine::kDatabases; ++db) {
-    keys += static_cast<uint64_t>(types::DatabaseCounts(*view, db).keys);
-  }
-  uint64_t clients = 0;
+  for (const engine::KeyCounts& counts : overview.databases) keys += counts.keys;
+  // As in Redis, this includes what idle clients hold.
+  uint64_t& clients =
+      std::ranges::find(overview.report.memory, "clients.normal", &MemoryPart::name)->bytes = 0;
   server->clients().VisitAll([&clients](const Session& c) { clients += c.total_memory(); });
-  const uint64_t dataset = DatasetBytes(memory, engine);
+  const uint64_t dataset = DatasetBytes(memory, overview.engine);
   const std::pair<std::string_view, int64_t> fields[] = {
       {"peak.allocated", memory.peak_resident_bytes},
       {"total.allocated", memory.allocated_bytes},
       {"startup.allocated", server->startup_memory_bytes()},
       {"replication.backlog", 0},
       {"clients.slaves", 0},
-      {"clients.normal", clients},
       {"cluster.links", 0},
-      {"aof.buffer", replica.Info().pending_bytes},
       {"lua.caches", StoredScripts(*view).source_bytes},
-      {"engine.memtables", engine.memtable_bytes},
-      {"engine.block-cache", engine.block_cache_bytes},
-      {"engine.record-cache", engine.record_cache_bytes},
-      {"engine.page-cache", engine.page_cache_bytes},
-      {"engine.table-readers", engine.table_reader_bytes},
+      {"budget", MemoryTotal(*server->config().settings())},
       {"overhead.total", memory.allocated_bytes - dataset},
       {"keys.count", keys},
       {"keys.bytes-per-key", dataset / std::max<uint64_t>(1, keys)},
@@ -479,8 +470,11 @@ void WriteMemoryStats(Server* server, Writer& reply) {
       {"allocator-rss.ratio", ratio(memory.resident_bytes, memory.active_bytes)},
       {"fragmentation", ratio(memory.resident_bytes, memory.allocated_bytes)},
   };
-  reply.Map(std::size(fields) + std::size(ratios));
+  reply.Map(std::size(fields) + overview.report.memory.size() + std::size(ratios));
   for (const auto& [name, value] : fields) WriteField(name, value, reply);
+  for (const MemoryPart& part : overview.report.memory) {
+    WriteField(part.name, static_cast<int64_t>(part.bytes), reply);
+  }
   for (const auto& [name, value] : ratios) {
     reply.Bulk(name);
     reply.Double(value);

@@ -52,7 +52,7 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
       run_id_(MakeRunId()),
       start_wall_ms_(clock->WallMs()),
       start_boot_ns_(clock->BootNs()),
-      startup_memory_bytes_(ReadMemoryInfo(0).allocated_bytes),
+      startup_memory_bytes_(ReadMemoryInfo().allocated_bytes),
       limits_(limits),
       disk_readers_(std::make_unique<DiskReaders>()) {
   baseline_.commands.resize(commands->size());

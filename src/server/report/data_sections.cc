@@ -59,13 +59,13 @@ void MemorySection(const Source& s, Report* out) {
   out->Field("allocator_active", memory.active_bytes);
   out->Field("allocator_resident", memory.resident_bytes);
   out->Size("total_system_memory", memory.system_bytes);
-  out->Size("total_memory_budget",
-            MemoryTotal(WithClusterSettings(*s.server.config().settings(), shared)))
-      .Gauge("The bound on resident memory that the options give; 0: none.", "memory_budget_bytes");
+  out->Size("total_memory_budget", MemoryTotal(*s.server.config().settings()))
+      .Gauge("The bound on resident memory; 0: none.", "memory_budget_bytes");
   out->Size("maxmemory", static_cast<uint64_t>(shared.maxmemory_bytes))
       .Gauge("The option maxmemory; 0 means no limit.", "maxmemory_bytes");
   out->Field("maxmemory_policy", shared.maxmemory_policy);
-  out->Field("mem_clients_normal", s.server.client_memory.load());
+  out->Field("mem_clients_normal", s.server.client_memory.load())
+      .Holds("clients.normal", "Clients");
   out->Ratio("allocator_frag_ratio", memory.active_bytes, memory.allocated_bytes);
   out->Difference("allocator_frag_bytes", memory.active_bytes, memory.allocated_bytes);
   out->Ratio("allocator_rss_ratio", memory.resident_bytes, memory.active_bytes);
@@ -74,33 +74,38 @@ void MemorySection(const Source& s, Report* out) {
   out->Field("rss_overhead_bytes", 0);
   out->Ratio("mem_fragmentation_ratio", memory.resident_bytes, memory.allocated_bytes);
   out->Difference("mem_fragmentation_bytes", memory.resident_bytes, memory.allocated_bytes);
-  out->Field("mem_aof_buffer", s.replica.pending_bytes);
+  out->Field("mem_aof_buffer", s.replica.pending_bytes).Holds("aof.buffer", "Commands in flight");
   out->Zeros({"mem_not_counted_for_evict", "mem_replication_backlog",
               "mem_total_replication_buffers", "mem_clients_slaves", "mem_cluster_links",
               "active_defrag_running", "lazyfree_pending_objects", "lazyfreed_objects"});
   out->Field("mem_allocator", AllocatorName());
   out->Field("engine_memtable_bytes", engine.memtable_bytes)
-      .Gauge("Bytes in memtables.", "rocksdb_memtable_bytes");
+      .Gauge("Bytes in memtables.", "rocksdb_memtable_bytes")
+      .Holds("engine.memtables", "Memtables");
   out->Field("engine_block_cache_bytes", engine.block_cache_bytes)
-      .Gauge("Bytes in the block cache.", "rocksdb_block_cache_bytes");
+      .Gauge("Bytes in the block cache.", "rocksdb_block_cache_bytes")
+      .Holds("engine.block-cache", "Block cache");
   out->Field("engine_block_cache_hits", engine.block_cache_hits)
       .Counter("Blocks found in the cache.", "rocksdb_block_cache_hits_total");
   out->Field("engine_block_cache_misses", engine.block_cache_misses)
       .Counter("Blocks not found in the cache.", "rocksdb_block_cache_misses_total");
   out->Field("engine_page_cache_bytes", engine.page_cache_bytes)
-      .Gauge("Bytes in the cache of collection pages.", "page_cache_bytes");
+      .Gauge("Bytes in the cache of collection pages.", "page_cache_bytes")
+      .Holds("engine.page-cache", "Page cache");
   out->Field("engine_page_cache_hits", engine.page_cache_hits)
       .Counter("Pages found in the cache.", "page_cache_hits_total");
   out->Field("engine_page_cache_misses", engine.page_cache_misses)
       .Counter("Pages not found in the cache.", "page_cache_misses_total");
   out->Field("engine_record_cache_bytes", engine.record_cache_bytes)
-      .Gauge("Bytes in the cache of records.", "record_cache_bytes");
+      .Gauge("Bytes in the cache of records.", "record_cache_bytes")
+      .Holds("engine.record-cache", "Record cache");
   out->Field("engine_record_cache_hits", engine.record_cache_hits)
       .Counter("Records and elements found in the cache.", "record_cache_hits_total");
   out->Field("engine_record_cache_misses", engine.record_cache_misses)
       .Counter("Records and elements not found in the cache.", "record_cache_misses_total");
   out->Field("engine_table_reader_bytes", engine.table_reader_bytes)
-      .Gauge("Bytes of indexes and filters.", "rocksdb_table_reader_bytes");
+      .Gauge("Bytes of indexes and filters.", "rocksdb_table_reader_bytes")
+      .Holds("engine.table-readers", "Open tables");
   out->Field("inflight_bytes", s.replica.pending_bytes);
 }
 

@@ -11,6 +11,7 @@
 #include "base/text/encodings.h"
 #include "config/config.h"
 #include "config/loader.h"
+#include "config/memory_total.h"
 #include "config/options.h"
 #include "server/report/overview.h"
 
@@ -67,7 +68,7 @@ void DiagnosisSection(const Source& s, Report* out) {
   out->Field("lacks_rwf_nowait", RefusesNowaitReads(settings->data_dir + "/IDENTITY") ? 1 : 0);
   out->Field("data_bytes", overview.engine.sst_bytes + overview.engine.blob_bytes);
   out->Field("resident_bytes", overview.memory.resident_bytes);
-  out->Field("memory_limit_bytes", MemoryLimit());
+  out->Field("memory_limit_bytes", NodeMemory(*settings));
   for (const replica::Alarm& alarm : overview.alarms) {
     out->Field("alarm_" + alarm.name, PrintableAscii(alarm.message));
   }

@@ -14,7 +14,8 @@ void NodeMetrics(const Overview& overview, Metrics& text) {
   text.Sample("build_info",
               fmt::format(R"({{version="{}",redis_version="{}"}})", kVersion, kRedisVersion),
               uint64_t{1});
-  text.Gauge("memory_limit_bytes", "Memory that the process may use.", MemoryLimit());
+  text.Gauge("memory_limit_bytes", "Memory that the process may use.",
+             NodeMemory(*overview.server.config().settings()));
   if (overview.certificate_expiry_s != 0) {
     text.Gauge("tls_certificate_expiry_timestamp_seconds",
                "Earliest expiry in the chain of the loaded certificate.",

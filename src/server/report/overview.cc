@@ -173,6 +173,11 @@ Overview CollectOverview(Server& server) {
     section(overview, &overview.report);
   }
   overview.report.AskFeatures(server);
+  std::vector<MemoryPart>& parts = overview.report.memory;
+  parts.push_back({"allocator.free", "Free in the allocator", overview.memory.free_bytes});
+  uint64_t other = overview.memory.resident_bytes;
+  for (const MemoryPart& part : parts) other -= std::min(other, part.bytes);
+  parts.push_back({"other", "Program, log and running commands", other});
   const std::vector<replica::Alarm>& more = overview.report.alarms;
   overview.alarms.insert(overview.alarms.end(), more.begin(), more.end());
   return overview;

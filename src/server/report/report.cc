@@ -48,6 +48,11 @@ Report::Figure& Report::Figure::Publish(std::string_view type, std::string_view 
   return *this;
 }
 
+Report::Figure& Report::Figure::Holds(std::string_view part, std::string_view label) {
+  report->memory.push_back({part, label, std::strtoull(value.c_str(), nullptr, 10)});
+  return *this;
+}
+
 Report::Figure& Report::Figure::Show(std::string_view table, std::string label,
                                      std::string (*format)(uint64_t)) {
   if (uint64_t number = 0; report->is_whole() && ParseUint64(value, &number)) {

@@ -40,6 +40,13 @@ std::string Period(int64_t seconds);
 double Fraction(uint64_t part, uint64_t whole);
 Cell Usage(uint64_t bytes, uint64_t total_bytes);
 
+// A share of the node's memory, for the status page and MEMORY STATS.
+struct MemoryPart {
+  std::string_view name;
+  std::string_view label;
+  uint64_t bytes = 0;
+};
+
 class Report {
  public:
   struct Figure {
@@ -65,6 +72,8 @@ class Report {
     // Adds a row to a table of the status page.
     Figure& Show(std::string_view table, std::string label,
                  std::string (*format)(uint64_t) = Count);
+    // The figure counts bytes of memory that no other such figure includes.
+    Figure& Holds(std::string_view part, std::string_view label);
 
     Report* report;
     std::string name;
@@ -109,6 +118,7 @@ class Report {
   Metrics metrics;
   std::string labels;  // of the metrics that the following fields become
   std::vector<Table> tables;
+  std::vector<MemoryPart> memory;
   std::vector<replica::Alarm> alarms;
   std::string place;  // follows the node's ID in the headline
 

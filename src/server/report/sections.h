@@ -14,7 +14,7 @@ struct Source {
         replica(of.replica().Info()),
         stats(of.Stats()),
         engine(of.replica().EngineStats()),
-        memory(ReadMemoryInfo(engine.record_cache_bytes)) {}
+        memory(ReadMemoryInfo()) {}
 
   Server& server;
   replica::ReplicaInfo replica;

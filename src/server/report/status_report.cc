@@ -8,6 +8,8 @@
 #include "base/text/encodings.h"
 #include "base/text/json.h"
 #include "base/version.h"
+#include "config/config.h"
+#include "config/memory_total.h"
 #include "server/node/topology.h"
 
 namespace metastore::server {
@@ -118,6 +120,17 @@ Table Disk(const Overview& overview) {
   return table;
 }
 
+Table Memory(const Overview& overview) {
+  const uint64_t budget = UsableBytes(*overview.server.config().settings());
+  Table table = {"memory", "Memory"};
+  table.rows.push_back({{"Resident"}, Usage(overview.memory.resident_bytes, budget)});
+  for (const MemoryPart& part : overview.report.memory) {
+    table.rows.push_back(
+        {{std::string(part.label)}, {Bytes(part.bytes), {}, Fraction(part.bytes, budget)}});
+  }
+  return table;
+}
+
 Table Caches(const Overview& overview) {
   Table table = {"caches", "Caches", {"Cache", "Used", "Hits"}};
   for (const CacheOverview& cache : overview.caches) {
@@ -151,9 +164,10 @@ Table SlowCommands(const Overview& overview, std::span<const SlowLog::Entry> slo
 
 std::vector<Table> TablesOf(const Overview& overview, std::span<const SlowLog::Entry> slow) {
   constexpr size_t kLeadingTables = 3;
-  std::vector<Table> tables = {Alarms(overview),    Summary(overview),           Members(overview),
-                               Snapshots(overview), Latency(overview),           Disk(overview),
-                               Caches(overview),    SlowCommands(overview, slow)};
+  std::vector<Table> tables = {
+      Alarms(overview),    Summary(overview), Members(overview),
+      Snapshots(overview), Latency(overview), Disk(overview),
+      Memory(overview),    Caches(overview),  SlowCommands(overview, slow)};
   std::vector<Table> added;
   for (const Table& table : overview.report.tables) {
     const auto same = std::ranges::find(tables, table.id, &Table::id);

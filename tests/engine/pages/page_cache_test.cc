@@ -34,5 +34,24 @@ TEST(PageCacheTest, LeavesThatAreUsedOnceDoNotDisplaceBranches) {
   EXPECT_LT(branch_misses, kSearches / 50);
 }
 
+TEST(PageCacheTest, HotLeavesOutliveAScanABulkLoadAndShrinking) {
+  constexpr uint64_t kHot = 400, kCold = 20'000;
+  PageCache cache(8 << 20);
+  for (uint64_t i = 0; i < kHot; ++i) {
+    cache.Fill({1, i}, PageOfLevel(0), 0);
+    for (int use = 0; use < 3; ++use) cache.Get({1, i}, 0);
+  }
+  for (uint64_t i = 0; i < kCold; ++i) cache.Fill({2, i}, PageOfLevel(0), 0);
+  for (uint64_t i = 0; i < kCold; ++i) {
+    cache.Publish({3, i}, PageOfLevel(0), 1 + i);
+    cache.Get({3, i}, PageCache::kLatest);
+  }
+  cache.Resize(3 << 20);
+  uint64_t kept = 0;
+  for (uint64_t i = 0; i < kHot; ++i) kept += cache.Peek({1, i}, 0) != nullptr ? 1 : 0;
+  EXPECT_GT(kept, kHot * 95 / 100);
+  EXPECT_LT(cache.GetStats().repeated_misses, kCold / 1000);
+}
+
 }  // namespace
 }  // namespace metastore::engine

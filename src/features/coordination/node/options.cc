@@ -24,14 +24,9 @@ constexpr engine::StoredOption kStored[] = {
     {"once-max-bytes", engine::kCoordination, engine::StoreIn<&SharedValues::max_bytes>},
 };
 
-// For the index of the tokens.
-int64_t MemoryBytes(const Settings& settings) {
-  return settings.Shared<SharedValues>().max_bytes / 2;
-}
-
 }  // namespace
 
 constinit const server::OptionGroup kOptionGroup = {
-    .title = "Safe retries", .options = kRows, .memory_bytes = MemoryBytes, .stored = kStored};
+    .title = "Safe retries", .options = kRows, .stored = kStored};
 
 }  // namespace metastore::coordination

@@ -1,7 +1,5 @@
 #include "features/search/node/options.h"
 
-#include <algorithm>
-
 #include "config/memory_total.h"
 #include "features/search/query_parser.h"
 #include "features/search/shared_values.h"
@@ -9,24 +7,8 @@
 namespace metastore::search {
 namespace {
 
-using server::Settings;
-
-constexpr int64_t Settings::*kCaches[] = {
-    &Settings::record_cache_bytes, &Settings::page_cache_bytes, &Settings::block_cache_bytes};
-
-// The caches shrink when memory is short (cli/memory_watch.h), so search can borrow most of theirs.
-uint64_t LentBy(int64_t cache_bytes) { return static_cast<uint64_t>(cache_bytes) / 16 * 11; }
-
 uint64_t AutoBytes(uint64_t memory_bytes) {
-  uint64_t bytes = memory_bytes / 20;
-  for (const auto cache : kCaches) bytes += LentBy(*server::AutoSize(cache, memory_bytes));
-  return bytes;
-}
-
-int64_t MemoryBytes(const Settings& settings) {
-  auto bytes = static_cast<uint64_t>(settings.Of<OptionValues>().memory_bytes);
-  for (const auto cache : kCaches) bytes -= std::min(bytes, LentBy(settings.*cache));
-  return static_cast<int64_t>(bytes);
+  return memory_bytes / 20 + server::ScaledDown(memory_bytes / 100 * 21, memory_bytes);
 }
 
 constexpr server::OptionSpec kOptionRows[] = {
@@ -46,7 +28,6 @@ constexpr engine::StoredOption kStored[] = {
 
 }  // namespace
 
-constinit const server::OptionGroup kOptionGroup = {"Search", kOptionRows, nullptr, MemoryBytes,
-                                                    kStored};
+constinit const server::OptionGroup kOptionGroup = {"Search", kOptionRows, nullptr, kStored};
 
 }  // namespace metastore::search

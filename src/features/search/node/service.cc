@@ -168,7 +168,9 @@ void Describe(server::Server& server, server::Report* out) {
   if (totals.failures > 0) out->alarms.push_back({"index_failures", totals.warning, false});
   const Service* const service = server.Find<Service>();
   const Follower::Totals derived = service != nullptr ? service->derived() : Follower::Totals();
-  out->Field("search_memory_bytes", derived.bytes).Gauge("Word postings and vectors in memory.");
+  out->Field("search_memory_bytes", derived.bytes)
+      .Gauge("Word postings and vectors in memory.")
+      .Holds("search", "Search indexes");
   out->Field("search_lag", derived.lag)
       .Gauge(
           "Documents whose text and vectors each query must read, because they are not in memory.");
