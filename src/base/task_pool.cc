@@ -4,12 +4,26 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <system_error>
 #include <utility>
 
 #include "base/check.h"
+#include "base/memory.h"
 
 namespace metastore {
+namespace {
+
+std::atomic<uint64_t> workers_of_all_pools = 0;
+
+// `ulimit -v` and `ulimit -d` count each thread's whole stack.
+bool HasAddressesForAWorker() {
+  constexpr uint64_t kUsualStackBytes = 8 << 20;
+  return !server::HasAddressLimit() ||
+         workers_of_all_pools * kUsualStackBytes < server::MemoryLimit() / 4;
+}
+
+}  // namespace
 
 void TaskPool::Stop() {
   std::deque<std::function<void()>> dropped;
@@ -60,10 +74,11 @@ bool TaskPool::Add(std::function<void()> task, size_t max_queued) {
 }
 
 void TaskPool::StartWorker() {
-  if (workers_.size() >= max_threads_) return;
+  if (workers_.size() >= max_threads_ || (!workers_.empty() && !HasAddressesForAWorker())) return;
   const auto worker = workers_.emplace(workers_.end());
   try {
     worker->thread = std::thread([this, worker] { Main(worker); });
+    ++workers_of_all_pools;
   } catch (const std::system_error&) {
     // The process may have no more threads, so the existing ones take the task.
     workers_.erase(worker);
@@ -97,6 +112,7 @@ void TaskPool::Main(std::list<Worker>::iterator self) {
   }
   std::thread previous = std::exchange(exited_, std::move(self->thread));
   workers_.erase(self);
+  --workers_of_all_pools;
   if (workers_.empty()) all_exited_.NotifyAll();
   mutex_.Unlock();
   if (previous.joinable()) previous.join();

@@ -1,12 +1,18 @@
 #include "base/task_pool.h"
 
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 
+#include <algorithm>
 #include <atomic>
+#include <filesystem>
+#include <future>
 #include <latch>
 #include <set>
 #include <thread>
 #include <vector>
+
+#include "base/memory.h"
 
 namespace metastore {
 namespace {
@@ -59,6 +65,25 @@ TEST(TaskPoolTest, IsFullOnlyWhileATaskWaitsForAThread) {
   EXPECT_TRUE(pool.IsFull());
   released = true;
   released.notify_all();
+}
+
+TEST(TaskPoolTest, StacksTakeLittleOfAnAddressLimit) {
+  const uint64_t allowed = server::MemoryLimit() / 4 / (8 << 20) + 1;
+  rlimit before = {};
+  ASSERT_EQ(::getrlimit(RLIMIT_DATA, &before), 0);
+  // This counts as a limit, but nothing reaches it.
+  const rlimit limited = {std::min<rlim_t>(before.rlim_max, rlim_t{1} << 60), before.rlim_max};
+  ASSERT_EQ(::setrlimit(RLIMIT_DATA, &limited), 0);
+  std::promise<void> may_end;
+  {
+    TaskPool pool("test", SIZE_MAX);
+    const std::shared_future<void> end = may_end.get_future().share();
+    for (uint64_t i = 0; i < allowed + 50; ++i) pool.Run([end] { end.wait(); });
+    const std::filesystem::directory_iterator threads("/proc/self/task");
+    EXPECT_LT(static_cast<uint64_t>(std::distance(threads, {})), allowed + 25);
+    may_end.set_value();
+  }
+  ASSERT_EQ(::setrlimit(RLIMIT_DATA, &before), 0);
 }
 
 }  // namespace

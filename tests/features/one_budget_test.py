@@ -63,12 +63,13 @@ class CachesTest(Case):
         for _ in range(3):
             self.misses_of_reading(node, "record", READ_STRINGS, hot)
 
-        # A bulk load of twice the memory.
-        self.write(node, WRITE_STRINGS, range(220, 1000))
+        # A bulk load of more than the cache holds.
+        self.write(node, WRITE_STRINGS, range(220, 650))
         self.assertLess(self.misses_of_reading(node, "record", READ_STRINGS, hot), 50)
         self.assertGreater(cache(node, "record"), 200 * MB)
 
         self.assertEqual(run(node, "SET", "large", bytes(60 * MB)), b"OK")
+        self.assertLess(self.misses_of_reading(node, "record", READ_STRINGS, hot), 50)
         self.assertEqual(run(node, "EVAL", "return #(redis.call('GET', 'large') .. 'x')", 0),
                          60 * MB + 1)
         self.assert_within_budget(node)
@@ -167,6 +168,7 @@ class AddressLimitTest(Case):
         fill = "local v = ('x'):rep(10000) for i = 1, 1000 do redis.call('RPUSH', 'log', v) end"
         for _ in range(40):
             run(node, "EVAL", fill, 0)
+        self.assertEqual(run(node, "DEBUG", "RELOAD"), b"OK")
         self.assertIn("command-memory", run(node, "COPY", "log", "copy"))
         self.assertEqual(run(node, "LLEN", "log"), 40_000)
         self.assert_within_budget(node)
