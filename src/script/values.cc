@@ -151,6 +151,7 @@ class ValueWriter {
     if (measured_bytes_ == 0) return;
     Measure();
     measures_ = false;
+    is_second_pass_ = true;
     // The reply's second copy is made after the script, and takes the place of the heap.
     const uint64_t copy_bytes = held_bytes_ - held_before;
     const uint64_t heap_bytes = static_cast<uint64_t>(lua_gc(lua_, LUA_GCCOUNT, 0)) << 10;
@@ -168,7 +169,7 @@ class ValueWriter {
     if (measures_) Measure();
     const size_t bytes = reply_.out()->size() - start_;
     if (bytes > kMaxReplyBytes && limits_size_) luaL_error(lua_, "the reply is longer than 512 MB");
-    Charge(lua_, 1);
+    ChargeSteps(1);
     // The writer charges strings only, and a table can repeat any value any number of times.
     constexpr uint64_t kValueBytes = 24;
     MemoryBudget::Hold(MemoryBudget::kReplyCopies * kValueBytes);
@@ -188,6 +189,10 @@ class ValueWriter {
   }
 
  private:
+  void ChargeSteps(uint64_t steps) {
+    if (!is_second_pass_) Charge(lua_, steps);
+  }
+
   // Charges decide, because the size of a reply depends on the client's protocol.
   void Measure() {
     constexpr uint64_t kSmallChargeBytes = 1 << 20;
@@ -202,7 +207,7 @@ class ValueWriter {
   std::string_view Text() {
     size_t size;
     const char* text = lua_tolstring(lua_, -1, &size);
-    Charge(lua_, size / kBytesPerStep);
+    ChargeSteps(size / kBytesPerStep);
     return {text, size};
   }
   // The same where a line of the protocol holds it, which CR and LF would end.
@@ -251,7 +256,7 @@ class ValueWriter {
     size_t size = 0;
     for (lua_pushnil(lua_); lua_next(lua_, -2) != 0; lua_pop(lua_, 1)) {
       ++size;
-      Charge(lua_, 1);
+      ChargeSteps(1);
     }
     values ? reply_.Map(size) : reply_.Set(size);
     lua_pushnil(lua_);
@@ -286,7 +291,7 @@ class ValueWriter {
       found = !lua_isnil(lua_, -1);
       if (found) ++size;
     }
-    Charge(lua_, static_cast<uint64_t>(size));
+    ChargeSteps(static_cast<uint64_t>(size));
     reply_.Array(static_cast<size_t>(size));
     for (int i = 1; i <= size; ++i) {
       lua_rawgeti(lua_, -1, i);
@@ -301,6 +306,7 @@ class ValueWriter {
   resp::Writer& reply_;
   const size_t start_;
   bool measures_ = false;
+  bool is_second_pass_ = false;
   size_t measured_bytes_ = 0;
   uint64_t held_bytes_ = 0;  // in the budget, after the last Measure
 };

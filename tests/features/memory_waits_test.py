@@ -144,6 +144,14 @@ class RefusalTest(ServersCase):
             # The heap is small, so both copies of these 10 MB count.
             self.assertIn("command-memory", run(node, command, repeat, 0, 5000))
 
+    def test_a_large_reply_of_a_script_costs_its_steps_once(self):
+        (node,) = self.servers.metastore(extra=["--script-steps", "1000000"])
+        repeat = """local row, rows = {}, {}
+                    for i = 1, 100 do row[i] = i end
+                    for i = 1, 4000 do rows[i] = row end
+                    return rows"""
+        self.assertTrue(run(node, "EVAL", repeat, 0) == [list(range(1, 101))] * 4000)
+
     def test_what_the_clients_of_a_dead_member_held_does_not_lower_the_budget(self):
         leader, busy, _ = by_role(small_nodes.start(self.servers, 3))
         if info(leader, "memory")["mem_allocator"] != "jemalloc":
