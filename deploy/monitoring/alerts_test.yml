@@ -237,7 +237,7 @@ tests:
           - exp_labels: {severity: warning, instance: bad}
             exp_annotations:
               summary: The node uses more than 90% of its memory limit.
-              description: Shrink the caches with CONFIG SET or raise the limit.
+              description: Raise the limit. MEMORY STATS shows what holds the memory.
   - interval: 1m
     input_series:
       - series: metastore_raft_clocks_differ{instance="good"}

@@ -122,7 +122,10 @@ void MemoryWatch::FitCaches(const Settings& settings) {
   spare_bytes_ = Sum(held) < kLargeHeapBytes / 4 ? INT32_MAX : server::SpareMemory();
   const int64_t with_neighbours =
       static_cast<int64_t>(Sum(held) + memory.free_bytes) + spare_bytes_;
-  room.bytes = std::min({Less(server::FillLevel(memory_bytes_), std::llround(others_bytes_)),
+  // For the sake of the hottest entries, a large command may use a part of the kernel's room.
+  const uint64_t peak = std::llround(others_bytes_);
+  const uint64_t hottest = std::min(memory_bytes_ / 16, Less(memory_bytes_ / 8 * 7, peak));
+  room.bytes = std::min({std::max(Less(server::FillLevel(memory_bytes_), peak), hottest),
                          fixed + server::CacheShare(settings),
                          std::max<uint64_t>(fixed, std::max<int64_t>(0, with_neighbours))});
   engine_->FitCaches(room);

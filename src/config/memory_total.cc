@@ -67,6 +67,8 @@ uint64_t CacheShare(const Settings& settings) {
   return std::min(FillLevel(memory), std::max(memory / 4, kMinSharedCacheBytes));
 }
 
+bool IsCache(int64_t Settings::*option) { return std::ranges::count(kCaches, option) > 0; }
+
 bool IsAuto(const Settings& settings, int64_t Settings::*cache) {
   return settings.*cache == AutoSize(cache, settings);
 }
@@ -119,7 +121,7 @@ uint64_t ScaledDown(uint64_t bytes, uint64_t memory_bytes) {
 std::optional<int64_t> AutoSize(int64_t Settings::*option, const Settings& settings) {
   if (option == &Settings::node_memory_bytes) return 0;
   // It is odd, so that IsAuto does not mistake a size that an operator has chosen for it.
-  if (std::ranges::count(kCaches, option) > 0) return CacheShare(settings) | 1;
+  if (IsCache(option)) return CacheShare(settings) | 1;
   const uint64_t memory = NodeMemory(settings);
   if (option == &Settings::command_memory_bytes) {
     return std::max(DefaultReservedBytes(memory),

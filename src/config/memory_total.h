@@ -27,6 +27,7 @@ uint64_t MemoryTotal(const Settings& settings);
 uint64_t FillLevel(uint64_t memory_bytes);
 // The most that the automatic caches hold together. It is modest if the node may share a machine.
 uint64_t CacheShare(const Settings& settings);
+bool IsCache(int64_t Settings::*option);
 bool IsAuto(const Settings& settings, int64_t Settings::*cache);
 // The most that each cache may hold.
 engine::CacheSizes CacheSizesOf(const Settings& settings);

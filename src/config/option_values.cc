@@ -327,6 +327,9 @@ std::string FormatValue(const OptionSpec& option, const Settings& settings) {
 
 std::string FormatFileValue(const OptionSpec& option, const Settings& settings) {
   if (option.type == kMemory || option.type == kMemoryOrShare) {
+    // As a number, it would be a fixed size once the node's memory changes.
+    const auto* const member = std::get_if<int64_t Settings::*>(&option.member);
+    if (member != nullptr && IsCache(*member) && IsAuto(settings, *member)) return "auto";
     return FormatMemory(option.In<int64_t>(settings));
   }
   const std::string value = FormatValue(option, settings);

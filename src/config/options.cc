@@ -134,7 +134,7 @@ constexpr OptionSpec kOptions[] = {
     {"client-query-buffer-limit", kMemory, &Settings::client_query_buffer_bytes, "1gb",
      Range(1 << 20, kMaxBytes, "bytes"), kPropagated,
      "Close a client whose unparsed input exceeds this."},
-    {"maxmemory-clients", kMemory, &Settings::client_memory_bytes, "auto",
+    {"maxmemory-clients", kMemoryOrShare, &Settings::client_memory_bytes, "auto",
      Range(0, kMaxBytes, "bytes"), kAtRunTime,
      "Memory limit for all clients together; above it the largest is closed. 0 means no limit."},
     {"proto-max-bulk-len", kMemory, &Settings::proto_max_bulk_bytes, "512mb",

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/glob.h"
-#include "base/memory.h"
 #include "base/parse.h"
 
 namespace metastore::server {
@@ -133,10 +132,6 @@ std::string NearestValue(const OptionSpec& option, const std::string& value) {
   if (option.name == "cluster-slot-stats-enabled" && MatchesAny("cpu*|net*|mem*", value))
     return "yes";
   uint64_t number = 0;
-  if (option.name == "maxmemory-clients" && value.ends_with('%') &&
-      ParseUint64(value.substr(0, value.size() - 1), &number) && number <= 100) {
-    return std::to_string(MemoryLimit() / 100 * number);
-  }
   if (MatchesAny("io-threads|maxclients|proto-max-bulk-len|tcp-backlog|*log*-max-len",
                  option.name) &&
       ParseMemorySize(value, &number) && number > static_cast<uint64_t>(option.allowed.max)) {

@@ -39,7 +39,7 @@ CacheShares::Limits CacheShares::Divide(uint64_t room_bytes,
   std::array<size_t, kCaches> order = {0, 1, 2};
   std::ranges::sort(order, {}, [&](size_t i) { return held[i] / claims_[i]; });
   for (const size_t i : {order[0], order[1]}) {
-    if (held[i] >= room * claims_[i] / claimed) break;
+    if (held[i] * kFullSlack >= room * claims_[i] / claimed) break;
     room -= held[i];
     claimed -= claims_[i];
   }

@@ -62,6 +62,8 @@ TEST(MemoryTotalTest, SharesAndDefaultsFollowNodeMemoryWhereverItStands) {
   EXPECT_EQ(settings.record_cache_bytes, 100 * kMb);
   EXPECT_FALSE(IsAuto(settings, &Settings::record_cache_bytes));
   EXPECT_TRUE(IsAuto(settings, &Settings::page_cache_bytes));
+  EXPECT_EQ(FormatFileValue(*FindOption("page-cache"), settings), "auto");
+  EXPECT_EQ(Read("maxmemory-clients 10%\nnode-memory 1000mb\n").client_memory_bytes, 100 * kMb);
   EXPECT_EQ(settings.log_cache_bytes, DefaultsWith(1000 * kMb).log_cache_bytes);
   EXPECT_EQ(settings.command_memory_bytes, 625 * kMb);
   EXPECT_EQ(NodeMemory(Read("node-memory 50%\n")), MemoryLimit() / 100 * 50);

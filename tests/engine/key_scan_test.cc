@@ -86,8 +86,8 @@ TEST(AbsentKeysTest, AScanIsVoidIfItMayHaveMissedForgottenKeys) {
   cache.Clear(1);
   cache.EndScan();
   EXPECT_EQ(Ask(cache, "k", 1), RecordCache::Answer::kUnknown);
-  // RocksDB does not have commit 2 yet.
-  cache.Put(Family::kMeta, "k", "v", 2);
+  // RocksDB does not have commit 2 yet, and only the filter knows of its key.
+  cache.Put(Family::kMeta, "k", std::string(100'000, 'v'), 2);
   cache.Resize(2 << 20);
   cache.BeginScan(1);
   cache.EndScan();

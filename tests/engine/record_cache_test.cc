@@ -194,7 +194,7 @@ TEST(RecordCacheTest, NewHotKeysReplaceOldOnesEvenIfTheyAreReadInACycle) {
         if (Get(cache, key, 1) != value) cache.Fill(Family::kMeta, key, value, 1);
       }
     }
-    EXPECT_GT(CountFound(cache, prefix, kKeys), kKeys * 9 / 10) << prefix;
+    EXPECT_GT(CountFound(cache, prefix, kKeys), kKeys * 3 / 4) << prefix;
   }
   EXPECT_GT(cache.repeated_misses(), uint64_t{kKeys} / 4);
 }

@@ -104,7 +104,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: The node uses more than 90% of its memory limit.
-          description: Shrink the caches with CONFIG SET or raise the limit.
+          description: Raise the limit. MEMORY STATS shows what holds the memory.
       - alert: MetaStoreClocksDiffer
         expr: metastore_raft_clocks_differ > 0
         for: 5m
