@@ -37,6 +37,9 @@ struct Rounds {
   bool is_wanted GUARDED_BY(mutex) = false;
   uint64_t begun_count GUARDED_BY(mutex) = 0;
   uint64_t ended_count GUARDED_BY(mutex) = 0;
+  // Small allocations that have come since the last round ended. Each makes the next wait longer,
+  // so that little gets through during a slow round.
+  uint64_t small_bytes GUARDED_BY(mutex) = 0;
 };
 // It is never destroyed, because threads may allocate while the process exits.
 Rounds* rounds = nullptr;
@@ -132,7 +135,9 @@ void Take(uint64_t bytes) {
   rounds->is_wanted = true;
   rounds->wanted.NotifyOne();
   if (level <= wait_level) return;
-  const auto small_wait = kLeastWait + std::chrono::milliseconds(bytes / kBytesPerWaitedMs);
+  if (bytes < kOversizeBytes) rounds->small_bytes += bytes;
+  const auto small_wait =
+      kLeastWait + std::chrono::milliseconds(rounds->small_bytes / kBytesPerWaitedMs);
   const auto deadline =
       std::chrono::steady_clock::now() + (bytes < kOversizeBytes ? small_wait : kOversizeWait);
   const uint64_t round = rounds->begun_count + 1;
@@ -166,6 +171,7 @@ void EndRound(int64_t wake_bytes, int64_t wait_bytes) {
   wake_level = wake_bytes;
   wait_level = wait_bytes;
   rounds->ended_count = rounds->begun_count;
+  rounds->small_bytes = 0;
   rounds->ended.NotifyAll();
 }
 

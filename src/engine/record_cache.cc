@@ -65,10 +65,12 @@ void RecordCache::Limit(size_t bytes) {
   for (Shard& shard : shards_) {
     MutexLock lock(shard.mutex);
     shard.limit_bytes = shard_bytes;
-    // Once the entries that were moved would fill the shard, no more of them can stay.
+    // Allocations wait for this, so it soon moves only hot entries. Once those that were moved
+    // would fill the shard, no more can stay.
     size_t moved = 0;
     while (shard.probation.bytes + shard.main.bytes > 0 && BytesOf(shard) > shard_bytes) {
-      moved += Evict(shard, moved < shard_bytes ? Keep::kUsed : Keep::kNone);
+      const Keep keep = moved < kMaxSegmentBytes ? Keep::kUsed : Keep::kHot;
+      moved += Evict(shard, moved < shard_bytes ? keep : Keep::kNone);
     }
     shard.spare = {};
   }
@@ -384,6 +386,8 @@ uint32_t RecordCache::Append(Shard& shard, Queue& queue, size_t bytes) {
 size_t RecordCache::FreeOldest(Shard& shard, Queue& queue, Keep keep) const {
   const uint32_t number = queue.segments.front();
   queue.segments.pop_front();
+  // An entry of the main queue has proved itself already.
+  const int8_t least_lives = keep == Keep::kHot && &queue == &shard.probation ? kHotLives : 1;
   size_t moved = 0;
   for (size_t offset = 0; offset < shard.segments[number].used_bytes;) {
     auto* entry = reinterpret_cast<Entry*>(shard.segments[number].data.get() + offset);
@@ -391,9 +395,9 @@ size_t RecordCache::FreeOldest(Shard& shard, Queue& queue, Keep keep) const {
     if (entry->lives != Entry::kDead) {
       const uint64_t hash = HashOf(entry->family, entry->key_view());
       const size_t slot = FindSlot(shard, hash, entry->family, entry->key_view());
-      if (keep == Keep::kAll || (keep == Keep::kUsed && entry->lives > 0)) {
+      if (keep == Keep::kAll || (keep != Keep::kNone && entry->lives >= least_lives)) {
         Queue& to = entry->lives >= kHotLives ? shard.main : queue;
-        if (keep == Keep::kUsed) --entry->lives;
+        if (keep != Keep::kAll) --entry->lives;
         shard.index[slot] = hash >> 32 << 32 | Append(shard, to, entry->bytes);
         std::memcpy(static_cast<void*>(EntryAt(shard, shard.index[slot])), entry, entry->bytes);
         moved += entry->bytes;

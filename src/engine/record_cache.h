@@ -204,7 +204,7 @@ class RecordCache {
   // Returns the place of a new entry at the end of the queue.
   static uint32_t Append(Shard& shard, Queue& queue, size_t bytes) REQUIRES(shard.mutex);
   // What happens to the entries of a segment that is freed.
-  enum class Keep : uint8_t { kAll, kUsed, kNone };
+  enum class Keep : uint8_t { kAll, kUsed, kHot, kNone };
   // Returns the bytes that were moved.
   size_t FreeOldest(Shard& shard, Queue& queue, Keep keep) const REQUIRES(shard.mutex);
   size_t Evict(Shard& shard, Keep keep) const REQUIRES(shard.mutex);

@@ -146,12 +146,15 @@ class ValueWriter {
   // charges, and the second fills a buffer of that size.
   void WriteMeasured() {
     const uint64_t held_before = held_bytes_ = MemoryBudget::CurrentCharges().held_bytes;
+    Arena& arena = Arena::Holding(lua_);
+    const uint64_t steps_before = arena.steps();
     measures_ = true;
     Write();
     if (measured_bytes_ == 0) return;
     Measure();
     measures_ = false;
-    is_second_pass_ = true;
+    // The sum wraps around, and so takes back the steps that the second pass will charge again.
+    arena.Charge(steps_before - arena.steps());
     // The reply's second copy is made after the script, and takes the place of the heap.
     const uint64_t copy_bytes = held_bytes_ - held_before;
     const uint64_t heap_bytes = static_cast<uint64_t>(lua_gc(lua_, LUA_GCCOUNT, 0)) << 10;
@@ -169,7 +172,7 @@ class ValueWriter {
     if (measures_) Measure();
     const size_t bytes = reply_.out()->size() - start_;
     if (bytes > kMaxReplyBytes && limits_size_) luaL_error(lua_, "the reply is longer than 512 MB");
-    ChargeSteps(1);
+    Charge(lua_, 1);
     // The writer charges strings only, and a table can repeat any value any number of times.
     constexpr uint64_t kValueBytes = 24;
     MemoryBudget::Hold(MemoryBudget::kReplyCopies * kValueBytes);
@@ -189,10 +192,6 @@ class ValueWriter {
   }
 
  private:
-  void ChargeSteps(uint64_t steps) {
-    if (!is_second_pass_) Charge(lua_, steps);
-  }
-
   // Charges decide, because the size of a reply depends on the client's protocol.
   void Measure() {
     constexpr uint64_t kSmallChargeBytes = 1 << 20;
@@ -207,7 +206,7 @@ class ValueWriter {
   std::string_view Text() {
     size_t size;
     const char* text = lua_tolstring(lua_, -1, &size);
-    ChargeSteps(size / kBytesPerStep);
+    Charge(lua_, size / kBytesPerStep);
     return {text, size};
   }
   // The same where a line of the protocol holds it, which CR and LF would end.
@@ -256,7 +255,7 @@ class ValueWriter {
     size_t size = 0;
     for (lua_pushnil(lua_); lua_next(lua_, -2) != 0; lua_pop(lua_, 1)) {
       ++size;
-      ChargeSteps(1);
+      Charge(lua_, 1);
     }
     values ? reply_.Map(size) : reply_.Set(size);
     lua_pushnil(lua_);
@@ -291,7 +290,7 @@ class ValueWriter {
       found = !lua_isnil(lua_, -1);
       if (found) ++size;
     }
-    ChargeSteps(static_cast<uint64_t>(size));
+    Charge(lua_, static_cast<uint64_t>(size));
     reply_.Array(static_cast<size_t>(size));
     for (int i = 1; i <= size; ++i) {
       lua_rawgeti(lua_, -1, i);
@@ -306,7 +305,6 @@ class ValueWriter {
   resp::Writer& reply_;
   const size_t start_;
   bool measures_ = false;
-  bool is_second_pass_ = false;
   size_t measured_bytes_ = 0;
   uint64_t held_bytes_ = 0;  // in the budget, after the last Measure
 };

@@ -67,6 +67,7 @@ class CachesTest(Case):
         self.write(node, WRITE_STRINGS, range(220, 650))
         self.assertLess(self.misses_of_reading(node, "record", READ_STRINGS, hot), 50)
         self.assertGreater(cache(node, "record"), 200 * MB)
+        self.assert_within_budget(node)
 
         self.assertEqual(run(node, "SET", "large", bytes(60 * MB)), b"OK")
         self.assertLess(self.misses_of_reading(node, "record", READ_STRINGS, hot), 50)
