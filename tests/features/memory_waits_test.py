@@ -43,24 +43,28 @@ class SlowUploadTest(ServersCase):
                 client.sendall(request)
                 self.assertIn(reply, read_until(client, reply))
 
-        def upload(client, request, sent):
+        def upload(client, request, sent, may_finish):
             client.sendall(request[:sent])
-            while not answered.wait(0.1):
+            while not may_finish.wait(0.1):
                 self.assertLess(sent + 20_000, len(request), "the others waited for the upload")
                 client.sendall(request[sent:sent + 20_000])
                 sent += 20_000
             client.sendall(request[sent:])
             self.assertIn(reply, read_until(client, reply))
 
-        answered, slow, received = threading.Event(), [], 0
+        signals, slow, received = [threading.Event() for _ in uploads], [], 0
         with concurrent.futures.ThreadPoolExecutor(len(uploads) + len(requests)) as pool:
-            for request, sent in uploads:
-                slow.append(pool.submit(upload, self.enterContext(dial(port)), request, sent))
+            for (request, sent), may_finish in zip(uploads, signals):
+                client = self.enterContext(dial(port))
+                slow.append(pool.submit(upload, client, request, sent, may_finish))
                 received += sent
                 until(lambda: info(self.node, "stats")["total_net_input_bytes"] > received)
             answers = [pool.submit(ask, request) for request in requests]
             concurrent.futures.wait(answers)
-            answered.set()
+            # One at a time, because the uploads together exceed maxmemory-clients.
+            for future, may_finish in zip(slow, signals):
+                may_finish.set()
+                concurrent.futures.wait([future])
             for future in slow + answers:
                 future.result()
 
