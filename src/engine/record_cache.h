@@ -47,7 +47,7 @@ class RecordCache {
   RecordCache(const RecordCache&) = delete;
   RecordCache& operator=(const RecordCache&) = delete;
 
-  // Both evict the coldest entries. The first sets the size, for which the filter is made anew, and
+  // Both evict the coldest entries. The first sets the size and resets the filter, and
   // the second a lower limit for the time being. Any thread, one at a time.
   void Resize(size_t bytes);
   void Limit(size_t bytes);
