@@ -7,9 +7,15 @@
 // keeps its shares however fast each is. {key} becomes a random number below `keys`, {group} one
 // below a thousandth of that (collections of about 1000 members), {value} `size` random letters.
 // {random} becomes `size` random bytes that differ in every request, so they do not compress.
+// {json} becomes a JSON document of `size` bytes that differs in every request.
 // {next} counts up from `start`, {last} repeats its latest value, and {past} is `keys` less.
 // {tag} becomes one of `tags` hash tags, the same throughout a client's `depth` requests. Such
 // requests follow MOVED to other ports of this machine, and their latency includes the redirect.
+//
+// With `shuffled`, {key} takes every number from `start` to below `keys` once, in random order. The
+// last pipeline repeats some unless their count is a multiple of the keys in a pipeline. With
+// `spread`, a fixed permutation maps each {key} to a number below `spread`. Loads of successive
+// ranges then overlap in key order, and a later run with the same `spread` finds their keys.
 //
 // With `rate` the loop is open: requests are due at fixed intervals, and each goes to a client that
 // is free. Latency counts from the time at which a request was due, so it includes any wait for a
@@ -46,6 +52,8 @@
 #include <utility>
 #include <vector>
 
+#include "json_document.h"
+
 namespace {
 
 constexpr size_t kReadBytes = 1 << 18;
@@ -69,6 +77,8 @@ std::map<std::string, double, std::less<>> options = {
     {"size", 64},     // bytes of a value
     {"zipf", 0},      // exponent of Zipf's law for the keys; 0: all are as likely
     {"in-order", 0},  // 1: every key once, from the first to the last, instead of `seconds`
+    {"shuffled", 0},  // 1: every key from `start` on once, in random order, instead of `seconds`
+    {"spread", 0},    // if not 0: the size of the range over which the keys are scattered
     {"requests", 0},  // if not 0: about so many requests, instead of `seconds`
     {"rate", 0},      // if not 0: requests per second, whether or not the server keeps up
     {"interval", 0},  // if not 0: seconds between lines of progress
@@ -101,22 +111,50 @@ class Histogram {
   uint64_t total_ = 0;
 };
 
+uint64_t Mix(uint64_t x) {  // the finalizer of splitmix64
+  x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
+  x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
+  return x ^ (x >> 31);
+}
+
+// Maps the numbers below `count` to each other one to one, in a pseudo-random order. A Feistel
+// network permutes the numbers of as many bits, and is applied until the result is below `count`.
+uint64_t Permute(uint64_t number, uint64_t count) {
+  constexpr uint64_t kRounds = 4;
+  const auto bits = static_cast<int>(std::bit_width(count - 1));
+  const int low_bits = bits / 2;
+  const uint64_t low_mask = (uint64_t{1} << low_bits) - 1;
+  const uint64_t high_mask = (uint64_t{1} << (bits - low_bits)) - 1;
+  do {
+    uint64_t low = number & low_mask;
+    uint64_t high = number >> low_bits;
+    for (uint64_t round = 1; round <= kRounds; round += 2) {
+      high ^= Mix(low + (round << 32)) & high_mask;
+      low ^= Mix(high + ((round + 1) << 32)) & low_mask;
+    }
+    number = high << low_bits | low;
+  } while (number >= count);
+  return number;
+}
+
 // Which key is next.
 class Keys {
  public:
   Keys()
       : count_(static_cast<uint64_t>(options["keys"])),
         in_order_(options["in-order"] != 0),
+        shuffled_(options["shuffled"] != 0),
         zipf_(options["zipf"]),
         state_(static_cast<uint64_t>(options["seed"])) {
     if (zipf_ == 1) zipf_ = 0.9999;  // where the formula below has no value
     span_ = std::pow(static_cast<double>(count_ + 1), 1 - zipf_) - 1;
   }
 
-  // Every key had its turn; only for keys in order.
-  bool Done() const { return in_order_ && next_ >= count_; }
+  bool EachOnce() const { return in_order_ || shuffled_; }
+  bool Done() const { return EachOnce() && next_ >= count_ - first_; }
 
   uint64_t Next() {
+    if (shuffled_) return first_ + Permute(next_++ % (count_ - first_), count_ - first_);
     if (in_order_) return next_++ % count_;
     uint64_t random = Random();
     if (zipf_ == 0)
@@ -132,15 +170,13 @@ class Keys {
     if (kind == 'n') return counter_++;
     if (kind == 'l') return counter_ - 1;
     if (kind == 'p') return counter_ - std::min(counter_, count_ + 1);
-    return kind == 'g' ? Next() / kGroupMembers : Next();
+    if (kind == 'g') return Next() / kGroupMembers;
+    return spread_ == 0 ? Next() : Permute(Next(), spread_);
   }
 
-  uint64_t Random() {  // splitmix64
-    uint64_t x = state_ += 0x9e3779b97f4a7c15;
-    x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9;
-    x = (x ^ (x >> 27)) * 0x94d049bb133111eb;
-    return x ^ (x >> 31);
-  }
+  uint64_t Random() { return Mix(state_ += 0x9e3779b97f4a7c15); }
+
+  void FillJson(char* out, size_t size) { documents_.Write(out, size); }
 
   void FillRandom(char* out, size_t size) {
     for (; size >= sizeof(uint64_t); size -= sizeof(uint64_t), out += sizeof(uint64_t)) {
@@ -154,11 +190,15 @@ class Keys {
  private:
   uint64_t count_;
   bool in_order_;
+  bool shuffled_;
   double zipf_;
   double span_ = 0;
   uint64_t state_;
   uint64_t next_ = 0;
   uint64_t counter_ = static_cast<uint64_t>(options["start"]);
+  uint64_t first_ = shuffled_ ? counter_ : 0;
+  uint64_t spread_ = static_cast<uint64_t>(options["spread"]);
+  JsonDocuments documents_{Mix(state_)};
 };
 
 // What a client sends at once, and where in it numbers stand.
@@ -190,6 +230,10 @@ struct Batch {
         } else if (argument.starts_with("{random}")) {
           found.push_back({text.size(), 'r'});
           text.append(value_bytes, '0');
+        } else if (argument.starts_with("{json}")) {
+          if (value_bytes < JsonDocuments::kMinBytes) Fail("the size is too small for {json}");
+          found.push_back({text.size(), 'j'});
+          text.append(value_bytes, '0');
         } else if (argument.starts_with("{value}")) {
           for (int i = 0; i < options["size"]; ++i)
             text += static_cast<char>('a' + keys.Random() % 26);
@@ -210,6 +254,10 @@ struct Batch {
     for (Number number : numbers) {
       if (number.kind == 'r') {
         keys.FillRandom(&bytes[number.offset], value_bytes);
+        continue;
+      }
+      if (number.kind == 'j') {
+        keys.FillJson(&bytes[number.offset], value_bytes);
         continue;
       }
       uint64_t key = number.kind == 't' ? tag : keys.Number(number.kind);
@@ -267,7 +315,7 @@ class Load {
 
   void Run() {
     int64_t start_ns = NowNs();
-    int64_t end_ns = options["in-order"] != 0 || requests_ != 0
+    int64_t end_ns = keys_.EachOnce() || requests_ != 0
                          ? INT64_MAX
                          : start_ns + static_cast<int64_t>(options["seconds"] * 1e9);
     if (interval_ns_ > 0) interval_end_ns_ = start_ns + interval_ns_;
@@ -496,6 +544,12 @@ int main(int argc, char** argv) {
     if (options[name] < 1) Fail(std::string("too few ") + name);
   }
   if (options["rate"] < 0) Fail("the rate is negative");
+  if (options["shuffled"] != 0 && options["start"] >= options["keys"]) {
+    Fail("start must be below keys");
+  }
+  if (options["spread"] != 0 && options["spread"] < options["keys"]) {
+    Fail("spread must be at least keys");
+  }
   Keys keys;
   std::vector<Batch> batches = WriteBatches(word, end, keys);
   Load(std::move(batches), keys).Run();
