@@ -35,6 +35,7 @@ Side = TypeVar("Side")  # what a row compares: usually a server, or else a load 
 Rounds = dict[str, list[float]]  # the value of each figure in each round
 Row = dict[str, Rounds]  # by side
 Step = Callable[[], Figures]
+Wrapper = Sequence[str] | Callable[[], Sequence[str]]  # A function is called for each server.
 
 
 class Primary(Driver):
@@ -48,10 +49,10 @@ class Primary(Driver):
 class Lab(servers.Servers):
     """Starts servers. `wrapper` is a command, such as `env`, that replaces itself with one."""
 
-    wrapper: Sequence[str] = ()
+    wrapper: Wrapper = ()
     binary: Path | None = None
 
-    def cluster(self, name: str, count: int, *options: str, wrapper: Sequence[str] = (),
+    def cluster(self, name: str, count: int, *options: str, wrapper: Wrapper = (),
                 binary: Path | None = None) -> Driver:
         with self.launching(wrapper, binary):
             return Driver(self.metastore(count, name, options))
@@ -92,7 +93,7 @@ class Lab(servers.Servers):
             driver.replace(server, self.restart(server))
 
     @contextlib.contextmanager
-    def launching(self, wrapper: Sequence[str], binary: Path | None = None) -> Iterator[None]:
+    def launching(self, wrapper: Wrapper, binary: Path | None = None) -> Iterator[None]:
         """Applies to the servers that start within the block."""
         self.wrapper, self.binary = wrapper, binary
         try:
@@ -101,7 +102,8 @@ class Lab(servers.Servers):
             self.wrapper, self.binary = (), None
 
     def _start(self, name: str, command: list[str], port: int, http_port: int) -> Any:
-        command = [*self.wrapper, str(self.binary or command[0]), *command[1:]]
+        wrapper = self.wrapper() if callable(self.wrapper) else self.wrapper
+        command = [*wrapper, str(self.binary or command[0]), *command[1:]]
         return super()._start(name, command, port, http_port)
 
 
@@ -113,6 +115,7 @@ class Setup:
     large: bool = False  # sizes that take too long for the usual run
     sizes: Mapping[str, int] = field(default_factory=dict)  # from --size
     rows: Sequence[str] = ()  # from --rows; none means all
+    side: str = ""  # from --side; empty means both
     labs: list[Lab] = field(default_factory=list)  # those that are open
 
     def sized(self, full: Mapping[str, int]) -> dict[str, int]:

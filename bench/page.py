@@ -36,6 +36,12 @@ def versus(row: Mapping[str, Mapping[str, list[float]]], theirs: str, ours: str,
     return [row[theirs][figure], row[ours][figure], ratios(row[ours][figure], row[theirs][figure])]
 
 
+def mean_and_worst(by_row: Mapping[str, float]) -> str:
+    """The geometric mean of ratios and the lowest one, as in "1.20, worst 0.80 (GET)"."""
+    worst = min(by_row, key=by_row.__getitem__)
+    return f"{statistics.geometric_mean(by_row.values()):.2f}, worst {by_row[worst]:.2f} ({worst})"
+
+
 def format_cell(cell: Cell) -> str:
     if isinstance(cell, list):
         return spread(cell)

@@ -3,7 +3,8 @@
 
 Each section is published when it finishes, and the page keeps the other sections. With --quick,
 the page is written to build/bench/quick instead, and with --rows to build/bench/rows. The raw
-figures go to build/bench/results.json.
+figures go to build/bench/results.json. The section `size` also stores each row and side in
+build/bench/size, and its page shows all that are stored there for the same sizes.
 METASTORE names the binary that is measured (build/pgo/metaStore), and METASTORE_PLAIN the one that
 the section `types` compares it with (build/release/metaStore).
 """
@@ -19,10 +20,13 @@ import subprocess
 import sys
 import time
 import traceback
+from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 import measure
+import parts
 from driver import ROOT, servers
 from lab import PEERS, Setup
 from page import Page
@@ -40,7 +44,7 @@ LONG = [name for name, section in SECTIONS.items() if getattr(section, "LONG", F
 USUAL = [name for name in SECTIONS if name not in LONG]
 SIZES = {name: size for section in SECTIONS.values()
          for name, size in getattr(section, "SIZES", {}).items()}
-ROWS = {row: name for name in ("applications", "memory") for row in SECTIONS[name].ROWS}
+ROWS = {row: name for name in ("applications", "memory", "size") for row in SECTIONS[name].ROWS}
 
 
 def output(*command: object) -> str:
@@ -92,19 +96,48 @@ def foreign_seconds() -> float:
     return float(measure.machine_busy_seconds() - sum(os.times()[:4]))
 
 
-def run_section(name: str, setup: Setup, insist_on_idle: bool) -> dict[str, Any]:
+def observe(run: Callable[[], Any], setup: Setup, insist_on_idle: bool) -> dict[str, Any]:
+    """Returns the figures of `run` together with the conditions of the measurement."""
     busy = wait_for_idle_machine(0 if setup.quick else IDLE_PATIENCE_S)
     if insist_on_idle and busy > IDLE_CORES:
         raise SystemExit(f"the machine is not idle: {busy:.2f} cores are busy. Stop other work, "
                          "or pass --busy to measure anyway.")
     began, foreign = time.monotonic(), foreign_seconds()
-    figures = SECTIONS[name].run(setup)
+    figures = run()
     seconds = time.monotonic() - began
     return {"figures": figures, "seconds": seconds, "busy_before": busy,
             "busy_during": max(0.0, foreign_seconds() - foreign) / seconds, "quick": setup.quick,
             "date": time.strftime("%Y-%m-%d"), "source": describe_source(),
             "build": describe_build(setup.plain), "cores": describe_cores(),
             "machine": describe_machine(setup.directory), "peers": describe_peers()}
+
+
+def in_parts(name: str) -> bool:
+    return hasattr(SECTIONS[name], "parts")
+
+
+def parts_directory(name: str, setup: Setup) -> Path:
+    return ROOT / "build/bench" / ("quick" if setup.quick else "") / name
+
+
+def stored_parts(name: str, setup: Setup) -> dict[str, Any]:
+    every, directory = SECTIONS[name].parts(setup), parts_directory(name, setup)
+    if (result := parts.combine(every, directory)) is None:
+        raise SystemExit(f"{directory} has no figures for these sizes. Run without --render to "
+                         "measure them.")
+    if missing := [f"{part.row} ({part.side})" for part in every
+                   if not (part.optional or part.path(directory).exists())]:
+        print(f"{name}: not measured at these sizes: {', '.join(missing)}")
+    return result
+
+
+def run_section(name: str, setup: Setup, insist_on_idle: bool) -> dict[str, Any]:
+    if not in_parts(name):
+        return observe(partial(SECTIONS[name].run, setup), setup, insist_on_idle)
+    for index, part in enumerate(part for part in SECTIONS[name].parts(setup) if part.selected):
+        parts.store(part, observe(part.measure, setup, insist_on_idle and not index),
+                    parts_directory(name, setup))
+    return stored_parts(name, setup)
 
 
 def was_idle(result: dict[str, Any]) -> bool:
@@ -152,8 +185,10 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--size", type=parse_size, action="append", default=[], metavar="NAME=N",
                         help=f"instead of {', '.join(f'{n}={size}' for n, size in SIZES.items())}")
     parser.add_argument("--rows", type=parse_rows, default=[], metavar="ROW,...",
-                        help="only these rows of the sections applications and memory: "
+                        help="only these rows of the sections applications, memory and size: "
                              f"{', '.join(ROWS)}")
+    parser.add_argument("--side", choices=list(SECTIONS["size"].SIDES), default="",
+                        help="only this server, for --rows of the section size")
     parser.add_argument("--publish", action="store_true", help="write even a quick run to docs/")
     parser.add_argument("--render", action="store_true", help="publish the stored figures again")
     parser.add_argument("--busy", action="store_true", help="start even if the machine is busy")
@@ -161,6 +196,8 @@ def parse_options() -> argparse.Namespace:
     options = parser.parse_args()
     if unknown := [name for name in options.sections if name not in SECTIONS]:
         parser.error(f"there is no section {unknown[0]}; choose from {', '.join(SECTIONS)}")
+    if options.side and {ROWS[row] for row in options.rows} != {"size"}:
+        parser.error("--side needs --rows with rows of the section size")
     if options.rows:
         sections = list(dict.fromkeys(ROWS[row] for row in options.rows))
         if options.publish or set(options.sections) - set(sections):
@@ -183,13 +220,15 @@ def main() -> int:
             raise SystemExit(f"{binary} is missing. Run `make bench`, or name the binaries in "
                              "METASTORE and METASTORE_PLAIN.")
     setup = Setup(options.quick, options.dir.resolve(), plain, options.large, dict(options.size),
-                  options.rows)
+                  options.rows, options.side)
     trial = "rows" if options.rows else "quick" if options.quick else ""
     store = ROOT / "build/bench" / trial / "results.json"
     store.parent.mkdir(parents=True, exist_ok=True)
     results: Results = json.loads(store.read_text()) if store.exists() else {}
     # Figures without "cores" are from an older benchmark, in another format.
     results = {name: result for name, result in results.items() if "cores" in result}
+    if options.render:
+        results |= {name: stored_parts(name, setup) for name in options.sections if in_parts(name)}
     if options.render and (missing := set(options.sections) - set(results)):
         raise SystemExit(f"{store} has no figures for {', '.join(sorted(missing))}. Run without "
                          "--render to measure them.")

@@ -67,7 +67,8 @@ bench: bench-tools
 	  /usr/bin/python3 bench/run.py $(ARGS)
 
 .PHONY: bench-size
-## bench-size: Measures 20 GB on a node sized for 2 GB, next to Kvrocks. It takes about 100 minutes.
+## bench-size: Measures data of up to ten times the memory, small keys, JSON and imports, in
+##   memory cgroups next to Kvrocks. It needs 32 GB of disk space.
 bench-size:
 	+@$(AGAIN) bench ARGS="size $(ARGS)"
 

@@ -2,7 +2,8 @@
 
 Each module has a TITLE, `run(setup)`, which returns figures that JSON can store, and
 `render(figures, page)`, which must take every measured number from those figures. It may have
-SIZES, which `--size` overrides. With `LONG = True`, it runs only when it is named.
+SIZES, which `--size` overrides. With `LONG = True`, it runs only when it is named. Instead of
+`run`, a long section may have `parts(setup)`, whose figures are stored separately (see parts.py).
 """
 
 from typing import Any

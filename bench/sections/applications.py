@@ -153,9 +153,10 @@ def render_mixes(measured: Mapping[str, Row], page: Page) -> None:
         calls publish and 10% subscribe and unsubscribe, as SignalR does under RESP3.""")
     add_tables(rows, page)
     page.headline(
-        f"{CALLERS} callers on one connection / Redis, with syncs of 1 ms; worst of {len(rows)} "
-        "mixes",
-        "; ".join(f"{side.lower()} {worst(rows, [side])}" for side in (ONE, LEADER, FOLLOWER)))
+        f"{CALLERS} callers on one connection / Redis, with syncs of 1 ms; geometric mean of "
+        f"{len(rows)} mixes",
+        "; ".join(f"{side.lower()} {mean_and_worst(rows, [side])}"
+                  for side in (ONE, LEADER, FOLLOWER)))
 
 
 def render_waits(measured: Mapping[str, Row], page: Page) -> None:

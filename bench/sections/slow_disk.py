@@ -12,7 +12,7 @@ from typing import Any
 
 from driver import Driver, Figures  # first: it puts tests/ on the path
 from lab import KVROCKS, ONE, Client, Lab, Row, Setup, all_found, sample
-from page import Page, ratios, spread, versus
+from page import Page, mean_and_worst, ratios, spread, versus
 from plot import Panel, bars
 from support.slow_reads import SlowDisk
 from type_loads import Load, bulk_fill
@@ -137,8 +137,9 @@ def run(setup: Setup) -> dict[str, Any]:
             "workers": workers}
 
 
-def worst(rows: dict[str, Row]) -> str:
-    return f"{min(median(versus(row, KVROCKS, ONE)[-1]) for row in rows.values()):.2f}"
+def summary(rows: dict[str, Row]) -> str:
+    return mean_and_worst({name: median(versus(row, KVROCKS, ONE)[-1])
+                           for name, row in rows.items()})
 
 
 def cells(name: str, row: Row) -> list[Any]:
@@ -170,5 +171,6 @@ def render(figures: dict[str, Any], page: Page) -> None:
         In the second table, there is no delay and the kernel caches the files. Pipelines have
         {DEPTH} commands.""")
     page.table(header, [cells(name, row) for name, row in cached.items()])
-    page.headline("Beyond the caches, one node / Kvrocks without sync; worst load",
-                  f"{worst(slow)} at {DELAY_US / 1000} ms per read; {worst(cached)} without delay")
+    page.headline("Beyond the caches, one node / Kvrocks without sync; geometric mean",
+                  f"at {DELAY_US / 1000} ms per read {summary(slow)}; "
+                  f"without delay {summary(cached)}")

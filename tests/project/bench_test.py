@@ -3,14 +3,17 @@
 import sys
 import tempfile
 import unittest
+from dataclasses import replace
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench"))
 import measure  # noqa: E402
+import parts  # noqa: E402
 from lab import Setup, run_loads  # noqa: E402
 from page import Page, spread, versus  # noqa: E402
 from publish import ResultsPage  # noqa: E402
-from sections import SECTIONS, applications  # noqa: E402
+from sections import SECTIONS, applications, large_data  # noqa: E402
+from size.rows import pace  # noqa: E402
 from type_loads import Load  # noqa: E402
 
 SETUP = Setup(quick=False, directory=Path(), plain=Path())
@@ -119,7 +122,8 @@ class ApplicationsTest(unittest.TestCase):
     def test_each_side_has_its_own_worst_mix(self):
         page = self.render(get=(1, 0.5, 0.1, 1), mget=(0.8, 0.6, 0.2, 1))
         self.assertEqual([result for _, result in page.headlines],
-                         ["one node 0.80 (MGET); leader 0.50 (GET); follower 0.10 (GET)"])
+                         ["one node 0.89, worst 0.80 (MGET); leader 0.55, worst 0.50 (GET); "
+                          "follower 0.14, worst 0.10 (GET)"])
 
     def test_the_section_leads_a_page_that_did_not_have_it(self):
         directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
@@ -132,6 +136,44 @@ class ApplicationsTest(unittest.TestCase):
             page.replace(name, section, [""] * 7)
             page.write("Conditions.")
         self.assertEqual(list(ResultsPage(directory, titles).headlines), ["applications", "types"])
+
+
+class SizeTest(unittest.TestCase):
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def store(self, row, side, setup=SETUP, **figures):
+        (part,) = (part for part in large_data.parts(setup) if (part.row, part.side) == (row, side))
+        figures |= {**part.sizes, "value_bytes": 384, "pair_bytes": 400, "cgroup": True}
+        parts.store(part, {"figures": figures, "seconds": 1, "busy_before": 0, "busy_during": 0,
+                           "date": "", "source": "", "build": ""}, self.directory)
+
+    def headline(self):
+        page = Page()
+        large_data.render(parts.combine(large_data.parts(SETUP), self.directory)["figures"], page)
+        ((_, result),) = page.headlines
+        return result
+
+    def test_the_headline_has_the_mean_and_the_worst_for_one_node_and_for_three(self):
+        for row, load in (("json", 8.0), ("three-nodes", 2.0)):
+            self.store(row, "metastore", load=load, GET=[1.0])
+            self.store(row, "kvrocks", load=1.0, GET=[2.0])
+        self.assertEqual(self.headline(), "one node 2.00, worst 0.50 (json GET); "
+                                          "three nodes 1.00, worst 0.50 (GET)")
+
+    def test_the_headline_names_a_server_that_failed(self):
+        self.store("growth", "metastore", failure="Killed.", stages=[{"keys": 500}])
+        self.store("growth", "kvrocks", load=1.0, stages=[{"keys": 500, "load": 1.0}])
+        self.assertIn("metaStore failed in growth", self.headline())
+
+    def test_a_smaller_trial_does_not_replace_the_full_size(self):
+        self.store("json", "metastore", load=2.0)
+        self.store("json", "kvrocks", load=1.0)
+        self.store("json", "metastore", replace(SETUP, sizes={"size-json-keys": 1000}), load=9.0)
+        self.assertIn("one node 2.00", self.headline())
+
+    def test_the_pace_of_an_import_leaves_out_the_time_before_the_first_key(self):
+        self.assertEqual(pace([(0, 0), (5, 0), (6, 10), (7, 20), (9, 30), (20, 30)]), 0.5)
 
 
 if __name__ == "__main__":

@@ -1,0 +1,1 @@
+"""The servers, rows and page of the section `size`."""
