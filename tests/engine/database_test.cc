@@ -169,15 +169,13 @@ TEST(RocksTest, AWriteThatWouldHaveToWaitForAFullDiskFoundNoSpace) {
   EXPECT_FALSE(FoundNoSpace(rocksdb::Status::IOError("While appending to file 000001.sst")));
 }
 
-TEST_F(DatabaseTest, WhereRocksDbDoesNotSeeThatThereIsRoomAgainTheNodeIsToBeStartedAgain) {
+TEST_F(DatabaseTest, AFlushThatFindsTheDiskFullOnlyAtItsSyncEndsTheProcess) {
   GTEST_FLAG_SET(death_test_style, "threadsafe");
   const auto write = [this] {
     files_->full_at_sync = true;
-    files_->free_bytes = 1 << 30;
     for (int n = 0;; ++n) Put(n);
   };
-  EXPECT_EXIT(write(), ::testing::ExitedWithCode(EXIT_FAILURE),
-              "has free space again, .*restart the node");
+  EXPECT_DEATH(write(), "cannot sync a file of .*disk is full.*restart the node");
 }
 
 TEST_F(DatabaseTest, AFullDiskDoesNotKeepANodeFromStopping) {
@@ -200,6 +198,10 @@ TEST_F(DatabaseTest, AFlushWithoutRoomIsAStatusAndALaterOneSucceeds) {
   Put(1);
   EXPECT_TRUE(database_->Flush().ok());
   EXPECT_TRUE(Has(1));
+  // RocksDB's recovery from such an error can hang.
+  uint64_t errors = 0;
+  EXPECT_TRUE(database_->db()->GetIntProperty(rocksdb::DB::Properties::kBackgroundErrors, &errors));
+  EXPECT_EQ(errors, 0);
 }
 
 TEST_F(DatabaseTest, ClosingOnAFullDiskEnds) {

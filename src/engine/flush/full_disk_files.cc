@@ -3,6 +3,7 @@
 #include <chrono>
 #include <thread>
 
+#include "base/check.h"
 #include "base/log.h"
 
 namespace metastore::engine {
@@ -59,17 +60,25 @@ class FullDiskFiles::File final : public rocksdb::FSWritableFileOwnerWrapper {
     return IOStatus::OK();
   }
   IOStatus Sync(const IOOptions& options, IODebugContext* dbg) override {
-    return error_.ok() ? target()->Sync(options, dbg) : error_;
+    return Final(error_.ok() ? target()->Sync(options, dbg) : error_);
   }
   IOStatus Fsync(const IOOptions& options, IODebugContext* dbg) override {
-    return error_.ok() ? target()->Fsync(options, dbg) : error_;
+    return Final(error_.ok() ? target()->Fsync(options, dbg) : error_);
   }
   IOStatus Close(const IOOptions& options, IODebugContext* dbg) override {
     const IOStatus closed = target()->Close(options, dbg);
-    return error_.ok() ? closed : error_;
+    return Final(error_.ok() ? closed : error_);
   }
 
  private:
+  // A failed sync cannot be repeated, because the kernel may have dropped the data.
+  IOStatus Final(IOStatus status) const {
+    CHECK_MSG(!status.IsNoSpace() || waiter_ == nullptr || !waiter_->waits_,
+              "cannot sync a file of " + waiter_->database_path_ + " (" + status.ToString() +
+                  "): free some space and restart the node, nothing is lost");
+    return status;
+  }
+
   FullDiskFiles* const waiter_;
   uint64_t size_ = 0;
   bool has_failed_ = false;
@@ -103,6 +112,15 @@ IOStatus FullDiskFiles::NewWritableFile(const std::string& path,
     status = target()->NewWritableFile(path, options, file, dbg);
   } while (waits && PauseAfter(status));
   if (status.ok()) *file = std::make_unique<File>(std::move(*file), waits ? this : nullptr);
+  return status;
+}
+
+IOStatus FullDiskFiles::RenameFile(const std::string& from, const std::string& to,
+                                   const IOOptions& options, IODebugContext* dbg) {
+  IOStatus status;
+  do {
+    status = target()->RenameFile(from, to, options, dbg);
+  } while (to == database_path_ + "/CURRENT" && PauseAfter(status));
   return status;
 }
 

@@ -1,10 +1,10 @@
-// FullDiskFiles: keeps a full disk away from the error handling of RocksDB 7.8, which has two
-// defects. After a failed flush it can lose track of a queued one, and Resume then waits forever.
-// After a failed append it can write to the file again, which fails an assertion in Debian's build.
+// FullDiskFiles: keeps a full disk away from RocksDB's error handling. After a failed flush, Resume
+// can hang in versions 7.8 and 11, and 7.8 can fail an assertion in Debian's build. It can also do
+// so by writing to a file again after a failed append.
 //
-// So the writes of flushes and of the manifest wait for space. Others, such as those of
-// compactions, must fail to give their space back. They report that only when the file is synced or
-// closed.
+// So the writes of flushes and of the manifest wait for space. If the file system reports the lack
+// only at their sync, as NFS can, the process exits. Other writes, such as those of compactions,
+// must fail to give their space back. They report that only when the file is synced or closed.
 #pragma once
 
 #include <rocksdb/file_system.h>
@@ -35,6 +35,9 @@ class FullDiskFiles final : public rocksdb::FileSystemWrapper {
   rocksdb::IOStatus NewWritableFile(const std::string& path, const rocksdb::FileOptions& options,
                                     std::unique_ptr<rocksdb::FSWritableFile>* file,
                                     rocksdb::IODebugContext* dbg) override;
+  rocksdb::IOStatus RenameFile(const std::string& from, const std::string& to,
+                               const rocksdb::IOOptions& options,
+                               rocksdb::IODebugContext* dbg) override;
   rocksdb::IOStatus NewLogger(const std::string& path, const rocksdb::IOOptions& options,
                               std::shared_ptr<rocksdb::Logger>* logger,
                               rocksdb::IODebugContext* dbg) override;

@@ -1,4 +1,6 @@
 // The disk fills up at each write of RocksDB in turn, and stays full for several attempts.
+#include "engine/flush/full_disk_files.h"
+
 #include <gtest/gtest.h>
 #include <rocksdb/file_system.h>
 
@@ -163,6 +165,22 @@ TEST(FillingDiskTest, TheDatabaseResumesWhicheverWriteFoundTheDiskFull) {
     database.ExpectToRecover();
   }
   EXPECT_GT(appends, 15);
+}
+
+TEST(FillingDiskTest, TheSwitchToANewManifestWaitsForSpace) {
+  struct FullForTwoRenames : FillingDisk {
+    rocksdb::IOStatus RenameFile(const std::string& /*from*/, const std::string& /*to*/,
+                                 const rocksdb::IOOptions& /*options*/,
+                                 rocksdb::IODebugContext* /*debug*/) override {
+      return ++renames <= 2 ? rocksdb::IOStatus::NoSpace() : rocksdb::IOStatus::OK();
+    }
+    int renames = 0;
+  };
+  FullDiskFiles files(std::make_shared<FullForTwoRenames>(), "db");
+  files.set_waits(true);
+  EXPECT_TRUE(files.RenameFile("db/LOG", "db/LOG.old", {}, nullptr).IsNoSpace());
+  EXPECT_TRUE(files.RenameFile("db/000009.dbtmp", "db/CURRENT", {}, nullptr).ok());
+  EXPECT_EQ(files.pauses(), 1);
 }
 
 TEST(FillingDiskTest, ASnapshotThatCouldNotBeInstalledIsKeptForTheNextAttempt) {
