@@ -98,6 +98,13 @@ groups:
         annotations:
           summary: RocksDB stalls writes more than 10% of the time.
           description: Reduce the write load or use a faster disk.
+      - alert: MetaStoreCostlyLookups
+        expr: metastore_rocksdb_bytes_per_lookup > 32768 and rate(metastore_rocksdb_lookups_total[5m]) > 3
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: A lookup reads over 32 KiB more than its result.
+          description: Raise block-cache or set it to auto, give the node more memory, or add a shard.
       - alert: MetaStoreMemoryHigh
         expr: metastore_resident_memory_bytes / metastore_memory_limit_bytes > 0.9
         for: 10m

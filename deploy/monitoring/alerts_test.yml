@@ -222,6 +222,28 @@ tests:
               description: Reduce the write load or use a faster disk.
   - interval: 1m
     input_series:
+      - series: metastore_rocksdb_bytes_per_lookup{instance="good"}
+        values: 9000x40
+      - series: metastore_rocksdb_lookups_total{instance="good"}
+        values: 0+6000x40
+      - series: metastore_rocksdb_bytes_per_lookup{instance="idle"}
+        values: 400000x40
+      - series: metastore_rocksdb_lookups_total{instance="idle"}
+        values: 0+6x40
+      - series: metastore_rocksdb_bytes_per_lookup{instance="bad"}
+        values: 400000x40
+      - series: metastore_rocksdb_lookups_total{instance="bad"}
+        values: 0+6000x40
+    alert_rule_test:
+      - alertname: MetaStoreCostlyLookups
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: A lookup reads over 32 KiB more than its result.
+              description: Raise block-cache or set it to auto, give the node more memory, or add a shard.
+  - interval: 1m
+    input_series:
       - series: metastore_resident_memory_bytes{instance="good"}
         values: 89+0x40
       - series: metastore_resident_memory_bytes{instance="bad"}

@@ -62,6 +62,7 @@
 #include "server/options/declared_settings.h"
 #include "server/options/propagated_settings.h"
 #include "server/report/probe_alarms.h"
+#include "server/report/strain.h"
 #include "wal/log_store.h"
 
 namespace metastore {
@@ -524,8 +525,12 @@ int Serve(Node* node, CertificateWatch* certificates) {
   }
   for (const auto& service : services) service->Start();
   replica->peer_calls()->Start(std::bind_front(server::AnswerPeerCall, &server));
-  const Ticker budget_watch("budget", std::chrono::seconds(1),
-                            [&] { memory_watch.OfferCommandMemory(server.client_memory); });
+  const Ticker budget_watch("budget", std::chrono::seconds(1), [&] {
+    memory_watch.OfferCommandMemory(server.client_memory);
+    const engine::EngineStats stats = node->engine->Stats();
+    server::StrainHistory::OfProcess().Add(
+        {engine::TotalLookupCost(), stats.write_stall_ns, stats.pending_compaction_bytes});
+  });
   // Reading the files may block, so it has a thread of its own.
   std::optional<Ticker> certificate_watch;
   if (settings.UsesTls()) {

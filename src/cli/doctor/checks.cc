@@ -28,6 +28,11 @@ constexpr int64_t kRoundTripsPerElection = 10;
 constexpr int64_t kMinFreeDiskPercent = 15;
 constexpr int64_t kMaxMemoryPercent = 90;
 constexpr int64_t kMinMemoryLimitBytes = 512 << 20;
+constexpr int64_t kMaxBytesPerLookup = 32 << 10;
+// The first lookups after a start fill the caches.
+constexpr int64_t kMinLookups = 1000;
+constexpr int64_t kMaxStalledPercent = 25;
+constexpr int64_t kHarmlessDebtBytes = 1 << 30;
 
 // Options that identify a node, or that depend on its machine.
 constexpr std::string_view kPerNodeOptions[] = {"id",
@@ -199,6 +204,36 @@ Verdict CheckMemory(const Nodes& nodes) {
   return verdict;
 }
 
+Verdict CheckLookups(const Nodes& nodes) {
+  Verdict verdict = {"lookups", "none reads much more than its result"};
+  for (const Node& node : nodes) {
+    const int64_t bytes = node.Number("bytes_per_lookup");
+    if (bytes <= kMaxBytesPerLookup || node.Number("recent_lookups") < kMinLookups) continue;
+    Report(node, fmt::format("a lookup reads {} KiB more than its result", bytes >> 10),
+           "The block cache is too small for the data. Set block-cache to auto or raise it, give "
+           "the node more memory, or add a shard.",
+           &verdict);
+  }
+  return verdict;
+}
+
+Verdict CheckCompaction(const Nodes& nodes) {
+  Verdict verdict = {"compaction", "keeps up with the writes"};
+  for (const Node& node : nodes) {
+    const int64_t percent = node.Number("stalled_percent");
+    const int64_t debt_bytes = node.Number("least_debt_bytes");
+    const bool stalls = percent > kMaxStalledPercent;
+    if (!stalls && debt_bytes <= std::max(kHarmlessDebtBytes, node.Number("table_bytes"))) continue;
+    Report(node,
+           stalls ? fmt::format("writes were delayed for {}% of the last 5 minutes", percent)
+                  : "its debt has been at least " + Mib(debt_bytes) + " for 5 minutes",
+           "If a bulk load is running, let it finish. Otherwise give the node a faster disk, more "
+           "cores or a larger write-buffer, or add a shard.",
+           &verdict);
+  }
+  return verdict;
+}
+
 Verdict CheckOptions(const Nodes& nodes) {
   Verdict verdict = {"options", "the same on all nodes"};
   for (const server::OptionSpec& option : server::Options()) {
@@ -317,8 +352,9 @@ std::vector<Verdict> JudgeGroup(const Nodes& members) {
   std::vector<Verdict> verdicts = {CheckMembers(members)};
   const Nodes examined = Examined(members);
   if (examined.empty()) return verdicts;
-  for (const auto check : {CheckAlarms, CheckFsync, CheckClocks, CheckRoundTrips, CheckDisk,
-                           CheckFileSystem, CheckMemory, CheckOptions, CheckPorts}) {
+  for (const auto check :
+       {CheckAlarms, CheckFsync, CheckClocks, CheckRoundTrips, CheckDisk, CheckFileSystem,
+        CheckMemory, CheckLookups, CheckCompaction, CheckOptions, CheckPorts}) {
     verdicts.push_back(check(examined));
   }
   SuggestDefaults(examined, &verdicts);

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "engine/pages/leaf_search.h"
 #include "engine/reads/disk_wait.h"
+#include "engine/reads/lookup_cost.h"
 
 namespace metastore::engine {
 namespace {
@@ -16,6 +17,7 @@ namespace {
 struct PageRead {
   PageStore::SoughtKey key;
   StoredPage result = {};
+  size_t merged_bytes = 0;
 };
 // While set, a merge on this thread leaves its decoded result here instead of encoding it.
 thread_local PageRead* current_read = nullptr;
@@ -57,6 +59,8 @@ class PageMerger final : public rocksdb::MergeOperator {
     out->new_value.clear();
     if (current_read != nullptr) {
       current_read->result = std::move(merged);
+      current_read->merged_bytes = in.existing_value->size();
+      for (const rocksdb::Slice& edit : in.operand_list) current_read->merged_bytes += edit.size();
     } else {
       merged.page->AppendTo(&out->new_value);
     }
@@ -94,7 +98,9 @@ StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot,
     read.result = {};
     if (key) options.fill_cache = ReadAttempt::FillsBlockCache();
     current_read = &read;
+    const LookupMeter meter;
     status = db_->Get(options, family_, id.InlineKey().view(), &encoded);
+    meter.Count(1, encoded.size() + read.merged_bytes);
     current_read = nullptr;
   });
   if (status.IsNotFound()) return {};

@@ -7,6 +7,7 @@
 #include "server/report/data_estimates.h"
 #include "server/report/info.h"
 #include "server/report/sections.h"
+#include "server/report/strain.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
 
@@ -150,6 +151,15 @@ void PersistenceSection(const Source& s, Report* out) {
       .Gauge("Estimated bytes to be compacted.", "rocksdb_pending_compaction_bytes");
   out->Field("engine_write_stopped", engine.write_stopped ? 1 : 0)
       .Gauge("1 while RocksDB stops writes.", "rocksdb_write_stopped");
+  const engine::LookupCost cost = engine::TotalLookupCost();
+  out->Field("engine_lookups", cost.lookups)
+      .Counter("Lookups of keys and pages that reached RocksDB.", "rocksdb_lookups_total");
+  out->Field("engine_lookup_read_bytes", cost.read_bytes)
+      .Counter("Bytes that lookups read from files.", "rocksdb_lookup_read_bytes_total");
+  out->Field("engine_bytes_per_lookup",
+             StrainHistory::OfProcess().Summarize().excess_bytes_per_lookup)
+      .Gauge("Mean bytes that a lookup read beyond its result, in the last 5 minutes.",
+             "rocksdb_bytes_per_lookup");
 }
 
 void KeyspaceSection(const Source& s, Report* out) {

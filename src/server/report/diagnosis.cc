@@ -14,6 +14,7 @@
 #include "config/memory_total.h"
 #include "config/options.h"
 #include "server/report/overview.h"
+#include "server/report/strain.h"
 
 namespace metastore::server {
 namespace {
@@ -69,6 +70,12 @@ void DiagnosisSection(const Source& s, Report* out) {
   out->Field("data_bytes", overview.engine.sst_bytes + overview.engine.blob_bytes);
   out->Field("resident_bytes", overview.memory.resident_bytes);
   out->Field("memory_limit_bytes", NodeMemory(*settings));
+  const StrainHistory::Recent strain = StrainHistory::OfProcess().Summarize();
+  out->Field("recent_lookups", strain.lookups);
+  out->Field("bytes_per_lookup", strain.excess_bytes_per_lookup);
+  out->Field("least_debt_bytes", strain.least_debt_bytes);
+  out->Field("stalled_percent", strain.stalled_percent);
+  out->Field("table_bytes", overview.engine.sst_bytes);
   for (const replica::Alarm& alarm : overview.alarms) {
     out->Field("alarm_" + alarm.name, PrintableAscii(alarm.message));
   }

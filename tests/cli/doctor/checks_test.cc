@@ -50,6 +50,8 @@ TEST_F(DoctorChecksTest, EachFigureBeyondItsLimitNamesItsNode) {
       {"resident_bytes", "950000000", "memory, node 2: it uses 95%"},
       {"backup_age_s", "8000", "backups, node 2: its last backup is 8000 s old"},
       {"backup_on_data_disk", "1", "backup disk, node 2: backup-dir is on the file system of"},
+      {"stalled_percent", "40", "compaction, node 2: writes were delayed for 40%"},
+      {"least_debt_bytes", "2147483648", "compaction, node 2: its debt has been at least 2048 MiB"},
       {"lacks_rwf_nowait", "1", "file system, node 2"},
       {"peer_listen", "10.0.0.2:12379", "ports, node 2: any host"}};
   const Node healthy = nodes_[1];
@@ -58,6 +60,18 @@ TEST_F(DoctorChecksTest, EachFigureBeyondItsLimitNamesItsNode) {
     nodes_[1].fields[words[0]] = words[1];
     EXPECT_THAT(Findings(), ::testing::StartsWith(words[2]));
   }
+}
+
+TEST_F(DoctorChecksTest, AFewCostlyLookupsAreNoFinding) {
+  nodes_[0].fields.insert({{"bytes_per_lookup", "440000"}, {"recent_lookups", "999"}});
+  EXPECT_EQ(Findings(), "");
+  nodes_[0].fields["recent_lookups"] = "1000";
+  EXPECT_THAT(Findings(), ::testing::StartsWith("lookups, node 1: a lookup reads 429 KiB"));
+}
+
+TEST_F(DoctorChecksTest, ALargeDatabaseMayHaveMoreDebt) {
+  nodes_[0].fields.insert({{"least_debt_bytes", "5000000000"}, {"table_bytes", "20000000000"}});
+  EXPECT_EQ(Findings(), "");
 }
 
 TEST_F(DoctorChecksTest, OnlyARecentUploadExcusesBackupsOnTheDataDisk) {
