@@ -30,14 +30,15 @@ struct AutoOption {
   int64_t Settings::*member;
   uint64_t percent;
   uint64_t max_bytes = UINT64_MAX;
+  bool scales_down = true;
 };
 
 constexpr AutoOption kAutoOptions[] = {
     {&Settings::usage_table_bytes, 3},
     {&Settings::client_memory_bytes, 20, 1024 * kMegabyte},
     {&Settings::output_memory_bytes, 4, 128 * kMegabyte},
-    // Below about 10 MB, flushes follow each other so closely that writes stall.
-    {&Settings::write_buffer_bytes, 10, 64 * kMegabyte},
+    // The larger it is, the less often compactions rewrite the data.
+    {&Settings::write_buffer_bytes, 6, 128 * kMegabyte, /*scales_down=*/false},
     {&Settings::log_cache_bytes, 2, 64 * kMegabyte},
     {&Settings::max_inflight_bytes, 2, 64 * kMegabyte},
 };
@@ -130,7 +131,7 @@ std::optional<int64_t> AutoSize(int64_t Settings::*option, const Settings& setti
   const AutoOption* row = std::ranges::find(kAutoOptions, option, &AutoOption::member);
   if (row == std::end(kAutoOptions)) return std::nullopt;
   const uint64_t full = std::min(memory / 100 * row->percent, row->max_bytes);
-  return std::max(ScaledDown(full, memory), kMegabyte);
+  return std::max(row->scales_down ? ScaledDown(full, memory) : full, kMegabyte);
 }
 
 std::string MemoryTotalWarning(const Settings& settings) {

@@ -22,8 +22,10 @@
 #include "engine/hash_memtable.h"
 #include "engine/read_watch.h"
 #include "engine/reads/disk_wait.h"
+#include "engine/reads/lookup_cost.h"
 #include "engine/reads/table_files.h"
 #include "engine/rocks.h"
+#include "engine/table_format.h"
 #include "engine/tree_memtable.h"
 
 namespace metastore::engine {
@@ -32,7 +34,6 @@ namespace {
 constexpr auto kNoSpaceRetry = std::chrono::milliseconds(100);
 constexpr int kNoSpaceRetriesPerWarning = 10;
 constexpr auto kFlushPoll = std::chrono::milliseconds(10);
-constexpr int kMaxWriteBuffers = 4;
 constexpr size_t kCompactionReadBytes = 128 << 10;
 // Records are in hash order, so each compaction of level 0 rewrites the whole next level. Waiting
 // for twice the usual number of files saves much of that, and filters keep lookups cheap meanwhile.
@@ -68,6 +69,7 @@ rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
   options.sst_file_manager = NewFileManager(options.env);
   options.listeners.push_back(std::make_shared<StopOnError>());
   options.listeners.push_back(FullDiskFiles::NewListener());
+  options.listeners.push_back(NewTableFormatListener());
   FlushGuard::Configure(&options);
   // The apply role alone writes.
   options.allow_concurrent_memtable_write = false;
@@ -81,25 +83,28 @@ rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
 }
 
 rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
-                                           const DatabaseOptions& given, Family family) {
+                                           const DatabaseOptions& given, Family family,
+                                           const std::atomic<bool>* partitions) {
   rocksdb::ColumnFamilyOptions options(wide);
   // db_write_buffer_size decides when to flush; this is only the size of one family's arena
   // blocks and memtable filter.
   options.write_buffer_size = given.write_buffer_bytes;
-  options.max_write_buffer_number = kMaxWriteBuffers;
+  WritePace::Configure(&options);
   options.level_compaction_dynamic_level_bytes = true;
   options.target_file_size_base = 32 << 20;
-  options.max_bytes_for_level_base = std::max<uint64_t>(given.write_buffer_bytes * 4, 64 << 20);
-  // Also limits a merged file of level 0, whose filter and index are built in memory and read
-  // whole.
-  options.max_compaction_bytes = 2 * options.max_bytes_for_level_base;
+  // A smaller first level would overflow with each compaction of level 0.
+  options.max_bytes_for_level_base =
+      std::max<uint64_t>(given.write_buffer_bytes * kRecordFilesPerCompaction, 64 << 20);
+  // Also limits a merged file of level 0, whose filter and index are built in memory.
+  options.max_compaction_bytes = std::max<uint64_t>(options.max_bytes_for_level_base, 128 << 20);
+  // With zstd, realistic values take a third less space, but reads lose a fifth or more.
   options.compression = FastCompression();
 
   rocksdb::BlockBasedTableOptions table = PortableTableOptions();
   table.block_cache = given.block_cache;
   table.block_size = 4 << 10;
   // Entries between restart points are delta-encoded, so indexes take less memory.
-  table.index_block_restart_interval = 8;
+  table.index_block_restart_interval = 4;
   table.cache_index_and_filter_blocks = true;
   table.cache_index_and_filter_blocks_with_high_priority = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;
@@ -127,7 +132,7 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
   } else {
     options.memtable_factory = NewTreeMemTableFactory();
   }
-  options.table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
+  options.table_factory = NewTableFormat(table, partitions, family == Family::kMeta);
   // Files that are mostly tombstones (queues, the expiry index) are compacted early; scans would
   // walk over them.
   options.table_properties_collector_factories.push_back(
@@ -159,12 +164,13 @@ const std::string& FamilyName(Family family) {
 Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
                                                  const DatabaseOptions& given) {
   rocksdb::Options wide = DatabaseWideOptions(given);
+  std::unique_ptr<Database> database(new Database(path, given));
   std::vector<rocksdb::ColumnFamilyDescriptor> descriptors;
   for (int i = 0; i < kFamilyCount; ++i) {
     Family family = static_cast<Family>(i);
-    descriptors.emplace_back(FamilyName(family), FamilyOptions(wide, given, family));
+    descriptors.emplace_back(FamilyName(family),
+                             FamilyOptions(wide, given, family, &database->partitions_));
   }
-  std::unique_ptr<Database> database(new Database(path, given));
   database->files_ = std::make_shared<FullDiskFiles>(wide.env->GetFileSystem(), path);
   database->env_ = NewWatchedEnv(database->files_);
   wide.env = database->env_.get();
@@ -177,6 +183,7 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
   std::copy(handles.begin(), handles.end(), database->families_.begin());
   database->files_->set_waits(true);
   database->guard_.Attach(database->db(), handles);
+  database->pace_.Attach(database->db(), database->families_);
   RETURN_IF_ERROR(database->stamps_.Load(database->db(), handles));
   database->pages_.Attach(database->db(), database->family(Family::kData));
   database->dead_space_.Find(*database);
@@ -218,7 +225,11 @@ void Database::Fail(const char* doing, const rocksdb::Status& status) const {
 bool Database::Get(const rocksdb::ReadOptions& options, Family family, std::string_view key,
                    std::string* value) const {
   rocksdb::Status status;
-  ReadFiles([&] { status = db_->Get(options, this->family(family), ToSlice(key), value); });
+  ReadFiles([&] {
+    const LookupMeter meter;
+    status = db_->Get(options, this->family(family), ToSlice(key), value);
+    meter.Count(1, key.size() + (status.ok() ? value->size() : 0));
+  });
   if (status.ok()) return true;
   if (!status.IsNotFound()) [[unlikely]]
     Fail("reading", status);
@@ -230,7 +241,9 @@ bool Database::Get(const rocksdb::ReadOptions& options, Family family, std::stri
   rocksdb::Status status;
   ReadFiles([&] {
     value->Reset();
+    const LookupMeter meter;
     status = db_->Get(options, this->family(family), ToSlice(key), value);
+    meter.Count(1, key.size() + value->size());
   });
   if (!status.ok() && !status.IsNotFound()) Fail("reading", status);
   return status.ok();
@@ -341,14 +354,19 @@ bool Database::Write(rocksdb::WriteBatch* batch, std::span<const std::string_vie
                      bool may_wait) {
   rocksdb::WriteOptions options;
   options.disableWAL = true;
-  options.no_slowdown = !may_wait;
-  for (int retries = 0, with_room = 0;; ++retries) {
+  options.no_slowdown = true;
+  if (!pace_.Await(may_wait)) return false;
+  for (int retries = 0, with_room = 0;;) {
     AnnounceInserts(meta_keys);
     rocksdb::Status status = guard_.Write(options, batch);
     AnnounceInserts({});
-    if (status.ok()) return true;
+    if (status.ok()) break;
     // RocksDB refuses a write before it touches a memtable, so the batch can be given again.
     if (!may_wait && (status.IsIncomplete() || status.IsNoSpace())) return false;
+    if (status.IsIncomplete() && !FoundNoSpace(status)) {
+      pace_.AwaitRocks();
+      continue;
+    }
     if (!FoundNoSpace(status)) Fail("writing", status);
     if (is_stopping_) {
       EndProcess(EXIT_SUCCESS, "stopped while the disk of " + path_ + " was full: nothing is lost");
@@ -359,13 +377,15 @@ bool Database::Write(rocksdb::WriteBatch* batch, std::span<const std::string_vie
                                    " was full and has free space again, but RocksDB does not "
                                    "resume: restart the node, nothing is lost");
     }
-    if (retries % kNoSpaceRetriesPerWarning == 0) {
+    if (retries++ % kNoSpaceRetriesPerWarning == 0) {
       log::warn("the disk of {} is full: writes wait for free space ({})", path_,
                 status.ToString());
     }
     std::this_thread::sleep_for(kNoSpaceRetry);
     guard_.ResumeAfterFullDisk();
   }
+  pace_.OnWritten(batch->GetDataSize());
+  return true;
 }
 
 uint64_t Database::FilesAtLevel(size_t level) const {

@@ -26,6 +26,7 @@
 #include "engine/pages/page_store.h"
 #include "engine/read_sample.h"
 #include "engine/record_cache.h"
+#include "engine/write_pace.h"
 
 namespace metastore::engine {
 
@@ -95,6 +96,9 @@ class Database {
   // sets it before a View can see such counts.
   std::atomic<bool>& has_counts(uint8_t prefix) const { return has_counts_[prefix]; }
 
+  // Whether all members read partitioned tables (engine/table_format.h).
+  std::atomic<bool>& partitions() const { return partitions_; }
+
   DeadSpace& dead_space() { return dead_space_; }
   KeyScan& key_scan() { return key_scan_; }
   Stamps& stamps() { return stamps_; }
@@ -125,6 +129,8 @@ class Database {
   mutable PageStore pages_;
   mutable ReadSample read_sample_;
   mutable std::array<std::atomic<bool>, 256> has_counts_{};
+  mutable std::atomic<bool> partitions_ = false;
+  WritePace pace_;
   DeadSpace dead_space_;
   KeyScan key_scan_;
   FlushGuard guard_;

@@ -23,6 +23,7 @@
 #include "engine/generation.h"
 #include "engine/manifest_check.h"
 #include "engine/prefetched_records.h"
+#include "engine/reads/client_read.h"
 #include "engine/rocks.h"
 #include "engine/txn_impl.h"
 
@@ -84,7 +85,9 @@ class SnapshotView final : public View {
         return true;
       }
       if (answer == RecordCache::Answer::kAbsent) return false;
-      if (!database.Get(shared_->read_options(), family, key, value)) return false;
+      rocksdb::ReadOptions options = shared_->read_options();
+      options.fill_cache = family != Family::kMeta || ClientRead::FillsBlockCache();
+      if (!database.Get(options, family, key, value)) return false;
     }
     database.records().Fill(family, key, *value, shared_->commit());
     return true;
@@ -430,7 +433,7 @@ class EngineImpl final : public Engine {
     const std::lock_guard<std::mutex> lock(resize_mutex_);
     const CacheSizes held = CachedBytes();
     const CacheSizes earned = earnings_.Take(*database(), *database_options_.statistics);
-    // A lookup that misses a table's filter or index reads hundreds of KB.
+    // A lookup that misses the filters and indexes reads a block of them in each level.
     const CacheUse blocks = {held.block_bytes, earned.block_bytes, lookup_bytes_ * 3 / 2,
                              room.is_block_fixed, /*keeps_what_it_takes=*/false};
     const CacheUse records = {held.record_bytes, earned.record_bytes, 0, room.is_record_fixed};
@@ -554,7 +557,7 @@ class EngineImpl final : public Engine {
   std::shared_ptr<const SharedSnapshot> below_history_;
 };
 
-// RocksDB's own choice is up to 64 shards, which may be as small as 512 KB. The filter of one table
+// RocksDB's own choice is up to 64 shards, which may be as small as 512 KB. A whole filter
 // has 400 KB: a few of them in one shard drive each other out, and each look-up reads one whole.
 int ShardBits(size_t cache_bytes) {
   constexpr size_t kLeastShardBytes = 16 << 20;

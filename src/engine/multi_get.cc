@@ -6,6 +6,7 @@
 #include "base/check.h"
 #include "engine/database.h"
 #include "engine/reads/disk_wait.h"
+#include "engine/reads/lookup_cost.h"
 #include "engine/rocks.h"
 
 namespace metastore::engine {
@@ -33,10 +34,19 @@ void MultiGet(const Database& database, rocksdb::ReadOptions options, Family fam
     std::vector<rocksdb::Status> statuses(count);
     {
       const ReadAttempt attempt;
+      const LookupMeter meter;
       options.fill_cache = ReadAttempt::FillsBlockCache();
       database.db()->MultiGet(options, database.family(family), count, slices.data(), values.data(),
                               statuses.data(), /*sorted_input=*/true);
-      if (attempt.refused()) return;
+      if (attempt.refused()) {
+        // On a thread that may block, the attempt has started the reads of all its keys.
+        if (DiskWait::current() != nullptr) return;
+        begin += count;
+        continue;
+      }
+      size_t found_bytes = 0;
+      for (size_t i = 0; i < count; ++i) found_bytes += slices[i].size() + values[i].size();
+      meter.Count(count, found_bytes);
     }
     size_t left_out = 0;
     for (size_t i = 0; i < count; ++i) {

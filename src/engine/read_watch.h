@@ -8,6 +8,7 @@
 #include <rocksdb/env.h>
 
 #include <memory>
+#include <utility>
 
 namespace metastore::engine {
 
@@ -16,9 +17,9 @@ std::unique_ptr<rocksdb::Env> NewWatchedEnv(std::shared_ptr<rocksdb::FileSystem>
 // Covers this thread's reads during its life, which must be single blocks: no explicit readahead.
 class ReadWatch {
  public:
-  // An error is stored in *error.
-  explicit ReadWatch(rocksdb::Status* error) { error_ = error; }
-  ~ReadWatch() { error_ = nullptr; }
+  // An error is stored in *error. Null suspends the thread's watch.
+  explicit ReadWatch(rocksdb::Status* error) : outer_(std::exchange(error_, error)) {}
+  ~ReadWatch() { error_ = outer_; }
   ReadWatch(const ReadWatch&) = delete;
   ReadWatch& operator=(const ReadWatch&) = delete;
 
@@ -27,6 +28,7 @@ class ReadWatch {
 
  private:
   static inline thread_local rocksdb::Status* error_ = nullptr;
+  rocksdb::Status* const outer_;
 };
 
 }  // namespace metastore::engine

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "engine/database.h"
 #include "engine/rocks.h"
@@ -18,8 +19,11 @@ constexpr uint64_t kDeadShare = 8;
 constexpr uint64_t kManyDeletions = 10'000;
 // What a deletion is assumed to free in a family that has blob files.
 constexpr uint64_t kBlobBytesPerDeletion = 64 << 10;
-// A merged read visits at least one more block, and usually several.
-constexpr uint64_t kBytesPerMergedRead = 8 << 10;
+// A merged read takes twice as long, and a client waits for it. A pass runs in the background.
+constexpr uint64_t kBytesPerMergedRead = 32 << 10;
+constexpr uint64_t kUsualLookupBytes = 8 << 10;
+constexpr uint64_t kLargeLookupBytes = 32 << 10;  // of a table's filter and index
+constexpr uint64_t kMaxWastedBytes = 1 << 30;
 
 bool HasLiveSnapshotBelow(rocksdb::DB* db, rocksdb::SequenceNumber sequence) {
   uint64_t oldest = 0;
@@ -46,6 +50,8 @@ struct Tombstones::Survey {
   int output_level = 0;
   std::string edited_file;  // the topmost with an edit of a page
   int edited_output_level = 0;
+  std::string whole_file;  // the lowest whose rewrite the lookups have paid for
+  int whole_output_level = 0;
   // Files of the last level that are worth rewriting by themselves, and their tombstones.
   std::string stranded_file;
   uint64_t stranded_deletions = 0;
@@ -69,7 +75,7 @@ Result<Tombstones::Survey> Tombstones::SurveyFamily(const Database& database, Fa
     tables.clear();
     for (const auto& [path, table] : all)
       tables[path] = {table->num_entries, table->num_deletions, table->num_merge_operands > 0,
-                      table->filter_size + table->index_size};
+                      table->filter_size + table->index_size, table->index_partitions > 0};
   }
   Survey survey;
   survey.bytes = meta.size;
@@ -87,6 +93,11 @@ Result<Tombstones::Survey> Tombstones::SurveyFamily(const Database& database, Fa
       if (table.has_edits && level->level != survey.last_level) {
         survey.edited_file = file->name;
         survey.edited_output_level = next_level;
+      }
+      if (!table.is_partitioned && table.lookup_bytes > kLargeLookupBytes &&
+          wasted_bytes_ >= file->size && survey.whole_file.empty() && database.partitions()) {
+        survey.whole_file = file->name;
+        survey.whole_output_level = level->level > 0 ? level->level : next_level;
       }
       if (table.deletions == 0) continue;
       if (level->level != survey.last_level) {
@@ -123,12 +134,16 @@ bool Tombstones::HasManyUnflushed(const Database& database) {
 }
 
 Result<uint64_t> Tombstones::Count(const Database& database) {
+  const LookupCost before = std::exchange(counted_cost_, TotalLookupCost());
+  const uint64_t read = counted_cost_.excess_bytes - before.excess_bytes;
+  const uint64_t usual = (counted_cost_.lookups - before.lookups) * kUsualLookupBytes;
+  wasted_bytes_ = std::min(wasted_bytes_ + read - std::min(read, usual), kMaxWastedBytes);
   uint64_t count = CountUnflushed(database);
   for (size_t i = 0; i < families_.size(); ++i) {
     const Result<Survey> survey = SurveyFamily(database, static_cast<Family>(i));
     if (!survey.ok()) return survey.status();
     if (survey->IsWorthAPass(families_[i])) count += survey->deletions;
-    count += survey->stranded_deletions;
+    count += survey->stranded_deletions + (survey->whole_file.empty() ? 0 : 1);
     families_[i].lookup_bytes = survey->lookup_bytes;
   }
   return count;
@@ -163,7 +178,11 @@ Result<bool> Tombstones::CompactOne(const Database& database, Family family, boo
     state.reread_bytes += kBytesPerMergedRead * database.pages().TakeMergedReads();
     state.reread_bytes = std::min(state.reread_bytes, 2 * survey->bytes);
   }
-  // This frees little space, so it must not use the last of it.
+  // These free little space, so they must not use the last of it.
+  if (file.empty() && !urgent) {
+    file = survey->whole_file;
+    level = survey->whole_output_level;
+  }
   if (file.empty() && !urgent && state.reread_bytes >= survey->bytes) {
     file = survey->edited_file;
     level = survey->edited_output_level;
@@ -176,6 +195,7 @@ Result<bool> Tombstones::CompactOne(const Database& database, Family family, boo
   const rocksdb::Status status = database.db()->CompactFiles(
       options, handle, {file}, level, /*output_path_id=*/-1, /*output_file_names=*/nullptr, &job);
   state.reread_bytes -= std::min(state.reread_bytes, job.stats.total_input_bytes);
+  wasted_bytes_ -= std::min(wasted_bytes_, job.stats.total_input_bytes);
   // Any other refusal means that a background compaction has the files.
   if (status.IsIOError() || status.IsCorruption()) return FromRocks(status, "cannot compact");
   return true;

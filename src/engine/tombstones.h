@@ -5,7 +5,8 @@
 // last level as it is, tombstones included, and never looks at it again. One thread at a time.
 //
 // The edits of pages stay behind in the same way, and cost a lookup one file read for each level.
-// They are compacted once readers have paid as much for them as a pass would cost.
+// They are compacted once readers have paid as much for them as a pass would cost. The same holds
+// for the whole filters and indexes of older releases, which a rewrite partitions.
 #pragma once
 
 #include <array>
@@ -15,6 +16,7 @@
 
 #include "base/status.h"
 #include "engine/core/view.h"
+#include "engine/reads/lookup_cost.h"
 
 namespace metastore::engine {
 
@@ -41,6 +43,7 @@ class Tombstones {
     uint64_t deletions = 0;
     bool has_edits = false;
     uint64_t lookup_bytes = 0;
+    bool is_partitioned = false;
   };
   struct Survey;
   struct State {
@@ -56,6 +59,9 @@ class Tombstones {
   Result<bool> CompactOne(const Database& database, Family family, bool urgent);
 
   std::array<State, kFamilyCount> families_;
+  LookupCost counted_cost_;
+  uint64_t wasted_bytes_ =
+      0;  // what lookups have read beyond a few blocks, less what was rewritten
   uint64_t new_dead_bytes_ = 0;  // since HasManyUnflushed last asked for a flush
 };
 

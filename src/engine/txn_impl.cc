@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/memory_budget.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/system_keys.h"
 #include "engine/core/uncharged.h"
 #include "engine/rocks.h"
@@ -19,6 +20,11 @@ constexpr size_t kMaxKeptSystemRecords = 1000;
 constexpr size_t kMaxKeptSystemBytes = 1 << 10;
 // The record of a large collection is much smaller.
 constexpr size_t kMaxPeekedBytes = 1 << 10;
+
+// The stored version is one that all members know, which the Txn's own need not be.
+void ChooseTableFormat(const View& state, const Database& database) {
+  database.partitions() = ReadEntrySettings(state).machine_version >= kPartitionedTables;
+}
 
 // The database below, with what the overlay says about the same keys laid over it. Both stand at
 // or beyond the place in the direction of the last move; a turn seeks anew from the place.
@@ -167,6 +173,7 @@ void TxnImpl::Attach(const Database* database) {
     now_ms_ = applied->now_ms;
   }
   expiry_offset_ms_ = ReadEntrySettings(*this).expiry_offset_ms;
+  if (base_ == nullptr) ChooseTableFormat(*this, *database);
   last_revision_ = committed_revision_ = ReadRevision(*this, kRevisionKey);
   LoadBorrowedVersions();
   std::unique_ptr<Iterator> it =
@@ -466,6 +473,9 @@ void TxnImpl::Seal(uint64_t number) {
   UpdateCaches(number);
   SealedWrites* sealed = writer_->Begin();
   sealed->bytes = bytes();
+  if (!database_->partitions() && overlay(Family::kSystem).Find(kEntrySettingsKey) != nullptr) {
+    ChooseTableFormat(*this, *database_);
+  }
   // Older binaries would report the stamps as damage.
   sealed->stamped = machine_version() >= kBoundedWork;
   sealed->dead_ranges.swap(dead_ranges_);

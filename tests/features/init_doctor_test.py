@@ -12,7 +12,7 @@ import tempfile
 import unittest
 
 import servers
-from support.clients import address, connect
+from support.clients import address, connect, info
 from support.nodes import launch_and_wait
 from support.programs import command_line, spawn, tool
 from support.shards import Sharded, tag_in
@@ -183,6 +183,39 @@ class DoctorTest(Case):
                     except OSError as error:
                         verdict = "ok" if isinstance(error, BlockingIOError) else "FIX"
                 self.doctor([address(node)], verdict + " +file system")
+
+    def read_from_files(self, rows, keys):
+        """Loads the rows into a node with small caches, restarts it and reads the keys."""
+        running = self.enterContext(servers.Servers())
+        node, = running.metastore(extra="--block-cache 1mb --record-cache 1mb".split())
+        with connect(node) as client:
+            for key, value in rows:
+                client.set(key, value)
+        self.doctor([address(node)], "ok +lookups", "ok +compaction")
+        running.stop([node])
+        node = running.restart(node)
+        with connect(node) as client:
+            for key in keys:
+                self.assertTrue(client.get(key))
+        until(lambda: info(node, "diagnosis")["recent_lookups"] >= len(keys))
+        return node
+
+    def test_lookups_that_read_too_much_are_reported(self):
+        # Each small record shares its block with a record whose key is very long.
+        keys = [f"key:{n}" for n in range(1200)]
+        names = keys + [os.urandom(150_000) for _ in range(100)]
+        node = self.read_from_files([(name, 1) for name in names], keys)
+        self.doctor([address(node)], r"FIX +lookups +node 1: a lookup reads \d+ KiB",
+                    "Remedy: The block cache is too small")
+        self.assertGreater(info(node, "persistence")["engine_bytes_per_lookup"], 32 << 10)
+        self.assertRegex(page(node, "/-/metrics"), r"\nmetastore_rocksdb_bytes_per_lookup \d{5}")
+
+    def test_large_values_are_no_finding(self):
+        rows = {f"key:{n}": os.urandom(120_000) for n in range(100)}
+        node = self.read_from_files(rows.items(), list(rows) * 12)
+        figures = info(node, "persistence")
+        self.assertGreater(figures["engine_lookup_read_bytes"], figures["engine_lookups"] * 32768)
+        self.doctor([address(node)], "ok +lookups")
 
     def test_both_shards_of_a_move_lack_a_backup_until_they_take_one(self):
         running = self.enterContext(servers.Servers())

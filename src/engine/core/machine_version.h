@@ -31,6 +31,9 @@ inline constexpr uint8_t kMaintenanceNotices = 13;
 inline constexpr uint8_t kMeasuredReplies = 13;
 // All members accept the frame kReadSample.
 inline constexpr uint8_t kReadSamples = 13;
+// All members read tables with partitioned filters and indexes. An older release may take one that
+// arrives in a snapshot for damaged.
+inline constexpr uint8_t kPartitionedTables = 13;
 
 inline constexpr uint8_t kNewestVersion = kRedisAggregates;
 

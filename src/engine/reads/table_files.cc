@@ -16,6 +16,7 @@
 #include "engine/read_watch.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/reads/hung_reads.h"
+#include "engine/reads/lookup_cost.h"
 
 namespace metastore::engine {
 namespace {
@@ -23,7 +24,7 @@ namespace {
 using SteadyClock = std::chrono::steady_clock;
 
 // A copy from the page cache takes less than this, plus a nanosecond per byte.
-constexpr std::chrono::microseconds kSlowRead(50);
+constexpr std::chrono::microseconds kSlowRead(25);
 // A few slow attempts may be due to a busy machine. After this many in a row, a thread makes none
 // for kDistrustTime.
 constexpr std::chrono::microseconds kSlowAttempt(200);
@@ -32,7 +33,7 @@ constexpr std::chrono::seconds kDistrustTime(5);
 // A slow read that starts this close after the previous one makes the kernel read ahead. A large
 // reply would otherwise wait for each block, and change threads twice to do so.
 constexpr uint64_t kMaxSequentialGapBytes = 16 << 10;
-constexpr off_t kReadAheadBytes = 512 << 10;
+constexpr size_t kReadAheadBytes = 512 << 10;
 
 // Larger reads are those of compactions and large values, which a busy disk may delay for long.
 constexpr size_t kMaxBlockBytes = 256 << 10;
@@ -72,8 +73,14 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
                          rocksdb::IODebugContext* /*dbg*/) const override {
     *result = rocksdb::Slice(scratch, 0);
     if (ReadAttempt* attempt = ReadAttempt::current()) {
-      if (attempt->refused() || !ReadFromPageCache(offset, n, scratch)) return Refuse(attempt);
+      const bool may_block = DiskWait::current() == nullptr;
+      if (attempt->refused() && !may_block) return Refuse(attempt);
+      if (!ReadFromPageCache(offset, n, scratch)) {
+        if (may_block) StartReading(offset, n);
+        return Refuse(attempt);
+      }
       last_end_.store(offset + n, std::memory_order_relaxed);
+      LookupMeter::OnFileRead(n);
       *result = rocksdb::Slice(scratch, n);
       return rocksdb::IOStatus::OK();
     }
@@ -95,10 +102,11 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
       ++SlowReads::OfThread().count;
       SlowReads::OfThread().ns += pretended > 0 ? pretended : (SteadyClock::now() - start).count();
       if (offset >= previous_end && offset - previous_end <= kMaxSequentialGapBytes) {
-        ::posix_fadvise(fd_, static_cast<off_t>(offset + n), kReadAheadBytes, POSIX_FADV_WILLNEED);
+        StartReading(offset + n, kReadAheadBytes);
         ahead_of_ = offset + n;
       }
     }
+    LookupMeter::OnFileRead(done);
     *result = rocksdb::Slice(scratch, done);
     return rocksdb::IOStatus::OK();
   }
@@ -117,6 +125,10 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
   }
 
  private:
+  // It blocks while the disk's queue is full.
+  void StartReading(uint64_t offset, size_t n) const {
+    ::posix_fadvise(fd_, static_cast<off_t>(offset), static_cast<off_t>(n), POSIX_FADV_WILLNEED);
+  }
   // For PretendSlowDisk. Only iterators benefit, because pages are adjacent only by chance.
   bool IsReadAhead(uint64_t offset) const {
     return ReadWatch::error() != nullptr && offset - ahead_of_ < kReadAheadBytes;

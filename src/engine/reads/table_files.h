@@ -2,7 +2,8 @@
 //
 // An attempt reads with RWF_NOWAIT, so that data in the kernel's page cache costs no hand-off to
 // another thread. Where the file system rejects that flag or blocks despite it, attempts are
-// refused.
+// refused. On a thread that has no DiskWait, an attempt also has the kernel start each read that it
+// refuses, so the reads of a batch of keys overlap.
 #pragma once
 
 #include <rocksdb/env.h>
