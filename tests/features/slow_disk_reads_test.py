@@ -179,6 +179,22 @@ class RepliesTest(SlowDiskTest):
         self.assertEqual(pipe.execute(), [value(i) for i in range(0, ELEMENTS, 10)] + [0])
         self.assertGreaterEqual(self.disk.max_in_flight, 8)
 
+    def test_the_pipelines_of_many_clients_share_threads(self):
+        clients, depth = 20, 40
+        connections = [self.client.connection_pool.get_connection("GET") for _ in range(clients)]
+        self.empty_caches(delay_us=20_000)
+        before = self.client.info("stats")["total_disk_reads"]
+        for first, connection in enumerate(connections):
+            self.addCleanup(self.client.connection_pool.release, connection)
+            connection.send_packed_command(connection.pack_commands(
+                ("GET", f"k{first * depth + i}") for i in range(depth)))
+        replies = [connection.read_response() for connection in connections for _ in range(depth)]
+        self.assertEqual(replies, [value(i) for i in range(clients * depth)])
+        self.assertGreaterEqual(self.disk.max_in_flight, clients)
+        self.assertEqual(self.disk.io_reads, 0)
+        jobs = self.client.info("stats")["total_disk_reads"] - before
+        self.assertLess(jobs, clients * depth * 0.75)
+
     def test_a_client_returns_to_its_io_thread_when_its_reads_are_warm_again(self):
         self.empty_caches(delay_us=200)
         for i in range(0, ELEMENTS, 100):

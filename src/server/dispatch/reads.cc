@@ -258,6 +258,7 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
     }
     if (!Serve(read.is_deferred() ? read.own->view : view, read, &before_ns)) AwaitTime(read);
   }
+  executor_->jobs().StartLoads();
   executor_->uses().Flush();
   if (view != nullptr) view->ReadAhead({});  // a stream may keep the View for long
   executor_->TellMisses();
@@ -273,6 +274,7 @@ void Reads::ReadAhead(const engine::View& view, const ReadGroup& group, size_t* 
     const QueuedRead& read = group.at(*next);
     const Session& session = *read.session;
     if (session.closed() || ParkedReads::HoldsUp(read) || session.job != nullptr) continue;
+    if (executor_->jobs().ExpectsDisk(read)) continue;
     group.GetArgs(*next, &args_);
     ahead_.Add(view, *read.command->spec, read.db, args_);
   }

@@ -14,6 +14,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "commands/core/notify.h"
+#include "engine/reads/client_read.h"
 #include "engine/reads/disk_wait.h"
 #include "machine/presence/status.h"
 #include "machine/routing/command_slot.h"
@@ -130,6 +131,7 @@ ReadJob::ReadJob(Input input, replica::Replica* replica, const Clock* clock)
 void ReadJob::Run() {
   const int64_t start_ns = clock_->BootNs();
   const uint64_t slow_reads = engine::SlowReads::OfThread().count;
+  const engine::ClientRead client_read;
   Prefetcher prefetcher(this);
   const engine::SlowReadListener::Scope listening(&prefetcher);
   // Without results, the loop tries again on a newer View, and redirects the client.
@@ -140,7 +142,7 @@ void ReadJob::Run() {
   }
   // A script that was killed or has timed out must not start again.
   if (input_.only_loads && !(watch_ && watch_->has_stopped_one())) results_.reset();
-  waited_ = engine::SlowReads::OfThread().count != slow_reads;
+  waited_ = input_.has_missed || engine::SlowReads::OfThread().count != slow_reads;
   ran_ns_ = clock_->BootNs() - start_ns;
   if (watch_) watch_->Leave();
   input_.view.reset();

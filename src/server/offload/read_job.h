@@ -3,6 +3,8 @@
 // may leave at any time.
 #pragma once
 
+#include <atomic>
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -61,6 +63,7 @@ class ReadJob {
     bool is_transaction = false;
     bool only_loads = false;  // the data is brought into the caches, and the results are dropped
     bool is_last = false;     // exceeding command-memory is an error, and no reason to start again
+    bool has_missed = false;  // an attempt has found that it needs the disk
     std::shared_ptr<const engine::View> view;  // a deferred read keeps its own
     std::vector<Read> reads;
     std::vector<replica::WatchedKey> watched;
@@ -79,7 +82,9 @@ class ReadJob {
 
   // The owning loop starts Run with it.
   DiskTask task;
-  bool done() const { return !task.running(); }
+  // The jobs that load the data of the client's later reads, and have not ended.
+  std::atomic<size_t> loads = 0;
+  bool done() const { return !task.running() && loads == 0; }
 
   // Once, on the job's thread.
   void Run();

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "server/dispatch/local_reads.h"
 #include "server/offload/disk_readers.h"
@@ -10,6 +11,9 @@
 
 namespace metastore::server {
 namespace {
+
+constexpr size_t kEnoughReads = 32;  // in flight
+constexpr size_t kMostSerialLoads = 16;
 
 bool IsScriptOrTransaction(const commands::CommandSpec& spec) {
   return (spec.flags & commands::kExecutes) != 0 ||
@@ -40,6 +44,7 @@ void ReadJobs::StartCold(const QueuedRead& read, commands::Args args, bool count
   input.is_last = read.cold_starts + 1 >= kMaxColdStarts;
   input.only_loads = !input.is_last && NeedsLoopView(read, *limits_);
   input.counts_uses = counts_uses;
+  input.has_missed = !ExpectsDisk(read);
   Start(read.session, std::move(input));
 }
 
@@ -66,13 +71,41 @@ void ReadJobs::LoadAhead(QueuedRead* read, commands::Args args) {
   if (bytes > kMaxLoadAheadArgBytes) return;
   ++session->loads_ahead;
   read->loaded_ahead = true;
-  ReadJob::Input input = MakeInput(*read, args);
-  input.only_loads = true;
-  // The loop may use the read's own View before this job has ended.
-  if (read->is_deferred()) input.view = server_->replica().NewView();
-  const auto job =
-      std::make_shared<ReadJob>(std::move(input), &server_->replica(), &server_->clock());
-  server_->disk_readers().Run([job] { job->Run(); });
+  if (loads_behind_ == session->job) {
+    loads_.reads.push_back({read->command->spec, read->db, {args.begin(), args.end()}});
+    return;
+  }
+  StartLoads();
+  loads_behind_ = session->job;
+  loads_ = MakeInput(*read, args);
+  loads_.only_loads = true;
+}
+
+// A read that has a thread of its own costs twice the processor time, so the reads share threads
+// once the disk has enough to do.
+void ReadJobs::StartLoads() {
+  if (loads_behind_ == nullptr) return;
+  const std::shared_ptr<ReadJob> first = std::move(loads_behind_);
+  std::vector<ReadJob::Read> reads = std::move(loads_.reads);
+  loads_.view.reset();
+  DiskReaders& readers = server_->disk_readers();
+  const size_t spare = kEnoughReads - std::min<size_t>(kEnoughReads, readers.pending());
+  const size_t threads = std::clamp(spare, 1 + reads.size() / kMostSerialLoads, reads.size());
+  first->loads += threads;
+  for (size_t thread = 0; thread < threads; ++thread) {
+    ReadJob::Input input = loads_;
+    input.view = server_->replica().NewView();
+    for (size_t i = thread; i < reads.size(); i += threads)
+      input.reads.push_back(std::move(reads[i]));
+    if (input.reads.size() > 1) input.dry_runner = nullptr;
+    const auto job =
+        std::make_shared<ReadJob>(std::move(input), &server_->replica(), &server_->clock());
+    readers.Run([job, wanted = std::weak_ptr(first), bell = threads_.bell] {
+      if (wanted.expired()) return;
+      job->Run();
+      if (const auto held_up = wanted.lock(); held_up && --held_up->loads == 0) bell->Ring();
+    });
+  }
 }
 
 ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) const {

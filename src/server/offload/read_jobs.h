@@ -45,6 +45,8 @@ class ReadJobs {
   }
   // For a read that is being parked. If a cold read holds it up, its data is loaded meanwhile.
   void LoadAhead(QueuedRead* read, commands::Args args);
+  // Must follow a series of those calls before any of the reads runs again.
+  void StartLoads();
 
   const DiskThreads& threads() const { return threads_; }
 
@@ -63,6 +65,9 @@ class ReadJobs {
   commands::Scripting* const scripting_;
   const commands::Scripting::Finder find_command_;
   const DiskThreads threads_;
+  // What LoadAhead has gathered, and the job of the read that holds it up.
+  ReadJob::Input loads_;
+  std::shared_ptr<ReadJob> loads_behind_;
 };
 
 }  // namespace metastore::server
