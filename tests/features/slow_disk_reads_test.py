@@ -179,21 +179,38 @@ class RepliesTest(SlowDiskTest):
         self.assertEqual(pipe.execute(), [value(i) for i in range(0, ELEMENTS, 10)] + [0])
         self.assertGreaterEqual(self.disk.max_in_flight, 8)
 
-    def test_the_pipelines_of_many_clients_share_threads(self):
-        clients, depth = 20, 40
-        connections = [self.client.connection_pool.get_connection("GET") for _ in range(clients)]
-        self.empty_caches(delay_us=20_000)
+    def test_a_pipeline_shares_threads_while_many_clients_wait(self):
+        pool, clients, depth = self.client.connection_pool, 12 * self.IO_THREADS, 48
+        waiting = [pool.get_connection("GET") for _ in range(clients)]
+        self.empty_caches(delay_us=1000)
+        self.addCleanup(self.disk.release)
+        self.disk.hang_next = clients
+        for number, connection in enumerate(waiting):
+            self.addCleanup(pool.release, connection)
+            connection.send_command("GET", f"k{number}")
+        until(lambda: self.disk.hanging == clients)
+        self.disk.delay_us = 20_000
         before = self.client.info("stats")["total_disk_reads"]
-        for first, connection in enumerate(connections):
-            self.addCleanup(self.client.connection_pool.release, connection)
-            connection.send_packed_command(connection.pack_commands(
-                ("GET", f"k{first * depth + i}") for i in range(depth)))
-        replies = [connection.read_response() for connection in connections for _ in range(depth)]
-        self.assertEqual(replies, [value(i) for i in range(clients * depth)])
-        self.assertGreaterEqual(self.disk.max_in_flight, clients)
+        pipe = self.client.pipeline(transaction=False)
+        for i in range(100, 100 + depth):
+            pipe.get(f"k{i}")
+        self.assertEqual(pipe.execute(), [value(i) for i in range(100, 100 + depth)])
+        self.assertLess(self.client.info("stats")["total_disk_reads"] - before, depth / 2)
         self.assertEqual(self.disk.io_reads, 0)
-        jobs = self.client.info("stats")["total_disk_reads"] - before
-        self.assertLess(jobs, clients * depth * 0.75)
+        self.disk.release()
+        self.assertEqual([each.read_response() for each in waiting],
+                         [value(number) for number in range(clients)])
+
+    def test_a_reply_does_not_wait_for_the_loads_of_a_later_read(self):
+        connection = self.client.connection_pool.get_connection("GET")
+        self.addCleanup(self.client.connection_pool.release, connection)
+        self.empty_caches(delay_us=20_000)
+        self.disk.reset_counters()
+        connection.send_packed_command(connection.pack_commands([("GET", "k1"), ("KEYS", "zz*")]))
+        self.assertEqual(connection.read_response(), value(1))
+        early_reads = self.disk.reads
+        self.assertEqual(connection.read_response(), [])
+        self.assertLess(early_reads, self.disk.reads - 2)
 
     def test_a_client_returns_to_its_io_thread_when_its_reads_are_warm_again(self):
         self.empty_caches(delay_us=200)

@@ -3,6 +3,7 @@
 // the streams. A client's parked reads run before anything else of it. Owning loop only.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <unordered_map>
 #include <vector>
@@ -42,6 +43,7 @@ class ParkedReads {
   // that are deferred, or waited for a job, and need no new permission go to *permitted instead.
   void Unpark(ReadGroup* group, ReadGroup* permitted, int64_t now_ns);
 
+  size_t clients() const { return parked_.size(); }
   uint64_t counted_bytes() const { return bytes_; }
 
  private:

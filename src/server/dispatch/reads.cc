@@ -252,7 +252,7 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
       continue;
     }
     if (ParkedReads::HoldsUp(read) || (read.is_deferred() && before_ns >= deferred_end_ns)) {
-      executor_->jobs().LoadAhead(&group.at(i), args_);
+      executor_->jobs().LoadAhead(&group.at(i), args_, parked_.clients());
       parked_.Park(read, args_, turn_->boot_ns());
       continue;
     }

@@ -131,7 +131,10 @@ ReadJob::ReadJob(Input input, replica::Replica* replica, const Clock* clock)
 void ReadJob::Run() {
   const int64_t start_ns = clock_->BootNs();
   const uint64_t slow_reads = engine::SlowReads::OfThread().count;
-  const engine::ClientRead client_read;
+  // A lone load may be that of a tracked read, which must then find its data in any case.
+  std::optional<engine::ClientRead> client_read;
+  if (!input_.only_loads || (input_.reads.size() > 1 && !input_.is_transaction))
+    client_read.emplace();
   Prefetcher prefetcher(this);
   const engine::SlowReadListener::Scope listening(&prefetcher);
   // Without results, the loop tries again on a newer View, and redirects the client.
@@ -187,7 +190,7 @@ void ReadJob::RunReads() {
     if (scripting) context.set_scripting(&*scripting);
     context.set_user(input_.user.get());
     const int64_t start_ns = clock_->BootNs();
-    if (!RunRead(read, context, &results_->replies)) return results_.reset();
+    if (!RunRead(read, context, &results_->replies) && !input_.only_loads) return results_.reset();
     if (results_->over_budget) break;
     results_->ends.push_back({results_->replies.size(), clock_->BootNs() - start_ns});
     const std::vector<std::string_view> args(read.args.begin(), read.args.end());

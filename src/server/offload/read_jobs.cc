@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <optional>
 #include <utility>
-#include <vector>
 
 #include "server/dispatch/local_reads.h"
 #include "server/offload/disk_readers.h"
@@ -12,8 +11,8 @@
 namespace metastore::server {
 namespace {
 
-constexpr size_t kEnoughReads = 32;  // in flight
-constexpr size_t kMostSerialLoads = 16;
+constexpr size_t kMostSharedLoads = 16;
+constexpr size_t kMostSharedArgs = 3;
 
 bool IsScriptOrTransaction(const commands::CommandSpec& spec) {
   return (spec.flags & commands::kExecutes) != 0 ||
@@ -59,7 +58,7 @@ bool ReadJobs::MaySkipAttempt(const QueuedRead& read) const {
          server_->disk_readers().may_load_ahead();
 }
 
-void ReadJobs::LoadAhead(QueuedRead* read, commands::Args args) {
+void ReadJobs::LoadAhead(QueuedRead* read, commands::Args args, size_t parked_clients) {
   Session* session = read->session;
   if (session->job == nullptr || !session->job->is_cold() || read->loaded_ahead ||
       session->loads_ahead >= kMaxLoadsAhead || IsScriptOrTransaction(*read->command->spec) ||
@@ -71,41 +70,44 @@ void ReadJobs::LoadAhead(QueuedRead* read, commands::Args args) {
   if (bytes > kMaxLoadAheadArgBytes) return;
   ++session->loads_ahead;
   read->loaded_ahead = true;
-  if (loads_behind_ == session->job) {
-    loads_.reads.push_back({read->command->spec, read->db, {args.begin(), args.end()}});
+  // A read that has a thread of its own costs twice the processor time. The more clients keep the
+  // disk busy, the more short reads therefore share a thread.
+  const commands::CommandSpec* const spec = read->command->spec;
+  const size_t together = std::min(parked_clients / 2, kMostSharedLoads);
+  const bool shares =
+      together > 1 && (spec->flags & commands::kFast) != 0 && args.size() <= kMostSharedArgs;
+  if (shares && loads_behind_ == session->job && loads_.reads.size() < together) {
+    loads_.reads.push_back({spec, read->db, {args.begin(), args.end()}});
     return;
   }
-  StartLoads();
-  loads_behind_ = session->job;
-  loads_ = MakeInput(*read, args);
-  loads_.only_loads = true;
+  ReadJob::Input input = MakeInput(*read, args);
+  input.only_loads = true;
+  // The loop may use the read's own View before this job has ended.
+  if (read->is_deferred()) input.view = server_->replica().NewView();
+  if (shares) {
+    StartLoads();
+    loads_ = std::move(input);
+    loads_behind_ = session->job;
+    return;
+  }
+  const auto job =
+      std::make_shared<ReadJob>(std::move(input), &server_->replica(), &server_->clock());
+  server_->disk_readers().Run([job] { job->Run(); });
 }
 
-// A read that has a thread of its own costs twice the processor time, so the reads share threads
-// once the disk has enough to do.
+// The client waits for a shared job, because its reads would otherwise overtake their loads.
 void ReadJobs::StartLoads() {
   if (loads_behind_ == nullptr) return;
-  const std::shared_ptr<ReadJob> first = std::move(loads_behind_);
-  std::vector<ReadJob::Read> reads = std::move(loads_.reads);
-  loads_.view.reset();
-  DiskReaders& readers = server_->disk_readers();
-  const size_t spare = kEnoughReads - std::min<size_t>(kEnoughReads, readers.pending());
-  const size_t threads = std::clamp(spare, 1 + reads.size() / kMostSerialLoads, reads.size());
-  first->loads += threads;
-  for (size_t thread = 0; thread < threads; ++thread) {
-    ReadJob::Input input = loads_;
-    input.view = server_->replica().NewView();
-    for (size_t i = thread; i < reads.size(); i += threads)
-      input.reads.push_back(std::move(reads[i]));
-    if (input.reads.size() > 1) input.dry_runner = nullptr;
-    const auto job =
-        std::make_shared<ReadJob>(std::move(input), &server_->replica(), &server_->clock());
-    readers.Run([job, wanted = std::weak_ptr(first), bell = threads_.bell] {
-      if (wanted.expired()) return;
-      job->Run();
-      if (const auto held_up = wanted.lock(); held_up && --held_up->loads == 0) bell->Ring();
-    });
-  }
+  const std::shared_ptr<ReadJob> first = std::exchange(loads_behind_, nullptr);
+  loads_.dry_runner = nullptr;
+  const auto job =
+      std::make_shared<ReadJob>(std::exchange(loads_, {}), &server_->replica(), &server_->clock());
+  ++first->loads;
+  server_->disk_readers().Run([job, wanted = std::weak_ptr(first), bell = threads_.bell] {
+    if (wanted.expired()) return;
+    job->Run();
+    if (const auto held_up = wanted.lock(); held_up && --held_up->loads == 0) bell->Ring();
+  });
 }
 
 ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) const {

@@ -44,7 +44,7 @@ class ReadJobs {
     return read.session->cold_score >= kColdScore && MaySkipAttempt(read);
   }
   // For a read that is being parked. If a cold read holds it up, its data is loaded meanwhile.
-  void LoadAhead(QueuedRead* read, commands::Args args);
+  void LoadAhead(QueuedRead* read, commands::Args args, size_t parked_clients);
   // Must follow a series of those calls before any of the reads runs again.
   void StartLoads();
 
