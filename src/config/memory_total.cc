@@ -30,15 +30,12 @@ struct AutoOption {
   int64_t Settings::*member;
   uint64_t percent;
   uint64_t max_bytes = UINT64_MAX;
-  bool scales_down = true;
 };
 
 constexpr AutoOption kAutoOptions[] = {
     {&Settings::usage_table_bytes, 3},
     {&Settings::client_memory_bytes, 20, 1024 * kMegabyte},
     {&Settings::output_memory_bytes, 4, 128 * kMegabyte},
-    // The larger it is, the less often compactions rewrite the data.
-    {&Settings::write_buffer_bytes, 6, 128 * kMegabyte, /*scales_down=*/false},
     {&Settings::log_cache_bytes, 2, 64 * kMegabyte},
     {&Settings::max_inflight_bytes, 2, 64 * kMegabyte},
 };
@@ -128,10 +125,15 @@ std::optional<int64_t> AutoSize(int64_t Settings::*option, const Settings& setti
     return std::max(DefaultReservedBytes(memory),
                     std::min(memory / 8 * kLargeCommandEighths, kMaxLargeCommandBytes));
   }
+  // The larger it is, the less often compactions rewrite the data. A tiny node has none to spare.
+  if (option == &Settings::write_buffer_bytes) {
+    const uint64_t spare = memory - std::min(memory, 192 * kMegabyte);
+    return std::clamp(std::clamp(spare / 10, memory / 40, memory / 16), kMegabyte, 128 * kMegabyte);
+  }
   const AutoOption* row = std::ranges::find(kAutoOptions, option, &AutoOption::member);
   if (row == std::end(kAutoOptions)) return std::nullopt;
   const uint64_t full = std::min(memory / 100 * row->percent, row->max_bytes);
-  return std::max(row->scales_down ? ScaledDown(full, memory) : full, kMegabyte);
+  return std::max(ScaledDown(full, memory), kMegabyte);
 }
 
 std::string MemoryTotalWarning(const Settings& settings) {
@@ -145,7 +147,7 @@ std::string MemoryTotalWarning(const Settings& settings) {
   // In megabytes, so that the sum cannot overflow.
   uint64_t total = kBaseBytes / kMegabyte;
   for (const AutoOption& option : kAutoOptions) total += Bytes(settings.*option.member) / kMegabyte;
-  total += Bytes(settings.write_buffer_bytes) / kMegabyte;  // a second one is being flushed
+  total += 2 * (Bytes(settings.write_buffer_bytes) / kMegabyte);  // a second one is being flushed
   uint64_t caches = 0;
   for (const auto cache : kCaches) {
     if (!IsAuto(settings, cache)) caches += Bytes(settings.*cache) / kMegabyte;

@@ -33,6 +33,7 @@ namespace {
 
 constexpr auto kNoSpaceRetry = std::chrono::milliseconds(100);
 constexpr int kNoSpaceRetriesPerWarning = 10;
+constexpr int kPollsPerWarning = 1000;
 constexpr auto kFlushPoll = std::chrono::milliseconds(10);
 constexpr size_t kCompactionReadBytes = 128 << 10;
 // Records are in hash order, so each compaction of level 0 rewrites the whole next level. Waiting
@@ -86,9 +87,10 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
                                            const DatabaseOptions& given, Family family,
                                            const std::atomic<bool>* partitions) {
   rocksdb::ColumnFamilyOptions options(wide);
-  // db_write_buffer_size decides when to flush; this is only the size of one family's arena
-  // blocks and memtable filter.
+  // db_write_buffer_size decides when to flush; this only sizes one family's memtable filter.
   options.write_buffer_size = given.write_buffer_bytes;
+  // If empty memtables took half of the buffer, each write during a flush would start another.
+  options.arena_block_size = std::min<size_t>(given.write_buffer_bytes / 32, 1 << 20);
   WritePace::Configure(&options);
   options.level_compaction_dynamic_level_bytes = true;
   options.target_file_size_base = 32 << 20;
@@ -356,7 +358,7 @@ bool Database::Write(rocksdb::WriteBatch* batch, std::span<const std::string_vie
   options.disableWAL = true;
   options.no_slowdown = true;
   if (!pace_.Await(may_wait)) return false;
-  for (int retries = 0, with_room = 0;;) {
+  for (int retries = 0, with_room = 0, polls = 0;;) {
     AnnounceInserts(meta_keys);
     rocksdb::Status status = guard_.Write(options, batch);
     AnnounceInserts({});
@@ -365,6 +367,9 @@ bool Database::Write(rocksdb::WriteBatch* batch, std::span<const std::string_vie
     if (!may_wait && (status.IsIncomplete() || status.IsNoSpace())) return false;
     if (status.IsIncomplete() && !FoundNoSpace(status)) {
       pace_.AwaitRocks();
+      if (++polls % kPollsPerWarning != 0) continue;
+      log::warn("writes wait for the flushes and compactions of {}", path_);
+      if (is_stopping_) EndProcess(EXIT_SUCCESS, "stopped while writes waited: nothing is lost");
       continue;
     }
     if (!FoundNoSpace(status)) Fail("writing", status);

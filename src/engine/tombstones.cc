@@ -31,6 +31,11 @@ bool HasLiveSnapshotBelow(rocksdb::DB* db, rocksdb::SequenceNumber sequence) {
   return oldest != 0 && oldest < sequence;
 }
 
+// RocksDB pins the filter and index of a file in level 0 if a flush could have written it.
+bool IsPinned(const Database& database, Family family, uint64_t file_bytes) {
+  return file_bytes <= database.db()->GetOptions(database.family(family)).write_buffer_size / 2 * 3;
+}
+
 }  // namespace
 
 struct Tombstones::Survey {
@@ -95,7 +100,8 @@ Result<Tombstones::Survey> Tombstones::SurveyFamily(const Database& database, Fa
         survey.edited_output_level = next_level;
       }
       if (!table.is_partitioned && table.lookup_bytes > kLargeLookupBytes &&
-          wasted_bytes_ >= file->size && survey.whole_file.empty() && database.partitions()) {
+          wasted_bytes_ >= file->size && survey.whole_file.empty() && database.partitions() &&
+          (level->level > 0 || !IsPinned(database, family, file->size))) {
         survey.whole_file = file->name;
         survey.whole_output_level = level->level > 0 ? level->level : next_level;
       }

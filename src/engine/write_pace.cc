@@ -56,7 +56,8 @@ bool WritePace::Await(bool may_wait) const {
 
 void WritePace::OnWritten(size_t bytes) {
   unmeasured_bytes_ += bytes;
-  if (unmeasured_bytes_ >= kBytesPerMeasurement) {
+  const bool is_outdated = ns_per_byte_ > 0 && Clock::now() > due_ + kLongestDelay;
+  if (unmeasured_bytes_ >= kBytesPerMeasurement || is_outdated) {
     unmeasured_bytes_ = 0;
     ns_per_byte_ = 0;
     for (rocksdb::ColumnFamilyHandle* family : families_) {

@@ -35,6 +35,11 @@ class MemoryTotalTest(ServersCase):
         (large,) = self.servers.metastore(name="large", extra=["--command-memory", "100%"])
         self.assertIn("memory options add up", large.log_tail(100))
 
+    def test_the_defaults_of_small_nodes_fit(self):
+        for size in ("256mb", "320mb", "512mb"):
+            (node,) = self.servers.metastore(name=size, extra=["--node-memory", size])
+            self.assertNotIn("memory options add up", node.log_tail(100))
+
     def test_scripts_on_many_threads_share_one_budget(self):
         (node,) = self.servers.metastore(extra=SMALL)
         clients = [self.connect(node) for _ in range(32)]
