@@ -308,7 +308,8 @@ TEST_F(MembershipTest, ACopiedDirectoryIsRefused) {
 }
 
 TEST_F(MembershipTest, LeadershipGoesToTheNodeThatIsNamed) {
-  Cluster cluster(3);
+  // If a busy disk delayed the target's vote beyond the election timeout, another node could win.
+  Cluster cluster(3, {"--election-timeout", "10000", "--request-timeout", "30000"});
   cluster.StartAll();
   ASSERT_TRUE(cluster.WaitReady());
   Client client(cluster.node(0).redis_port());

@@ -46,6 +46,8 @@ class TableFormatTest : public ::testing::Test {
                                        .record_cache_bytes = 0,
                                        .write_buffer_bytes = 64 << 10,
                                        .max_open_files = max_open_files}));
+    // The job's first round also sees the lookups of earlier tests.
+    CHECK_OK(engine_->CountTombstones().status());
   }
   uint64_t BytesPerLookup(Family family) {
     constexpr int kLookups = 100;
