@@ -111,8 +111,9 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
   table.cache_index_and_filter_blocks_with_high_priority = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;
   if (family == Family::kMeta || family == Family::kData) {
-    // Most writes look their key up first, and most of those look-ups miss.
-    table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
+    // Most writes look their key up first, and most of those look-ups miss. With the usual 10 bits,
+    // a dozen tables together would send one new key in eight to the disk.
+    table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(14));
     table.whole_key_filtering = true;
     table.data_block_index_type = rocksdb::BlockBasedTableOptions::kDataBlockBinaryAndHash;
     options.memtable_prefix_bloom_size_ratio = 0.02;
