@@ -21,6 +21,16 @@ constexpr std::chrono::milliseconds kShortestDelay(1);
 constexpr std::chrono::milliseconds kLongestDelay(200);  // however large a write is
 constexpr std::chrono::milliseconds kStopPoll(5);
 
+// A kind of backlog has the pressure 0 up to `usual`, and 1 at `most`.
+struct Range {
+  double usual;
+  double most;
+  double Pressure(double backlog) const { return (backlog - usual) / (most - usual); }
+};
+constexpr Range kMemtables = {1, 4};
+constexpr Range kFiles = {20, 52};
+constexpr Range kDebt = {1, 5};
+
 }  // namespace
 
 void WritePace::Configure(rocksdb::ColumnFamilyOptions* options) {
@@ -34,9 +44,9 @@ void WritePace::Configure(rocksdb::ColumnFamilyOptions* options) {
 // The pressure is 0 for the backlog of a busy node that keeps up. A quarter allows 84 MB/s, a half
 // 17 MB/s, and 1 allows 1 MB/s.
 double WritePace::NsPerByte(const Backlog& backlog) {
-  const double pressure =
-      std::max({(static_cast<double>(backlog.unflushed_memtables) - 1) / 3,
-                (static_cast<double>(backlog.level0_files) - 20) / 32, (backlog.debt - 1) / 4});
+  const double pressure = std::max(
+      {kMemtables.Pressure(static_cast<double>(backlog.unflushed_memtables)),
+       kFiles.Pressure(static_cast<double>(backlog.level0_files)), kDebt.Pressure(backlog.debt)});
   return 4 * (std::pow(250, std::clamp(pressure, 0.0, 1.0)) - 1);
 }
 
