@@ -7,6 +7,7 @@
 #include "engine/database.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/reads/lookup_cost.h"
+#include "engine/reads/table_files.h"
 #include "engine/rocks.h"
 
 namespace metastore::engine {
@@ -18,6 +19,10 @@ constexpr size_t kSmallValueBytes = 4 << 10;
 constexpr size_t kFewOf = 8;  // one in so many
 constexpr size_t kLeastTogether = 2;
 constexpr size_t kMostTogether = 256;
+// After one refused read, all keys are looked up again. A few waits for the disk cost less than
+// that, and a filter's false positives cause a few in most batches of new keys.
+constexpr int64_t kLookupNs = 4'000;
+constexpr int64_t kFastReadNs = 200'000;
 
 }  // namespace
 
@@ -34,6 +39,7 @@ void MultiGet(const Database& database, rocksdb::ReadOptions options, Family fam
     std::vector<rocksdb::Status> statuses(count);
     {
       const ReadAttempt attempt;
+      const ReadPatience patience(static_cast<int64_t>(count) * kLookupNs - kFastReadNs);
       const LookupMeter meter;
       options.fill_cache = ReadAttempt::FillsBlockCache();
       database.db()->MultiGet(options, database.family(family), count, slices.data(), values.data(),

@@ -43,6 +43,9 @@ constinit std::atomic<uint64_t> hung_reads = 0;
 constinit std::atomic<int64_t> pretended_read_ns = 0;
 constinit thread_local int slow_attempts = 0;
 constinit thread_local SteadyClock::time_point distrusted_until;
+constinit thread_local int64_t patient_until_ns = 0;  // in terms of SlowReads
+
+bool IsPatient() { return SlowReads::OfThread().ns < patient_until_ns; }
 
 bool WasSlow(SteadyClock::time_point start, std::chrono::microseconds limit, size_t bytes) {
   return SteadyClock::now() - start > limit + std::chrono::nanoseconds(bytes);
@@ -72,7 +75,7 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* /*dbg*/) const override {
     *result = rocksdb::Slice(scratch, 0);
-    if (ReadAttempt* attempt = ReadAttempt::current()) {
+    if (ReadAttempt* attempt = ReadAttempt::current(); attempt != nullptr && !IsPatient()) {
       const bool may_block = DiskWait::current() == nullptr;
       if (attempt->refused() && !may_block) return Refuse(attempt);
       if (!ReadFromPageCache(offset, n, scratch)) {
@@ -172,6 +175,11 @@ class TableFiles final : public rocksdb::FileSystemWrapper {
 };
 
 }  // namespace
+
+ReadPatience::ReadPatience(int64_t ns) {
+  if (DiskWait::current() == nullptr) patient_until_ns = SlowReads::OfThread().ns + ns;
+}
+ReadPatience::~ReadPatience() { patient_until_ns = 0; }
 
 uint64_t HungReads() { return hung_reads; }
 
