@@ -127,6 +127,12 @@ bool SaysOwnUrl(const server::Settings& settings) {
          settings.cluster != std::vector<std::string>{server::kDefaultPeerUrl};
 }
 
+net::JoinCredentials CredentialsOf(const server::Settings& settings,
+                                   const net::TlsCredentials* tls) {
+  return {tls, settings.cluster_secrets, settings.join_user,
+          settings.join_password.empty() ? settings.requirepass : settings.join_password};
+}
+
 Status FindCluster(const server::Settings& settings, const net::TlsCredentials* tls,
                    StartupWait* wait, Founding* founding) {
   const std::vector<std::string>& list = settings.cluster;
@@ -145,9 +151,7 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
   founding->joins = settings.joins();
   if (!settings.joins()) founding->cluster = ClusterName(list);
   if (!AwaitOwnNames(settings, founding->url, wait)) return Status::Ok();
-  const net::JoinCredentials credentials{
-      tls, settings.cluster_secrets, settings.join_user,
-      settings.join_password.empty() ? settings.requirepass : settings.join_password};
+  const net::JoinCredentials credentials = CredentialsOf(settings, tls);
   if (!settings.restore_from.empty()) return RestoreOrJoin(settings, credentials, wait, founding);
   if (settings.replace_empty_member && SaysOwnUrl(settings)) {
     RETURN_IF_ERROR(CheckCanRun(settings, founding->url));
@@ -228,7 +232,7 @@ Status EnterCluster(const server::Settings& settings, const Founding& founding,
 }
 
 Status AdmitJoin(server::Server* server, const std::string& user, const std::string& password) {
-  if (!server->knows_users) return Status(Code::kUnavailable);
+  if (server == nullptr || !server->knows_users) return Status(Code::kUnavailable);
   const auto users = server->users();
   const server::AuditLog::Actor actor = {user.empty() ? commands::kDefaultUser : user,
                                          "the peer port"};

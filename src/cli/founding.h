@@ -9,6 +9,7 @@
 #include "cli/own_address.h"
 #include "config/settings.h"
 #include "engine/engine.h"
+#include "net/peer/join.h"
 #include "net/tls.h"
 #include "raft/types.h"
 #include "server/node/server.h"
@@ -28,6 +29,9 @@ struct Founding {
 // Whether the options name this node's peer address, or it is the default.
 bool SaysOwnUrl(const server::Settings& settings);
 
+net::JoinCredentials CredentialsOf(const server::Settings& settings,
+                                   const net::TlsCredentials* tls);
+
 // Before the data directory is opened. A node that joins waits here until a member answers, or
 // until `wait` is interrupted, which makes the result meaningless.
 Status FindCluster(const server::Settings& settings, const net::TlsCredentials* tls,
@@ -37,7 +41,7 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
 Status EnterCluster(const server::Settings& settings, const Founding& founding,
                     const engine::Engine& engine, engine::LogStore* log);
 
-// The member's side: see net::PeerTransportOptions::admit_join.
+// The member's side: see net::PeerTransportOptions::admit_join. `server` is null during a repair.
 Status AdmitJoin(server::Server* server, const std::string& user, const std::string& password);
 
 }  // namespace metastore

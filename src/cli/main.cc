@@ -28,6 +28,8 @@
 #include "cli/memory_watch.h"
 #include "cli/own_address.h"
 #include "cli/pid_file.h"
+#include "cli/repair/restart.h"
+#include "cli/repair/self_repair.h"
 #include "cli/service_notification.h"
 #include "cli/subcommands/command_line.h"
 #include "cli/subcommands/configuration.h"
@@ -173,6 +175,7 @@ struct Node {
   net::TlsCredentials tls;
   sigset_t signals;
   Descriptors descriptors;
+  std::optional<SelfRepair> repair;
   Founding founding;
   std::unique_ptr<engine::DataDirectory> directory;
   std::optional<PidFile> pid_file;
@@ -261,14 +264,29 @@ Status OpenDirectory(Node* node) {
   node->pid_file.emplace(settings.pidfile);
   node->declared_settings.emplace(node->config.get(), id);
   log::info("node {} of cluster {}", id, node->directory->identity().cluster_id);
+  node->sector_bytes = engine::HasLargeSectors(settings.data_dir) ? 4096 : 512;
+  auto log_store = engine::LogStore::Open(
+      {.directory = settings.data_dir, .physical_sector_bytes = node->sector_bytes});
+  RETURN_IF_ERROR(log_store.status());
+  node->log_store = std::move(*log_store);
   return Status::Ok();
 }
 
-Status OpenStorage(Node* node) {
+// Ends with the identity and the log of a member, unless it is interrupted.
+Status OpenMember(Node* node, StartupWait* wait) {
+  Status status = FindCluster(*node->settings, node->peer_tls(), wait, &node->founding);
+  if (status.ok() && !wait->interrupted()) status = OpenDirectory(node);
+  if (!node->repair->MayReplaceMember(status)) return status;
+  RETURN_IF_ERROR(node->repair->ReplaceMember(status, wait, &node->founding));
+  node->directory.reset();
+  return wait->interrupted() ? Status::Ok() : OpenDirectory(node);
+}
+
+Status OpenEngine(Node* node) {
   const server::Settings& settings = *node->settings;
-  log::info("Starting with RocksDB persistent storage");
   engine::EngineOptions options;
-  options.directory = settings.data_dir;
+  options.directory =
+      node->repair->lacks_state() ? node->repair->scratch_directory() : settings.data_dir;
   options.record_cache_bytes = WithinMemory(settings, "record-cache", settings.record_cache_bytes);
   options.page_cache_bytes = WithinMemory(settings, "page-cache", settings.page_cache_bytes);
   options.block_cache_bytes = server::ExpectedBlockBytes(settings);
@@ -279,13 +297,21 @@ Status OpenStorage(Node* node) {
   auto engine = engine::Engine::Open(options);
   RETURN_IF_ERROR(engine.status());
   node->engine = std::move(*engine);
-  node->sector_bytes = engine::HasLargeSectors(settings.data_dir) ? 4096 : 512;
-  auto log_store = engine::LogStore::Open(
-      {.directory = settings.data_dir, .physical_sector_bytes = node->sector_bytes});
-  RETURN_IF_ERROR(log_store.status());
-  node->log_store = std::move(*log_store);
+  return Status::Ok();
+}
+
+Status OpenStorage(Node* node) {
+  log::info("Starting with RocksDB persistent storage");
   engine::LogStore* const log = node->log_store.get();
-  RETURN_IF_ERROR(EnterCluster(settings, node->founding, *node->engine, log));
+  SelfRepair& repair = *node->repair;
+  repair.Start(*log);
+  Status opened = OpenEngine(node);
+  if (opened.code() == Code::kCorruption) {
+    repair.Examine(opened.message());
+    if (repair.lacks_state()) opened = OpenEngine(node);
+  }
+  if (!opened.ok() || repair.lacks_state()) return opened;
+  RETURN_IF_ERROR(EnterCluster(*node->settings, node->founding, *node->engine, log));
   using Origin = server::DeclaredUsers::Origin;
   return node->declared_users.Open(
       *node->config, /*log_is_empty=*/log->last_index() == 0,
@@ -355,7 +381,8 @@ Status OpenTransport(Node* node, StartupWait* wait) {
   options.disk_incarnation = identity.disk_incarnation;
   options.tick_ns = kTickMs * 1'000'000;
   options.tls = node->peer_tls();
-  RefreshPeerSecrets(node);
+  node->peer_secrets.Open(settings.data_dir + "/REVOKED", settings.cluster_secrets);
+  if (!node->repair->lacks_state()) RefreshPeerSecrets(node);
   options.current_secrets = [node] {
     return node->peer_secrets.InForce(node->config->settings()->cluster_secrets);
   };
@@ -389,13 +416,17 @@ Status OpenTransport(Node* node, StartupWait* wait) {
 Status OpenNode(Node* node, StartupWait* wait) {
   log::info("data directory {}", node->settings->data_dir);
   RETURN_IF_ERROR(PrepareProcess(node));
-  RETURN_IF_ERROR(FindCluster(*node->settings, node->peer_tls(), wait, &node->founding));
+  node->repair.emplace(node->settings, &node->tls);
+  RETURN_IF_ERROR(OpenMember(node, wait));
   if (wait->interrupted()) return Status::Ok();
-  RETURN_IF_ERROR(OpenDirectory(node));
   RETURN_IF_ERROR(OpenStorage(node));
   replica::ThreadedReplicaOptions options = MakeReplicaOptions(node);
-  RETURN_IF_ERROR(replica::RecoverLog(*node->engine, node->log_store.get(), &options.driver.raft));
-  const raft::Config& raft = options.driver.raft;
+  raft::Config& raft = options.driver.raft;
+  if (node->repair->lacks_state()) {
+    replica::RecoverWithoutState(*node->log_store, &raft);
+  } else {
+    RETURN_IF_ERROR(replica::RecoverLog(*node->engine, node->log_store.get(), &raft));
+  }
   log::info("recovered term {}, commit index {}, applied index {}, log {}..{}",
             raft.hard_state.term, raft.hard_state.commit_index, raft.applied_index,
             raft.log_start.index + 1, raft.last_index);
@@ -464,16 +495,21 @@ void ReloadCertificates(server::Server* server) {
   log::info("reloaded the TLS files on SIGHUP");
 }
 
-void AwaitStopSignal(Node& node, server::Server* server) {
+// False: the node is to restart for a repair instead.
+bool AwaitStopSignal(Node& node, server::Server* server) {
   sigset_t signals = node.signals;
   sigaddset(&signals, SIGHUP);
   int signal_number = 0;
-  while (sigwait(&signals, &signal_number) == 0 && signal_number == SIGHUP)
+  while (sigwait(&signals, &signal_number) == 0 && signal_number == SIGHUP) {
+    if (node.repair->wants_restart()) return false;
     ReloadCertificates(server);
+  }
+  node.repair->BeginExit();
   log::info("stopping{}", node.removed              ? ": removed from the cluster"
                           : signal_number == SIGINT ? " on SIGINT"
                                                     : " on SIGTERM");
   NotifyServiceManager("STOPPING=1");
+  return true;
 }
 
 // Keeps serving while load balancers and clients move to the other members. A second signal ends
@@ -488,6 +524,18 @@ void GiveNotice(Node& node, server::Server* server) {
   while (server->clients().count() > 0 && server->clock().BootNs() < server->stops_at_ns) {
     if (sigtimedwait(&node.signals, nullptr, &step) > 0) return;
   }
+}
+
+int ExitCode(const Node& node) {
+  if (node.removed) {
+    log::error(
+        "this node was removed from the cluster; its data directory {} can be deleted, and with an "
+        "empty one the node can be added again",
+        node.settings->data_dir);
+    return kExitRemoved;
+  }
+  log::info("stopped");
+  return 0;
 }
 
 // Serves clients until a signal arrives, and returns the exit code.
@@ -517,6 +565,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
   net::IoLoops loops(&server, io_options);
   const Services services = MakeServices(node, &server);
   MemoryWatch memory_watch(config, node->engine.get(), replica);
+  node->repair->BeginServing();
   Status started = replica->Start();
   if (started.ok()) started = loops.Start();
   if (!started.ok()) {
@@ -546,26 +595,20 @@ int Serve(Node* node, CertificateWatch* certificates) {
       log::error("{}", server::kCertificateExpired);
     }
     RefreshPeerSecrets(node);
+    node->repair->Watch(replica->Info());
     server.audit().EverySecond();
     node->commands_per_s = server.Stats().commands_per_s;
     for (const auto& service : services) service->EverySecond();
   });
   AnnounceReadiness(*node, loops);
-  AwaitStopSignal(*node, &server);
-  GiveNotice(*node, &server);
+  const bool exits = AwaitStopSignal(*node, &server);
+  if (exits) GiveNotice(*node, &server);
   replica->HandOver();
   loops.Stop(kStopGraceMs);
   for (const auto& service : services) service->Stop();
   replica->Stop();
-  if (node->removed) {
-    log::error(
-        "this node was removed from the cluster; its data directory {} can be deleted, and with an "
-        "empty one the node can be added again",
-        settings.data_dir);
-    return kExitRemoved;
-  }
-  log::info("stopped");
-  return 0;
+  if (!exits) RestartProcess();
+  return ExitCode(*node);
 }
 
 int Main(const std::vector<std::string>& flags) {
@@ -592,7 +635,10 @@ int Main(const std::vector<std::string>& flags) {
   if (!status.ok()) return Fail(status, cli::kExitBadFlags);
   status = OpenNode(&node, &wait);
   if (wait.interrupted()) return 0;
-  return status.ok() ? Serve(&node, &certificates) : Fail(status);
+  if (!status.ok()) return Fail(status);
+  if (!node.repair->lacks_state()) return Serve(&node, &certificates);
+  status = node.repair->FetchState(node.replica.get(), &wait);
+  return status.ok() ? ExitCode(node) : Fail(status);
 }
 
 // A process may be started without standard streams. The next file or socket would take their
@@ -610,6 +656,7 @@ void OpenStandardStreams() {
 
 int main(int argc, char** argv) {
   metastore::server::AllowHugePages(false);  // see MemoryWatch
+  metastore::PrepareRestart(argv);
   metastore::OpenStandardStreams();
   const std::vector<std::string> args(argv + std::min(argc, 1), argv + argc);
   if (const auto exit_code = metastore::cli::RunSubcommand(args)) return *exit_code;

@@ -238,6 +238,8 @@ Result<int64_t> FindOwnId(const server::Settings& settings, const net::TlsCreden
     if (ids.size() == 1 && !is_alone) return ids[0];
     const Result<engine::Identity> known = engine::DataDirectory::Peek(settings.data_dir);
     if (known.ok() && known->node_id <= cluster.size()) return static_cast<int64_t>(known->node_id);
+    // A guess could make the node replace another member.
+    if (known.code() == Code::kCorruption && settings.replace_empty_member) return known.status();
     // Opening the directory reports what is wrong with it.
     if (known.code() != Code::kNotFound) return settings.id;
     if (!ids.empty() || unresolved.empty() || is_alone) break;

@@ -55,6 +55,8 @@ constexpr OptionSpec kOptions[] = {
      "Found a new cluster only when every node of `cluster` is up and empty, not just a majority."},
     {"replace-empty-member", kBool, &Settings::replace_empty_member, "no", kAny, kAtStart,
      "With an empty data directory, rejoin through a majority; found only if all nodes are empty."},
+    {"repairs-per-day", kInteger, &Settings::repairs_per_day, "2", Range(0, 1000, "repairs"),
+     kAtStart, "How often a damaged node may fetch its data from a peer; 0 turns repair off."},
     {"cluster-secret", kList, &Settings::cluster_secrets, "none", kAny, kAtRunTime,
      "Peers must prove one of these secrets; the word none also admits peers without a secret."},
     {"join-user", kText, &Settings::join_user, "default", kAny, kAtStart,

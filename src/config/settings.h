@@ -49,6 +49,7 @@ struct Settings : engine::ClusterSettings {
   std::string data_dir;
   bool require_all_founders = false;
   bool replace_empty_member = false;
+  int64_t repairs_per_day = 0;
 
   // Access control, apart from ACL users and TLS.
   std::vector<std::string> cluster_secrets;

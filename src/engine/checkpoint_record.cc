@@ -3,14 +3,52 @@
 #include <rocksdb/db.h>
 #include <rocksdb/sst_file_reader.h>
 
+#include <algorithm>
+#include <functional>
 #include <memory>
+#include <utility>
 #include <vector>
 
-#include "disk/file.h"
 #include "engine/blob_files.h"
+#include "engine/manifest_check.h"
 #include "engine/rocks.h"
 
 namespace metastore::engine {
+namespace {
+
+constexpr int kMaxOpenFiles = 64;
+
+}  // namespace
+
+Result<std::vector<std::string>> ListLiveFiles(const std::string& directory) {
+  RETURN_IF_ERROR(CheckManifests(directory));
+  rocksdb::DBOptions options;
+  options.info_log = NewSilentLogger();
+  options.max_open_files = kMaxOpenFiles;
+  std::vector<std::string> names;
+  rocksdb::Status status = rocksdb::DB::ListColumnFamilies(options, directory, &names);
+  std::vector<rocksdb::ColumnFamilyDescriptor> families;
+  families.reserve(names.size());
+  for (const std::string& name : names) families.emplace_back(name, rocksdb::ColumnFamilyOptions());
+  std::unique_ptr<rocksdb::DB> db;
+  std::vector<rocksdb::ColumnFamilyHandle*> handles;
+  if (status.ok()) {
+    status = OpenRocks(Access::kReadOnly, options, directory, families, &handles, &db);
+  }
+  if (status.ok()) {
+    uint64_t manifest_bytes = 0;
+    status = db->GetLiveFiles(names, &manifest_bytes, /*flush_memtable=*/false);
+    for (rocksdb::ColumnFamilyHandle* handle : handles) {
+      db->DestroyColumnFamilyHandle(handle).PermitUncheckedError();
+    }
+  }
+  // RocksDB calls a missing file a corruption too.
+  const std::string cause = status.ToString();
+  if (cause.find("IO error") != std::string::npos) return Status::IoError(cause);
+  RETURN_IF_ERROR(FromRocks(status, "cannot read the database " + directory));
+  for (std::string& name : names) name.erase(0, name.rfind('/') + 1);
+  return names;
+}
 
 std::optional<std::string> ReadCheckpointRecord(const std::string& directory,
                                                 std::string_view system_key) {
@@ -33,9 +71,13 @@ std::optional<std::string> ReadCheckpointRecord(const std::string& directory,
   return value;
 }
 
-Status VerifyCheckpoint(const std::string& directory) {
-  const Result<std::vector<std::string>> names = ListDirectory(directory);
-  if (!names.ok()) return names.status();
+Status VerifyCheckpoint(const std::string& directory, std::string_view suspicion) {
+  Result<std::vector<std::string>> names = ListLiveFiles(directory);
+  RETURN_IF_ERROR(names.status());
+  // RocksDB does not name a damaged blob file.
+  std::ranges::sort(*names, std::greater(), [suspicion](const std::string& name) {
+    return std::pair(suspicion.find(name) != std::string_view::npos, name.ends_with(".blob"));
+  });
   for (const std::string& name : *names) RETURN_IF_ERROR(VerifyCheckpointFile(directory, name));
   return Status::Ok();
 }

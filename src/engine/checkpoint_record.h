@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/status.h"
 
@@ -14,8 +15,11 @@ namespace metastore::engine {
 std::optional<std::string> ReadCheckpointRecord(const std::string& directory,
                                                 std::string_view system_key);
 
-// Reads every block of its tables. kCorruption: one is damaged.
-Status VerifyCheckpoint(const std::string& directory);
+// The files that its MANIFEST lists, without those that a crash has left unfinished. For all three
+// functions, kCorruption means that a file is damaged, as opposed to missing or unreadable.
+Result<std::vector<std::string>> ListLiveFiles(const std::string& directory);
+// Reads every block of those files. It starts with one that the text `suspicion` names.
+Status VerifyCheckpoint(const std::string& directory, std::string_view suspicion = {});
 Status VerifyCheckpointFile(const std::string& directory, const std::string& name);
 
 }  // namespace metastore::engine

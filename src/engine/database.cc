@@ -56,8 +56,9 @@ class StopOnError : public rocksdb::EventListener {
     // directory, so that is fatal on a full disk too.
     const bool may_retry =
         FoundNoSpace(*error) && error->ToString().find("fsync: a directory") == std::string::npos;
-    CHECK_MSG(!error->IsCorruption() && (!error->IsIOError() || may_retry),
-              "the state machine's database failed in the background: " + error->ToString());
+    if (error->IsCorruption() || (error->IsIOError() && !may_retry)) {
+      StopOnFailure("in the background", *error);
+    }
   }
 };
 
@@ -220,9 +221,7 @@ Database::~Database() {
 }
 
 void Database::Fail(const char* doing, const rocksdb::Status& status) const {
-  CheckFailed(__FILE__, __LINE__,
-              std::string("the state machine's database failed while ") + doing + " " + path_ +
-                  ": " + status.ToString());
+  StopOnFailure(std::string("while ") + doing + " " + path_, status);
 }
 
 bool Database::Get(const rocksdb::ReadOptions& options, Family family, std::string_view key,

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <vector>
 
-#include "base/check.h"
 #include "engine/database.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/reads/lookup_cost.h"
@@ -56,8 +55,9 @@ void MultiGet(const Database& database, rocksdb::ReadOptions options, Family fam
     }
     size_t left_out = 0;
     for (size_t i = 0; i < count; ++i) {
-      CHECK_MSG(!statuses[i].IsCorruption() && !statuses[i].IsIOError(),
-                "the state machine's database failed while reading: " + statuses[i].ToString());
+      if (statuses[i].IsCorruption() || statuses[i].IsIOError()) {
+        StopOnFailure("while reading", statuses[i]);
+      }
       if (statuses[i].IsNotFound()) {
         visit(begin + i, std::nullopt);
       } else if (statuses[i].ok() && values[i].size() <= kSmallValueBytes) {

@@ -4,6 +4,9 @@
 #include <type_traits>
 #include <utility>
 
+#include "base/check.h"
+#include "disk/damage.h"
+
 namespace metastore::engine {
 
 bool FoundNoSpace(const rocksdb::Status& status) {
@@ -20,6 +23,13 @@ Status FromRocks(const rocksdb::Status& status, const std::string& what) {
   if (status.IsCorruption()) return Status::Corruption(message);
   if (status.IsInvalidArgument()) return Status::InvalidArgument(message);
   return Status::IoError(message);
+}
+
+void StopOnFailure(const std::string& where, const rocksdb::Status& status) {
+  const std::string failure =
+      "the state machine's database failed " + where + ": " + status.ToString();
+  if (status.IsCorruption()) Damage::OfProcess().Stop(failure);
+  CheckFailed(__FILE__, __LINE__, failure);
 }
 
 rocksdb::BlockBasedTableOptions PortableTableOptions() {

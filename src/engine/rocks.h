@@ -33,6 +33,8 @@ bool FoundNoSpace(const rocksdb::Status& status);
 
 // `what` begins the message: "cannot open the database data/1/db/000001".
 Status FromRocks(const rocksdb::Status& status, const std::string& what);
+// For a read or write of the live state that has failed. See Damage::Stop.
+[[noreturn]] void StopOnFailure(const std::string& where, const rocksdb::Status& status);
 
 // Files of RocksDB's own log kept few and small, statistics dumps off, no memory maps.
 void SetCommonOptions(rocksdb::Options* options);

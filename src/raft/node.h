@@ -38,6 +38,10 @@ struct Config {
   Position log_start;       // the entry before the first one kept: the cut or snapshot point
   Index last_index = 0;     // == log_start.index when the log is empty
   Index applied_index = 0;  // what the state machine holds durably
+  // The state machine is damaged, and applied_index is that of log_start. The node votes, appends
+  // and can lead, but it hands out no entries and restores no snapshot. Its caller obtains a state
+  // that does not end before log_start, and starts a new Node on that and on the same log.
+  bool lacks_state = false;
 
   // Times are in ticks. The election timeout is drawn from [election_ticks, 2 * election_ticks).
   int election_ticks = 10;

@@ -13,7 +13,7 @@ bool Node::Impl::HasHardStateToWrite() const {
 bool Node::Impl::HasCommittedToHandOut() const {
   // Only what is on the own disk: the state machine never runs ahead of the own log, so a restart
   // finds every entry that the state machine holds.
-  return handed_out_ < std::min(commit_, log_.persisted_index()) &&
+  return handed_out_ < std::min(commit_, log_.persisted_index()) && !config_.lacks_state &&
          (unapplied_.empty() || unapplied_bytes_ < config_.max_unapplied_bytes);
 }
 
@@ -139,7 +139,7 @@ void Node::Impl::OnCompacted(Index index) {
 }
 
 bool Node::Impl::RestoreSnapshot(const SnapshotMetadata& metadata) {
-  if (metadata.index <= commit_ || role_ == Role::kLeader) return false;
+  if (metadata.index <= commit_ || role_ == Role::kLeader || config_.lacks_state) return false;
   Position position{metadata.term, metadata.index};
   if (log_.Matches(position)) {
     // The log has it all, and perhaps acknowledged entries beyond it: nothing may be thrown away.

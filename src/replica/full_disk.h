@@ -10,6 +10,7 @@
 #include "base/last_words.h"
 #include "base/log.h"
 #include "base/status.h"
+#include "disk/damage.h"
 
 namespace metastore::replica {
 
@@ -17,6 +18,7 @@ namespace metastore::replica {
 // again later. Any other failure stops the node.
 inline bool SurviveIfFull(const Status& status) {
   if (status.ok()) return true;
+  if (status.code() == Code::kCorruption) engine::Damage::OfProcess().Stop(status.message());
   CHECK_MSG(status.code() == Code::kNoSpace || status.code() == Code::kBusy, status.message());
   log::warn("{}", status.message());
   return false;

@@ -24,6 +24,7 @@ inline std::string ReasonToWait(const ReplicaInfo& info) {
       // A leader of an earlier release reports only whom the topology lists as down.
       const TopologyNode* listed = FindNode(info.cluster->topology, peer.id);
       if (peer.behind || (listed != nullptr && listed->down)) state = "is down or catching up";
+      if (peer.state_health != StateHealth::kSound) state = "is damaged";
       if (peer.linked_since_ms == 0) state = "is not connected";
       if (peer.linked_since_ms != 0) ++linked;
     }

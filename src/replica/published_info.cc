@@ -54,7 +54,7 @@ void PublishedInfo::WarnOfChanges(const RaftDriver& driver) {
 void PublishedInfo::PublishSnapshots(const RaftDriver& driver, const SnapshotSender& sender,
                                      const SnapshotReceiver& receiver) {
   const std::optional<SnapshotProgress> incoming = receiver.Progress(
-      driver.node().leader(), driver.node().commit_index(), driver.awaits_install());
+      driver.node().leader(), driver.StaleSnapshotIndex(), driver.awaits_install());
   MutexLock lock(mutex_);
   info_.snapshots = sender.Progress();
   if (incoming) info_.snapshots.push_back(*incoming);
@@ -62,7 +62,9 @@ void PublishedInfo::PublishSnapshots(const RaftDriver& driver, const SnapshotSen
 }
 
 void PublishedInfo::PublishFitness(const std::map<raft::NodeId, Placement>& placements,
+                                   const std::map<raft::NodeId, StateHealth>& state_healths,
                                    int64_t unserved_ns) {
+  state_healths_ = state_healths;
   MutexLock lock(mutex_);
   info_.placements = placements;
   info_.unserved_ns = unserved_ns;
@@ -117,6 +119,7 @@ std::vector<PeerInfo> PublishedInfo::DescribePeers(const RaftDriver& driver,
       peer.promote = member->promote;
     }
     peer.learner = raft::IsLearner(membership, id);
+    if (state_healths_.contains(id)) peer.state_health = state_healths_.at(id);
     const int64_t contact_ns = transport_->LastContactNs(id);
     peer.last_contact_ms = contact_ns == 0 ? -1 : (now_ns - contact_ns) / 1'000'000;
     auto link = linked_since_ms_.find(id);

@@ -39,7 +39,9 @@ class PublishedInfo {
   }
   void PublishSnapshots(const RaftDriver& driver, const SnapshotSender& sender,
                         const SnapshotReceiver& receiver);
-  void PublishFitness(const std::map<raft::NodeId, Placement>& placements, int64_t unserved_ns);
+  void PublishFitness(const std::map<raft::NodeId, Placement>& placements,
+                      const std::map<raft::NodeId, StateHealth>& state_healths,
+                      int64_t unserved_ns);
   // The next Publish shows it.
   void OnLinkUp(raft::NodeId peer, int64_t wall_ms) { linked_since_ms_[peer] = wall_ms; }
   void OnLinkDown(raft::NodeId peer) { linked_since_ms_.erase(peer); }
@@ -53,6 +55,7 @@ class PublishedInfo {
 
   const Transport* const transport_;
   std::map<raft::NodeId, int64_t> linked_since_ms_;
+  std::map<raft::NodeId, StateHealth> state_healths_;
   uint64_t snapshots_sent_ = 0;
   uint64_t snapshots_failed_ = 0;
   uint64_t snapshots_installed_ = 0;

@@ -13,6 +13,8 @@ constexpr raft::Term kMaxSplitVotes = 8;
 constexpr int64_t kWatchIntervalNs = 100'000'000;
 // A forward link that breaks sooner than this, again and again, delivers nothing.
 constexpr int64_t kSteadyLinkNs = 1'000'000'000;
+// A peer that has received a snapshot needs a moment to stop asking for one.
+constexpr int64_t kSnapshotPauseNs = 3'000'000'000;
 constexpr size_t kPageBytes = 4096;
 // A large write stalls each node it passes: the follower, the leader, the followers, and apply.
 constexpr int64_t kStallsPerLargeWrite = 4;
@@ -242,14 +244,34 @@ void RaftDriver::OnInstalled(const raft::SnapshotMetadata& snapshot, uint64_t se
   compacted_ = snapshot.index;
 }
 
+raft::Index RaftDriver::StaleSnapshotIndex() const {
+  const raft::Config& start = options_.raft;
+  if (!start.lacks_state) return node_.commit_index();
+  // The log must continue the new state, which should not be older than the damaged one either.
+  return std::max<raft::Index>({start.log_start.index, start.hard_state.commit_index, 1}) - 1;
+}
+
 bool RaftDriver::OnSnapshotReceived(const raft::SnapshotMetadata& snapshot) {
-  if (awaits_install_ || !node_.RestoreSnapshot(snapshot)) return false;
-  awaits_install_ = true;
-  return true;
+  if (awaits_install_) return false;
+  awaits_install_ = options_.raft.lacks_state ? snapshot.index > StaleSnapshotIndex()
+                                              : node_.RestoreSnapshot(snapshot);
+  return awaits_install_;
 }
 
 void RaftDriver::OnSnapshotSent(raft::NodeId peer, bool ok, raft::Index index) {
+  next_snapshot_ns_[peer] = now_ns_ + kSnapshotPauseNs + 2 * pace_.round_ns();
   node_.OnSnapshotSent(peer, ok, index);
+}
+
+// Raft does not know of this transfer, so the peer keeps receiving and acknowledging entries.
+void RaftDriver::OnStateMissing(raft::NodeId peer) {
+  if (node_.role() == raft::Role::kLeader && now_ns_ >= next_snapshot_ns_[peer]) SendSnapshot(peer);
+}
+
+void RaftDriver::SendSnapshot(raft::NodeId peer) {
+  if (state_health() != StateHealth::kSound) return OnSnapshotSent(peer, false, 0);
+  next_snapshot_ns_[peer] = INT64_MAX;
+  work_->SendSnapshot(peer);
 }
 
 void RaftDriver::OnFlushed(raft::Position flushed, raft::Index keep_after) {
@@ -368,8 +390,11 @@ void RaftDriver::Pump(bool with_changes) {
     FollowLeader();
     if (with_changes) PumpChanges();
     AskReads();
-    ProposeWaiting();
-    ForwardWaiting();
+    // An entry's header and a node's own items depend on the state.
+    if (!options_.raft.lacks_state) {
+      ProposeWaiting();
+      ForwardWaiting();
+    }
     ObeyReady();
   } while (!installing_ && node_.HasReady());
   if (with_changes) ReadAhead();
@@ -406,6 +431,7 @@ void RaftDriver::FollowLeader() {
     followed_leader_ = node_.leader();
     pending_.Rewind();
     forwarded_runs_.clear();
+    next_snapshot_ns_.clear();
     stamper_.OnLeaderChange();
     proposed_version_ = 0;
     large_index_ = 0;
@@ -587,7 +613,7 @@ void RaftDriver::ObeyReady() {
   held_.reset();
   for (raft::Message& m : ready.messages) {
     if (m.type == raft::MessageType::kInstallSnapshot) {
-      work_->SendSnapshot(m.to);
+      SendSnapshot(m.to);
     } else {
       Send(m);
     }
@@ -622,7 +648,7 @@ void RaftDriver::ObeyReady() {
 // Raft hands out only so much beyond what is applied. Nothing else may wait for that: apply itself
 // may need a verdict from a later entry, which a new leader cannot stamp before it has seen all.
 void RaftDriver::ReadAhead() {
-  if (installing_ || scanned_ >= node_.commit_index()) return;
+  if (installing_ || scanned_ >= node_.commit_index() || options_.raft.lacks_state) return;
   const std::vector<raft::Entry> entries =
       node_.ReadCommitted(scanned_ + 1, options_.limits.log_read_bytes);
   for (const raft::Entry& entry : entries) OnCommitted(entry);

@@ -193,11 +193,21 @@ class RaftDriver {
   // `seq`: what the state machine holds of this node's session.
   void OnApplied(raft::Position position, uint64_t seq);
   void OnInstalled(const raft::SnapshotMetadata& snapshot, uint64_t seq);
+  // Snapshots up to this index are of no use.
+  raft::Index StaleSnapshotIndex() const;
   // A complete copy lies ready. False: it is not wanted. True: it will be installed, and its files
-  // must stay as they are until OnInstalled.
+  // must stay as they are until OnInstalled. A node that lacks its state does not install it, but
+  // is to be restarted on it.
   bool OnSnapshotReceived(const raft::SnapshotMetadata& snapshot);
   bool awaits_install() const { return awaits_install_; }
   void OnSnapshotSent(raft::NodeId peer, bool ok, raft::Index index);
+  // Call it at intervals while the peer reports that it lacks its state.
+  void OnStateMissing(raft::NodeId peer);
+  void set_state_is_damaged(bool is_damaged) { state_is_damaged_ = is_damaged; }
+  StateHealth state_health() const {
+    if (options_.raft.lacks_state) return StateHealth::kMissing;
+    return state_is_damaged_ ? StateHealth::kDamaged : StateHealth::kSound;
+  }
   // The state machine is durable up to `flushed`. Entries behind `keep_after` are needed still.
   void OnFlushed(raft::Position flushed, raft::Index keep_after);
   void OnCompacted(raft::Index upto);
@@ -296,6 +306,7 @@ class RaftDriver {
   void ReadAhead();
   void OnCommitted(const raft::Entry& entry);
   void ObeyReady();
+  void SendSnapshot(raft::NodeId peer);
   void Send(raft::Message& message);
   // Somebody at this node waits to hear of what is committed.
   bool AwaitsCommits() const;
@@ -371,6 +382,9 @@ class RaftDriver {
   bool installing_ = false;
   bool awaits_install_ = false;
   std::optional<raft::Ready> held_;
+  bool state_is_damaged_ = false;
+  // When OnStateMissing may start the next transfer to each peer.
+  std::map<raft::NodeId, int64_t> next_snapshot_ns_;
 
   uint64_t next_context_ = 1;
   std::vector<Read> unasked_;

@@ -11,6 +11,16 @@
 #include "replica/peers/known_peers.h"
 
 namespace metastore::replica {
+namespace {
+
+void DescribeLog(const engine::LogStore& log, raft::Config* config) {
+  config->membership = log.start_membership();
+  config->hard_state = log.hard_state();
+  config->log_start = log.start();
+  config->last_index = log.last_index();
+}
+
+}  // namespace
 
 Status RecoverLog(const engine::Engine& engine, engine::LogStore* log, raft::Config* config) {
   raft::Position applied;
@@ -51,12 +61,15 @@ Status RecoverLog(const engine::Engine& engine, engine::LogStore* log, raft::Con
                               std::to_string(log->start().index) +
                               ": entries between them are lost; restore this node from its peers");
   }
-  config->membership = log->start_membership();
-  config->hard_state = log->hard_state();
-  config->log_start = log->start();
-  config->last_index = log->last_index();
+  DescribeLog(*log, config);
   config->applied_index = applied.index;
   return Status::Ok();
+}
+
+void RecoverWithoutState(const engine::LogStore& log, raft::Config* config) {
+  DescribeLog(log, config);
+  config->applied_index = log.start().index;
+  config->lacks_state = true;
 }
 
 raft::Membership KnownMembership(const engine::Engine& engine, const engine::LogStore& log) {

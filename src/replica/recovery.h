@@ -12,6 +12,8 @@ namespace metastore::replica {
 // one inconsistency a crash can leave: a snapshot that the engine has installed and the log has
 // not yet recorded. kCorruption: the log ends before the state machine for any other reason.
 Status RecoverLog(const engine::Engine& engine, engine::LogStore* log, raft::Config* config);
+// The same for a node whose state is damaged. The log stays as it is.
+void RecoverWithoutState(const engine::LogStore& log, raft::Config* config);
 
 // What is in force at the end of the log. Changes that came behind the last flush stand only there.
 raft::Membership KnownMembership(const engine::Engine& engine, const engine::LogStore& log);

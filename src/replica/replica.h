@@ -25,6 +25,7 @@
 #include "replica/freshness.h"
 #include "replica/intake/intake.h"
 #include "replica/placement.h"
+#include "replica/state_health.h"
 #include "script/arena.h"
 
 namespace metastore::replica {
@@ -53,6 +54,7 @@ struct PeerInfo {
   std::optional<uint64_t> commands_per_s = std::nullopt;
   std::optional<int64_t> round_trip_us = std::nullopt;
   bool behind = false;  // down or catching up, as the leader has last reported
+  StateHealth state_health = StateHealth::kSound;  // as it has reported lately
 };
 
 // A condition that needs an operator.

@@ -9,6 +9,7 @@
 #include <variant>
 
 #include "base/strand.h"
+#include "disk/damage.h"
 #include "engine/reads/hung_reads.h"
 #include "machine/cluster_topology.h"
 #include "machine/presence/status.h"
@@ -356,7 +357,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
       // The copy that is being installed lies where the next one would be written; the leader
       // offers again.
       if (frame.type == kSnapshotOffer && !driver().awaits_install()) {
-        receiver_.OnOffer(from, frame.body, driver().node().commit_index());
+        receiver_.OnOffer(from, frame.body, driver().StaleSnapshotIndex());
       }
       return true;
     });
@@ -449,6 +450,9 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   }
   bool LogWaitsForRoom() const override { return log_role_.waits_for_room(); }
   bool OwnDiskNearlyFull() const override { return worker_.disk_nearly_full(); }
+  bool StateIsDamaged() const override {
+    return engine::Damage::OfProcess().Has(engine::Damage::kState);
+  }
   // A disk that answers, however slowly, is progress too.
   int64_t ApplyCpuNs() override {
     const auto reads = static_cast<int64_t>(apply_role_.prefetcher().reads());

@@ -49,6 +49,8 @@ Simulator::Simulator(uint64_t seed, Fault fault, Breach breach)
     changes_membership_ = true;
   }
   if (!changes_membership_) voters = pool;
+  // A change of the membership could remove the last good copy.
+  damages_states_ = !changes_membership_ && seed % 4 == 1;
   loss_percent_ = random_.OneIn(3) ? 0 : random_.Uniform(20);
   duplicate_percent_ = random_.OneIn(2) ? 0 : random_.Uniform(10);
   max_delay_ = random_.OneIn(2) ? kTick / 2 : 4 * kTick;
@@ -91,8 +93,13 @@ void Simulator::Note(uint64_t value) { result_.fingerprint = Mix(result_.fingerp
 bool Simulator::Cut(NodeId from, NodeId to) const { return cut_[from][to]; }
 
 void Simulator::Start(SimNode& n) {
+  const HardState& stored = n.storage.hard_state();
+  CHECK_MSG(stored.term > n.last_vote.term || n.last_vote.voted_for == kNoNode ||
+                stored.voted_for == n.last_vote.voted_for,
+            "a vote is forgotten");
   n.state = n.flushed;
   Config config = n.storage.MakeConfig(n.id, n.flushed.index);
+  config.lacks_state = n.lacks_state;
   config.seed = random_.Next();
   // Small limits, so that they are met.
   config.max_append_bytes = 200;
@@ -156,6 +163,65 @@ void Simulator::Crash(SimNode& n) {
   for (auto read = open_reads_.begin(); read != open_reads_.end();) {
     read = read->second.node == n.id ? open_reads_.erase(read) : std::next(read);
   }
+  if (damages_states_ && !n.lacks_state && random_.OneIn(2)) DamageState(n);
+}
+
+// Does nothing unless another node has a state that the remaining logs can continue.
+void Simulator::DamageState(SimNode& n) {
+  Index first_gap = n.storage.start().index;
+  for (const auto& other : nodes_) {
+    if (other->lacks_state) first_gap = std::max(first_gap, other->storage.start().index);
+  }
+  const auto is_good = [&](const auto& other) {
+    return other->id != n.id && !other->lacks_state && other->flushed.index >= first_gap;
+  };
+  if (std::ranges::none_of(nodes_, is_good)) return;
+  n.lacks_state = true;
+  n.flushed = {n.storage.start().index, 0};
+  if (breach_ != Breach::kRepairForgetsTheVote) return;
+  DurableWrite write;
+  write.hard_state = n.storage.hard_state();
+  write.hard_state->voted_for = kNoNode;
+  n.storage.Apply(write);
+}
+
+// A leader without a state hands over, and any other sends its state to those who lack one.
+void Simulator::DriveRepairs() {
+  SimNode* leader = FindLeader();
+  if (leader == nullptr || leader->paused_until > now_ || !random_.OneIn(40)) return;
+  const SimNode& other = *nodes_[random_.Uniform(nodes_.size())];
+  if (leader->lacks_state && !other.lacks_state) {
+    if (!leader->node->GetStatus().transferring_leadership) {
+      (void)leader->node->TransferLeadership(other.id).ok();
+    }
+    After(*leader);
+  } else if (!leader->lacks_state && other.lacks_state) {
+    Message request;
+    request.to = other.id;
+    SendSnapshot(*leader, request);
+  }
+}
+
+// The node restarts on the snapshot, and recovers its log as replica/recovery.h does.
+void Simulator::Repair(SimNode& n, const Snapshot& snapshot) {
+  const SnapshotMetadata& state = snapshot.metadata;
+  const bool is_old = state.index < n.storage.start().index;
+  if (state.index == 0 || (is_old && breach_ != Breach::kRepairAcceptsAnOldState)) return;
+  ++result_.repairs;
+  Crash(n);
+  n.lacks_state = false;
+  n.flushed = {state.index, snapshot.state};
+  const Result<Term> term = n.storage.TermAt(state.index);
+  const bool is_in_log = term.ok() && *term == state.term;
+  if (!is_old && (!is_in_log || breach_ == Breach::kRepairDiscardsTheLog)) {
+    DurableWrite write;
+    write.snapshot = state;
+    write.hard_state = n.storage.hard_state();
+    if (state.term > write.hard_state->term) write.hard_state = HardState{.term = state.term};
+    write.hard_state->commit_index = state.index;
+    n.storage.Apply(write);
+  }
+  Start(n);
 }
 
 Simulator::SimNode* Simulator::RandomRunning() {
@@ -184,6 +250,7 @@ Membership Simulator::OneVoterMoreOrLess(const SimNode& n) {
 void Simulator::OnNewRole(SimNode& n) {
   const Role role = n.node->role();
   if (role == Role::kLeader) ++result_.elections;
+  if (role == Role::kLeader && n.lacks_state) ++result_.damaged_leaders;
   if (!is_faulty_) return;
   const bool stands = role == Role::kCandidate && n.last_role != Role::kCandidate;
   SimNode& other = *nodes_[random_.Uniform(nodes_.size())];
@@ -243,6 +310,14 @@ void Simulator::HandleReady(SimNode& n) {
   invariants_.OnStep(*n.node);
   Note(n.id * 7 + n.node->term() * 131 + n.node->commit_index());
   for (Message& m : ready.messages) {
+    if (n.lacks_state && m.type == MessageType::kInstallSnapshot) {
+      n.node->OnSnapshotSent(m.to, /*ok=*/false, 0);
+      continue;
+    }
+    if (n.lacks_state && m.type == MessageType::kPreVote &&
+        breach_ == Breach::kDamagedNodeNeverCampaigns) {
+      continue;
+    }
     if (m.type == MessageType::kInstallSnapshot) SendSnapshot(n, m);
     Send(std::move(m));
   }
@@ -339,6 +414,7 @@ void Simulator::Send(Message m) {
     const HardState& stored = nodes_[m.from - 1]->storage.hard_state();
     CHECK_MSG(stored.term > m.term || (stored.term == m.term && stored.voted_for == m.to),
               "a vote is granted before it is on disk");
+    nodes_[m.from - 1]->last_vote = {m.term, m.to};
   }
   // The worst moment for a voter to forget.
   const bool votes = is_faulty_ && m.type == MessageType::kVoteReply && !m.reject;
@@ -385,7 +461,9 @@ void Simulator::Deliver(Delivery d) {
   if (m.type == MessageType::kSnapshotStatus) {
     bool ok = to.node && !Cut(m.from, m.to) && to.paused_until <= now_ &&
               !(is_faulty_ && random_.OneIn(5));
-    if (ok) {
+    if (ok && to.lacks_state) {
+      Repair(to, d.snapshot);
+    } else if (ok) {
       to.snapshot_states[d.snapshot.metadata.index] = d.snapshot.state;
       to.node->RestoreSnapshot(d.snapshot.metadata);
       After(to);
@@ -451,6 +529,7 @@ void Simulator::ClientAction() {
       break;
     }
     case 3: {  // flush and cut
+      if (n->lacks_state) break;
       n->flushed = n->state;
       Index upto = n->flushed.index - std::min<Index>(n->flushed.index, random_.Uniform(20));
       if (n->disk.empty() && n->to_apply.empty() && upto > n->storage.start().index) {
@@ -650,6 +729,7 @@ void Simulator::Step() {
     CompleteWrites(*n, false);
     Apply(*n, is_faulty_ ? random_.Uniform(4) : 1000);
   }
+  if (damages_states_) DriveRepairs();
   CheckLeases();
 }
 
@@ -661,6 +741,7 @@ bool Simulator::Agreed() {
   if (!IsVoter(node.membership(), leader->id)) return false;
   for (auto& n : nodes_) {
     if (!IsMember(node.membership(), n->id)) continue;
+    if (n->lacks_state) return false;
     if (n->state.index != node.last_index() || n->state.hash != leader->state.hash) return false;
     if (n->node->term() != node.term() || n->node->leader() != leader->id) return false;
     if (n->node->membership() != node.membership()) return false;
@@ -681,6 +762,7 @@ std::string Simulator::Describe() const {
             std::to_string(s.leader) + " term " + std::to_string(s.term) + " commit " +
             std::to_string(s.commit_index) + " applied " + std::to_string(n->state.index) +
             " first " + std::to_string(s.first_index) + " last " + std::to_string(s.last_index);
+    if (n->lacks_state) text += " lacks its state";
     add(" voters ", n->node->membership().voters);
     add("outgoing ", n->node->membership().voters_outgoing);
     add("learners ", n->node->membership().learners);

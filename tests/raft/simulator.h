@@ -26,6 +26,8 @@ struct SimulationResult {
   uint64_t elections = 0;
   uint64_t crashes = 0;
   uint64_t snapshots = 0;
+  uint64_t repairs = 0;
+  uint64_t damaged_leaders = 0;
   uint64_t conf_changes = 0;
   uint64_t transfers = 0;
   uint64_t false_disconnections = 0;  // of a running leader, as reported to one of its followers
@@ -43,6 +45,10 @@ enum class Breach : uint8_t {
   kAcknowledgesByIndex,             // the sync of an entry counts for a later one at its index
   kSnapshotLeavesTheOldLog,         // what the disk held after a snapshot's index stays
   kSnapshotHasTheLatestMembership,  // not that of its own index
+  kRepairDiscardsTheLog,
+  kRepairForgetsTheVote,
+  kRepairAcceptsAnOldState,  // one that ends before the log starts
+  kDamagedNodeNeverCampaigns,
 };
 
 class Simulator {
@@ -82,6 +88,8 @@ class Simulator {
     NodeId id = kNoNode;
     MemoryStorage storage;
     State flushed;  // the durable state machine
+    bool lacks_state = false;
+    HardState last_vote;  // that it has sent
     std::unique_ptr<Node> node;
     uint64_t run = 0;
     State state;
@@ -113,6 +121,9 @@ class Simulator {
 
   void Start(SimNode& n);
   void Crash(SimNode& n);
+  void DamageState(SimNode& n);
+  void DriveRepairs();
+  void Repair(SimNode& n, const Snapshot& snapshot);
   void Doom(NodeId id, uint64_t within);
   void OnNewRole(SimNode& n);
   void Persist(SimNode& n, const DurableWrite& write);
@@ -172,6 +183,7 @@ class Simulator {
   // election is then over long before the election timeout.
   bool races_for_lease_ = false;
   bool changes_membership_ = false;
+  bool damages_states_ = false;
   SimulationResult result_;
 };
 

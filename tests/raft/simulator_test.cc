@@ -63,6 +63,8 @@ TEST(RaftSimulatorTest, InvariantsHoldUnderFaultsAndTheClusterAgreesAfterThem) {
     sum.elections += r.elections;
     sum.crashes += r.crashes;
     sum.snapshots += r.snapshots;
+    sum.repairs += r.repairs;
+    sum.damaged_leaders += r.damaged_leaders;
     sum.conf_changes += r.conf_changes;
     sum.transfers += r.transfers;
     sum.false_disconnections += r.false_disconnections;
@@ -81,6 +83,8 @@ TEST(RaftSimulatorTest, InvariantsHoldUnderFaultsAndTheClusterAgreesAfterThem) {
   EXPECT_GT(sum.elections, seeds);
   EXPECT_GT(sum.crashes, seeds);
   EXPECT_GT(sum.snapshots, seeds / 2);
+  EXPECT_GT(sum.repairs, seeds / 20);
+  EXPECT_GT(sum.damaged_leaders, 0U);
   EXPECT_GT(sum.conf_changes, seeds / 4);
   EXPECT_GT(sum.transfers, seeds / 4);
   EXPECT_GT(sum.false_disconnections, seeds / 4);
@@ -217,6 +221,10 @@ TEST(RaftSimulatorTest, EachRuleThatIsBrokenAloneIsNoticed) {
       {"a snapshot leaves the old log", Fault::kNone, Breach::kSnapshotLeavesTheOldLog},
       {"a snapshot of the latest membership", Fault::kNone,
        Breach::kSnapshotHasTheLatestMembership},
+      {"a repair discards the log", Fault::kNone, Breach::kRepairDiscardsTheLog},
+      {"a repair forgets the vote", Fault::kNone, Breach::kRepairForgetsTheVote},
+      {"a repair accepts an old state", Fault::kNone, Breach::kRepairAcceptsAnOldState},
+      {"a damaged node never campaigns", Fault::kNone, Breach::kDamagedNodeNeverCampaigns},
   };
   const char* only = std::getenv("MUTANT");
   for (const Broken& b : broken) {

@@ -10,6 +10,7 @@
 #include "engine/pages/leaf_search.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/reads/lookup_cost.h"
+#include "engine/rocks.h"
 
 namespace metastore::engine {
 namespace {
@@ -104,8 +105,7 @@ StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot,
     current_read = nullptr;
   });
   if (status.IsNotFound()) return {};
-  CHECK_MSG(status.ok(), "the state machine's database failed while reading " + db_->GetName() +
-                             ": " + status.ToString());
+  if (!status.ok()) StopOnFailure("while reading " + db_->GetName(), status);
   if (key && read.result.page != nullptr) merged_reads_.fetch_add(1, std::memory_order_relaxed);
   if (read.result.page == nullptr) read.result = Assemble(encoded, {}, key);
   CHECK_MSG(read.result.page != nullptr, "a page in " + db_->GetName() + " is damaged");

@@ -144,6 +144,10 @@ Diagnosis Diagnose(const raft::Membership& membership, const Links& links, const
   if (!reaches_majority) {
     result.condition = Condition::kUnable;
     result.cause = "its links to a majority do not work";
+  } else if (vitals.is_damaged) {
+    // It is not unable, because it may have the only log that can win an election.
+    result.condition = Condition::kDiskFull;
+    result.cause = "its state is damaged";
   } else if (vitals.is_disk_full) {
     result.condition = Condition::kDiskFull;
     result.cause = "its free disk space is below disk-reserve";

@@ -22,6 +22,7 @@ struct Vitals {
   int64_t hung_ns = 0;     // by how much that may exceed the others' syncs
   int64_t apply_lag_ns = 0;
   bool is_disk_full = false;
+  bool is_damaged = false;
   int64_t round_ns = 0;  // is assumed for the delays of a member that does not report them
 };
 

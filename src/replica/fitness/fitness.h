@@ -7,15 +7,16 @@
 
 #include "raft/types.h"
 #include "replica/placement.h"
+#include "replica/state_health.h"
 
 namespace metastore::replica {
 
 // From worst to best. The numbers are sent to peers.
 enum class Condition : uint8_t {
-  kUnable = 0,  // its links to a majority do not work, or its disk hangs
-  kDiskFull = 1,
-  kSick = 2,  // so much slower than a majority of the voters that it fails its probes
-  kSlow = 3,  // clearly slower than they are
+  kUnable = 0,    // its links to a majority do not work, or its disk hangs
+  kDiskFull = 1,  // or its state is damaged
+  kSick = 2,      // so much slower than a majority of the voters that it fails its probes
+  kSlow = 3,      // clearly slower than they are
   kFit = 4,
 };
 
@@ -36,6 +37,7 @@ struct Fitness {
   raft::Index applied_index = 0;
   std::array<int64_t, kResources> delays_ns = {};  // the high estimates
   int64_t patience_ns = 0;                         // for the next leader; see Succession
+  StateHealth state_health = StateHealth::kSound;
 };
 
 }  // namespace metastore::replica

@@ -55,6 +55,7 @@ void FitnessWatch::Assess(RaftDriver* driver, int64_t step_ns) {
       std::max(kLeastStallNs, 2 * timeout_ns) + 2 * options_.round_trip_ns() + driver->grace_ns();
   const Links links = probes_.Judge(node.membership(), stall_ns, now_ns_);
   options_.on_links(links, stall_ns);
+  report_.state_health = driver->state_health();
   const Diagnosis diagnosis = Diagnose(node.membership(), links,
                                        {.self = status.id,
                                         .leader = status.leader,
@@ -64,6 +65,7 @@ void FitnessWatch::Assess(RaftDriver* driver, int64_t step_ns) {
                                         .hung_ns = timeout_ns / 2 + slack_ns,
                                         .apply_lag_ns = MeasureApplyLagNs(status),
                                         .is_disk_full = options_.is_disk_full(status.id),
+                                        .is_damaged = report_.state_health != StateHealth::kSound,
                                         .round_ns = pace.round_ns()});
   link_alarm_.Update(diagnosis.link_alarm, step_ns, slack_ns);
   slow_alarm_.Update(diagnosis.slow_alarm, step_ns, slack_ns);
@@ -77,11 +79,16 @@ void FitnessWatch::Assess(RaftDriver* driver, int64_t step_ns) {
   placements_[status.id] = report_.placement;
   const Fitness* leader = nullptr;
   out_of_reach_.clear();
+  state_healths_.clear();
   for (const auto& [id, link] : links) {
     if (link_alarm_.alarm && !link.lets_lead()) out_of_reach_.insert(id);
     if (!link.fitness) continue;
     placements_[id] = link.fitness->placement;
     if (id == status.leader) leader = &*link.fitness;
+    state_healths_[id] = link.fitness->state_health;
+    if (link.fitness->state_health != StateHealth::kMissing) continue;
+    out_of_reach_.insert(id);
+    driver->OnStateMissing(id);
   }
   const std::vector<Candidate> candidates = Candidates(node, status, links);
   // A node that was unable a moment ago may have the only log that can win.
@@ -160,7 +167,8 @@ void FitnessWatch::Lead(RaftDriver* driver, const Diagnosis& diagnosis,
   if (action == Succession::Action::kStay) return;
   has_acted_ = true;
   std::string cause = "that node's replica-priority is preferred";
-  if (successor->fitness.condition > own.condition) {
+  if (successor->fitness.condition > own.condition ||
+      successor->fitness.state_health < own.state_health) {
     cause = "this node is less fit: " + diagnosis.cause;
   } else if (successor->fitness.working_links > own.working_links) {
     cause = "that node has working links to more voters";

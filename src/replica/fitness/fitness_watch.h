@@ -38,10 +38,12 @@ class FitnessWatch {
   void AddAlarms(std::vector<Alarm>* alarms) const;
   // For how long stalled connections have kept this node's clients from being served.
   int64_t unserved_ns() const { return unserved_ns_; }
-  // Whether stalled connections would keep this node, as the leader, from serving that peer.
+  // Whether that peer could serve no clients under this leader, because of stalled connections or
+  // because it lacks its state.
   bool CannotServe(raft::NodeId peer) const { return out_of_reach_.contains(peer); }
   // Of this node, and of the members that have reported theirs.
   const std::map<raft::NodeId, Placement>& placements() const { return placements_; }
+  const std::map<raft::NodeId, StateHealth>& state_healths() const { return state_healths_; }
 
  private:
   // Raises an alarm once its cause has prevailed for a while, and clears it in the same way.
@@ -79,6 +81,7 @@ class FitnessWatch {
   int64_t unserved_ns_ = 0;
   std::set<raft::NodeId> out_of_reach_;
   std::map<raft::NodeId, Placement> placements_;
+  std::map<raft::NodeId, StateHealth> state_healths_;  // of the peers that report
 };
 
 }  // namespace metastore::replica

@@ -36,7 +36,9 @@ Fitness FitnessIn(const peer::Probe& probe) {
       .working_links = probe.working_links(),
       .placement = {probe.priority(), PrintableAscii(probe.zone(), kMaxReportedZoneBytes)},
       .applied_index = probe.applied_index(),
-      .patience_ns = Bounded(probe.patience_ns())};
+      .patience_ns = Bounded(probe.patience_ns()),
+      .state_health = static_cast<StateHealth>(
+          std::min(probe.state_health(), static_cast<uint32_t>(StateHealth::kMissing)))};
   for (int i = 0; i < std::min<int>(kResources, probe.delays_ns_size()); ++i) {
     fitness.delays_ns[static_cast<size_t>(i)] = Bounded(probe.delays_ns(i));
   }
@@ -51,6 +53,7 @@ void AddFitness(const Fitness& fitness, peer::Probe* probe) {
   probe->set_applied_index(fitness.applied_index);
   probe->mutable_delays_ns()->Add(fitness.delays_ns.begin(), fitness.delays_ns.end());
   probe->set_patience_ns(fitness.patience_ns);
+  probe->set_state_health(static_cast<uint32_t>(fitness.state_health));
 }
 
 }  // namespace

@@ -7,10 +7,16 @@
 namespace metastore::replica {
 namespace {
 
+// Only a leader with a sound state can repair the others.
+auto Soundness(const Fitness& fitness) {
+  return std::pair(fitness.condition != Condition::kUnable,
+                   -static_cast<int>(fitness.state_health));
+}
+
 // A member that is merely slow and can serve everybody is better than one that cannot.
 auto Delivery(const Fitness& fitness) {
-  return std::tuple(std::min(fitness.condition, Condition::kSlow), fitness.working_links,
-                    fitness.condition);
+  return std::tuple(Soundness(fitness), std::min(fitness.condition, Condition::kSlow),
+                    fitness.working_links, fitness.condition);
 }
 
 auto Rank(const Fitness& fitness) {
@@ -45,7 +51,9 @@ Succession::Decision Succession::Lead(const Fitness& own, std::span<const Candid
   }
   outranked_ns_ += timing.step_ns;
   int64_t wait_ns = kLeastPatienceNs;
-  if (own.condition < std::min(Condition::kSick, best->fitness.condition)) {
+  if (!resigns && best->fitness.state_health < own.state_health) {
+    wait_ns = 0;  // no noise can cause this
+  } else if (own.condition < std::min(Condition::kSick, best->fitness.condition)) {
     wait_ns = timing.urgent_ns;
   } else if (Delivery(best->fitness) > Delivery(own)) {
     wait_ns = patience_ns_;
@@ -81,7 +89,7 @@ void Succession::Follow(const Fitness* leader) {
 // Smaller differences do not justify a slower failover; the new leader corrects them.
 raft::Deferral Succession::DeferralOf(const Fitness& own, std::span<const Candidate> candidates) {
   const auto coarse_rank = [](const Fitness& fitness) {
-    return std::pair(fitness.condition, fitness.placement.priority != 0);
+    return std::tuple(Soundness(fitness), fitness.condition, fitness.placement.priority != 0);
   };
   const auto is_better = [&](const Candidate& other) {
     return other.fitness.condition != Condition::kUnable &&

@@ -1,6 +1,7 @@
-// Succession: the one rule for who should lead. Members rank by their Condition, the number of
-// their working links, and replica-priority. A leader that another voter has outranked for long
-// enough transfers leadership to it. Votes and commits do not depend on any of this.
+// Succession: the one rule for who should lead. Members rank by their StateHealth, their Condition,
+// the number of their working links, and replica-priority. A leader that another voter has
+// outranked for long enough transfers leadership to it. Votes and commits do not depend on any of
+// this.
 //
 // Slowness can come from leading itself, as under a CPU limit that all members share. Each transfer
 // for slowness or for a link therefore multiplies the time that the next leader waits, and a leader

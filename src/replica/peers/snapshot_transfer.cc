@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "disk/damage.h"
 #include "engine/checkpoint_record.h"
 #include "engine/core/system_keys.h"
 #include "machine/state_machine.h"
@@ -62,7 +63,9 @@ void SnapshotSender::MakeCheckpoint(std::shared_ptr<Transfer> transfer) {
   Status status = engine_->Checkpoint(transfer->directory);
   // Otherwise a damaged table would spread to the follower.
   if (status.ok()) status = engine::VerifyCheckpoint(transfer->directory);
-  CHECK_MSG(status.code() != Code::kCorruption, status.message());
+  if (status.code() == Code::kCorruption) {
+    engine::Damage::OfProcess().Report(engine::Damage::kState, status.message());
+  }
   if (status.ok()) {
     // The copy may hold more than was applied when it was asked for: it says itself what.
     std::optional<std::string> record =
@@ -269,12 +272,12 @@ SnapshotReceiver::SnapshotReceiver(Transport* transport, Worker* worker, std::st
       received_(std::move(received)) {}
 
 std::optional<SnapshotProgress> SnapshotReceiver::Progress(raft::NodeId leader,
-                                                           raft::Index commit_index,
+                                                           raft::Index stale_index,
                                                            bool installing) const {
   if (!progress_) return std::nullopt;
   const bool is_current = progress_->phase == Phase::kInstalling
                               ? installing
-                              : progress_->peer == leader && offered_index_ > commit_index;
+                              : progress_->peer == leader && offered_index_ > stale_index;
   return is_current ? progress_ : std::nullopt;
 }
 
@@ -300,7 +303,7 @@ void SnapshotReceiver::PostWork(const std::shared_ptr<Incoming>& incoming,
   });
 }
 
-void SnapshotReceiver::OnOffer(raft::NodeId from, std::string_view body, raft::Index commit_index) {
+void SnapshotReceiver::OnOffer(raft::NodeId from, std::string_view body, raft::Index stale_index) {
   peer::SnapshotOffer offer;
   if (!offer.ParseFromArray(body.data(), static_cast<int>(body.size()))) return;
   auto incoming = std::make_shared<Incoming>();
@@ -312,7 +315,7 @@ void SnapshotReceiver::OnOffer(raft::NodeId from, std::string_view body, raft::I
   Result<raft::Membership> membership = raft::DecodeMembership(offer.snapshot().membership());
   if (!membership.ok()) return;
   incoming->snapshot.membership = std::move(*membership);
-  if (incoming->snapshot.index <= commit_index) {
+  if (incoming->snapshot.index <= stale_index) {
     Ack(*incoming, {}, false, true);
     return;
   }

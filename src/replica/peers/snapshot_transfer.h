@@ -109,11 +109,12 @@ class SnapshotReceiver {
   // `directory` is where the copy grows; `received` is called when it is complete and durable.
   SnapshotReceiver(Transport* transport, Worker* worker, std::string directory, Received received);
 
-  void OnOffer(raft::NodeId from, std::string_view body, raft::Index commit_index);
+  // Refuses snapshots up to `stale_index`.
+  void OnOffer(raft::NodeId from, std::string_view body, raft::Index stale_index);
   void OnChunk(raft::NodeId from, std::string_view body);
   const std::string& directory() const { return directory_; }
   // Nothing once the snapshot is installed or obsolete, or its sender no longer leads.
-  std::optional<SnapshotProgress> Progress(raft::NodeId leader, raft::Index commit_index,
+  std::optional<SnapshotProgress> Progress(raft::NodeId leader, raft::Index stale_index,
                                            bool installing) const;
 
  private:

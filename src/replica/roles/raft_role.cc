@@ -132,6 +132,7 @@ void RaftRole::Submit(Lane lane, uint64_t ticket, std::string body, uint32_t cou
 void RaftRole::Turn() {
   thread_.Assert();
   if (now_ns_ - last_topology_ns_ >= kTopologyIntervalNs) ProposeTopology();
+  driver_->set_state_is_damaged(host_->StateIsDamaged());
   driver_->Pump();
   if (fitness_.OnTurn(driver_.get(), now_ns_)) driver_->Pump();
   absences_->OnTurn(now_ns_);
@@ -169,7 +170,7 @@ void RaftRole::WatchApply() {
   const Pace& pace = driver_->pace();
   const bool advances =
       std::exchange(watched_applied_, status.applied_index) != status.applied_index ||
-      status.applied_index >= status.commit_index ||
+      status.applied_index >= status.commit_index || options_.driver.raft.lacks_state ||
       (pace.progress_ns() >= last_apply_watch_ns_ && host_->AwaitsVerdict());
   last_apply_watch_ns_ = now_ns_;
   const int64_t stalled_ns = apply_stall_.Sample(now_ns_, host_->ApplyCpuNs(), advances);
@@ -384,7 +385,7 @@ void RaftRole::Publish() {
   std::vector<Alarm> alarms = history_watch_.Alarms(status.last_index == 0, now_ns_);
   if (apply_alarm_) alarms.push_back(*apply_alarm_);
   fitness_.AddAlarms(&alarms);
-  info_.PublishFitness(fitness_.placements(), fitness_.unserved_ns());
+  info_.PublishFitness(fitness_.placements(), fitness_.state_healths(), fitness_.unserved_ns());
   info_.Publish(*driver_, status, std::move(copies), reports_.behind(), std::move(alarms), now_ns_);
 }
 

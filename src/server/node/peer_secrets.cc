@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "disk/file.h"
 
 namespace metastore::server {
 
@@ -27,7 +28,25 @@ void PeerSecrets::Refresh(const engine::View& view, const std::vector<std::strin
         "value from another member into this node's configuration, and restart it",
         revoked == configured ? "this node accepts no peer" : "that value is ignored");
   }
+  if (revoked != revoked_ && !path_.empty()) {
+    std::string hashes;
+    for (const std::string& secret : revoked) hashes += commands::HashPassword(secret) + "\n";
+    const Status written = engine::WriteFileAtomically(path_, hashes);
+    if (!written.ok()) log::warn("{}", written.message());
+  }
   revoked_ = std::move(revoked);
+}
+
+void PeerSecrets::Open(std::string path, const std::vector<std::string>& configured) {
+  constexpr size_t kMaxFileBytes = 1 << 20;
+  const Result<std::string> hashes = engine::ReadSmallFile(path, kMaxFileBytes);
+  const MutexLock lock(mutex_);
+  path_ = std::move(path);
+  for (const std::string& secret : configured) {
+    if (!hashes.ok() || hashes->find(commands::HashPassword(secret)) == std::string::npos) continue;
+    log::warn("cluster-secret has a value that metaStore rotate has revoked; it is ignored");
+    revoked_.push_back(secret);
+  }
 }
 
 std::vector<std::string> PeerSecrets::InForce(std::vector<std::string> configured) const {

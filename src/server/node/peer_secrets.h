@@ -26,10 +26,14 @@ class PeerSecrets {
  public:
   // Reads the revocations, and logs when `configured` begins to have a revoked value.
   void Refresh(const engine::View& view, const std::vector<std::string>& configured);
+  // Before Refresh. The revoked values are also kept in this file, as hashes, for a start without
+  // the state. They count as revoked until the first Refresh.
+  void Open(std::string path, const std::vector<std::string>& configured);
   std::vector<std::string> InForce(std::vector<std::string> configured) const;
 
  private:
   mutable Mutex mutex_;
+  std::string path_ GUARDED_BY(mutex_);
   std::vector<std::string> revoked_ GUARDED_BY(mutex_);
 };
 

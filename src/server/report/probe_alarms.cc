@@ -1,5 +1,6 @@
 #include "server/report/probe_alarms.h"
 
+#include "disk/damage.h"
 #include "engine/core/cluster_settings.h"
 #include "machine/shards/published.h"
 #include "server/node/server.h"
@@ -33,6 +34,20 @@ replica::ReplicaInfo InfoForProbes(Server& server) {
                            "assigned and no shard map. "
                            "If other shards are running, restore a later backup of this one. "
                            "Otherwise set cluster-slots even."});
+  }
+  const engine::Damage& damage = engine::Damage::OfProcess();
+  if (damage.Has(engine::Damage::kState)) {
+    info.alarms.push_back(
+        {"state_damaged",
+         "The state is damaged: " + damage.Finding(engine::Damage::kState) +
+             ". The node replaces it when a leader has a good copy and repairs-per-day allows it. "
+             "If no member has one, restore a backup with metaStore restore."});
+  }
+  if (damage.Has(engine::Damage::kLog)) {
+    info.alarms.push_back(
+        {"log_damaged", "The Raft log is damaged: " + damage.Finding(engine::Damage::kLog) +
+                            ". The node cannot restart on it. Replace the member, or set "
+                            "replace-empty-member. On a single node, take a backup now."});
   }
   const int64_t expiry_s = server.certificate_expiry_s();
   if (expiry_s != 0 && expiry_s <= server.clock().WallMs() / 1000) {

@@ -1,0 +1,192 @@
+#include "cli/repair/self_repair.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <sstream>
+#include <utility>
+
+#include "base/clock.h"
+#include "base/last_words.h"
+#include "base/log.h"
+#include "cli/empty_member.h"
+#include "cli/repair/restart.h"
+#include "disk/damage.h"
+#include "disk/file.h"
+#include "engine/live_state.h"
+#include "raft/membership.h"
+#include "replica/may_stop.h"
+
+namespace metastore {
+namespace {
+
+using engine::Damage;
+using replica::PeerInfo;
+using replica::StateHealth;
+
+constexpr char kRepairsFile[] = "/REPAIRS";
+constexpr size_t kMaxRepairsBytes = 64 << 10;
+constexpr int64_t kDaySeconds = 86'400;
+constexpr int kSnapshotPollMs = 20;
+// After a start, it takes a moment to hear of the leader and its state.
+constexpr int64_t kQuietNs = 3'000'000'000;
+
+int64_t WallSeconds() { return SystemClock()->WallMs() / 1000; }
+
+bool HasDonor(const replica::ReplicaInfo& info) {
+  return std::ranges::any_of(info.peers, [&info](const PeerInfo& peer) {
+    return peer.id == info.leader && peer.linked_since_ms != 0 &&
+           peer.state_health == StateHealth::kSound;
+  });
+}
+
+bool CanBeReplaced(const server::Settings& settings) {
+  return settings.replace_empty_member &&
+         (settings.cluster.size() > 1 || !settings.join_url().empty());
+}
+
+}  // namespace
+
+SelfRepair::SelfRepair(std::shared_ptr<const server::Settings> settings,
+                       const net::TlsCredentials* tls)
+    : settings_(std::move(settings)), tls_(tls) {}
+
+bool SelfRepair::MayReplaceMember(const Status& failure) const {
+  // A file that is missing or too short has another cause, such as a restore by hand.
+  return failure.code() == Code::kCorruption &&
+         failure.message().find(" is damaged") != std::string::npos &&
+         settings_->repairs_per_day > 0 && CanBeReplaced(*settings_);
+}
+
+Status SelfRepair::ReplaceMember(const Status& failure, StartupWait* wait, Founding* founding) {
+  ExitIfRepairedTooOften(failure.message());
+  log::error("{}. This node cannot vote, and asks the leader to replace it", failure.message());
+  probes_.emplace(*settings_, tls_);
+  if (!AwaitOwnNames(*settings_, founding->url, wait)) return Status::Ok();
+  founding->joins = true;  // so it never founds a cluster
+  const net::TlsCredentials* peer_tls = settings_->tls_cluster ? tls_ : nullptr;
+  RETURN_IF_ERROR(FoundOrReplace(*settings_, CredentialsOf(*settings_, peer_tls), wait, founding));
+  if (wait->interrupted()) return Status::Ok();
+  const std::string& directory = settings_->data_dir;
+  const std::string aside = fmt::format("{}/damaged-{}", directory, SystemClock()->WallMs());
+  RETURN_IF_ERROR(engine::CreateDirectories(aside));
+  // After a crash between these steps, the next start still finds the damage or an empty log.
+  for (const char* name : {"/db", "/DAMAGED", "/raft.size", "/raft", "/IDENTITY"}) {
+    if (access((directory + name).c_str(), F_OK) != 0) continue;
+    RETURN_IF_ERROR(engine::Rename(directory + name, aside + name));
+    RETURN_IF_ERROR(engine::SyncDirectory(directory));
+  }
+  log::warn("the former files of this node are in {}; delete them once it is ready", aside);
+  return RecordRepair();
+}
+
+void SelfRepair::Start(const engine::LogStore& log) {
+  const Result<raft::Membership> changed = log.LastMembershipAfter(log.start().index);
+  const raft::Membership members = changed.ok() ? *changed : log.start_membership();
+  // A log without a term has been lost, and the node's votes with it.
+  is_enabled_ = settings_->repairs_per_day > 0 && raft::Members(members).size() > 1 &&
+                log.hard_state().term > 0;
+  if (const Status removed = engine::RemoveTree(scratch_directory()); !removed.ok()) {
+    log::warn("{}", removed.message());
+  }
+  const std::string marker = Damage::OfProcess().Open(settings_->data_dir);
+  if (!marker.empty()) Examine(marker);
+  AllowRestart(is_enabled_);
+}
+
+void SelfRepair::Examine(const std::string& suspicion) {
+  if (!probes_) probes_.emplace(*settings_, tls_);
+  log::info("verifying the files of the state");
+  const Status verified = engine::VerifyLiveState(settings_->data_dir, suspicion);
+  if (verified.code() != Code::kCorruption) {
+    log::warn("nothing is repaired, because {}",
+              verified.ok() ? "all files match their checksums" : verified.message());
+    had_false_alarm_ = true;
+    if (verified.ok()) Damage::OfProcess().Clear(Damage::kState);
+    return;
+  }
+  Damage::OfProcess().Report(Damage::kState, verified.message());
+  if (is_enabled_) ExitIfRepairedTooOften(verified.message());
+  lacks_state_ = is_enabled_;
+}
+
+Status SelfRepair::FetchState(replica::OwnedReplica* replica, StartupWait* wait) {
+  RETURN_IF_ERROR(replica->Start());
+  log::warn("this node serves no clients until it has a snapshot; it still votes and replicates");
+  const int64_t report_from_ns = SystemClock()->BootNs() + kQuietNs;
+  while (wait->Sleep(kSnapshotPollMs)) {
+    const replica::ReplicaInfo info = replica->Info();
+    if (std::ranges::count(info.snapshots, replica::SnapshotProgress::Phase::kInstalling,
+                           &replica::SnapshotProgress::phase) > 0) {
+      break;
+    }
+    if (SystemClock()->BootNs() < report_from_ns) continue;
+    wait->Report(HasDonor(info)
+                     ? fmt::format("node {} has not sent its snapshot yet", info.leader)
+                     : "no leader has a good copy of the state, and nothing has been deleted; "
+                       "start the other members. If all are damaged, restore a backup with "
+                       "`metaStore restore`, or start with repairs-per-day 0 to read what is left");
+  }
+  replica->Stop();
+  if (wait->interrupted()) return Status::Ok();
+  const std::string& directory = settings_->data_dir;
+  RETURN_IF_ERROR(engine::ReplaceLiveState(directory, directory + "/snapshot/in"));
+  Damage::OfProcess().Clear(Damage::kState);
+  RETURN_IF_ERROR(RecordRepair());
+  log::warn("replaced the damaged state with the leader's snapshot");
+  RestartProcess();
+}
+
+void SelfRepair::Watch(const replica::ReplicaInfo& info) {
+  AllowRestart(settings_->repairs_per_day > 0 && !info.peers.empty());
+  const Damage& damage = Damage::OfProcess();
+  // Without a good copy elsewhere, a damaged node that serves is better than one that waits. The
+  // others must be a majority by themselves to replace a member.
+  const bool has_remedy =
+      (damage.Has(Damage::kState) && HasDonor(info)) ||
+      (damage.Has(Damage::kLog) && CanBeReplaced(*settings_) && info.leader != raft::kNoNode &&
+       std::ranges::count(info.peers, false, &PeerInfo::learner) > 1 && replica::MayStop(info));
+  if (!has_remedy || std::ssize(RecentRepairs()) >= settings_->repairs_per_day) return;
+  if (!wants_restart_.exchange(true)) kill(getpid(), SIGHUP);
+}
+
+void SelfRepair::BeginExit() {
+  is_exiting_ = true;
+  AllowRestart(false);
+}
+
+// A fault that is no damage would restart the process for ever, so it aborts the second time.
+void SelfRepair::AllowRestart(bool is_enabled) {
+  const bool restarts = is_enabled && !had_false_alarm_ && !is_exiting_;
+  Damage::OfProcess().SetRestart(restarts ? RestartProcess : nullptr);
+}
+
+void SelfRepair::ExitIfRepairedTooOften(const std::string& finding) const {
+  if (std::ssize(RecentRepairs()) < settings_->repairs_per_day) return;
+  EndProcess(engine::kExitBadDisk,
+             fmt::format("{}. This node has reached repairs-per-day ({}), so its disk or memory is "
+                         "probably faulty; replace the machine, or raise that option",
+                         finding, settings_->repairs_per_day));
+}
+
+std::vector<int64_t> SelfRepair::RecentRepairs() const {
+  const Result<std::string> text =
+      engine::ReadSmallFile(settings_->data_dir + kRepairsFile, kMaxRepairsBytes);
+  std::istringstream in(text.ok() ? *text : "");
+  std::vector<int64_t> times_s;
+  const int64_t now_s = WallSeconds();
+  for (int64_t time_s = 0; in >> time_s;) {
+    if (time_s > now_s - kDaySeconds && time_s < now_s + kDaySeconds) times_s.push_back(time_s);
+  }
+  return times_s;
+}
+
+Status SelfRepair::RecordRepair() const {
+  std::string text;
+  for (const int64_t time_s : RecentRepairs()) text += fmt::format("{}\n", time_s);
+  return engine::WriteFileAtomically(settings_->data_dir + kRepairsFile,
+                                     fmt::format("{}{}\n", text, WallSeconds()));
+}
+
+}  // namespace metastore

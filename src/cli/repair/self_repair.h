@@ -1,0 +1,66 @@
+// SelfRepair: decides when a damaged node repairs itself, and carries out the steps that belong to
+// its start. README.md in this folder describes the whole procedure. Main thread, except Watch.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/status.h"
+#include "cli/founding.h"
+#include "cli/repair/probe_responder.h"
+#include "config/settings.h"
+#include "replica/threaded_replica.h"
+#include "wal/log_store.h"
+
+namespace metastore {
+
+class SelfRepair {
+ public:
+  // `tls` must outlive it.
+  SelfRepair(std::shared_ptr<const server::Settings> settings, const net::TlsCredentials* tls);
+
+  // Whether ReplaceMember is the remedy for this failure to open the identity or the log.
+  bool MayReplaceMember(const Status& failure) const;
+  // Has the leader remove this member and add it again, and only then moves its files aside.
+  Status ReplaceMember(const Status& failure, StartupWait* wait, Founding* founding);
+
+  // Verifies what the last run has found. Call it before the state is opened.
+  void Start(const engine::LogStore& log);
+  // Looks for damaged files after the state has failed to open.
+  void Examine(const std::string& suspicion);
+  // The node must run on an empty state in scratch_directory(), and call FetchState.
+  bool lacks_state() const { return lacks_state_; }
+  std::string scratch_directory() const { return settings_->data_dir + "/repair"; }
+  // Runs the replica until a snapshot has arrived, and then restarts the process on that state. It
+  // returns only after a signal or an error.
+  Status FetchState(replica::OwnedReplica* replica, StartupWait* wait);
+
+  // Frees the HTTP port for the server.
+  void BeginServing() { probes_.reset(); }
+  // Call it regularly while the node serves. It raises SIGHUP when wants_restart() becomes true.
+  void Watch(const replica::ReplicaInfo& info);
+  bool wants_restart() const { return wants_restart_; }
+  // The node is about to exit, so damage must not restart it.
+  void BeginExit();
+
+ private:
+  void ExitIfRepairedTooOften(const std::string& finding) const;
+  Status RecordRepair() const;
+  std::vector<int64_t> RecentRepairs() const;
+  void AllowRestart(bool is_enabled);
+
+  const std::shared_ptr<const server::Settings> settings_;  // as at the start
+  const net::TlsCredentials* const tls_;
+  std::optional<ProbeResponder> probes_;
+  bool is_enabled_ = false;  // the option allows repairs, and the node is one of several members
+  bool lacks_state_ = false;
+  bool had_false_alarm_ = false;
+  std::atomic<bool> is_exiting_ = false;
+  std::atomic<bool> wants_restart_ = false;
+};
+
+}  // namespace metastore

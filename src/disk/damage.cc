@@ -1,0 +1,75 @@
+#include "disk/damage.h"
+
+#include "base/check.h"
+#include "base/dry_run.h"
+#include "base/last_words.h"
+#include "base/log.h"
+#include "disk/file.h"
+
+namespace metastore::engine {
+namespace {
+
+constexpr char kMarker[] = "/DAMAGED";
+constexpr size_t kMaxMarkerBytes = 64 << 10;
+
+}  // namespace
+
+Damage& Damage::OfProcess() {
+  // Never destroyed, because RocksDB's threads may report until the process exits.
+  static auto* const kDamage = new Damage;
+  return *kDamage;
+}
+
+std::string Damage::Open(const std::string& data_directory) {
+  const MutexLock lock(mutex_);
+  directory_ = data_directory;
+  const Result<std::string> text = ReadSmallFile(directory_ + kMarker, kMaxMarkerBytes);
+  if (text.code() == Code::kNotFound) return "";
+  return text.ok() && !text->empty() ? *text : "the marker is unreadable";
+}
+
+void Damage::Report(Part part, const std::string& finding) {
+  const MutexLock lock(mutex_);
+  if (directory_.empty() || Has(part)) return;
+  log::error("this node is damaged: {}", finding);
+  if (part == kState) WriteMarker(finding);
+  findings_[part] = finding;
+  known_[part] = true;
+}
+
+void Damage::Clear(Part part) {
+  const MutexLock lock(mutex_);
+  findings_[part].clear();
+  known_[part] = false;
+  if (part != kState || directory_.empty()) return;
+  // The next start verifies a marker that stays, and drops it then.
+  const Status removed = RemoveTree(directory_ + kMarker);
+  if (!removed.ok()) log::warn("{}", removed.message());
+}
+
+std::string Damage::Finding(Part part) const {
+  const MutexLock lock(mutex_);
+  return findings_[part];
+}
+
+void Damage::Stop(const std::string& failure) {
+  // In a dry run, CheckFailed throws, and the real run repeats the read.
+  if (!DryRun::active()) {
+    const MutexLock lock(mutex_);
+    if (!directory_.empty() && !Has(kState)) WriteMarker(failure);
+    if (const auto restart = restart_.load()) {
+      log::error("{}", failure);
+      restart();
+    }
+  }
+  CheckFailed(__FILE__, __LINE__, failure);
+}
+
+void Damage::WriteMarker(const std::string& text) {
+  const Status written = WriteFileAtomically(directory_ + kMarker, text + "\n");
+  if (written.ok()) return;
+  EndProcess(kExitBadDisk, text + ". The node cannot record this (" + written.message() +
+                               "); replace its disk, and add it again with an empty directory");
+}
+
+}  // namespace metastore::engine

@@ -1,0 +1,52 @@
+// Damage: what this process knows of damaged files in its data directory. Any thread.
+//
+// Damage to the state is also written to the file DAMAGED, because the next start would not read
+// the same block by itself. A damaged log needs no marker, since every start reads all of it.
+// cli/repair/README.md describes what the node does with this knowledge.
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstdint>
+#include <string>
+
+#include "base/mutex.h"
+
+namespace metastore::engine {
+
+// The process exits with it when it cannot trust its disk, so that no supervisor restarts it.
+inline constexpr int kExitBadDisk = 4;
+
+class Damage {
+ public:
+  enum Part : uint8_t { kState, kLog };
+
+  static Damage& OfProcess();
+
+  // Returns the text of the marker, which the caller must confirm with Report or drop with Clear.
+  // Without this call, as in tools, nothing is recorded.
+  std::string Open(const std::string& data_directory);
+
+  // A file has failed its verification. `finding` names it.
+  void Report(Part part, const std::string& finding);
+  void Clear(Part part);
+  bool Has(Part part) const { return known_[part].load(std::memory_order_relaxed); }
+  std::string Finding(Part part) const;
+
+  // For a thread that has met corrupt state and cannot continue. It leaves `failure` in the marker,
+  // for the next start to verify, and then restarts or aborts the process.
+  [[noreturn]] void Stop(const std::string& failure);
+  // The function by which Stop restarts the process; with null it aborts.
+  void SetRestart(void (*restart)()) { restart_ = restart; }
+
+ private:
+  void WriteMarker(const std::string& text) REQUIRES(mutex_);
+
+  mutable Mutex mutex_;
+  std::string directory_ GUARDED_BY(mutex_);
+  std::array<std::string, 2> findings_ GUARDED_BY(mutex_);
+  std::array<std::atomic<bool>, 2> known_ = {};
+  std::atomic<void (*)()> restart_ = nullptr;
+};
+
+}  // namespace metastore::engine
