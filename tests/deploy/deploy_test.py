@@ -43,8 +43,8 @@ def of_kind(objects, kind):
     return [item for item in objects if item["kind"] == kind]
 
 
-def shards_jobs(objects):
-    return [job for job in of_kind(objects, "Job") if job["metadata"]["name"].endswith("-shards")]
+def jobs(objects, name):
+    return [job for job in of_kind(objects, "Job") if job["metadata"]["name"].endswith(name)]
 
 
 def pod_of(values):
@@ -255,7 +255,7 @@ class LintTest(unittest.TestCase):
         for item in (before, after):
             del item["spec"]["template"]
         self.assertEqual(after, before)
-        self.assertEqual(shards_jobs(render(one)), [])
+        self.assertEqual(jobs(render(one), "shards"), [])
 
     def test_unsafe_changes_of_shards_are_refused(self):
         for installed, shards, named in ((3, 2, "db-metastore-s2 exists"), (2, 1, "shard remove"),
@@ -380,7 +380,8 @@ class LintTest(unittest.TestCase):
         self.assertEqual(nodes, {"from": [{"podSelector": policy["podSelector"]}]})
         self.assertEqual(clients["ports"], [{"port": 6379}, {"port": 6380}, {"port": 12380}])
         self.assertEqual(scrapers, {"from": [scraper], "ports": [{"port": 12380}]})
-        for hook in (shards_jobs(objects)[0]["spec"]["template"], *of_kind(objects, "Pod")):
+        hooks = [job["spec"]["template"] for job in of_kind(objects, "Job")]
+        for hook in hooks + of_kind(objects, "Pod"):
             self.assertEqual(clients["from"],
                              [{"podSelector": {"matchLabels": hook["metadata"]["labels"]}}])
 
@@ -400,6 +401,16 @@ class LintTest(unittest.TestCase):
         self.assertEqual(of_kind(objects, "StatefulSet")[0]["spec"]["updateStrategy"]["type"],
                          "RollingUpdate")
         self.assertEqual(of_kind(objects, "Job") + of_kind(objects, "Role"), [])
+
+    def test_argo_cd_attaches_restored_shards_before_it_waits_for_them(self):
+        for path, phase, variables in (("", "PostSync", None),
+                                       ("b/old", "Sync", [{"name": "RESTORING", "value": "yes"}])):
+            objects = render({"shards": 2, "s3": {"restorePath": path}})
+            (shards,), (rollout,) = jobs(objects, "shards"), jobs(objects, "rollout")
+            self.assertEqual([shards["metadata"]["annotations"][f"argocd.argoproj.io/{name}"]
+                              for name in ("hook", "sync-wave")], [phase, "0"])
+            self.assertEqual(rollout["spec"]["template"]["spec"]["containers"][0].get("env"),
+                             variables)
 
     def test_mistaken_values_are_named(self):
         for values, named in (({"tls": {"enabled": True}}, "tls.existingSecret"),
@@ -503,15 +514,20 @@ class ChartTest(RunningTest):
                 if "secret" in volume
                 for key, text in self.secrets[volume["secret"]["secretName"]].items()}
 
-    def run_hook(self, values):
-        job, = shards_jobs(render(values))
+    def run_hook(self, values, name="shards", exit_code=0):
+        """Returns its output."""
+        job, = jobs(render(values), name)
         spec = job["spec"]["template"]["spec"]
         hook = Container(self.network, "hook", "hook", {}, files=self.mounted_secrets(spec))
         hook.command = spec["containers"][0]["command"]
+        return self.run_to_end(hook, exit_code)
+
+    def run_to_end(self, hook, exit_code=0):
         hook.start()
         self.addCleanup(hook.stop)
         until(lambda: hook.process.poll() is not None, explain=hook.log)
-        self.assertEqual(hook.process.returncode, 0, hook.log())
+        self.assertEqual(hook.process.returncode, exit_code, hook.log())
+        return hook.log()
 
     def probe(self, pod, kind):
         """As the kubelet does: by address, without credentials, and trusting any certificate."""
@@ -605,6 +621,24 @@ class ChartTest(RunningTest):
         self.start([first])
         self.assert_whole()
 
+    def test_members_are_removed_before_their_pods_if_the_rest_has_a_majority(self):
+        self.issue_certificate()
+        self.start(self.pods({**TLS, "replicas": 5}))
+        self.assert_whole()
+        self.assertEqual(self.run_hook({**TLS, "replicas": 5}, "members"), "")
+        lowered = {"replicas": 3, "rollout": {"waitSeconds": 10}}
+        self.assertIn("db-metastore-3 may be a member", self.run_hook(lowered, "members", 1))
+        for pod in self.nodes[:2]:
+            pod.stop()
+        self.assertIn("no ready majority", self.run_hook({**TLS, **lowered}, "members", 1))
+        self.nodes[0].start()
+        self.assertIn("Removed the members 4 5", self.run_hook(TLS, "members"))
+        for pod in self.nodes[3:]:
+            self.assertEqual(pod.process.wait(), 3)
+        self.until(lambda: self.write(self.nodes[0]))
+        # A change may be what repairs the cluster, or what turns TLS off.
+        self.assertIn("Not checked", self.run_hook({}, "members"))
+
     def test_a_release_with_data_grows_to_two_and_three_shards(self):
         self.issue_certificate()
         values = {**TLS, "replicas": 1, "config": {"cluster-enabled": True}}
@@ -626,6 +660,13 @@ class ChartTest(RunningTest):
         self.run_hook(values)
         for node in self.nodes:
             self.assertAlmostEqual(self.ask(node, "INFO", "shards")["shard_slots"], 5461, delta=100)
+        self.run_hook(values, "members")
+        self.assertIn("db-metastore-s2, which is a shard",
+                      self.run_hook({**values, "shards": 2}, "members", 1))
+        url = f"redis://:{self.login['password']}@{self.nodes[0].name}:6379"
+        self.run_to_end(Container(self.network, "tool", "tool", {},
+                                  ["shard", "remove", "2", "--url", url]))
+        self.run_hook({**values, "shards": 2}, "members")
 
     def test_a_replacement_catches_up_from_a_snapshot(self):
         self.start(self.pods({"config": {"log-retain": "1mb", "log-flush": "1mb"}}))

@@ -218,9 +218,18 @@ class Steps(unittest.TestCase):
         self.release.upgrade({"replicas": 5})
         self.assertEqual(len(self.release.ready_pods()), 5)
         self.assertEqual(len(self.release.ask(PODS[0], "RAFT", "MEMBERS")), 5)
-        for member in (5, 4):
-            self.release.ask(PODS[0], "RAFT", "REMOVE", member)
         self.release.upgrade({"replicas": 3})
+        self.assertEqual(len(self.release.ask(PODS[0], "RAFT", "MEMBERS")), 3)
+        self.release.until(lambda: list(self.release.pods()) == PODS)
+        self.assert_nothing_lost()
+
+    def test_roll_back_scaling(self):
+        self.release.kubectl("cordon", "node-4", "node-5")
+        self.addCleanup(self.release.kubectl, "uncordon", "node-4", "node-5")
+        self.install()
+        self.release.upgrade({"replicas": 5, "rollout": {"waitSeconds": 10}}, succeeds=False)
+        self.release.until(lambda: len(self.release.ready_pods()) == 4)
+        self.release.helm("rollback", "db")
         self.assertEqual(len(self.release.ask(PODS[0], "RAFT", "MEMBERS")), 3)
         self.release.until(lambda: list(self.release.pods()) == PODS)
         self.assert_nothing_lost()

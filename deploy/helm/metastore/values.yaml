@@ -1,4 +1,4 @@
-# Raising this adds members. Before lowering it, see docs/operating/kubernetes.md.
+# Raising this adds members, and lowering it removes them; see docs/operating/kubernetes.md#scaling.
 replicas: 3
 
 # Raft groups of `replicas` pods each. More than one needs Redis Cluster clients. Before changing
@@ -17,9 +17,9 @@ rollout:
   #   OneByOne: a Job replaces broken pods first, then one healthy pod at a time. It replaces all at
   #     once if tls.enabled or the cluster secret has changed.
   #   Together: the Job replaces all pods at once, which interrupts the service.
-  #   RollingUpdate: Kubernetes replaces them by ordinal, and there is no Job.
+  #   RollingUpdate: Kubernetes replaces them by ordinal. There is no Job, not even to remove members.
   strategy: OneByOne
-  # How long the Job waits for a pod before it fails.
+  # How long a Job waits for a pod before it fails.
   waitSeconds: 240
 
 # Objects are named RELEASE-metastore. These replace `metastore` or the whole name. Do not change

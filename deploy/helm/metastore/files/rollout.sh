@@ -4,9 +4,15 @@
 # waits for its repair. This script chooses by the pods' state:
 #
 # - If old and new pods could not connect to each other, it deletes all outdated pods at once.
-# - It deletes outdated pods that are not ready, because the change may repair them. If such a pod
-#   runs, it may only be waiting for an election, so it first gets half of WAIT_SECONDS to recover.
-# - It deletes one ready pod of a StatefulSet only when all of that set's pods are ready.
+# - It deletes outdated pods whose server is down, because the change may repair them.
+# - A server that runs but is not ready may be waiting for an election, so it first gets half of
+#   WAIT_SECONDS to recover. It may also vote, so it then counts as down only if the ready servers
+#   are a majority without it, or if none is ready.
+# - It deletes the other outdated pods of a StatefulSet one at a time, those that are not ready
+#   first, and lets their preStop hooks finish.
+#
+# With RESTORING set, it does not wait for a set that is up to date and has no ready server. A
+# restore may take hours, and restored shards become ready only after another hook has attached them.
 #
 # It keeps no state, so another run continues where this one has stopped. The image has no JSON
 # parser, so it reads the API's YAML, whose keys are sorted and whose indentation is fixed.
@@ -17,6 +23,7 @@ shift 3
 
 # A pod that is deleted with this grace period does not wait longer for other members.
 SHORT_GRACE_SECONDS=20
+REMOVED_EXIT_CODE=3
 account=/var/run/secrets/kubernetes.io/serviceaccount
 namespace=$(cat $account/namespace)
 host=$KUBERNETES_SERVICE_HOST
@@ -59,8 +66,20 @@ is_ready() {
   printf '%s\n' "$1" | grep -B 1 '^    type: Ready$' | grep -q 'status: "True"'
 }
 
-is_running() {
-  [ "$(field "$1" '  phase')" = Running ] && ! printf '%s\n' "$1" | grep -q '^      waiting:'
+# Prints the state of a pod's server: serving, running or down. A pod is also unready if only
+# another container has failed. The containers of a lost machine keep their last status, but that
+# pod is unready although all of them are ready.
+server_state() {
+  containers=$(printf '%s\n' "$1" | sed -n '/^  containerStatuses:/,/^  [a-z]/p')
+  server=$(printf '%s\n' "$containers" | sed -n '/^    name: metastore$/,/^  [-a-z]/p')
+  if is_ready "$1" || { [ "$(field "$server" '    ready')" = true ] &&
+    printf '%s\n' "$containers" | grep -q '^    ready: false$'; }; then
+    echo serving
+  elif printf '%s\n' "$server" | grep -q '^      running:'; then
+    echo running
+  else
+    echo down
+  fi
 }
 
 # The reasons in a pod's status, such as Unschedulable, CrashLoopBackOff or OOMKilled.
@@ -69,10 +88,11 @@ reasons() {
     sed "s/..*/ (&)/"
 }
 
-# Sets `unready`, `ready` and `incompatible` to the outdated pods of a StatefulSet as NAME/UID, with
-# the highest ordinal first, and `obstacle` to the reason why no ready pod may be deleted.
+# Sorts the outdated pods of a StatefulSet into `incompatible`, `down`, `stuck`, `unready` and `ready`,
+# as NAME/UID with the highest ordinal first. Sets `serving` to the number of ready servers, `current`
+# to the number of up-to-date pods, and `obstacle` to the reason why no voter may be stopped.
 survey() {
-  unready= ready= incompatible= obstacle=
+  incompatible= down= stuck= unready= ready= obstacle= serving=0 current=0
   if ! template=$(api "/apis/apps/v1/namespaces/$namespace/statefulsets/$1"); then
     obstacle="the StatefulSet $1 cannot be read ($template)"
     return
@@ -87,27 +107,43 @@ survey() {
     name=$1-$ordinal
     if ! pod=$(api "/api/v1/namespaces/$namespace/pods/$name"); then
       obstacle="pod $name cannot be read ($pod); see kubectl describe statefulset $1"
-    elif [ -n "$(field "$pod" '  deletionTimestamp')" ]; then
+      continue
+    fi
+    state=$(server_state "$pod")
+    [ "$state" != serving ] || serving=$((serving + 1))
+    if [ -n "$(field "$pod" '  deletionTimestamp')" ]; then
       obstacle="pod $name is still stopping; kubectl logs $name shows what it waits for"
+    elif [ "$(field "$pod" '    controller-revision-hash')" = "$revision" ]; then
+      current=$((current + 1))
+      is_ready "$pod" || wait_for_pod
     else
-      survey_pod "$name/$(field "$pod" '  uid')"
+      sort_outdated "$name/$(field "$pod" '  uid')"
     fi
   done
 }
 
-survey_pod() {
-  is_ready "$pod" ||
-    obstacle="pod $name is not ready$(reasons "$pod"); see kubectl logs $name"
-  [ "$(field "$pod" '    controller-revision-hash')" != "$revision" ] || return 0
+wait_for_pod() {
+  obstacle="pod $name is not ready$(reasons "$pod"); see kubectl logs $name"
+  if [ "$state" = down ] && [ "$(field "$pod" '        exitCode')" = $REMOVED_EXIT_CODE ]; then
+    obstacle="pod $name has the data of a removed member; delete the claim data-$name and the pod"
+  fi
+}
+
+sort_outdated() {
   if [ "$strategy" = Together ] || ! can_connect "$pod" "$template"; then
     incompatible="$incompatible $1"
   elif is_ready "$pod"; then
     ready="$ready $1"
-  elif is_running "$pod"; then
-    ailing="$ailing $1"
-    case "$overdue " in *" $1 "*) unready="$unready $1" ;; esac
-  else
+  elif [ "$state" = serving ]; then
     unready="$unready $1"
+  elif [ "$state" = down ]; then
+    down="$down $1"
+  else
+    ailing="$ailing $1"
+    case "$overdue " in
+      *" $1 "*) stuck="$stuck $1" ;;
+      *) wait_for_pod ;;
+    esac
   fi
 }
 
@@ -127,21 +163,30 @@ delete() {
 # Takes the next step for a StatefulSet. Leaves `obstacle` empty if the set is up to date and ready.
 advance() {
   survey "$1"
+  if [ $serving = 0 ] || [ $((2 * serving)) -gt "$replicas" ]; then
+    down="$down$stuck" stuck=
+  fi
   for target in $incompatible; do
     delete "$target" "together with all other outdated pods" $SHORT_GRACE_SECONDS
   done
-  for target in $unready; do
+  for target in $down; do
     delete "$target" "which is outdated and not ready" $SHORT_GRACE_SECONDS
+  done
+  for target in $stuck $unready; do
+    [ -n "$obstacle" ] || delete "$target" "which is outdated and not ready"
   done
   for target in $ready; do
     [ -n "$obstacle" ] || delete "$target" "which is outdated"
   done
+  if [ -n "$RESTORING" ] && [ $serving = 0 ] && [ $current = "$replicas" ]; then
+    obstacle= outcome="up to date; the restore continues"
+  fi
 }
 
 deadline=$(($(date +%s) + wait_seconds))
 logged= ailing= overdue=
 while :; do
-  obstacles= were_ailing=$ailing ailing=
+  obstacles= were_ailing=$ailing ailing= outcome="up to date and ready"
   for stateful_set in "$@"; do
     advance "$stateful_set"
     [ -z "$obstacle" ] || obstacles="${obstacles:+$obstacles; }$obstacle"
@@ -162,4 +207,4 @@ while :; do
   logged=$obstacles
   sleep 2
 done
-echo "All pods are up to date and ready."
+echo "All pods are $outcome."

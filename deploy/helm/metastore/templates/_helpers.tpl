@@ -95,6 +95,10 @@ labels:
 {{- (.Values.rollout).strategy | default "OneByOne" -}}
 {{- end -}}
 
+{{- define "metastore.waitSeconds" -}}
+{{- (.Values.rollout).waitSeconds | default 240 | int -}}
+{{- end -}}
+
 {{/* The Service through which Prometheus finds a shard's pods, and after which it names the job. */}}
 {{- define "metastore.httpService" -}}
 {{- include "metastore.shardName" . }}{{ if .Values.service.separateHttp }}-http{{ end -}}

@@ -34,7 +34,10 @@ containers:
     securityContext: {{ include "metastore.containerSecurity" . }}
 {{- end -}}
 
-{{/* The same for a script that connects to the nodes. Its last arguments are the connection options. */}}
+{{/*
+The same for a script that connects to the nodes. Its last arguments are the connection options.
+With `.early`, it starts although the Secrets do not exist yet.
+*/}}
 {{- define "metastore.clientPod" -}}
 {{- $arguments := append .arguments "--password-file=/etc/metastore/auth/password" -}}
 {{- if .Values.tls.enabled -}}
@@ -51,9 +54,11 @@ volumes:
   - name: auth
     secret:
       secretName: {{ include "metastore.secret" . | quote }}
+      optional: {{ not (empty .early) }}
   {{- if .Values.tls.enabled }}
   - name: tls
     secret:
       secretName: {{ quote .Values.tls.existingSecret }}
+      optional: {{ not (empty .early) }}
   {{- end }}
 {{- end -}}

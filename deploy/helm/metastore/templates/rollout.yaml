@@ -37,11 +37,8 @@ metadata:
   name: {{ $name }}
   {{- include "metastore.metadata" . | nindent 2 }}
   annotations:
-    {{- /*
-    `helm install --wait` does not wait for the pods of an OnDelete set, so the Job does. A restore
-    may take hours, and restored shards become ready only after the next hook has attached them.
-    */}}
-    helm.sh/hook: {{ if not (.Values.s3).restorePath }}post-install,{{ end }}post-upgrade,post-rollback
+    {{- /* `helm install --wait` does not wait for the pods of an OnDelete set, so the Job does. */}}
+    helm.sh/hook: post-install,post-upgrade,post-rollback
     helm.sh/hook-delete-policy: before-hook-creation
     helm.sh/hook-output-log-policy: hook-failed
     # Argo CD would run a post-upgrade hook only once all pods are ready.
@@ -54,6 +51,9 @@ spec:
       {{- include "metastore.hookPodMetadata" . | nindent 6 }}
     spec:
       serviceAccountName: {{ $name }}
-      {{- $arguments := list (include "metastore.strategy" .) ((.Values.rollout).waitSeconds | default 240 | int) (int .Values.replicas) }}
+      {{- $arguments := list (include "metastore.strategy" .) (include "metastore.waitSeconds" .) (int .Values.replicas) }}
       {{- include "metastore.hookPod" (merge (dict "script" "rollout" "arguments" (concat $arguments $sets)) (omit .)) | nindent 6 }}
+          {{- if (.Values.s3).restorePath }}
+          env: [{name: RESTORING, value: "yes"}]
+          {{- end }}
 {{- end }}

@@ -19,8 +19,13 @@ metadata:
   annotations:
     helm.sh/hook: post-install,post-upgrade
     # After the rollout, so that all pods have the new options.
-    helm.sh/hook-weight: "1"
+    helm.sh/hook-weight: "2"
     helm.sh/hook-delete-policy: before-hook-creation
+    # Argo CD starts PostSync and later waves only once all pods are ready, and restored shards
+    # become ready only through this Job. Without a wave, it would use Helm's weight as one.
+    argocd.argoproj.io/hook: {{ ternary "PostSync" "Sync" (empty $restored) }}
+    argocd.argoproj.io/sync-wave: "0"
+    argocd.argoproj.io/hook-delete-policy: BeforeHookCreation
 spec:
   backoffLimit: 3
   template:
