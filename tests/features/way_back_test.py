@@ -3,6 +3,7 @@
 import json
 import math
 import random
+import re
 import shutil
 import unittest
 
@@ -97,8 +98,92 @@ class OverwriteTest(WayBackCase):
         self.migrate(source, "--standby")
         script(source, "REPLICAOF NO ONE;CONFIG SET read-only no;SET order 1;"
                "CONFIG SET read-only yes")
+        self.assert_spared(source)
+
+    def write_by_hand(self, master):
+        fence = run(master, "CONFIG", "GET", "min-replicas-to-write")[1].decode()
+        self.assertEqual(script(master, "CONFIG SET min-replicas-to-write 0;SET order 1;"
+                                        f"CONFIG SET min-replicas-to-write {fence}"), [b"OK"] * 3)
+
+    def assert_spared(self, source):
         for flag in ("--rollback", "--standby"):
             self.assertIn('key "order"', self.migrate(source, flag, code=1))
+
+    def migrate_without_checksum(self, server):
+        """Returns the relay through which the tool reaches the server."""
+        run(server, "SET", "k", "old")
+        source = self.tap(server)
+        source.hook = lambda request: b"SCAN" in request
+        # On a busy machine, only the second run has the time to count the writes.
+        for _ in range(2):
+            self.assertIn("once more", self.migrate(source, "--no-compare"))
+        source.hook = lambda request: False
+        run(self.node, "SET", "k", "new")
+        return source
+
+    def test_a_standby_that_was_promoted_and_written_by_hand_is_not_overwritten(self):
+        master = self.redis()
+        run(master, "SET", "k", "old")
+        self.migrate(master, "--standby")
+        target = self.tap(self.node)
+        # A failed rollback stores a new record, which must not vouch for later writes.
+        target.hook = lambda request: b"read-only\r\n$3\r\nyes" in request
+        self.assertIn("Stopping", self.migrate(master, "--rollback", code=1, target=target))
+        run(master, "REPLICAOF", "NO", "ONE")
+        self.write_by_hand(master)
+        self.assert_spared(master)
+        self.migrate(master, "--rollback", "--overwrite-source")
+        self.assertEqual(run(master, "KEYS", "*"), [b"k"])
+
+    def test_a_standby_that_was_only_promoted_gets_a_copy(self):
+        master = self.redis()
+        run(master, "SET", "k", "old")
+        self.migrate(master, "--standby")
+        run(master, "REPLICAOF", "NO", "ONE")
+        run(self.node, "SET", "k", "new")
+        self.migrate(master, "--rollback")
+        self.assertEqual(run(master, "GET", "k"), b"new")
+
+    def test_a_source_without_a_checksum_is_not_overwritten_after_a_write(self):
+        master = self.redis()
+        source = self.migrate_without_checksum(master)
+        self.write_by_hand(master)
+        self.migrate(source)
+        self.assert_spared(source)
+
+    def test_refused_writes_timeouts_and_an_interrupted_copy_do_not_count_as_writes(self):
+        master = self.redis(binary=REDIS_8)
+        waiter = self.pool.submit(run, master, "BLPOP", "jobs", 0)
+        blocked = until(lambda: re.search(rb"id=(\d+).*cmd=blpop", run(master, "CLIENT", "LIST")))
+        source = self.migrate_without_checksum(master)
+        run(master, "CLIENT", "UNBLOCK", blocked[1])
+        self.assertIsNone(waiter.result(60))
+        pipeline(master, [("SET", "k", 1), ("EVAL", "redis.call('SET', 'k', 1)", 0)])
+        source.hook = lambda request: b"WITHCODE" in request
+        for value in (b"first", b"second"):
+            run(self.node, "SET", "k", value)
+            self.migrate(source, "--rollback", code=1)
+            self.assertEqual(run(master, "GET", "k"), value)
+        source.hook = lambda request: False
+        self.write_by_hand(master)
+        self.assert_spared(source)
+
+    def test_another_cluster_without_a_checksum_is_not_overwritten_after_a_write(self):
+        (old,) = self.servers.metastore(1, "old")
+        source = self.migrate_without_checksum(old)
+        script(old, "CONFIG SET read-only no;SET order 1;CONFIG SET read-only yes")
+        self.assert_spared(source)
+
+    def test_another_cluster_that_a_failed_rollback_left_as_a_standby_is_spared_too(self):
+        (old,) = self.servers.metastore(1, "old")
+        source = self.migrate_without_checksum(old)
+        self.assertIn("read only", run(old, "SET", "k", 1))
+        target = self.tap(self.node)
+        target.hook = lambda request: b"read-only\r\n$3\r\nyes" in request
+        self.assertIn("Stopping", self.migrate(source, "--rollback", code=1, target=target))
+        script(old, "REPLICAOF NO ONE FORCE;CONFIG SET read-only no;"
+               "EVAL redis.call('SET','order',1) 0;CONFIG SET read-only yes")
+        self.assert_spared(source)
 
     def test_no_other_step_replaces_the_live_data_either(self):
         live = self.revive_fence("--accept-loss")

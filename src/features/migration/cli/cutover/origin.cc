@@ -8,6 +8,7 @@
 #include "client/server_info.h"
 #include "features/migration/cli/compare/summary.h"
 #include "features/migration/cli/cutover/verification.h"
+#include "features/migration/cli/cutover/write_counts.h"
 #include "machine/fields.h"
 
 namespace metastore::migration {
@@ -25,6 +26,17 @@ std::string LineOf(const Server& master, const TargetState& cluster, std::string
 
 Status Connect(const Deployment& source, Dataset* dataset) {
   return dataset->Connect(source.Masters()[0]->endpoint, source.is_cluster);
+}
+
+// A standby takes no writes of its own. Once it is promoted, any write moves its offset past the
+// one at which the cluster's stream ended.
+bool HasOnlyStream(std::string_view info, std::string_view stream_prefix) {
+  if (InfoField(info, "master_replid").starts_with(stream_prefix)) {
+    return InfoField(info, "slave_read_only") != "0";
+  }
+  return InfoField(info, "master_replid2").starts_with(stream_prefix) &&
+         NumberIn(InfoField(info, "master_repl_offset")) + 1 ==
+             NumberIn(InfoField(info, "second_repl_offset"));
 }
 
 }  // namespace
@@ -47,21 +59,28 @@ Result<std::optional<Origin>> Origin::Read(Target* cluster) {
   std::string_view in = reply.ok() ? std::string_view(reply->text) : "";
   const bool exists = TakeFields(&in, origin.fence, origin.was_rolled_back, origin.masters,
                                  origin.summary, origin.servers);
+  TakeFields(&in, origin.writes);  // 0.5.0 stores none
   return exists ? std::optional(origin) : std::nullopt;
 }
 
 Status Origin::Write(Target* cluster) const {
   std::string record;
-  PutFields(&record, fence, was_rolled_back, masters, summary, servers);
+  PutFields(&record, fence, was_rolled_back, masters, summary, servers, writes);
   return cluster->first_shard().Call({"CUTOVER", record}).status();
 }
 
 bool Origin::HasSameMasters(const Deployment& source, const TargetState& cluster) const {
-  return std::ranges::all_of(source.Masters(), [&](const Server* master) {
+  const bool are_same = std::ranges::all_of(source.Masters(), [&](const Server* master) {
     return std::ranges::any_of(kIdFields, [&](std::string_view field) {
       return masters.find(LineOf(*master, cluster, field)) != masters.npos;
     });
   });
+  return are_same && (writes.empty() || ReadWriteCounts(source).starts_with(writes));
+}
+
+void Origin::CountWrites(const Deployment& source, bool before_copy) {
+  writes = ReadWriteCounts(source);
+  if (before_copy) writes.resize(writes.find(';') + 1);
 }
 
 Status Origin::Summarize(const Deployment& source) {
@@ -74,13 +93,9 @@ Status Origin::Summarize(const Deployment& source) {
 
 Result<bool> IsUnwritten(const Deployment& source, const TargetState& cluster,
                          const std::optional<Origin>& origin) {
-  // A server that was opened after its promotion would have no fence, or a later ID.
-  const auto is_from_cluster = [&](std::string_view field) {
-    return InfoField(source.Masters()[0]->info, field).starts_with(cluster.stream_prefix);
-  };
-  if (std::ranges::any_of(kIdFields, is_from_cluster)) return true;
+  if (HasOnlyStream(source.Masters()[0]->info, cluster.stream_prefix)) return true;
   if (!origin) return false;
-  // The data is the better proof, because an operator can open and close a server by hand.
+  // The data is the better proof, because it also holds after a restart or a failover.
   if (origin->summary.empty()) return origin->HasSameMasters(source, cluster);
   Dataset dataset;
   RETURN_IF_ERROR(Connect(source, &dataset));

@@ -20,18 +20,22 @@ struct Origin {
   Status Write(Target* cluster) const;
 
   // Whether the masters are the processes that were fenced for this very cluster, and have not
-  // followed another server since.
+  // followed another server or counted a write since.
   bool HasSameMasters(const Deployment& source, const TargetState& cluster) const;
+  // Sets `writes`, unless a master refuses to report them. The source must be fenced. With
+  // `before_copy`, the commands that a rollback copies with are left out.
+  void CountWrites(const Deployment& source, bool before_copy);
   // Reads all data of the source, which must be fenced.
   Status Summarize(const Deployment& source);
   // For a source whose data is no longer that of the cutover.
-  void DropProofs() { masters = summary = ""; }
+  void DropProofs() { masters = summary = writes = ""; }
 
   FenceTag fence = 0;
   bool was_rolled_back = false;
   std::string masters;  // lines of the cluster's identity, a run ID and a replication ID
   std::string summary;  // of the fenced data (compare/summary.h); may be empty
   std::string servers;  // the addresses that were fenced, separated by spaces
+  std::string writes;   // how many the masters have run (write_counts.h); may be empty
 };
 
 // Whether the fenced source provably has only data from the cutover or from the cluster.

@@ -344,10 +344,10 @@ class Procedure {
       std::ignore = old.Call({"STANDBY", "FORGET", NameOfCluster(state_.id)});
     }
     const Status following = options_.standby ? KeepAsStandby() : Status::Ok();
+    RecordData(summary_deadline);
     if (!following.ok()) {
       return Status(following.code(), "the cluster has cut over, but " + following.message());
     }
-    if (!options_.standby) RecordData(summary_deadline);
     return CutoverOutcome::kCutOver;
   }
 
@@ -359,9 +359,10 @@ class Procedure {
     }
     const Status read = [&] {
       const client::TimeLimit limit(deadline, "the time for that");
+      if (origin_->writes.empty()) origin_->CountWrites(source_, /*before_copy=*/false);
       return origin_->Summarize(source_);
     }();
-    if (read.ok() && origin_->Write(&target_).ok()) return;
+    if (origin_->Write(&target_).ok() && read.ok()) return;
     options_.print(
         "Run this command once more when the applications have moved. It then records a checksum\n"
         "of the source, which a rollback needs if the source has restarted or failed over.");

@@ -105,6 +105,20 @@ ServerCopy CopyOf(const CutoverOptions& options, const Deployment& source) {
   return copy;
 }
 
+// The source's data is about to stop matching the summary, so the record names its processes, for
+// a run that continues this one. A standby is not named, because its count of writes keeps growing.
+Status RecordOverwriting(const Deployment& source, bool is_standby, Takeover* takeover) {
+  if (!takeover->origin) return Status::Ok();
+  Origin& origin = *takeover->origin;
+  origin.DropProofs();
+  origin.was_rolled_back = false;
+  if (!is_standby) {
+    origin.masters = Origin::Of(source, takeover->state).masters;
+    origin.CountWrites(source, /*before_copy=*/true);
+  }
+  return origin.Write(&takeover->cluster);
+}
+
 Status CatchUpStandby(const CutoverOptions& options, const Deployment& source, Remote* node,
                       RollbackPause* pause) {
   Remote standby(source.Masters()[0]->endpoint);
@@ -128,8 +142,8 @@ Status CatchUpStandby(const CutoverOptions& options, const Deployment& source, R
   return PromoteStandby(source);
 }
 
-Status CopyBack(const CutoverOptions& options, const Deployment& source, Remote* node,
-                RollbackPause* pause) {
+Status CopyBack(const CutoverOptions& options, const Deployment& source, Takeover* takeover,
+                Remote* node, RollbackPause* pause) {
   const Server& master = *source.Masters()[0];
   options.print("Stopping the cluster's writes, and copying its data to the source.");
   RETURN_IF_ERROR(pause->Begin(node));
@@ -137,7 +151,11 @@ Status CopyBack(const CutoverOptions& options, const Deployment& source, Remote*
   copy.needs_fence = true;
   copy.allow_loss = options.allow_loss;
   copy.loss_advice = "change that key, or add --allow-loss --no-compare to go back without that";
-  if (master.is_standby) copy.prepare = [&source] { return PromoteStandby(source); };
+  const auto promote = [&] {
+    RETURN_IF_ERROR(PromoteStandby(source));
+    return RecordOverwriting(source, /*is_standby=*/false, takeover);
+  };
+  if (master.is_standby) copy.prepare = promote;
   RETURN_IF_ERROR(copy.Run());
   if (options.no_compare) return pause->Confirm();
   const Result<KeysByDatabase> differing = CompareAll(source, options.target);
@@ -146,18 +164,12 @@ Status CopyBack(const CutoverOptions& options, const Deployment& source, Remote*
   return pause->Confirm();
 }
 
-// The source's data is about to stop matching the summary, so the record names its processes, for
-// a run that continues this one.
 Status AllowOverwriting(const CutoverOptions& options, const Deployment& source,
                         Takeover* takeover) {
   RETURN_IF_ERROR(source.CheckRoles());
   if (!takeover->is_proven) RETURN_IF_ERROR(CheckNothingIsLost(options, source));
   if (!options.allow_loss) RETURN_IF_ERROR(CheckSourceCanHold(source, options.target));
-  if (!takeover->origin) return Status::Ok();
-  takeover->origin->DropProofs();
-  takeover->origin->masters = Origin::Of(source, takeover->state).masters;
-  takeover->origin->was_rolled_back = false;
-  return takeover->origin->Write(&takeover->cluster);
+  return RecordOverwriting(source, source.Masters()[0]->is_standby, takeover);
 }
 
 // A later run must not take a fence that is left over for a cutover. Returns the record.
@@ -189,21 +201,22 @@ void WarnOfAbsentServers(const Origin& origin, const Deployment& source) {
   }
 }
 
-Status BringUpToDate(const CutoverOptions& options, const Deployment& source,
-                     const TargetState& state, bool* has_copied) {
+Status BringUpToDate(const CutoverOptions& options, const Deployment& source, Takeover* takeover,
+                     bool* has_copied) {
   Remote node(options.target);
   Remote master(source.Masters()[0]->endpoint);
   const Result<std::optional<uint64_t>> offset = FollowedOffset(&master, &node);
   RETURN_IF_ERROR(offset.status());
   if (source.is_metastore && !*offset) {
     options.print("Making the source a standby of the cluster.");
-    RETURN_IF_ERROR(StartStandby(source, options.target, state.stream_prefix));
+    RETURN_IF_ERROR(StartStandby(source, options.target, takeover->state.stream_prefix));
+    RETURN_IF_ERROR(RecordOverwriting(source, /*is_standby=*/true, takeover));
   }
   Result<Members> cluster = Members::Of(options.target);
   RETURN_IF_ERROR(cluster.status());
   RollbackPause pause(source, std::move(*cluster));
   *has_copied = !*offset && !source.is_metastore;
-  Status done = *has_copied ? CopyBack(options, source, &node, &pause)
+  Status done = *has_copied ? CopyBack(options, source, takeover, &node, &pause)
                             : CatchUpStandby(options, source, &node, &pause);
   if (!done.ok()) pause.Cancel();
   return done;
@@ -225,7 +238,7 @@ Status RollBack(const CutoverOptions& options) {
   bool has_copied = false;
   if (takeover) {
     RETURN_IF_ERROR(AllowOverwriting(options, *source, &*takeover));
-    RETURN_IF_ERROR(BringUpToDate(options, *source, takeover->state, &has_copied));
+    RETURN_IF_ERROR(BringUpToDate(options, *source, &*takeover, &has_copied));
   } else if (std::ranges::any_of(source->servers, &Server::is_standby)) {
     RETURN_IF_ERROR(PromoteStandby(*source));
   }
