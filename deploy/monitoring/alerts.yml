@@ -39,6 +39,39 @@ groups:
         annotations:
           summary: Replicas hold different data.
           description: Keep the directory of the node that exits, and replace that node.
+      - alert: MetaStoreDamaged
+        expr: metastore_alarm{name=~"state_damaged|log_damaged"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The node has a damaged file and has not repaired it.
+          description: Follow the remedy shown by metaStore status.
+      - alert: MetaStorePeerDamaged
+        expr: metastore_raft_peer_state_health > 0
+        for: 15m
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.peer }} is still waiting for the repair of its state.
+          description: Check its log and free disk space, and stop no other member.
+      - alert: MetaStoreRepaired
+        expr: metastore_repairs_last_day > 0
+        labels: {severity: warning}
+        annotations:
+          summary: The node has repaired damaged files in the last day.
+          description: Check its disk and memory, and replace the machine if this recurs.
+      - alert: MetaStoreScrubOverdue
+        expr: metastore_scrub_overdue == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: No scrub has completed in two intervals, so damage can go unnoticed.
+          description: Look for read errors in the log, or raise scrub-rate.
+      - alert: MetaStoreScrubFailing
+        expr: increase(metastore_scrub_errors_total[2h]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: A scrub could not list or read a file.
+          description: The log gives the cause. After a read error, replace the disk.
       - alert: MetaStoreDiskFull
         expr: metastore_disk_nearly_full == 1
         labels: {severity: critical}

@@ -80,6 +80,76 @@ tests:
               description: Keep the directory of the node that exits, and replace that node.
   - interval: 1m
     input_series:
+      - series: metastore_alarm{name="state_damaged",instance="good"}
+        values: _x29 1 stale
+      - series: metastore_alarm{name="state_damaged",instance="bad"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreDamaged
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad, name: state_damaged}
+            exp_annotations:
+              summary: The node has a damaged file and has not repaired it.
+              description: Follow the remedy shown by metaStore status.
+  - interval: 1m
+    input_series:
+      - series: metastore_raft_peer_state_health{peer="3",instance="good"}
+        values: 0+0x20 2+0x20
+      - series: metastore_raft_peer_state_health{peer="3",instance="bad"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStorePeerDamaged
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: bad, peer: "3"}
+            exp_annotations:
+              summary: Node 3 is still waiting for the repair of its state.
+              description: Check its log and free disk space, and stop no other member.
+  - interval: 1m
+    input_series:
+      - series: metastore_repairs_last_day{instance="good"}
+        values: 0+0x40
+      - series: metastore_repairs_last_day{instance="bad"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreRepaired
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: The node has repaired damaged files in the last day.
+              description: Check its disk and memory, and replace the machine if this recurs.
+  - interval: 1m
+    input_series:
+      - series: metastore_scrub_overdue{instance="good"}
+        values: 0+0x20 1+0x20
+      - series: metastore_scrub_overdue{instance="bad"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreScrubOverdue
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: No scrub has completed in two intervals, so damage can go unnoticed.
+              description: Look for read errors in the log, or raise scrub-rate.
+  - interval: 1m
+    input_series:
+      - series: metastore_scrub_errors_total{instance="good"}
+        values: 1+0x40
+      - series: metastore_scrub_errors_total{instance="bad"}
+        values: 0+0x20 1+0x20
+    alert_rule_test:
+      - alertname: MetaStoreScrubFailing
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad}
+            exp_annotations:
+              summary: A scrub could not list or read a file.
+              description: The log gives the cause. After a read error, replace the disk.
+  - interval: 1m
+    input_series:
       - series: metastore_disk_nearly_full{instance="good"}
         values: 0+0x40
       - series: metastore_disk_nearly_full{instance="bad"}

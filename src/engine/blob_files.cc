@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <fstream>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -20,15 +19,26 @@ constexpr uint64_t kMinGarbageBytes = 4 << 20;
 
 // RocksDB's blob file format, little-endian:
 //
-//   file   := header[30] record* footer[28] crc:32
+//   file   := header record* footer[28] crc:32
+//   header := magic:32 version:32 family:32 has_ttl:8 compression:8 expiration_range:128
 //   record := key_size:64 value_size:64 expiration:64 crc:32 data_crc:32 key value
 constexpr size_t kHeaderBytes = 30;
 constexpr size_t kRecordHeaderBytes = 32;
 constexpr size_t kFooterBytes = 32;
 
-bool HasChecksum(std::string_view bytes, const char* stored) {
+bool IsChecksum(uint32_t crc, const char* stored) {
   constexpr uint32_t kCrcMask = 0xa282ead8;
-  return std::rotr(Crc32c(bytes), 15) + kCrcMask == __builtin_bswap32(ReadBig32(stored));
+  return std::rotr(crc, 15) + kCrcMask == __builtin_bswap32(ReadBig32(stored));
+}
+
+// The header has no checksum, but only its compression varies. Family::kData is always the second
+// family that is created.
+bool IsBlobHeader(std::string header) {
+  constexpr size_t kCompressionOffset = 13;
+  std::string expected("\x37\x8f\x24\0\1\0\0\0\2", 9);
+  expected.resize(kHeaderBytes);
+  if (header[kCompressionOffset] == rocksdb::kLZ4Compression) header[kCompressionOffset] = 0;
+  return header == expected;
 }
 
 bool RefersToBlobsUpTo(const rocksdb::SstFileMetaData& table, uint64_t blob_file) {
@@ -121,30 +131,49 @@ Status CollectBlobGarbage(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family, 
   return status.ok() ? reset : status;
 }
 
-Status VerifyBlobFile(const std::string& path) {
-  std::ifstream file(path, std::ios::binary | std::ios::ate);
-  if (!file) return Status::IoError("cannot open " + path);
-  const auto size = static_cast<uint64_t>(file.tellg());
-  uint64_t offset = kHeaderBytes;
-  file.seekg(kHeaderBytes);
-  const auto read = [&](uint64_t count, std::string* out) {
-    if (count > size) return false;
-    out->resize(count);
-    return file.read(out->data(), static_cast<std::streamsize>(count)).good();
+Status VerifyBlobFile(const std::string& path, const ReadRules& rules) {
+  DirectReader file(rules);
+  RETURN_IF_ERROR(file.Open(path));
+  uint64_t record = 0, offset = 0;
+  const auto damaged = [&] {
+    return Status::Corruption(path + " is damaged at offset " + std::to_string(record));
   };
-  for (std::string head, data; read(kRecordHeaderBytes, &head);
-       offset += head.size() + data.size()) {
-    if (offset + kFooterBytes == size && HasChecksum({head.data(), 28}, &head[28])) {
-      return Status::Ok();
+  // Passes the next bytes to `use` in pieces, because a value can have 512 MB.
+  std::string_view unused;
+  const auto consume = [&](uint64_t count, const auto& use) -> Status {
+    while (count > 0) {
+      if (unused.empty()) {
+        const Result<std::string_view> read = file.Read(offset);
+        RETURN_IF_ERROR(read.status());
+        if (read->empty()) return damaged();
+        unused = *read;
+      }
+      const std::string_view piece = unused.substr(0, count);
+      use(piece);
+      unused.remove_prefix(piece.size());
+      offset += piece.size();
+      count -= piece.size();
     }
-    const uint64_t data_bytes =
-        __builtin_bswap64(ReadBig64(&head[0])) + __builtin_bswap64(ReadBig64(&head[8]));
-    if (!HasChecksum({head.data(), 24}, &head[24]) || !read(data_bytes, &data) ||
-        !HasChecksum(data, &head[28])) {
-      break;
+    return Status::Ok();
+  };
+  std::string head;
+  const auto keep = [&head](std::string_view piece) { head += piece; };
+  RETURN_IF_ERROR(consume(kHeaderBytes, keep));
+  if (!IsBlobHeader(head)) return damaged();
+  for (;;) {
+    record = offset;
+    head.clear();
+    RETURN_IF_ERROR(consume(kRecordHeaderBytes, keep));
+    if (record + kFooterBytes == file.size()) {
+      return IsChecksum(Crc32c({head.data(), 28}), &head[28]) ? Status::Ok() : damaged();
     }
+    if (!IsChecksum(Crc32c({head.data(), 24}), &head[24])) return damaged();
+    uint32_t crc = 0;
+    RETURN_IF_ERROR(
+        consume(__builtin_bswap64(ReadBig64(&head[0])) + __builtin_bswap64(ReadBig64(&head[8])),
+                [&crc](std::string_view piece) { crc = ExtendCrc32c(crc, piece); }));
+    if (!IsChecksum(crc, &head[28])) return damaged();
   }
-  return Status::Corruption(path + " is damaged at offset " + std::to_string(offset));
 }
 
 }  // namespace metastore::engine

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "base/status.h"
+#include "disk/direct_reader.h"
 
 namespace metastore::engine {
 
@@ -20,7 +21,7 @@ inline constexpr uint64_t kBlobFileBytes = 32 << 20;
 // less when `urgent`. One call writes about two files at most.
 Status CollectBlobGarbage(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family, bool urgent);
 
-// Verifies the checksum of every record. RocksDB has no public reader for this.
-Status VerifyBlobFile(const std::string& path);
+// Verifies the header, and the checksum of every record. RocksDB has no public reader for this.
+Status VerifyBlobFile(const std::string& path, const ReadRules& rules = {});
 
 }  // namespace metastore::engine

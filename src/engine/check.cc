@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <rocksdb/db.h>
-#include <rocksdb/sst_file_reader.h>
 #include <sys/file.h>
 #include <unistd.h>
 
@@ -18,6 +17,7 @@
 #include "engine/manifest_check.h"
 #include "engine/pages/page_store.h"
 #include "engine/rocks.h"
+#include "engine/table_check.h"
 
 namespace metastore::engine {
 namespace {
@@ -70,7 +70,9 @@ class ReadOnlyRocks {
     db_->GetLiveFilesMetaData(&files);
     uint64_t bytes = 0, reported = 0;
     for (const rocksdb::LiveFileMetaData& file : files) {
-      CheckTable(path + file.name, options, findings);
+      if (const Status verified = VerifyTable(path + file.name); !verified.ok()) {
+        findings->Add("file", path + file.name + " is damaged: " + verified.message());
+      }
       bytes += file.size;
       if (bytes - reported < kProgressBytes) continue;
       reported = bytes;
@@ -93,16 +95,6 @@ class ReadOnlyRocks {
   rocksdb::ColumnFamilyHandle* family(size_t number) const { return handles_[number]; }
 
  private:
-  static void CheckTable(const std::string& path, const rocksdb::Options& options,
-                         Findings* findings) {
-    rocksdb::SstFileReader reader(options);
-    rocksdb::Status status = reader.Open(path);
-    rocksdb::ReadOptions read;
-    read.readahead_size = kReadaheadBytes;
-    if (status.ok()) status = reader.VerifyChecksum(read);
-    if (!status.ok()) findings->Add("file", path + " is damaged: " + status.ToString());
-  }
-
   std::unique_ptr<rocksdb::DB> db_;
   std::vector<rocksdb::ColumnFamilyHandle*> handles_;
 };

@@ -1,7 +1,6 @@
 #include "engine/checkpoint_record.h"
 
 #include <rocksdb/db.h>
-#include <rocksdb/sst_file_reader.h>
 
 #include <algorithm>
 #include <functional>
@@ -12,11 +11,23 @@
 #include "engine/blob_files.h"
 #include "engine/manifest_check.h"
 #include "engine/rocks.h"
+#include "engine/table_check.h"
 
 namespace metastore::engine {
 namespace {
 
 constexpr int kMaxOpenFiles = 64;
+
+// RocksDB starts another MANIFEST at 16 MB.
+Status VerifyManifest(const std::string& path, const ReadRules& rules) {
+  DirectReader file(rules);
+  RETURN_IF_ERROR(file.Open(path));
+  const Result<std::string_view> bytes = file.Read(0, file.size());
+  RETURN_IF_ERROR(bytes.status());
+  const ManifestExtent extent = ExamineManifest(*bytes);
+  if (!extent.damaged) return Status::Ok();
+  return Status::Corruption(path + " is damaged at byte " + std::to_string(extent.end));
+}
 
 }  // namespace
 
@@ -51,7 +62,7 @@ Result<std::vector<std::string>> ListLiveFiles(const std::string& directory) {
 }
 
 std::optional<std::string> ReadCheckpointRecord(const std::string& directory,
-                                                std::string_view system_key) {
+                                                std::string_view system_key, Status* failure) {
   rocksdb::DBOptions options;
   options.info_log = NewSilentLogger();
   std::unique_ptr<rocksdb::DB> db;
@@ -59,36 +70,40 @@ std::optional<std::string> ReadCheckpointRecord(const std::string& directory,
   const std::vector<rocksdb::ColumnFamilyDescriptor> families = {
       {rocksdb::kDefaultColumnFamilyName, {}}};
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
-  if (!OpenRocks(Access::kReadOnly, options, directory, families, &handles, &db).ok()) {
-    return std::nullopt;
-  }
+  rocksdb::Status status =
+      OpenRocks(Access::kReadOnly, options, directory, families, &handles, &db);
   std::string value;
-  rocksdb::Status status = db->Get({}, handles[0], ToSlice(system_key), &value);
+  if (status.ok()) status = db->Get({}, handles[0], ToSlice(system_key), &value);
   for (rocksdb::ColumnFamilyHandle* handle : handles) {
     db->DestroyColumnFamilyHandle(handle).PermitUncheckedError();
   }
-  if (!status.ok()) return std::nullopt;
-  return value;
+  if (status.ok()) return value;
+  if (failure != nullptr && !status.IsNotFound()) {
+    *failure = FromRocks(status, "cannot read the database " + directory);
+  }
+  return std::nullopt;
 }
 
-Status VerifyCheckpoint(const std::string& directory, std::string_view suspicion) {
+Status VerifyCheckpoint(const std::string& directory, std::string_view suspicion,
+                        const ReadRules& rules) {
   Result<std::vector<std::string>> names = ListLiveFiles(directory);
   RETURN_IF_ERROR(names.status());
   // RocksDB does not name a damaged blob file.
   std::ranges::sort(*names, std::greater(), [suspicion](const std::string& name) {
     return std::pair(suspicion.find(name) != std::string_view::npos, name.ends_with(".blob"));
   });
-  for (const std::string& name : *names) RETURN_IF_ERROR(VerifyCheckpointFile(directory, name));
+  for (const std::string& name : *names) {
+    RETURN_IF_ERROR(VerifyCheckpointFile(directory, name, rules));
+  }
   return Status::Ok();
 }
 
-Status VerifyCheckpointFile(const std::string& directory, const std::string& name) {
-  if (name.ends_with(".blob")) return VerifyBlobFile(directory + "/" + name);
-  if (!name.ends_with(".sst")) return Status::Ok();
-  rocksdb::SstFileReader reader{rocksdb::Options()};
-  rocksdb::Status status = reader.Open(directory + "/" + name);
-  if (status.ok()) status = reader.VerifyChecksum();
-  return FromRocks(status, "cannot verify the table " + name);
+Status VerifyCheckpointFile(const std::string& directory, const std::string& name,
+                            const ReadRules& rules) {
+  const std::string path = directory + "/" + name;
+  if (name.ends_with(".blob")) return VerifyBlobFile(path, rules);
+  if (name.ends_with(".sst")) return VerifyTable(path, rules);
+  return name.starts_with("MANIFEST-") ? VerifyManifest(path, rules) : Status::Ok();
 }
 
 }  // namespace metastore::engine

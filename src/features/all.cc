@@ -8,6 +8,7 @@
   FEATURE(coordination)                                             \
   FEATURE(eviction)                                                 \
   FEATURE(warming)                                                  \
+  FEATURE(scrub)                                                    \
   FEATURE(json)                                                     \
   FEATURE(bloom)                                                    \
   FEATURE(search, json)                                             \

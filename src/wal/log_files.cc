@@ -157,6 +157,12 @@ std::string SegmentPath(const std::string& directory, uint32_t number) {
   return fmt::format("{}/{:06}{}", directory, number, kSuffix);
 }
 
+Status VerifyLogFile(const std::string& directory, const std::string& name,
+                     const ReadRules& rules) {
+  const std::optional<uint32_t> number = NumberOf(name);
+  return number ? VerifySectors(directory + "/" + name, *number, rules) : Status::Ok();
+}
+
 Result<LogFiles> ReadLogFiles(const std::string& directory) {
   LogFiles log;
   Result<std::vector<std::string>> names = ListDirectory(directory);

@@ -76,5 +76,7 @@ std::string SegmentPath(const std::string& directory, uint32_t number);
 // An empty log where there is no directory, or a first start was cut short. kCorruption names what
 // is damaged or missing.
 Result<LogFiles> ReadLogFiles(const std::string& directory);
+// VerifySectors for a file in the directory of a running log. Other files pass.
+Status VerifyLogFile(const std::string& directory, const std::string& name, const ReadRules& rules);
 
 }  // namespace metastore::engine

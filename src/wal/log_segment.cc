@@ -123,6 +123,33 @@ SegmentExtent ExamineSegment(std::string_view bytes, uint32_t segment) {
   return extent;
 }
 
+// A running log has erased the remains of a torn write, so its written sectors come first.
+Status VerifySectors(const std::string& path, uint32_t segment, const ReadRules& rules) {
+  DirectReader file(rules);
+  RETURN_IF_ERROR(file.Open(path));
+  // A suspect that has become valid was at the end of the log, so what follows it is new.
+  const auto judge = [&](uint64_t suspect) -> Status {
+    const Result<std::string_view> again = file.Read(suspect, kSectorBytes);
+    RETURN_IF_ERROR(again.status());
+    const bool is_written = again->size() == kSectorBytes &&
+                            ExamineSector(again->data(), segment).state == SectorState::kWritten;
+    return is_written ? Status::Ok() : DamagedAt(path, suspect);
+  };
+  uint64_t written_end = 0;
+  for (uint64_t piece = 0; piece < file.size(); piece += DirectReader::kPieceBytes) {
+    const Result<std::string_view> bytes = file.Read(piece);
+    RETURN_IF_ERROR(bytes.status());
+    for (size_t at = 0; at + kSectorBytes <= bytes->size(); at += kSectorBytes) {
+      const SectorState state = ExamineSector(bytes->data() + at, segment).state;
+      if (state == SectorState::kUnwritten) continue;
+      if (state == SectorState::kDamaged) return judge(piece + at);
+      if (piece + at != written_end) return judge(written_end);
+      written_end += kSectorBytes;
+    }
+  }
+  return Status::Ok();
+}
+
 bool SegmentItems::Next(LogItem* item) {
   const uint64_t limit = uint64_t{end_} * kPayloadBytes;
   while (next_ < limit) {

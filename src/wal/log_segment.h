@@ -23,6 +23,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "disk/direct_reader.h"
 
 namespace metastore::engine {
 
@@ -38,6 +39,9 @@ struct SegmentExtent {
   std::optional<uint64_t> damage = {};  // the first byte that cannot be, whatever a power loss does
 };
 SegmentExtent ExamineSegment(std::string_view bytes, uint32_t segment);
+// Finds damaged and lost sectors in a file to which the log may be writing, in bounded memory. The
+// result means nothing if the file has been renamed meanwhile.
+Status VerifySectors(const std::string& path, uint32_t segment, const ReadRules& rules);
 
 // An item's content lies in the payloads of a segment, which are counted from its first one on.
 struct LogItem {

@@ -21,6 +21,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/mutex.h"
+#include "disk/damage.h"
 #include "disk/file.h"
 #include "wal/log_codec.h"
 #include "wal/log_files.h"
@@ -505,6 +506,9 @@ Result<std::vector<Entry>> LogStoreImpl::Read(Index from, Index to, size_t max_b
       // The log role may have cut what was asked for, and used its file again, while it was read.
       MutexLock lock(mutex_);
       if (segments_.front()->number > place.segment) return Status::NotFound();
+      if (status.code() == Code::kCorruption) {
+        Damage::OfProcess().Report(Damage::kLog, status.message());
+      }
       return status;
     }
     entries[i].data = std::make_shared<const std::string>(std::move(data));

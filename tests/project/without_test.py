@@ -19,6 +19,7 @@ LIST = "src/features/all.cc"
 # A command that only the feature provides.
 COMMANDS = {
     "coordination": ("ONCE", "token", "SET", "once", "1"),
+    "scrub": ("SCRUB", "START"),
     "json": ("JSON.SET", "document", "$", "1"),
     "bloom": ("BF.ADD", "filter", "item"),
     "search": ("FT.CREATE", "index", "SCHEMA", "field", "TAG"),

@@ -8,6 +8,7 @@
 
 #include "base/algorithms/crc32c.h"
 #include "base/coding.h"
+#include "tests/support/scratch.h"
 
 namespace metastore::engine {
 namespace {
@@ -153,6 +154,36 @@ TEST(LogSegmentTest, AFileThatEndsWithinASectorIsOneWhoseGrowthWasCutShort) {
     const SegmentExtent extent = ExamineSegment(image.bytes().substr(0, size), kSegment);
     EXPECT_FALSE(extent.damage);
     EXPECT_EQ(extent.end, size < kSectorBytes ? 0u : 1u);
+  }
+}
+
+TEST(VerifySectorsTest, FindsDamagedAndLostSectorsButAcceptsAReusedOrGrowingFile) {
+  const ScratchDirectory scratch;
+  const std::string path = scratch / "segment";
+  const auto verify = [&](const std::string& bytes, const ReadRules& rules = {}) {
+    WriteWhole(path, bytes);
+    return VerifySectors(path, kSegment, rules).code();
+  };
+  for (const bool recycled : {false, true}) {
+    const std::string before = Before(recycled, 1200);
+    SegmentImage image(before);
+    const size_t end = image.Write(std::string(400'000, 'x')) * kSectorBytes;
+    EXPECT_EQ(verify(image.bytes()), Code::kOk);
+    for (const size_t at : {size_t{0}, end - 1, end, before.size() - 1}) {
+      std::string flipped = image.bytes();
+      flipped[at] ^= 1;
+      EXPECT_EQ(verify(flipped), Code::kCorruption) << at;
+    }
+    std::string lost = image.bytes();
+    lost.replace(kSectorBytes, kSectorBytes, before, kSectorBytes, kSectorBytes);
+    EXPECT_EQ(verify(lost), Code::kCorruption);
+
+    int reads = 0;
+    const auto write_after_the_first_read = [&](uint64_t /*bytes*/) {
+      if (++reads == 2) WriteWhole(path, image.bytes());
+      return Status::Ok();
+    };
+    EXPECT_EQ(verify(before, {.pace = write_after_the_first_read}), Code::kOk);
   }
 }
 

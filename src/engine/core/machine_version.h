@@ -34,6 +34,8 @@ inline constexpr uint8_t kReadSamples = 13;
 // All members read tables with partitioned filters and indexes. An older release may take one that
 // arrives in a snapshot for damaged.
 inline constexpr uint8_t kPartitionedTables = 13;
+// All members know the command SCRUB.
+inline constexpr uint8_t kScrubCommand = 13;
 
 inline constexpr uint8_t kNewestVersion = kRedisAggregates;
 

@@ -41,6 +41,12 @@ void ReplicationMetrics(const Overview& overview, Metrics& text) {
     if (member.id == raft.id) continue;
     text.Sample("raft_peer_up", Label("peer", member.id), uint64_t{member.up});
   }
+  text.Type("raft_peer_state_health", "gauge",
+            "A peer's state: 0 sound or unknown, 1 damaged, 2 waiting for its repair.");
+  for (const replica::PeerInfo& peer : raft.peers) {
+    text.Sample("raft_peer_state_health", Label("peer", peer.id),
+                static_cast<int>(peer.state_health));
+  }
   text.Type("raft_peer_lag_entries", "gauge", "Committed entries that a peer lacks (leader only).");
   for (const MemberOverview& member : overview.members) {
     if (raft.leader != raft.id || member.id == raft.id || !member.lag_entries) continue;

@@ -80,6 +80,16 @@ void AddClusterAlarms(Overview* overview) {
         {"peer_down",
          fmt::format("No contact with {}. Check the process and the network{}.", down, removal)});
   }
+  std::string damaged;
+  for (const replica::PeerInfo& peer : info.peers) {
+    if (peer.state_health == replica::StateHealth::kSound) continue;
+    damaged += fmt::format("{}node {}", damaged.empty() ? "" : ", ", peer.id);
+  }
+  if (!damaged.empty()) {
+    alarms.push_back({"peer_damaged", "The state of " + damaged +
+                                          " is damaged. Stop no other member until it is repaired; "
+                                          "if that does not happen, its log gives the cause."});
+  }
   if (info.state_differs > 0) {
     alarms.push_back({"state_differs",
                       "A peer's data differs from this node's. Keep the directory of the node that "

@@ -124,9 +124,12 @@ void RaftSection(const Source& s, Report* out) {
   }
   out->Field("raft_peers", info.peers.size());
   for (const replica::PeerInfo& peer : info.peers) {
-    out->Line(fmt::format("raft_peer{}:address={},state={},match={},last_contact_ms={},learner={}",
-                          peer.id, peer.address, peer.state, peer.match_index, peer.last_contact_ms,
-                          peer.learner ? 1 : 0));
+    // In the order of StateHealth.
+    constexpr std::string_view kHealths[] = {"sound", "damaged", "missing"};
+    out->Line(fmt::format(
+        "raft_peer{}:address={},state={},match={},last_contact_ms={},learner={},state_health={}",
+        peer.id, peer.address, peer.state, peer.match_index, peer.last_contact_ms,
+        peer.learner ? 1 : 0, kHealths[static_cast<size_t>(peer.state_health)]));
   }
 }
 

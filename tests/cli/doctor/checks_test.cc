@@ -52,6 +52,9 @@ TEST_F(DoctorChecksTest, EachFigureBeyondItsLimitNamesItsNode) {
       {"backup_on_data_disk", "1", "backup disk, node 2: backup-dir is on the file system of"},
       {"stalled_percent", "40", "compaction, node 2: writes were delayed for 40%"},
       {"least_debt_bytes", "2147483648", "compaction, node 2: its debt has been at least 2048 MiB"},
+      {"scrub_overdue", "1", "scrub, node 2: no scrub has completed"},
+      {"scrub_last_status", "err", "scrub, node 2: its last scrub could not read"},
+      {"repairs_last_day", "1", "scrub, node 2: it has repaired"},
       {"lacks_rwf_nowait", "1", "file system, node 2"},
       {"peer_listen", "10.0.0.2:12379", "ports, node 2: any host"}};
   const Node healthy = nodes_[1];

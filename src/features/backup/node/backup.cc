@@ -9,6 +9,7 @@
 #include "disk/data_directory.h"
 #include "disk/file.h"
 #include "engine/generation.h"
+#include "features/backup/node/checkpoint.h"
 
 namespace metastore::replica {
 namespace {
@@ -18,11 +19,10 @@ constexpr std::string_view kCancelled = "ERR the backup was cancelled";
 
 }  // namespace
 
-Backups::Backups(std::string data_directory, engine::Engine* engine, Worker* worker,
-                 const Clock* clock, std::function<uint64_t()> changes)
+Backups::Backups(std::string data_directory, engine::Engine* engine, const Clock* clock,
+                 std::function<uint64_t()> changes)
     : data_directory_(std::move(data_directory)),
       engine_(engine),
-      worker_(worker),
       clock_(clock),
       changes_(std::move(changes)) {
   info_.last_ms = clock->WallMs();
@@ -42,12 +42,22 @@ bool Backups::Cancel() {
   return std::exchange(may_cancel_, false);
 }
 
+void Backups::Stop() {
+  Cancel();
+  thread_.Stop();
+}
+
+Status Backups::FailIfCancelled() const {
+  MutexLock lock(mutex_);
+  return may_cancel_ ? Status::Ok() : commands::errors::Custom(kCancelled);
+}
+
 std::string Backups::checkpoint() const {
   return backup_ + "/db/" + engine::GenerationName(kGeneration);
 }
 
 void Backups::Write(bool may_read) {
-  worker_->Post([this, may_read, changes = changes_()] {
+  thread_.Run([this, may_read, changes = changes_()] {
     const Status written =
         may_read ? WriteFiles()
                  : commands::errors::Custom("CLUSTERDOWN no quorum within the request timeout");
@@ -83,7 +93,7 @@ backup::BackupInfo Backups::info() const {
 }
 
 void Backups::Tidy() {
-  worker_->Post([this] {
+  thread_.Run([this] {
     const bool replaced = engine::ListDirectory(backup_).ok();
     Status status = engine::RemoveTree(fresh_);
     if (status.ok() && replaced) status = engine::RemoveTree(old_);
@@ -103,7 +113,11 @@ Status Backups::WriteFiles() {
   const std::string db = fresh_ + "/db";
   RETURN_IF_ERROR(engine::RemoveTree(fresh_));
   RETURN_IF_ERROR(engine::CreateDirectories(db));
-  RETURN_IF_ERROR(engine_->Checkpoint(db + "/" + engine::GenerationName(kGeneration)));
+  const std::string checkpoint = db + "/" + engine::GenerationName(kGeneration);
+  RETURN_IF_ERROR(engine_->Checkpoint(checkpoint));
+  RETURN_IF_ERROR(backup::VerifyOwnCheckpoint(
+      checkpoint, {.pace = [this](uint64_t /*bytes*/) { return FailIfCancelled(); }}));
+  RETURN_IF_ERROR(backup::ReadOwnIdentity(data_directory_).status());
   RETURN_IF_ERROR(
       engine::WriteFileAtomically(db + "/CURRENT", engine::GenerationName(kGeneration) + "\n"));
   RETURN_IF_ERROR(engine::DataDirectory::MarkBackup(data_directory_, fresh_));

@@ -1,7 +1,8 @@
 // Backups: copies of the state for `metaStore new-cluster`, made while the node runs. The last one
 // is `<data directory>/backup`, laid out as a data directory is, but without a log: what a node has
 // promised to others is nothing to go back to. Its data files are links to the node's own, so it
-// takes no time and no room at first; it keeps what compaction and deletes would have given back.
+// takes no space at first; it keeps what compaction and deletes would have given back. Its files
+// are verified before it replaces the last one, which takes long and so has a thread of its own.
 //
 //   BACKUP   the IDENTITY of the node
 //   db/      one generation of the engine
@@ -14,10 +15,10 @@
 #include "base/clock.h"
 #include "base/mutex.h"
 #include "base/status.h"
+#include "base/task_pool.h"
 #include "engine/engine.h"
 #include "features/backup/node/control.h"
 #include "replica/replica.h"
-#include "replica/roles/worker.h"
 
 namespace metastore::replica {
 
@@ -27,32 +28,34 @@ class Backups {
   using Done = std::function<void(const Status&)>;
 
   // `changes` counts the writes that this run has applied.
-  Backups(std::string data_directory, engine::Engine* engine, Worker* worker, const Clock* clock,
+  Backups(std::string data_directory, engine::Engine* engine, const Clock* clock,
           std::function<uint64_t()> changes);
 
   // False: one is being made, and `done` never runs. Otherwise the caller asks for a permission to
   // read: a node that has just started, or was away, has not applied all that is acknowledged.
   bool Begin(Done done);
   // The answer to that. Writes what is applied by now, and in the end puts it in the place of the
-  // last backup. `done` runs on the worker's thread.
+  // last backup. `done` runs on the thread of the saves.
   void Write(bool may_read);
   // Removes what a crash has left of one. Before the first Begin.
   void Tidy();
   // The one being made will not replace the last one. False: there is none, or it is too late.
   bool Cancel();
+  // Cancels the one being made, and waits for its thread.
+  void Stop();
   backup::BackupInfo info() const;
   // The directory of the last backup's engine files.
   std::string checkpoint() const;
 
  private:
   Status WriteFiles();
+  Status FailIfCancelled() const;
 
   const std::string data_directory_;
   const std::string backup_ = data_directory_ + "/backup";
   const std::string fresh_ = backup_ + ".new";
   const std::string old_ = backup_ + ".old";
   engine::Engine* const engine_;
-  Worker* const worker_;
   const Clock* const clock_;
   const std::function<uint64_t()> changes_;
   mutable Mutex mutex_;
@@ -60,6 +63,7 @@ class Backups {
   backup::BackupInfo info_ GUARDED_BY(mutex_);
   bool may_cancel_ GUARDED_BY(mutex_) = false;
   Done done_ GUARDED_BY(mutex_);  // of the one being made
+  TaskPool thread_{"save", 1};
 };
 
 }  // namespace metastore::replica

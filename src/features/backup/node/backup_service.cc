@@ -49,7 +49,7 @@ BackupService::BackupService(BackupServiceOptions options, const Clock* clock)
             .lendable_bytes = options_.disk_reserve_bytes,
             .free_bytes = replica::FreeDiskBytes,
             .read_barrier = options_.host.read_barrier},
-      saves_(options_.directory, node_.engine, worker_, clock, options_.host.changes) {}
+      saves_(options_.directory, node_.engine, clock, options_.host.changes) {}
 
 void BackupService::Start() {
   saves_.Tidy();
@@ -63,6 +63,7 @@ void BackupService::Stop() {
   const auto jobs = {&download_job_, &schedule_job_, &archive_job_};
   for (Job* job : jobs) job->Cancel();
   downloads_.Close();
+  saves_.Stop();
   const auto deadline = std::chrono::steady_clock::now() + kStopTimeout;
   for (Job* job : jobs) {
     if (job->Join(deadline)) continue;

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "disk/damage.h"
 #include "disk/file.h"
 #include "engine/checkpoint_record.h"
 #include "engine/core/system_keys.h"
@@ -38,8 +39,9 @@ Result<Manifest> Describe(const std::string& checkpoint, const engine::Identity&
                                  static_cast<uint64_t>(about.st_mtim.tv_nsec);
     manifest.files.push_back({name, static_cast<uint64_t>(about.st_size), modified_ns});
   }
+  Status unreadable;
   const auto record = [&](std::string_view key) {
-    return engine::ReadCheckpointRecord(checkpoint, key).value_or("");
+    return engine::ReadCheckpointRecord(checkpoint, key, &unreadable).value_or("");
   };
   // Absent before state machine 4.
   const engine::EntrySettings settings =
@@ -51,24 +53,48 @@ Result<Manifest> Describe(const std::string& checkpoint, const engine::Identity&
   manifest.machine_version = settings.machine_version;
   manifest.index = applied->index;
   manifest.taken_ms = manifest.entry_ms = applied->now_ms - settings.expiry_offset_ms;
-  if (settings.machine_version < engine::kSharding) return manifest;
-  if (const auto survey = Survey::Of(record)) manifest.shard = survey->Encode();
+  if (settings.machine_version >= engine::kSharding) {
+    if (const auto survey = Survey::Of(record)) manifest.shard = survey->Encode();
+  }
+  RETURN_IF_ERROR(unreadable);
   return manifest;
 }
 
 Result<ByteSource> OpenVerified(const std::string& checkpoint, const Manifest::File& file) {
   const std::string path = checkpoint + "/" + file.name;
-  RETURN_IF_ERROR(engine::VerifyCheckpointFile(checkpoint, file.name));
+  RETURN_IF_ERROR(engine::VerifyCheckpointFile(checkpoint, file.name, {.uses_cache = true}));
   Result<ByteSource> source = OpenInput(path);
   if (!source.ok()) return source;
   return ExpectSize(std::move(*source), file.size, path);
 }
 
+// Returns the result of the second reading, after the first has failed.
+Status ReportIfDamaged(Status reread) {
+  if (reread.code() == Code::kCorruption) {
+    engine::Damage::OfProcess().Report(engine::Damage::kState, reread.message());
+  }
+  return reread;
+}
+
 }  // namespace
+
+Result<engine::Identity> ReadOwnIdentity(const std::string& data_directory) {
+  Result<engine::Identity> identity = engine::DataDirectory::Peek(data_directory);
+  if (identity.code() == Code::kCorruption) {
+    engine::Damage::OfProcess().Report(engine::Damage::kLog, identity.status().message());
+  }
+  return identity;
+}
+
+Status VerifyOwnCheckpoint(const std::string& checkpoint, const engine::ReadRules& rules) {
+  Status first = engine::VerifyCheckpoint(checkpoint, {}, rules);
+  if (first.code() != Code::kCorruption) return first;
+  return ReportIfDamaged(engine::VerifyCheckpoint(checkpoint, first.message(), rules));
+}
 
 Result<Backup> TakeCheckpoint(engine::Engine* engine, const std::string& data_directory,
                               int64_t taken_ms) {
-  const Result<engine::Identity> identity = engine::DataDirectory::Peek(data_directory);
+  const Result<engine::Identity> identity = ReadOwnIdentity(data_directory);
   if (!identity.ok()) return identity.status();
   RETURN_IF_ERROR(engine::CreateDirectories(StagingDirectory(data_directory)));
   Result<TemporaryDirectory> created = TemporaryDirectory::Create(StagingDirectory(data_directory));
@@ -77,7 +103,9 @@ Result<Backup> TakeCheckpoint(engine::Engine* engine, const std::string& data_di
   const auto staging = std::make_shared<TemporaryDirectory>(std::move(*created));
   const std::string checkpoint = staging->path() + "/db";
   RETURN_IF_ERROR(engine->Checkpoint(checkpoint));
-  Result<Manifest> manifest = Describe(checkpoint, *identity);
+  const Status listed = engine::ListLiveFiles(checkpoint).status();
+  Result<Manifest> manifest = listed.ok() ? Describe(checkpoint, *identity) : listed;
+  if (manifest.code() == Code::kCorruption) RETURN_IF_ERROR(VerifyOwnCheckpoint(checkpoint));
   if (!manifest.ok()) return manifest.status();
   manifest->taken_ms = taken_ms;
   const auto open = [staging, checkpoint](const Manifest::File& file) -> Result<ByteSource> {
@@ -86,6 +114,9 @@ Result<Backup> TakeCheckpoint(engine::Engine* engine, const std::string& data_di
       return Status(Code::kNoSpace,
                     "the backup was cancelled because it kept deleted data on a nearly full disk; "
                     "try again");
+    }
+    if (source.code() == Code::kCorruption) {
+      RETURN_IF_ERROR(ReportIfDamaged(engine::VerifyCheckpointFile(checkpoint, file.name)));
     }
     RETURN_IF_ERROR(engine::RemoveTree(checkpoint + "/" + file.name));
     return source;

@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <string>
 
+#include "disk/data_directory.h"
+#include "disk/direct_reader.h"
 #include "engine/engine.h"
 #include "features/backup/node/archive.h"
 
@@ -15,8 +17,12 @@ inline std::string StagingDirectory(const std::string& data_directory) {
   return data_directory + "/backup.tmp";
 }
 
+// These two read files of the running node, and report their damage to engine::Damage.
+Result<engine::Identity> ReadOwnIdentity(const std::string& data_directory);
+Status VerifyOwnCheckpoint(const std::string& checkpoint, const engine::ReadRules& rules = {});
+
 // A backup of everything that `engine` has committed. It consists of hard links, each of which is
-// removed when its file is opened, or with the result. Any thread.
+// removed when its file is opened, or with the result. Damage is reported too. Any thread.
 Result<Backup> TakeCheckpoint(engine::Engine* engine, const std::string& data_directory,
                               int64_t taken_ms);
 // The directory that SAVE wrote, or a copy. It is not modified.

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "disk/file.h"
+#include "features/backup/node/checkpoint.h"
 
 namespace metastore::backup {
 namespace {
@@ -60,7 +61,7 @@ void LogArchiver::Run() {
 Status LogArchiver::CatchUp() {
   const auto [applied, settings] = ReadState(*node_->engine);
   if (settings.history_id == 0) return Status::Ok();  // the scheduler reports it if this lasts
-  const Result<engine::Identity> identity = engine::DataDirectory::Peek(node_->data_directory);
+  const Result<engine::Identity> identity = ReadOwnIdentity(node_->data_directory);
   if (!identity.ok()) return identity.status();
   const Repository repository(node_->options.directory, *identity, settings.history_id);
   const std::string cluster_key = ClusterKey(*identity, settings.history_id);

@@ -10,6 +10,7 @@
 
 #include "base/algorithms/crc32c.h"
 #include "base/text/operator_text.h"
+#include "disk/damage.h"
 #include "disk/file.h"
 
 namespace metastore::backup {
@@ -118,6 +119,15 @@ Result<ByteSource> OpenStoredFile(const std::string& files, const Manifest::File
   });
 }
 
+// A stored file was verified when it was copied, so later damage to the node's file does not affect
+// it. But on a damaged node it may be the only good copy, so there it is read before it is trusted.
+bool IsTrusted(const Manifest::File& stored, const Repository::Admit& admit,
+               const std::string& files) {
+  if (!engine::Damage::OfProcess().Has(engine::Damage::kState)) return true;
+  const Result<ByteSource> source = OpenStoredFile(files, stored);
+  return source.ok() && Copy(*source, [&](std::string_view) { return admit(0); }).ok();
+}
+
 }  // namespace
 
 Repository::Repository(const std::string& backup_dir, const engine::Identity& identity,
@@ -194,7 +204,7 @@ Status Repository::Store(const Backup& backup, const Admit& admit) const {
   for (Manifest::File& file : manifest.files) {
     RETURN_IF_ERROR(admit(0));
     const Manifest::File* stored = previous.ok() ? previous->Find(file.name) : nullptr;
-    if (stored != nullptr && CanReuse(*stored, file, files)) {
+    if (stored != nullptr && CanReuse(*stored, file, files) && IsTrusted(*stored, admit, files)) {
       file.crc = stored->crc;
     } else {
       RETURN_IF_ERROR(StoreFile(backup, admit, files, &file));

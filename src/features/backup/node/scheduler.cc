@@ -122,7 +122,7 @@ Status Scheduler::BackUpIfDue() {
     return {Code::kUnavailable,
             "the cluster has committed no write with this version; start or upgrade all members"};
   }
-  const Result<engine::Identity> identity = engine::DataDirectory::Peek(node_->data_directory);
+  const Result<engine::Identity> identity = ReadOwnIdentity(node_->data_directory);
   if (!identity.ok()) return identity.status();
   const Repository repository(node_->options.directory, *identity, history_id);
   const Result<Manifest> newest = repository.Newest();

@@ -1,0 +1,54 @@
+#include "disk/direct_reader.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+
+#include "disk/file.h"
+
+namespace metastore::engine {
+
+DirectReader::~DirectReader() {
+  if (fd_ >= 0) ::close(fd_);
+}
+
+Status DirectReader::Open(const std::string& path) {
+  path_ = path;
+  fd_ = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  struct stat about = {};
+  if (fd_ < 0 || ::fstat(fd_, &about) != 0) return ErrnoStatus("open", path, errno);
+  size_ = static_cast<uint64_t>(about.st_size);
+  is_direct_ = !rules_.uses_cache && ::fcntl(fd_, F_SETFL, O_DIRECT) == 0;
+  return Status::Ok();
+}
+
+Result<std::string_view> DirectReader::Read(uint64_t offset, size_t bytes) {
+  // O_DIRECT needs the offset, the length and the address to be multiples of the disk's blocks.
+  constexpr size_t kAlignment = 4096;
+  if (offset >= size_) return std::string_view();
+  bytes = std::min<uint64_t>(bytes, size_ - offset);
+  if (rules_.pace) RETURN_IF_ERROR(rules_.pace(bytes));
+  const size_t skipped = offset % kAlignment;
+  const size_t length = (skipped + bytes + kAlignment - 1) / kAlignment * kAlignment;
+  if (buffer_.size() < length + kAlignment) buffer_.resize(length + kAlignment);
+  char* const out = &buffer_[-reinterpret_cast<uintptr_t>(buffer_.data()) % kAlignment];
+  size_t done = 0;
+  while (done < skipped + bytes) {
+    const ssize_t n =
+        ::pread(fd_, out + done, length - done, static_cast<off_t>(offset - skipped + done));
+    if (n == 0) break;
+    if (n > 0) {
+      done += static_cast<size_t>(n);
+    } else if (errno == EINVAL && std::exchange(is_direct_, false)) {
+      ::fcntl(fd_, F_SETFL, 0);
+    } else if (errno != EINTR) {
+      return ErrnoStatus("read", path_, errno);
+    }
+  }
+  return std::string_view(out, done).substr(std::min(skipped, done), bytes);
+}
+
+}  // namespace metastore::engine

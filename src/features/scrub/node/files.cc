@@ -1,0 +1,83 @@
+#include "features/scrub/node/files.h"
+
+#include <unistd.h>
+
+#include <cerrno>
+#include <filesystem>
+
+#include "disk/data_directory.h"
+#include "disk/file.h"
+#include "engine/checkpoint_record.h"
+#include "engine/generation.h"
+#include "wal/log_files.h"
+
+namespace metastore::scrub {
+namespace {
+
+using engine::Damage;
+
+constexpr char kIdentity[] = "IDENTITY";
+
+uint64_t SizeOrZero(const std::string& path) {
+  std::error_code error;
+  const uintmax_t bytes = std::filesystem::file_size(path, error);
+  return error ? 0 : bytes;
+}
+
+Status ListCheckpoint(const std::string& checkpoint, const std::string& db,
+                      std::vector<File>* files) {
+  const Result<std::vector<std::string>> names = engine::ListLiveFiles(checkpoint);
+  RETURN_IF_ERROR(names.status());
+  const Result<uint64_t> generation = engine::ReadCurrentGeneration(db);
+  RETURN_IF_ERROR(generation.status());
+  const std::string live = db + "/" + engine::GenerationName(*generation);
+  if (::access(live.c_str(), F_OK) != 0) return engine::ErrnoStatus("open", live, errno);
+  for (const std::string& name : *names) {
+    const uint64_t bytes = SizeOrZero(live + "/" + name);
+    // After a snapshot, the name can belong to another file that is still being written.
+    if (name.starts_with("MANIFEST-") || bytes == SizeOrZero(checkpoint + "/" + name)) {
+      files->push_back({Damage::kState, live, name, bytes});
+    }
+  }
+  return Status::Ok();
+}
+
+}  // namespace
+
+bool File::Exists() const { return ::access(path().c_str(), F_OK) == 0 || errno != ENOENT; }
+
+Status File::Verify(const engine::ReadRules& rules) const {
+  if (part == Damage::kState) return engine::VerifyCheckpointFile(directory, name, rules);
+  if (name != kIdentity) return engine::VerifyLogFile(directory, name, rules);
+  engine::DirectReader reader(rules);
+  RETURN_IF_ERROR(reader.Open(path()));
+  const Result<std::string_view> text = reader.Read(0);
+  RETURN_IF_ERROR(text.status());
+  if (engine::DecodeIdentity(std::string(*text)).ok()) return Status::Ok();
+  return Status::Corruption("the identity file " + path() + " is damaged");
+}
+
+// The checkpoint is deleted at once, because its links would keep deleted data on the disk.
+Status ListStateFiles(engine::Engine* engine, const std::string& data_directory,
+                      std::vector<File>* files) {
+  const std::string scratch = ScratchOf(data_directory);
+  RETURN_IF_ERROR(engine::RemoveTree(scratch));
+  RETURN_IF_ERROR(engine::CreateDirectories(scratch));
+  Status status = engine->Checkpoint(scratch + "/db");
+  if (status.ok()) status = ListCheckpoint(scratch + "/db", data_directory + "/db", files);
+  const Status removed = engine::RemoveTree(scratch);
+  return status.ok() ? removed : status;
+}
+
+Status ListLogFiles(const std::string& data_directory, std::vector<File>* files) {
+  const std::string log = data_directory + "/raft";
+  const Result<std::vector<std::string>> names = engine::ListDirectory(log);
+  RETURN_IF_ERROR(names.status());
+  files->push_back({Damage::kLog, data_directory, kIdentity});
+  for (const std::string& name : *names) {
+    files->push_back({Damage::kLog, log, name, SizeOrZero(log + "/" + name)});
+  }
+  return Status::Ok();
+}
+
+}  // namespace metastore::scrub

@@ -1,0 +1,233 @@
+#include "features/scrub/node/scrubber.h"
+
+#include <algorithm>
+#include <chrono>
+#include <cstdlib>
+#include <map>
+#include <sstream>
+#include <thread>
+#include <utility>
+
+#include "base/algorithms/crc32c.h"
+#include "base/log.h"
+#include "config/config.h"
+#include "disk/file.h"
+#include "replica/part.h"
+#include "replica/threaded_replica.h"
+
+namespace metastore::scrub {
+namespace {
+
+using engine::Damage;
+
+constexpr std::chrono::milliseconds kTickInterval(250);
+// A sector that is being written can look damaged for a moment.
+constexpr std::chrono::milliseconds kRereadDelay(200);
+constexpr int64_t kMaxSleepNs = 50'000'000;
+constexpr int64_t kSaveIntervalNs = 30'000'000'000;
+constexpr int64_t kRetryS = 3600;
+constexpr size_t kMaxRecordBytes = 64 << 10;
+
+std::istringstream ReadRecord(const std::string& path) {
+  const Result<std::string> text = engine::ReadSmallFile(path, kMaxRecordBytes);
+  return std::istringstream(text.ok() ? *text : "");
+}
+
+}  // namespace
+
+Scrubber::Scrubber(const server::NodeParts& parts)
+    : server_(parts.server),
+      engine_(parts.replica.MakePartHost().engine),
+      directory_(server_.config().settings()->data_dir),
+      node_id_(static_cast<uint32_t>(parts.replica.MakePartHost().id)),
+      saved_ns_(server_.clock().BootNs()) {
+  Progress stored;
+  std::istringstream record = ReadRecord(directory_ + "/SCRUB");
+  record >> stored.created_s >> stored.started_s >> stored.completed_s >> stored.position >>
+      stored.failed;
+  if (!record || std::min({stored.created_s, stored.started_s, stored.completed_s}) < 0) {
+    // Nodes that are installed together must not all scrub at the same time.
+    const uint64_t spread_s = static_cast<uint64_t>(options().interval_s) / 2 + 1;
+    const auto early_s = static_cast<int64_t>(parts.replica.MakePartHost().seed % spread_s);
+    stored = {.created_s = NowS(), .started_s = NowS() - early_s};
+  }
+  progress_ = stored;
+  std::istringstream repairs = ReadRecord(directory_ + "/REPAIRS");
+  for (int64_t time_s = 0; repairs >> time_s;) repairs_s_.push_back(time_s);
+  server_.Provide(this);
+}
+
+void Scrubber::Start() {
+  const Status removed = engine::RemoveTree(ScratchOf(directory_));
+  if (!removed.ok()) log::warn("{}", removed.message());
+  ticker_.emplace("scrub", kTickInterval, [this] { Tick(); });
+}
+
+void Scrubber::Stop() {
+  is_stopping_ = true;
+  ticker_.reset();
+}
+
+void Scrubber::Request() {
+  Update([](Progress& p) { p.is_requested = true; });
+}
+
+Progress Scrubber::progress() const {
+  const MutexLock lock(mutex_);
+  return progress_;
+}
+
+OptionValues Scrubber::options() const { return server_.config().settings()->Of<OptionValues>(); }
+
+int64_t Scrubber::RepairsOfLastDay() const {
+  return std::ranges::count_if(repairs_s_, [this](int64_t at_s) { return at_s > NowS() - 86'400; });
+}
+
+void Scrubber::Tick() {
+  if (BeginIfDue()) {
+    const bool has_ended = Scrub().ok();
+    is_scheduled_ = false;
+    if (has_ended) RecheckLog();
+    Update([&](Progress& p) {
+      if (has_ended) p.position = 0;
+      if (has_ended && !p.failed) {
+        p.completed_s = NowS();
+        ++p.scrubs;
+      }
+    });
+    Save();
+    Update([](Progress& p) { p.is_running = false; });
+  }
+  if (!damaged_log_file_ || !damaged_log_file_->Exists()) RecheckLog();
+  if (server_.clock().BootNs() - saved_ns_ >= kSaveIntervalNs) Save();
+}
+
+// A start in the future, after the clock was corrected, must not suspend the schedule.
+bool Scrubber::BeginIfDue() {
+  const int64_t interval_s = options().interval_s;
+  const MutexLock lock(mutex_);
+  Progress& p = progress_;
+  const int64_t wait_s = p.failed ? std::min(interval_s, kRetryS) : interval_s;
+  const bool is_due = p.position != 0 || std::abs(NowS() - p.started_s) >= wait_s;
+  if (!p.is_requested && (interval_s == 0 || !is_due)) return false;
+  is_scheduled_ = !std::exchange(p.is_requested, false);
+  if (!is_scheduled_ || p.position == 0) {
+    p.started_s = NowS();
+    p.position = 1;
+    p.failed = false;
+  }
+  p.done_bytes = p.total_bytes = 0;
+  p.is_running = true;
+  return true;
+}
+
+Status Scrubber::Scrub() {
+  std::vector<File> files;
+  const Status listed = Confirm([&] {
+    files.clear();
+    return ListStateFiles(engine_, directory_, &files);
+  });
+  if (!listed.ok()) Update([](Progress& p) { p.failed = true; });
+  RETURN_IF_ERROR(Note(Damage::kState, listed));
+  RETURN_IF_ERROR(Note(Damage::kLog, ListLogFiles(directory_, &files)));
+
+  const uint64_t position = progress().position;
+  std::multimap<uint64_t, File> left;
+  uint64_t total_bytes = 0, done_bytes = 0;
+  for (const File& file : files) {
+    const uint64_t hash = uint64_t{ExtendCrc32c(node_id_, file.path())} + 1;
+    total_bytes += file.bytes;
+    if (hash < position) done_bytes += file.bytes;
+    if (hash >= position) left.emplace(hash, file);
+  }
+  for (const auto& next : left) {
+    Update([&](Progress& p) {
+      p.position = next.first;
+      p.done_bytes = done_bytes;
+      p.total_bytes = total_bytes;
+    });
+    if (server_.clock().BootNs() - saved_ns_ >= kSaveIntervalNs) Save();
+    RETURN_IF_ERROR(Note(next.second.part, Verify(next.second)));
+    done_bytes += next.second.bytes;
+  }
+  log::info("the scrub of {} files has ended", files.size());
+  return Status::Ok();
+}
+
+Status Scrubber::Note(Damage::Part part, const Status& result) {
+  if (result.ok() || result.code() == Code::kUnavailable) return result;
+  if (result.code() == Code::kCorruption) {
+    Damage::OfProcess().Report(part, result.message());
+    return Status::Ok();
+  }
+  log::error("the scrub is incomplete: {}", result.ToString());
+  Update([](Progress& p) {
+    p.failed = true;
+    ++p.errors;
+  });
+  return Status::Ok();
+}
+
+Status Scrubber::Verify(const File& file) {
+  paced_ns_ = server_.clock().BootNs();
+  const engine::ReadRules rules = {.pace = [this](uint64_t bytes) { return Pace(bytes); }};
+  return Confirm([&] {
+    const Status status = file.Verify(rules);
+    return file.Exists() ? status : Status::Ok();
+  });
+}
+
+Status Scrubber::Confirm(const std::function<Status()>& attempt) {
+  Status first = attempt();
+  if (first.code() != Code::kCorruption) return first;
+  std::this_thread::sleep_for(kRereadDelay);
+  return attempt();
+}
+
+Status Scrubber::Pace(uint64_t bytes) {
+  for (;;) {
+    const OptionValues now = options();
+    if (is_stopping_ || (is_scheduled_ && now.interval_s == 0)) return Status(Code::kUnavailable);
+    if (now.bytes_per_s == 0) break;
+    const int64_t due_ns =
+        paced_ns_ + static_cast<int64_t>(bytes) * 1'000'000'000 / now.bytes_per_s;
+    const int64_t left_ns = due_ns - server_.clock().BootNs();
+    if (left_ns <= 0) break;
+    std::this_thread::sleep_for(std::chrono::nanoseconds(std::min(left_ns, kMaxSleepNs)));
+  }
+  paced_ns_ = server_.clock().BootNs();
+  Update([bytes](Progress& p) {
+    p.read_bytes += bytes;
+    p.done_bytes = std::min(p.done_bytes + bytes, p.total_bytes);
+  });
+  return Status::Ok();
+}
+
+// Damage keeps only the first finding, and a reused file takes its damage to another name. So it is
+// not enough that the file of that finding is gone.
+void Scrubber::RecheckLog() {
+  damaged_log_file_.reset();
+  std::vector<File> files;
+  if (!Damage::OfProcess().Has(Damage::kLog) || !ListLogFiles(directory_, &files).ok()) return;
+  for (const File& file : files) {
+    if (Verify(file).ok()) continue;
+    damaged_log_file_ = file;
+    return;
+  }
+  // A file that was renamed meanwhile has not been read.
+  if (!std::ranges::all_of(files, &File::Exists)) return;
+  Damage::OfProcess().Clear(Damage::kLog);
+  log::info("the log has no damaged file any more");
+}
+
+void Scrubber::Save() {
+  saved_ns_ = server_.clock().BootNs();
+  const Progress p = progress();
+  const std::string record = fmt::format("{} {} {} {} {:d}\n", p.created_s, p.started_s,
+                                         p.completed_s, p.position, p.failed);
+  if (std::exchange(saved_, record) == record) return;
+  const Status written = engine::WriteFileAtomically(directory_ + "/SCRUB", record);
+  if (!written.ok()) log::warn("cannot store the position of the scrub: {}", written.message());
+}
+
+}  // namespace metastore::scrub
