@@ -7,6 +7,7 @@
 
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "acl/user.h"
@@ -22,6 +23,8 @@ class Revocations {
  public:
   Revocations() = default;
   explicit Revocations(const engine::View& view);
+  explicit Revocations(std::vector<std::string> marks) : marks_(std::move(marks)) {}
+  const std::vector<std::string>& marks() const { return marks_; }
 
   bool Contains(std::string_view user, std::string_view password_hash) const;
 

@@ -201,15 +201,14 @@ sigset_t BlockStopSignals() {
   sigemptyset(&signals);
   sigaddset(&signals, SIGTERM);
   sigaddset(&signals, SIGINT);
+  // It never ends the node, because log rotation and closed terminals send it too. One may be
+  // pending from before a restart.
+  sigset_t blocked = signals;
+  sigaddset(&blocked, SIGHUP);
   // The inherited mask is dropped, because every thread must get the faults of
   // script/written_pages.h.
-  pthread_sigmask(SIG_SETMASK, &signals, nullptr);
+  pthread_sigmask(SIG_SETMASK, &blocked, nullptr);
   signal(SIGPIPE, SIG_IGN);
-  // It never ends the node, because log rotation and closed terminals send it too.
-  sigset_t hangup;
-  sigemptyset(&hangup);
-  sigaddset(&hangup, SIGHUP);
-  pthread_sigmask(SIG_BLOCK, &hangup, nullptr);
   signal(SIGHUP, SIG_DFL);  // an ignored signal would not reach sigwait
   return signals;
 }
@@ -304,9 +303,9 @@ Status OpenStorage(Node* node) {
   log::info("Starting with RocksDB persistent storage");
   engine::LogStore* const log = node->log_store.get();
   SelfRepair& repair = *node->repair;
-  repair.Start(*log);
+  repair.Start(*log, node->founding.id);
   Status opened = OpenEngine(node);
-  if (opened.code() == Code::kCorruption) {
+  if (opened.code() == Code::kCorruption || opened.code() == Code::kIoError) {
     repair.Examine(opened.message());
     if (repair.lacks_state()) opened = OpenEngine(node);
   }
@@ -635,7 +634,7 @@ int Main(const std::vector<std::string>& flags) {
   if (!status.ok()) return Fail(status, cli::kExitBadFlags);
   status = OpenNode(&node, &wait);
   if (wait.interrupted()) return 0;
-  if (!status.ok()) return Fail(status);
+  if (!status.ok()) return Fail(WithRemedyForDamage(status));
   if (!node.repair->lacks_state()) return Serve(&node, &certificates);
   status = node.repair->FetchState(node.replica.get(), &wait);
   return status.ok() ? ExitCode(node) : Fail(status);

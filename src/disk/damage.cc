@@ -56,11 +56,12 @@ void Damage::Stop(const std::string& failure) {
   // In a dry run, CheckFailed throws, and the real run repeats the read.
   if (!DryRun::active()) {
     const MutexLock lock(mutex_);
-    if (!directory_.empty() && !Has(kState)) WriteMarker(failure);
+    if (!directory_.empty() && !Has(kState)) WriteMarker("fatal: " + failure);
     if (const auto restart = restart_.load()) {
       log::error("{}", failure);
       restart();
     }
+    if (!directory_.empty()) CheckFailed(__FILE__, __LINE__, failure + kDamageRemedy);
   }
   CheckFailed(__FILE__, __LINE__, failure);
 }

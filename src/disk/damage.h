@@ -16,6 +16,10 @@ namespace metastore::engine {
 
 // The process exits with it when it cannot trust its disk, so that no supervisor restarts it.
 inline constexpr int kExitBadDisk = 4;
+// Ends the last message of a node that cannot repair itself.
+inline constexpr char kDamageRemedy[] =
+    ". Nothing has been deleted. Replace this member if another has a good copy, or else restore a "
+    "backup with `metaStore restore` (docs/operating/repair.md)";
 
 class Damage {
  public:

@@ -9,12 +9,35 @@
 #include "engine/generation.h"
 
 namespace metastore::engine {
+namespace {
+
+constexpr size_t kMaxCurrentBytes = 4096;
+
+// A file named CURRENT has no checksum. It counts as damaged if its directory has files with
+// `prefix`, and it names none of them.
+Status VerifyCurrent(const std::string& directory, std::string_view prefix) {
+  const Result<std::vector<std::string>> names = ListDirectory(directory);
+  RETURN_IF_ERROR(names.status());
+  const Result<std::string> current = ReadSmallFile(directory + "/CURRENT", kMaxCurrentBytes);
+  RETURN_IF_ERROR(current.status());
+  const auto is_candidate = [prefix](const std::string& name) { return name.starts_with(prefix); };
+  const auto is_named = [&current](const std::string& name) { return name + "\n" == *current; };
+  if (std::ranges::none_of(*names, is_candidate) || std::ranges::any_of(*names, is_named)) {
+    return Status::Ok();
+  }
+  return Status::Corruption("the file " + directory + "/CURRENT is damaged");
+}
+
+}  // namespace
 
 Status VerifyLiveState(const std::string& data_directory, std::string_view suspicion) {
   const std::string db = data_directory + "/db";
+  RETURN_IF_ERROR(VerifyCurrent(db, "0"));
   const Result<uint64_t> generation = ReadCurrentGeneration(db);
   RETURN_IF_ERROR(generation.status());
-  return VerifyCheckpoint(db + "/" + GenerationName(*generation), suspicion);
+  const std::string live = db + "/" + GenerationName(*generation);
+  RETURN_IF_ERROR(VerifyCurrent(live, "MANIFEST-"));
+  return VerifyCheckpoint(live, suspicion);
 }
 
 Status ReplaceLiveState(const std::string& data_directory, const std::string& checkpoint) {

@@ -18,6 +18,7 @@ namespace metastore {
 namespace {
 
 constexpr std::chrono::milliseconds kAcceptInterval(10);
+constexpr int kAnswersPerInterval = 8;  // clients of the HTTP API keep retrying
 constexpr int kBacklog = 128;
 // Clients are served one at a time, so a silent one must not hold up a probe for long.
 constexpr int64_t kRequestTimeoutNs = 500'000'000;
@@ -37,10 +38,12 @@ ProbeResponder::ProbeResponder(const server::Settings& settings, const net::TlsC
       listening_{Listen(settings)},
       thread_("probes", kAcceptInterval, [this] {
         for (const int listener : listening_.fds) {
-          const int fd = accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
-          if (fd < 0) continue;
-          Answer(fd);
-          close(fd);
+          for (int answered = 0; answered < kAnswersPerInterval; ++answered) {
+            const int fd = accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+            if (fd < 0) break;
+            Answer(fd);
+            close(fd);
+          }
         }
       }) {}
 

@@ -3,7 +3,9 @@
 #include <sys/prctl.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <cerrno>
+#include <csignal>
 #include <cstdlib>
 #include <cstring>
 
@@ -18,6 +20,14 @@ namespace {
 constexpr char kRunningBinary[] = "/proc/self/exe";
 
 char** arguments = nullptr;
+std::atomic<bool> is_restarting = false;
+
+void Execute(int /*signal*/) {
+  // A descriptor that stayed open could hold a port or the directory's lock.
+  close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
+  execv(kRunningBinary, arguments);
+  EndProcess(EXIT_FAILURE, engine::ErrnoStatus("run", kRunningBinary, errno).message());
+}
 
 }  // namespace
 
@@ -31,11 +41,14 @@ void PrepareRestart(char** argv) {
 }
 
 void RestartProcess() {
-  log::info("restarting");
-  // A descriptor that stayed open could hold a port or the directory's lock.
-  close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_CLOEXEC);
-  execv(kRunningBinary, arguments);
-  EndProcess(EXIT_FAILURE, engine::ErrnoStatus("run", kRunningBinary, errno).message());
+  if (!is_restarting.exchange(true)) {
+    log::info("restarting");
+    // The main thread does it. The new process inherits the priority of the thread that calls exec,
+    // and that of a script's thread is low.
+    signal(SIGUSR2, Execute);
+    tgkill(getpid(), getpid(), SIGUSR2);
+  }
+  for (;;) pause();
 }
 
 }  // namespace metastore

@@ -31,6 +31,9 @@ constexpr int64_t kDaySeconds = 86'400;
 constexpr int kSnapshotPollMs = 20;
 // After a start, it takes a moment to hear of the leader and its state.
 constexpr int64_t kQuietNs = 3'000'000'000;
+// A fault that is no damage would restart the process for ever. For this long after a start that
+// has found all files good, it aborts the process instead.
+constexpr int64_t kFalseAlarmNs = 600'000'000'000;
 
 int64_t WallSeconds() { return SystemClock()->WallMs() / 1000; }
 
@@ -46,17 +49,25 @@ bool CanBeReplaced(const server::Settings& settings) {
          (settings.cluster.size() > 1 || !settings.join_url().empty());
 }
 
+// A file that is missing or too short has another cause, such as a restore by hand.
+bool NamesDamagedFile(const Status& failure) {
+  return failure.code() == Code::kCorruption &&
+         failure.message().find(" is damaged") != std::string::npos;
+}
+
 }  // namespace
+
+Status WithRemedyForDamage(const Status& failure) {
+  if (!NamesDamagedFile(failure) && !Damage::OfProcess().Has(Damage::kState)) return failure;
+  return {failure.code(), failure.message() + engine::kDamageRemedy};
+}
 
 SelfRepair::SelfRepair(std::shared_ptr<const server::Settings> settings,
                        const net::TlsCredentials* tls)
     : settings_(std::move(settings)), tls_(tls) {}
 
 bool SelfRepair::MayReplaceMember(const Status& failure) const {
-  // A file that is missing or too short has another cause, such as a restore by hand.
-  return failure.code() == Code::kCorruption &&
-         failure.message().find(" is damaged") != std::string::npos &&
-         settings_->repairs_per_day > 0 && CanBeReplaced(*settings_);
+  return NamesDamagedFile(failure) && settings_->repairs_per_day > 0 && CanBeReplaced(*settings_);
 }
 
 Status SelfRepair::ReplaceMember(const Status& failure, StartupWait* wait, Founding* founding) {
@@ -81,11 +92,12 @@ Status SelfRepair::ReplaceMember(const Status& failure, StartupWait* wait, Found
   return RecordRepair();
 }
 
-void SelfRepair::Start(const engine::LogStore& log) {
+void SelfRepair::Start(const engine::LogStore& log, raft::NodeId id) {
   const Result<raft::Membership> changed = log.LastMembershipAfter(log.start().index);
   const raft::Membership members = changed.ok() ? *changed : log.start_membership();
-  // A log without a term has been lost, and the node's votes with it.
-  is_enabled_ = settings_->repairs_per_day > 0 && raft::Members(members).size() > 1 &&
+  // Only a leader sends its state, so a learner's copy does not help. A log without a term has been
+  // lost, and the node's votes with it.
+  is_enabled_ = settings_->repairs_per_day > 0 && !raft::IsOnlyVoter(members, id) &&
                 log.hard_state().term > 0;
   if (const Status removed = engine::RemoveTree(scratch_directory()); !removed.ok()) {
     log::warn("{}", removed.message());
@@ -96,13 +108,17 @@ void SelfRepair::Start(const engine::LogStore& log) {
 }
 
 void SelfRepair::Examine(const std::string& suspicion) {
+  if (Damage::OfProcess().Has(Damage::kState)) return;
   if (!probes_) probes_.emplace(*settings_, tls_);
   log::info("verifying the files of the state");
   const Status verified = engine::VerifyLiveState(settings_->data_dir, suspicion);
   if (verified.code() != Code::kCorruption) {
     log::warn("nothing is repaired, because {}",
               verified.ok() ? "all files match their checksums" : verified.message());
-    had_false_alarm_ = true;
+    // Any other finding was verified, and a compaction has deleted its file since.
+    if (suspicion.starts_with("fatal: ")) {
+      restarts_from_ns_ = SystemClock()->BootNs() + kFalseAlarmNs;
+    }
     if (verified.ok()) Damage::OfProcess().Clear(Damage::kState);
     return;
   }
@@ -123,7 +139,9 @@ Status SelfRepair::FetchState(replica::OwnedReplica* replica, StartupWait* wait)
     }
     if (SystemClock()->BootNs() < report_from_ns) continue;
     wait->Report(HasDonor(info)
-                     ? fmt::format("node {} has not sent its snapshot yet", info.leader)
+                     ? fmt::format("node {} has not sent its snapshot yet; for that it must run a "
+                                   "release after 0.5.0",
+                                   info.leader)
                      : "no leader has a good copy of the state, and nothing has been deleted; "
                        "start the other members. If all are damaged, restore a backup with "
                        "`metaStore restore`, or start with repairs-per-day 0 to read what is left");
@@ -139,14 +157,15 @@ Status SelfRepair::FetchState(replica::OwnedReplica* replica, StartupWait* wait)
 }
 
 void SelfRepair::Watch(const replica::ReplicaInfo& info) {
-  AllowRestart(settings_->repairs_per_day > 0 && !info.peers.empty());
+  const auto other_voters = std::ranges::count(info.peers, false, &PeerInfo::learner);
+  AllowRestart(settings_->repairs_per_day > 0 && other_voters > 0);
   const Damage& damage = Damage::OfProcess();
   // Without a good copy elsewhere, a damaged node that serves is better than one that waits. The
   // others must be a majority by themselves to replace a member.
   const bool has_remedy =
       (damage.Has(Damage::kState) && HasDonor(info)) ||
       (damage.Has(Damage::kLog) && CanBeReplaced(*settings_) && info.leader != raft::kNoNode &&
-       std::ranges::count(info.peers, false, &PeerInfo::learner) > 1 && replica::MayStop(info));
+       other_voters > 1 && replica::MayStop(info));
   if (!has_remedy || std::ssize(RecentRepairs()) >= settings_->repairs_per_day) return;
   if (!wants_restart_.exchange(true)) kill(getpid(), SIGHUP);
 }
@@ -156,9 +175,8 @@ void SelfRepair::BeginExit() {
   AllowRestart(false);
 }
 
-// A fault that is no damage would restart the process for ever, so it aborts the second time.
 void SelfRepair::AllowRestart(bool is_enabled) {
-  const bool restarts = is_enabled && !had_false_alarm_ && !is_exiting_;
+  const bool restarts = is_enabled && SystemClock()->BootNs() >= restarts_from_ns_ && !is_exiting_;
   Damage::OfProcess().SetRestart(restarts ? RestartProcess : nullptr);
 }
 

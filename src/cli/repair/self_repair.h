@@ -18,6 +18,9 @@
 
 namespace metastore {
 
+// Adds what the operator can do, if a damaged file has kept the node from starting.
+Status WithRemedyForDamage(const Status& failure);
+
 class SelfRepair {
  public:
   // `tls` must outlive it.
@@ -29,7 +32,7 @@ class SelfRepair {
   Status ReplaceMember(const Status& failure, StartupWait* wait, Founding* founding);
 
   // Verifies what the last run has found. Call it before the state is opened.
-  void Start(const engine::LogStore& log);
+  void Start(const engine::LogStore& log, raft::NodeId id);
   // Looks for damaged files after the state has failed to open.
   void Examine(const std::string& suspicion);
   // The node must run on an empty state in scratch_directory(), and call FetchState.
@@ -56,9 +59,9 @@ class SelfRepair {
   const std::shared_ptr<const server::Settings> settings_;  // as at the start
   const net::TlsCredentials* const tls_;
   std::optional<ProbeResponder> probes_;
-  bool is_enabled_ = false;  // the option allows repairs, and the node is one of several members
+  bool is_enabled_ = false;  // the option allows repairs, and another member is a voter
   bool lacks_state_ = false;
-  bool had_false_alarm_ = false;
+  int64_t restarts_from_ns_ = 0;
   std::atomic<bool> is_exiting_ = false;
   std::atomic<bool> wants_restart_ = false;
 };

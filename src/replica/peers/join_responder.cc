@@ -26,6 +26,9 @@ void Send(const JoinResponder& self, uint64_t connection, const ChangeResult& re
 }
 
 Result<ReplacementStep> Replace(const JoinResponder& self, const peer::Join& join, int64_t now_ns) {
+  if (self.driver->state_health() != StateHealth::kSound) {
+    return Status(Code::kUnavailable, "the leader's state is damaged, so it cannot send a copy");
+  }
   const raft::Position added = {join.added_term(), join.added_index()};
   Result<ReplacementStep> step = PlanReplacement(
       self.driver->node(),

@@ -255,7 +255,8 @@ void PresenceReporter::ForgetUnreachable() {
 bool PresenceReporter::IsUnreachable(uint64_t node) {
   const replica::ReplicaInfo& info = Cluster();
   const auto peer = std::ranges::find(info.peers, node, &replica::PeerInfo::id);
-  if (peer == info.peers.end()) return true;
+  // A node that waits for its repair is in contact, but its clients are gone.
+  if (peer == info.peers.end() || peer->state_health == replica::StateHealth::kMissing) return true;
   // The topology allows for a pause of this node itself, which looks like silence of the others.
   const replica::TopologyNode* announced = replica::FindNode(info.cluster->topology, node);
   if (announced != nullptr && !announced->down) return false;

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 #include <array>
+#include <sstream>
+#include <utility>
 
 #include "base/check.h"
 #include "base/log.h"
@@ -19,6 +21,16 @@ void PeerSecrets::Refresh(const engine::View& view, const std::vector<std::strin
   const auto is_none = [](const std::string& secret) { return secret == "none"; };
   if (std::ranges::all_of(configured, is_none)) return;
   const commands::Revocations revocations(view);
+  Apply(revocations, configured);
+  std::string copy;
+  for (const std::string& mark : revocations.marks()) copy += mark + "\n";
+  if (const MutexLock lock(mutex_); std::exchange(copy_, copy) == copy) return;
+  const Status written = engine::WriteFileAtomically(path_, copy);
+  if (!written.ok()) log::warn("{}", written.message());
+}
+
+void PeerSecrets::Apply(const commands::Revocations& revocations,
+                        const std::vector<std::string>& configured) {
   std::vector<std::string> revoked = configured;
   std::erase_if(revoked, [&](const auto& secret) { return !IsRevokedSecret(revocations, secret); });
   const MutexLock lock(mutex_);
@@ -28,25 +40,20 @@ void PeerSecrets::Refresh(const engine::View& view, const std::vector<std::strin
         "value from another member into this node's configuration, and restart it",
         revoked == configured ? "this node accepts no peer" : "that value is ignored");
   }
-  if (revoked != revoked_ && !path_.empty()) {
-    std::string hashes;
-    for (const std::string& secret : revoked) hashes += commands::HashPassword(secret) + "\n";
-    const Status written = engine::WriteFileAtomically(path_, hashes);
-    if (!written.ok()) log::warn("{}", written.message());
-  }
   revoked_ = std::move(revoked);
 }
 
 void PeerSecrets::Open(std::string path, const std::vector<std::string>& configured) {
-  constexpr size_t kMaxFileBytes = 1 << 20;
-  const Result<std::string> hashes = engine::ReadSmallFile(path, kMaxFileBytes);
-  const MutexLock lock(mutex_);
+  constexpr size_t kMaxCopyBytes = 1 << 20;
   path_ = std::move(path);
-  for (const std::string& secret : configured) {
-    if (!hashes.ok() || hashes->find(commands::HashPassword(secret)) == std::string::npos) continue;
-    log::warn("cluster-secret has a value that metaStore rotate has revoked; it is ignored");
-    revoked_.push_back(secret);
-  }
+  const Result<std::string> copy = engine::ReadSmallFile(path_, kMaxCopyBytes);
+  if (!copy.ok()) return;
+  std::istringstream lines(*copy);
+  std::vector<std::string> marks;
+  for (std::string mark; lines >> mark;) marks.push_back(mark);
+  Apply(commands::Revocations(std::move(marks)), configured);
+  const MutexLock lock(mutex_);
+  copy_ = *copy;
 }
 
 std::vector<std::string> PeerSecrets::InForce(std::vector<std::string> configured) const {

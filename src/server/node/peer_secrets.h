@@ -26,14 +26,17 @@ class PeerSecrets {
  public:
   // Reads the revocations, and logs when `configured` begins to have a revoked value.
   void Refresh(const engine::View& view, const std::vector<std::string>& configured);
-  // Before Refresh. The revoked values are also kept in this file, as hashes, for a start without
-  // the state. They count as revoked until the first Refresh.
+  // Before Refresh, which copies the revocations to this file for a start without the state. The
+  // copy is in force until the first Refresh.
   void Open(std::string path, const std::vector<std::string>& configured);
   std::vector<std::string> InForce(std::vector<std::string> configured) const;
 
  private:
+  void Apply(const commands::Revocations& revocations, const std::vector<std::string>& configured);
+
+  std::string path_;
   mutable Mutex mutex_;
-  std::string path_ GUARDED_BY(mutex_);
+  std::string copy_ GUARDED_BY(mutex_);
   std::vector<std::string> revoked_ GUARDED_BY(mutex_);
 };
 
