@@ -123,11 +123,11 @@ Status StreamDecoder::AddUnknownCommand() {
 
 Status StreamDecoder::AddStaleKeys(const std::vector<resp::Value>& keys) {
   // A command such as MOVE also writes its keys in a database that one of its arguments names.
+  // That includes merged sources, because a cluster of Valkey can have several databases.
   std::set<uint64_t> databases = {db_};
   for (const std::string_view arg : args_) {
     uint64_t db = 0;
-    if (options_.slots.empty() && ParseUint64(arg, &db) && db < engine::kDatabases)
-      databases.insert(db);
+    if (ParseUint64(arg, &db) && db < engine::kDatabases) databases.insert(db);
   }
   args_ = {kStaleCommand, args_[0]};
   for (const resp::Value& key : keys) {

@@ -7,20 +7,21 @@
 namespace metastore::migration {
 namespace {
 
-using commands::Args;
-using commands::CommandSpec;
-
 constexpr size_t kBytesPerKey = 16;
 
-// A command that reaches another database, such as MOVE, counts as using its keys in all of them.
-std::vector<StaleKeys::Key> KeysOf(const CommandSpec& spec, uint64_t db, Args args, bool written) {
+// COPY and MOVE count as using their keys in both databases. Older versions take all databases, but
+// overlook a COPY into database 0.
+std::vector<StaleKeys::Key> KeysOf(const StaleKeys::Command& command, bool written) {
+  const auto& [spec, db, args, destination] = command;
   std::vector<StaleKeys::Key> keys;
   if ((spec.flags & commands::kWrite) == 0) return keys;
-  const bool in_all = !commands::CheckOneGroup(spec, args).ok();
+  const bool in_all = !destination && !commands::CheckOneGroup(spec, args).ok();
+  const uint64_t other_db = destination ? static_cast<uint64_t>(destination->db) : db;
   for (const commands::KeyUse& use : commands::FindKeys(spec, args)) {
     if (written && use.access == commands::KeyAccess::kRO) continue;
     for (uint64_t i = 0; i < engine::kDatabases; ++i) {
-      if (in_all || i == db) keys.emplace_back(i, args[static_cast<size_t>(use.position)]);
+      if (!in_all && i != db && i != other_db) continue;
+      keys.emplace_back(i, args[static_cast<size_t>(use.position)]);
     }
   }
   return keys;
@@ -28,14 +29,15 @@ std::vector<StaleKeys::Key> KeysOf(const CommandSpec& spec, uint64_t db, Args ar
 
 }  // namespace
 
-bool StaleKeys::AddWritten(const CommandSpec& spec, uint64_t db, Args args, uint64_t offset) {
-  const std::vector<Key> keys = KeysOf(spec, db, args, /*written=*/true);
+bool StaleKeys::AddWritten(const Command& command, uint64_t offset) {
+  const std::vector<Key> keys = KeysOf(command, /*written=*/true);
   for (const Key& key : keys) offsets.emplace(key, offset);
   return !keys.empty();
 }
 
-bool StaleKeys::Intercept(const CommandSpec& spec, uint64_t db, Args args, uint64_t offset) {
+bool StaleKeys::Intercept(const Command& command, uint64_t offset) {
   if (offsets.empty()) return false;
+  const auto& [spec, db, args, destination] = command;
   // SWAPDB runs, and may take stale values into another database.
   if (spec.Has(commands::Trait::kReplacesDatabase) && !commands::CheckOneGroup(spec, args).ok()) {
     for (const auto& [key, since] : std::map(offsets)) {
@@ -44,9 +46,9 @@ bool StaleKeys::Intercept(const CommandSpec& spec, uint64_t db, Args args, uint6
     return false;
   }
   bool is_affected = spec.Has(commands::Trait::kReadsByPattern);
-  for (const Key& key : KeysOf(spec, db, args, false)) is_affected |= offsets.contains(key);
+  for (const Key& key : KeysOf(command, false)) is_affected |= offsets.contains(key);
   const size_t before = offsets.size();
-  if (!is_affected || !AddWritten(spec, db, args, offset)) return false;
+  if (!is_affected || !AddWritten(command, offset)) return false;
   if (offsets.size() > before) ++spreads;
   return true;
 }

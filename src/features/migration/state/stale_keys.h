@@ -4,11 +4,13 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "commands/core/command_spec.h"
+#include "features/migration/state/destination.h"
 
 namespace metastore::migration {
 
@@ -18,12 +20,17 @@ inline constexpr size_t kMaxStaleBytes = 1 << 20;
 struct StaleKeys {
   using Key = std::pair<uint64_t, std::string>;  // with its database
 
+  struct Command {
+    const commands::CommandSpec& spec;
+    uint64_t db;
+    commands::Args args;
+    std::optional<Destination> destination;  // not set before state-machine version 13
+  };
+
   // Adds the keys that the command writes, and returns whether there are any.
-  bool AddWritten(const commands::CommandSpec& spec, uint64_t db, commands::Args args,
-                  uint64_t offset);
+  bool AddWritten(const Command& command, uint64_t offset);
   // Returns whether the command must be skipped, and adds the keys that it would make wrong.
-  bool Intercept(const commands::CommandSpec& spec, uint64_t db, commands::Args args,
-                 uint64_t offset);
+  bool Intercept(const Command& command, uint64_t offset);
   bool IsFull() const;
 
   // Each key has all of the source's writes up to this offset.

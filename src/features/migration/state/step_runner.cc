@@ -8,6 +8,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/read_ahead.h"
 #include "commands/source_commands.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/save_point.h"
 #include "engine/core/slot_states.h"
 #include "features/migration/state/slot_rules.h"
@@ -24,6 +25,8 @@ using commands::Args;
 using commands::CommandSpec;
 
 constexpr size_t kShownNameBytes = 64;
+// From this state-machine version on, an import checks and tracks the destination of COPY and MOVE.
+constexpr uint8_t kDestinations = engine::kRedisAggregates;
 
 // The step must be sent again in a later entry.
 Status Deferred() { return Status(Code::kBusy); }
@@ -237,13 +240,26 @@ class StepRunner {
     }
     RETURN_IF_ERROR(CheckSourceCommand(txn_, **spec, static_cast<int>(db), args_));
     if (!progress_.has_rules()) return RunHandler(**spec, static_cast<int>(db), args_);
-    if (stale.Intercept(**spec, db, args_, progress_.offset)) return Status::Ok();
+    StaleKeys::Command command = {**spec, db, args_, std::nullopt};
+    if (txn_.machine_version() >= kDestinations) {
+      command.destination = DestinationOf(**spec, static_cast<int>(db), args_);
+    }
+    if (command.destination) RETURN_IF_ERROR(CheckDestination(*command.destination));
+    if (stale.Intercept(command, progress_.offset)) return Status::Ok();
     txn_.Attached<commands::SourceRules>().set = progress_.rules;
     Status status = RunHandler(**spec, static_cast<int>(db), args_);
-    if (status.ok() || MustDefer(status) || !stale.AddWritten(**spec, db, args_, progress_.offset))
+    if (status.ok() || MustDefer(status) || !stale.AddWritten(command, progress_.offset))
       return status;
     progress_.stale_cause = Printable(Explain(Describe(args_, db), status).message());
     return Status::Ok();
+  }
+
+  // The source now has a key there. Going on would lose it, even if its origin were copied again.
+  Status CheckDestination(const Destination& to) const {
+    if (to.db >= engine::kDatabases)
+      return commands::errors::Custom("ERR DB index is out of range");
+    if (!txn_.observers().IsOwned(to.db, to.key)) return Status::Ok();
+    return commands::errors::Custom("ERR its destination has the name of the change stream");
   }
 
   bool MustDefer(const Status& status) const {

@@ -15,6 +15,7 @@
 #include "engine/core/save_point.h"
 #include "features/migration/node/aof_reader.h"
 #include "features/migration/node/module_commands.h"
+#include "features/migration/state/destination.h"
 #include "rdb/file_writer.h"
 #include "rdb/rdb.h"
 #include "rdb/rdb_format.h"
@@ -71,13 +72,12 @@ Status DropTail(rdb::Input& in, uint64_t valid_bytes, const std::string& unit, c
   return Status::Ok();
 }
 
-// For a COPY that has run without an error.
-int DestinationOfCopy(commands::Args args, int selected_db) {
-  auto db = static_cast<uint64_t>(selected_db);
-  for (size_t i = 3; i + 1 < args.size(); ++i) {
-    if (EqualsIgnoreCase(args[i], "DB")) ParseUint64(args[i + 1], &db);
-  }
-  return static_cast<int>(db);
+// Whether an unknown command has the arguments of a renamed SWAPDB, FLUSHDB or FLUSHALL.
+bool MayReplaceDatabase(commands::Args args) {
+  uint64_t db = 0;
+  if (args.size() == 3) return ParseUint64(args[1], &db) && ParseUint64(args[2], &db);
+  return args.size() == 1 || EqualsIgnoreCase(args[1], "SYNC") ||
+         EqualsIgnoreCase(args[1], "ASYNC");
 }
 
 }  // namespace
@@ -185,7 +185,7 @@ Status AofReplay::Skip(int db, std::string_view key, const std::string& type) {
 // Only a command that writes a key of an unsupported type can be left out. Without any other, keys
 // that the source has changed or deleted would be imported with their old values.
 Status AofReplay::SkipUnknownCommand(commands::Args args) {
-  if (args.size() == 1 || EqualsIgnoreCase(args[0], "TRIMSLOTS") || NamesIndex(args[0]) ||
+  if (MayReplaceDatabase(args) || EqualsIgnoreCase(args[0], "TRIMSLOTS") || NamesIndex(args[0]) ||
       (db_ < engine::kDatabases && types::Exists(NextEntry(), db_, args[1]))) {
     return CannotReplay(args[0], "is not supported, and may change keys of supported types");
   }
@@ -228,20 +228,25 @@ Status AofReplay::RunCommand(std::vector<std::string_view> args) {
         "another");
   }
   TolerateFullFilter(&args);
-  const bool has_db = db_ < engine::kDatabases;
-  if (!has_db && !is("FLUSHALL") && !is("FUNCTION") && !is("SWAPDB"))
-    return Skip(db_, args.size() > 1 ? args[1] : "", "in a database above 15");
   const auto spec =
       commands::FindSourceCommand(options_.find_command, args, engine::kMachineVersion);
+  std::optional<Destination> to;
+  if (spec.ok() && *spec != nullptr) to = DestinationOf(**spec, db_, args);
+  const bool has_db = db_ < engine::kDatabases;
+  if (!has_db && to && to->db < engine::kDatabases) {
+    return CannotReplay(args[0], "takes " + rdb::QuoteName(to->key) + " from a database above 15");
+  }
+  if (!has_db && !is("FLUSHALL") && !is("FUNCTION") && !is("SWAPDB"))
+    return Skip(db_, args.size() > 1 ? args[1] : "", "in a database above 15");
   if (spec.ok() && *spec == nullptr) return Status::Ok();
   commands::WriteContext ctx(NextEntry(), has_db ? db_ : 0);
   ctx.set_scripting(&scripting_);
   std::string reply;
   resp::Writer writer(&reply, 2);
   const Status status = spec.ok() ? (*spec)->handler.write(ctx, args, writer) : spec.status();
-  // An AOF holds only the copies that succeeded.
-  if (status.ok() && options_.has_skipped_keys && is("COPY") && reply == ":0\r\n") {
-    return Skip(DestinationOfCopy(args, db_), args[2], "copied from " + rdb::QuoteName(args[1]));
+  // An AOF holds only the copies and moves that succeeded.
+  if (status.ok() && options_.has_skipped_keys && to && reply == ":0\r\n") {
+    return Skip(to->db, to->key, "copied from " + rdb::QuoteName(args[1]));
   }
   if (status.ok()) return status;
   if (status.code() == Code::kNoSuchKey && options_.has_skipped_keys &&
