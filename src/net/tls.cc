@@ -391,25 +391,28 @@ Status LoadAuthorities(const server::Settings& settings, SSL_CTX* context) {
   return Status::Ok();
 }
 
-// Why a peer with the CAs of `trusting` would refuse the certificate of `context`, or empty.
-std::string ReasonForPeers(SSL_CTX* context, SSL_CTX* trusting) {
+// Why a verifier with the CAs of `trusting` would refuse the certificate of `context`, or empty.
+std::string VerificationError(SSL_CTX* context, SSL_CTX* trusting, int purpose) {
   STACK_OF(X509)* intermediates = nullptr;
   SSL_CTX_get0_chain_certs(context, &intermediates);
+  X509_STORE_CTX* verifier = X509_STORE_CTX_new();
+  CHECK(verifier != nullptr);
+  CHECK_EQ(X509_STORE_CTX_init(verifier, SSL_CTX_get_cert_store(trusting),
+                               SSL_CTX_get0_certificate(context), intermediates),
+           1);
+  X509_STORE_CTX_set_purpose(verifier, purpose);
   std::string reason;
-  for (const int purpose : {X509_PURPOSE_SSL_SERVER, X509_PURPOSE_SSL_CLIENT}) {
-    X509_STORE_CTX* verifier = X509_STORE_CTX_new();
-    CHECK(verifier != nullptr);
-    CHECK_EQ(X509_STORE_CTX_init(verifier, SSL_CTX_get_cert_store(trusting),
-                                 SSL_CTX_get0_certificate(context), intermediates),
-             1);
-    X509_STORE_CTX_set_purpose(verifier, purpose);
-    if (X509_verify_cert(verifier) != 1) {
-      reason = X509_verify_cert_error_string(X509_STORE_CTX_get_error(verifier));
-    }
-    X509_STORE_CTX_free(verifier);
+  if (X509_verify_cert(verifier) != 1) {
+    reason = X509_verify_cert_error_string(X509_STORE_CTX_get_error(verifier));
   }
+  X509_STORE_CTX_free(verifier);
   ERR_clear_error();
   return reason;
+}
+
+std::string ReasonForPeers(SSL_CTX* context, SSL_CTX* trusting) {
+  const std::string reason = VerificationError(context, trusting, X509_PURPOSE_SSL_CLIENT);
+  return reason.empty() ? VerificationError(context, trusting, X509_PURPOSE_SSL_SERVER) : reason;
 }
 
 bool Names(SSL_CTX* context, const std::string& host) {
@@ -438,8 +441,14 @@ Status CheckKeepsOwnHost(const server::Settings& settings, SSL_CTX* loaded, SSL_
   return Status::Ok();
 }
 
-// Unrelated certificates in a CA bundle do not count.
-int64_t EarliestExpiryS(SSL_CTX* context) {
+struct ChainDeleter {
+  void operator()(STACK_OF(X509) * chain) const { sk_X509_pop_free(chain, X509_free); }
+};
+using ChainPointer = std::unique_ptr<STACK_OF(X509), ChainDeleter>;
+
+// The certificate, and its issuers as far as its file and the CAs have them. Unrelated certificates
+// in a CA bundle are left out.
+ChainPointer ChainOf(SSL_CTX* context) {
   STACK_OF(X509)* intermediates = nullptr;
   SSL_CTX_get0_chain_certs(context, &intermediates);
   X509_STORE_CTX* verifier = X509_STORE_CTX_new();
@@ -449,17 +458,65 @@ int64_t EarliestExpiryS(SSL_CTX* context) {
            1);
   // A failed verification still leaves the chain as far as it could be built.
   X509_verify_cert(verifier);
-  const STACK_OF(X509)* chain = X509_STORE_CTX_get0_chain(verifier);
+  ChainPointer chain(X509_STORE_CTX_get1_chain(verifier));
+  X509_STORE_CTX_free(verifier);
+  ERR_clear_error();
+  return chain;
+}
+
+int64_t EarliestExpiryS(SSL_CTX* context) {
+  const ChainPointer chain = ChainOf(context);
   int64_t earliest_s = 0;
-  for (int i = 0; i < sk_X509_num(chain); ++i) {
+  for (int i = 0; i < sk_X509_num(chain.get()); ++i) {
     std::tm utc = {};
-    if (ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain, i)), &utc) != 1) continue;
+    if (ASN1_TIME_to_tm(X509_get0_notAfter(sk_X509_value(chain.get(), i)), &utc) != 1) continue;
     const int64_t expiry_s = ::timegm(&utc);
     if (earliest_s == 0 || expiry_s < earliest_s) earliest_s = expiry_s;
   }
-  X509_STORE_CTX_free(verifier);
-  ERR_clear_error();
   return earliest_s;
+}
+
+// Why a client would refuse the certificate of `next`, whichever CAs it trusts, or empty.
+std::string ReasonForClients(SSL_CTX* next, SSL_CTX* loaded) {
+  const ChainPointer chain = ChainOf(next);
+  for (int i = 0; i < sk_X509_num(chain.get()); ++i) {
+    const X509* const link = sk_X509_value(chain.get(), i);
+    const std::string subject = i == 0 ? "it" : "its CA";
+    if (X509_cmp_current_time(X509_get0_notAfter(link)) < 0) return subject + " has expired";
+    if (X509_cmp_current_time(X509_get0_notBefore(link)) > 0) return subject + " is not valid yet";
+  }
+  X509* const certificate = SSL_CTX_get0_certificate(next);
+  if (X509_check_purpose(certificate, X509_PURPOSE_SSL_SERVER, 0) != 1) {
+    return "it does not allow server authentication";
+  }
+  const ChainPointer so_far = ChainOf(loaded);
+  X509* const issuer = sk_X509_value(so_far.get(), 1);
+  if (sk_X509_num(chain.get()) == 1 && issuer != nullptr && X509_self_signed(issuer, 0) != 1 &&
+      X509_check_issued(issuer, certificate) == X509_V_OK) {
+    return "the file lacks the intermediate certificate";
+  }
+  return "";
+}
+
+// Any certificate may replace one that clients already refuse. The node's CAs may be only those of
+// the clients' certificates, so they count only if they have issued the loaded one. An operator who
+// names another file may also change the CA.
+Status CheckKeepsClients(const std::string& file, bool is_same_file, SSL_CTX* loaded,
+                         SSL_CTX* next) {
+  if (!ReasonForClients(loaded, loaded).empty()) return Status::Ok();
+  const std::string refused = "clients would refuse " + file + ": ";
+  if (const std::string reason = ReasonForClients(next, loaded); !reason.empty()) {
+    return Bad(refused + reason + "; install a valid certificate with its chain");
+  }
+  const auto trusts = [](SSL_CTX* trusting, SSL_CTX* context) {
+    return VerificationError(context, trusting, X509_PURPOSE_SSL_SERVER).empty();
+  };
+  if (!is_same_file || !trusts(loaded, loaded) || trusts(loaded, next) || trusts(next, next)) {
+    return Status::Ok();
+  }
+  return Bad(refused +
+             "it is from an unknown CA; to change the CA, add it to tls-ca-cert-file, or set "
+             "tls-cert-file to another path");
 }
 
 }  // namespace
@@ -498,10 +555,15 @@ Status TlsCredentials::Load(const server::Settings& settings) {
                  "; to change the CA, first load both CAs on every node, or restart all nodes");
     }
   }
-  if (context_ != nullptr) RETURN_IF_ERROR(CheckKeepsOwnHost(settings, context_, context.get()));
+  if (context_ != nullptr) {
+    RETURN_IF_ERROR(CheckKeepsOwnHost(settings, context_, context.get()));
+    const std::string& file = settings.tls_cert_file;
+    RETURN_IF_ERROR(CheckKeepsClients(file, file == certificate_file_, context_, context.get()));
+  }
   if (!reason.empty()) {
     log::warn("peers with this node's CAs will refuse {}: {}", settings.tls_cert_file, reason);
   }
+  certificate_file_ = settings.tls_cert_file;
   expiry_time_s_ = expiry_time_s;
   SSL_CTX_free(context_);  // connections hold it as long as they last
   context_ = context.release();

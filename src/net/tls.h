@@ -130,7 +130,8 @@ class TlsCredentials {
   TlsCredentials& operator=(const TlsCredentials&) = delete;
 
   // Reads the files for all connections to come; nothing, where no option asks for TLS. The error
-  // is a sentence for an operator, and what was loaded before stays.
+  // is a sentence for an operator, and what was loaded before stays. A certificate that clients or
+  // peers would refuse does not replace one that works.
   Status Load(const server::Settings& settings);
 
   // The earliest expiry, as Unix time, in the loaded certificate's chain, including its CA. 0
@@ -152,6 +153,7 @@ class TlsCredentials {
 
   mutable Mutex mutex_;
   SSL_CTX* context_ GUARDED_BY(mutex_) = nullptr;
+  std::string certificate_file_ GUARDED_BY(mutex_);
   int64_t expiry_time_s_ GUARDED_BY(mutex_) = 0;
   int verify_clients_ GUARDED_BY(mutex_) = 0;
 };

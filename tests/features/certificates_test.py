@@ -5,6 +5,7 @@ import os
 import shutil
 import ssl
 import subprocess
+import time
 import unittest
 
 import redis
@@ -17,6 +18,19 @@ from support.programs import checked_tool
 from support.waiting import until
 
 KEY = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"]
+AUTHORITY = """[ca]
+default_ca = own
+[own]
+database = index
+new_certs_dir = .
+rand_serial = yes
+unique_subject = no
+default_md = sha256
+copy_extensions = copy
+policy = names
+[names]
+commonName = supplied
+"""
 FILES = ("tls.crt", "tls.key", "ca.crt")
 
 
@@ -81,6 +95,57 @@ class RenewalTest(CertificateCase):
         second = self.issue("second")
         self.mount(second)
         self.await_served(port, second)
+
+    def issue_for_days(self, name, *days):
+        folder = self.issue(name)
+        (self.root / "ca.cnf").write_text(AUTHORITY)
+        (self.root / "index").touch()
+        start, end = (time.strftime("%Y%m%d%H%M%SZ", time.gmtime(time.time() + day * 86400))
+                      for day in days)
+        for line in (f"x509 -x509toreq -copy_extensions copy -in {folder}/tls.crt -out request "
+                     f"-key {folder}/tls.key",
+                     "ca -batch -config ca.cnf -cert ca.crt -keyfile ca.key -in request -notext "
+                     f"-startdate {start} -enddate {end} -out {folder}/tls.crt"):
+            subprocess.run(["openssl", *line.split()], cwd=self.root, check=True,
+                           capture_output=True)
+        return folder
+
+    def issue_below(self, name, issuer, with_chain=True):
+        folder = self.issue(name, signer=("-CA", issuer / "tls.crt", "-CAkey", issuer / "tls.key"))
+        if with_chain:
+            with open(folder / "tls.crt", "a") as chain:
+                chain.write((issuer / "tls.crt").read_text())
+        return folder
+
+    def reload(self, node, folder):
+        self.mount(folder)
+        return servers.ask(node.port, f"CONFIG SET tls-cert-file {self.mounted}/tls.crt")
+
+    def test_a_certificate_that_clients_would_refuse_does_not_replace_a_good_one(self):
+        node, port = self.start()
+        intermediate = self.issue("intermediate")
+        self.assertEqual(self.reload(node, self.issue_below("good", intermediate)), "+OK")
+        good = ssl.get_server_certificate((HOST, port))
+        for_clients = ("-CA", "ca.crt", "-CAkey", "ca.key", "-addext",
+                       "extendedKeyUsage=clientAuth")
+        foreign = self.issue("foreign", signer=())
+        for reason, folder in {
+            "it has expired": self.issue_for_days("expired", -9, -1),
+            "it is not valid yet": self.issue_for_days("early", 1, 9),
+            "its CA has expired": self.issue_below("orphan", self.issue_for_days("old", -9, -1)),
+            "it does not allow server authentication": self.issue("client", signer=for_clients),
+            "the file lacks the intermediate": self.issue_below("alone", intermediate, False),
+            "it is from an unknown CA": foreign,
+        }.items():
+            self.assertIn("Unable to update", self.reload(node, folder), reason)
+            until(lambda: reason in node.log_tail(), explain=node.log_tail)
+            self.assertEqual(ssl.get_server_certificate((HOST, port)), good)
+        self.assertEqual(run(node, "CONFIG", "SET", "tls-cert-file", f"{foreign}/tls.crt"), b"OK")
+
+    def test_any_certificate_replaces_an_expired_one(self):
+        self.mount(self.issue_for_days("expired", -9, -1))
+        node, _ = self.start()
+        self.assertEqual(self.reload(node, self.issue_for_days("early", 1, 9)), "+OK")
 
 
 class LoginTest(CertificateCase):
