@@ -72,6 +72,8 @@ constexpr OptionSpec kOptions[] = {
     {"http-allowed-origins", kList, &Settings::http_allowed_origins, "", kAny, kAtRunTime,
      "Foreign origins that may change state over HTTP, as scheme://host[:port]; *: any. "
      "If empty, any origin may PUT and DELETE keys."},
+    {"http-members-at-root", kBool, &Settings::http_members_at_root, "yes", kAny, kAtRunTime,
+     "Whether POST /ID and DELETE /ID change the membership; with no, only /-/members/ID does."},
     {"aclfile", kText, &Settings::aclfile, "", kAny, kAtStart,
      "File of `user` lines; changes are stored in the cluster at start and by ACL LOAD."},
     {"acllog-max-len", kInteger, &Settings::acl_log_entries, "128", Range(0, 100000, "entries"),

@@ -59,6 +59,7 @@ struct Settings : engine::ClusterSettings {
   std::string enable_debug_command;
   std::vector<std::string> http_allowed_hosts;
   std::vector<std::string> http_allowed_origins;
+  bool http_members_at_root = false;
 
   // Where it listens.
   std::vector<std::string> bind;

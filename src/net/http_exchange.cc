@@ -119,7 +119,9 @@ void HttpExchange::Route() {
                                      : HttpResponse::MethodNotAllowed("GET, HEAD"));
   }
   if (route.starts_with("/-/")) return Finish(404);
-  RouteKey(target.path, /*may_name_member=*/caller_->forwarding() == nullptr);
+  const bool may_name_member =
+      caller_->forwarding() == nullptr && loop_->server().config().settings()->http_members_at_root;
+  RouteKey(target.path, may_name_member);
 }
 
 // Probes, watches and the reads that decide a write are always linearizable.

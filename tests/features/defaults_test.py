@@ -148,6 +148,16 @@ class DefaultsTest(ServersCase):
         self.assertIn(overrides, text)
         self.assertNotIn("defaults", text)
 
+    def test_init_confines_membership_changes_unless_the_peers_do_not(self):
+        bundle, line = self.root / "bundle", "http-members-at-root no\n"
+        cli("init", "--output", bundle, "a")
+        cli("init", "--add-to", bundle, "b")
+        for path in (bundle / "a/metastore.conf", bundle / "b/metastore.conf"):
+            self.assertIn(line, path.read_text())
+            path.write_text(path.read_text().replace(line, ""))
+        cli("init", "--add-to", bundle, "c")
+        self.assertNotIn(line, (bundle / "c/metastore.conf").read_text())
+
     def test_the_balancer_port_must_be_free(self):
         for other in ("port", "redis-port", "tls-port", "sentinel-port"):
             done = cli("check-config", "--balancer-port", "7001", f"--{other}", "7001", merged=True)

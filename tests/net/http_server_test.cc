@@ -453,6 +453,22 @@ TEST_P(HttpTest, ANumberThatIsAMemberAndAKeyNeedsAnUnambiguousRoute) {
   EXPECT_EQ(node_->replica.changes[1].remove, std::vector<raft::NodeId>{1});
 }
 
+TEST_P(HttpTest, MembershipChangesCanBeConfinedToTheirOwnRoute) {
+  Start();
+  Configure("http-members-at-root", "no");
+  for (const char* path : {"/1", "/001", "/%31"}) {
+    EXPECT_EQ(Request("DELETE", path).status, 204) << path;
+    EXPECT_EQ(Request("PUT", path, "v").status, 204) << path;
+    EXPECT_EQ(Request("DELETE", path).status, 204) << path;
+    EXPECT_EQ(Request("GET", path).status, 404) << path;
+    EXPECT_EQ(Request("POST", path, "http://127.0.0.1:1").status, 405) << path;
+  }
+  EXPECT_TRUE(node_->replica.changes.empty());
+  EXPECT_EQ(Request("POST", "/-/members/4", "http://127.0.0.1:1").status, 204);
+  EXPECT_EQ(Request("DELETE", "/-/members/1").status, 204);
+  EXPECT_EQ(node_->replica.changes.size(), 2u);
+}
+
 TEST(HttpHealthTest, AReadThatIsNeverGrantedIsUnhealthy) {
   Node node;
   node.replica.at_once = false;

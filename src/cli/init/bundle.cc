@@ -108,6 +108,8 @@ Result<Plan> PlanOf(Lines lines) {
   // A host that is added to an older cluster must behave like its peers, and may run their binary.
   if (lines["defaults"] != "0.6") {
     plan.defaults = "require-all-founders yes\nprotected-mode yes\nenable-debug-command no";
+  } else if (lines["http-members-at-root"] != "no") {
+    plan.defaults = "defaults 0.6";
   }
   bool is_valid =
       ParseUint64(lines["tls-port"], &plan.tls_port) && ParseUint64(lines["port"], &plan.http_port);
