@@ -93,10 +93,12 @@ bench-etcd: bench-tools
 	+@$(AGAIN) etcd-deps && $(AGAIN) $(addprefix $(BUILD)/bench/,etcdload lockload watchload)
 	/usr/bin/python3 bench/versus_etcd.py $(ARGS)
 ## demo: Cuts off the primary of Redis with Sentinel and of metaStore, and counts the lost writes.
+##   Then it damages a file of metaStore's leader, and shows the repair.
 demo: deps
 	$(call install_packages,redis-server python3-redis)
 	+@$(AGAIN) all
 	@/usr/bin/python3 bench/demo.py
+	@echo; /usr/bin/python3 bench/repair_demo.py
 
 .PHONY: sick-members-deps sick-members-test overload-test
 sick-members-deps:

@@ -101,6 +101,13 @@ sim: unit-deps
 	SEEDS=$(REPLICA_SEEDS) FIRST=$(FIRST) $(BUILD)/tests/replica_test --gtest_brief=1 --gtest_filter='*Simulation*'
 	MUTANT_SEEDS=$(MUTANT_SEEDS) $(BUILD)/tests/raft_test --gtest_brief=1 --gtest_filter='RaftSimulatorTest.EachRule*'
 
+.PHONY: repair-test
+## repair-test: Flips bits in state files under load until DAMAGES (200) have been repaired.
+repair-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore
+	DAMAGES=$(or $(DAMAGES),200) SEED=$(or $(SEED),$(RANDOM_SEED)) \
+	  $(PYTHON_TEST) tests/features/self_repair_test.py RandomDamageTest
+
 .PHONY: shard-test
 ## shard-test: Restores a backup to every entry of a slot move, and moves a busy stream of 2 GB.
 shard-test: test-deps

@@ -345,6 +345,7 @@ TEST(DiskTest, ADamagedRecordInTheMiddleOfTheLogStopsTheStart) {
   EXPECT_EQ(node.process().exit_code(), 1);
   EXPECT_NE(node.LogText().find(log), std::string::npos) << node.LogText();
   EXPECT_NE(node.LogText().find("is damaged at byte"), std::string::npos) << node.LogText();
+  EXPECT_NE(node.LogText().find("metaStore restore"), std::string::npos) << node.LogText();
 }
 
 }  // namespace

@@ -1,5 +1,6 @@
-// A flipped bit in any file of a stopped node: the node says so and ends, or everything that was
-// acknowledged is read back. FLIPS is how many bits are tried per file of the single node.
+// A flipped bit in any file of a stopped node: the node repairs it, or says so and ends, or
+// everything that was acknowledged is read back. FLIPS is how many bits are tried per file of the
+// single node.
 #include <gtest/gtest.h>
 #include <signal.h>
 
@@ -7,6 +8,7 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <optional>
 
 #include "base/random.h"
 #include "tests/cluster/clients.h"
@@ -35,19 +37,25 @@ void Write(int port, int from, int to, Acknowledged* acknowledged) {
   }
 }
 
-// What is read that was not acknowledged so; "" when all is right, or the node ended meanwhile.
-std::string WrongData(Node* node, const Acknowledged& acknowledged) {
+// What is read that was not acknowledged so; "" when all is right. Nothing if the connection broke.
+std::optional<std::string> ReadBack(Node* node, const Acknowledged& acknowledged) {
   Client client(node->redis_port());
   for (const auto& [key, value] : acknowledged) client.Append({"GET", key});
   for (const auto& [key, value] : acknowledged) {
     Reply reply = client.Receive();
-    if (reply.lost()) return node->process().WaitExit() ? "" : "a connection broke: " + reply.text;
+    if (reply.lost()) return std::nullopt;
     if (reply.text != value) return key + " is " + reply.ToString().substr(0, 100);
   }
   Reply size = client.Run({"DBSIZE"});
-  if (size.lost()) return node->process().WaitExit() ? "" : "a connection broke: " + size.text;
+  if (size.lost()) return std::nullopt;
   if (size.integer != static_cast<int64_t>(acknowledged.size())) return "DBSIZE " + size.ToString();
   return "";
+}
+
+// The same, but a broken connection is wrong unless the node has ended.
+std::string WrongData(Node* node, const Acknowledged& acknowledged) {
+  if (const std::optional<std::string> wrong = ReadBack(node, acknowledged)) return *wrong;
+  return node->process().WaitExit() ? "" : "a connection broke";
 }
 
 // How a node ended: "" when as it should, by a sentence that names what is wrong.
@@ -209,7 +217,7 @@ TEST(StorageFaultTest, AFlippedBitInAnyFileOfOneNodeOfThreeLosesNothing) {
     Restore(cluster.node(n).data_dir(), whole.back());
   }
 
-  int ended = 0, served = 0, round = 0;
+  int ended = 0, repaired = 0, served = 0, round = 0;
   int64_t slowest_ms = 0;
   std::string slowest;
   const int victim = static_cast<int>(random.Uniform(3));
@@ -228,21 +236,21 @@ TEST(StorageFaultTest, AFlippedBitInAnyFileOfOneNodeOfThreeLosesNothing) {
     const int second = (victim + 1) % 3, third = (victim + 2) % 3;
     cluster.Start(victim);
     cluster.Start(second);
-    const auto ready = [&] { return !damaged.Running() || cluster.WaitReady(Millis(100)); };
-    ASSERT_TRUE(WaitFor(ready)) << damaged.LogText();
-    if (damaged.Running()) {
-      // When the damaged one ends meanwhile the other is alone and can answer nothing; it is asked
-      // again below.
-      const std::string wrong = WrongData(&cluster.node(second), acknowledged);
-      if (damaged.Running()) {
-        EXPECT_EQ(wrong, "");
+    // The reads may meet the damage, and are then repeated after the repair.
+    std::optional<std::string> wrong;
+    ASSERT_TRUE(WaitFor([&] {
+      if (damaged.Running() && cluster.WaitReady(Millis(100))) {
+        wrong = ReadBack(&damaged, acknowledged);
       }
-      EXPECT_EQ(WrongData(&damaged, acknowledged), "");
-    }
-    if (damaged.Running()) {
-      ++served;
+      return wrong || !damaged.Running();
+    })) << damaged.LogText();
+    if (wrong) {
+      ++(fs::exists(damaged.data_dir() + "/REPAIRS") ? repaired : served);
+      EXPECT_EQ(*wrong, "");
+      EXPECT_EQ(WrongData(&cluster.node(second), acknowledged), "");
     } else {
       ++ended;
+      EXPECT_FALSE(file.starts_with("db/")) << "the state is not repaired: " << damaged.LogText();
       EXPECT_EQ(WrongEnd(&damaged), "");
       cluster.Start(third);
       ASSERT_TRUE(cluster.WaitReady());
@@ -255,8 +263,10 @@ TEST(StorageFaultTest, AFlippedBitInAnyFileOfOneNodeOfThreeLosesNothing) {
     slowest_ms = std::max(slowest_ms, took_ms);
   }
   std::printf("slowest: %s, %lld ms\n", slowest.c_str(), static_cast<long long>(slowest_ms));
-  std::printf("flipped bits: %d ended the node, %d were harmless\n", ended, served);
+  std::printf("flipped bits: %d ended the node, %d were repaired, %d were harmless\n", ended,
+              repaired, served);
   EXPECT_GT(ended, 0);
+  EXPECT_GT(repaired, 0);
 }
 
 // The sender gives a file again that does not have its checksum.

@@ -7,12 +7,16 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cinttypes>
 #include <cstdio>
 #include <filesystem>
+#include <fstream>
 #include <optional>
 #include <random>
+#include <string_view>
 #include <thread>
+#include <utility>
 
 #include "base/check.h"
 
@@ -82,7 +86,8 @@ Torture::Torture(int members, int seconds, uint64_t seed)
       seconds_(seconds),
       random_(seed),
       cluster_(members + 1, {"--disk-reserve", "48mb", "--log-retain", "1mb", "--log-flush", "4mb",
-                             "--request-timeout", "3000", "--io-threads", TortureIoThreads(seed)}),
+                             "--request-timeout", "3000", "--repairs-per-day", "1000",
+                             "--io-threads", TortureIoThreads(seed)}),
       proxy_(&cluster_),
       spare_(members),
       up_(static_cast<size_t>(members) + 1) {}
@@ -245,12 +250,17 @@ void Torture::Torment() {
                                            "transfer",
                                            "terminate",
                                            "members",
-                                           "kill twice"};
+                                           "kill twice",
+                                           "a flipped bit"};
   constexpr size_t kKinds = std::size(kNames);
   const int faults = random_.OneIn(3) ? 2 : 1;
   last_.clear();
   for (int i = 0; i < faults; ++i) {
-    const size_t kind = random_.Uniform(kKinds);
+    size_t kind = random_.Uniform(kKinds);
+    if (const char* wanted = std::getenv("TORTURE_FAULT"); wanted != nullptr && i == 0) {
+      kind = static_cast<size_t>(std::ranges::find(kNames, std::string_view(wanted)) - kNames);
+      ASSERT_LT(kind, kKinds) << "there is no fault " << wanted;
+    }
     last_ += (last_.empty() ? "" : " and ") + std::string(kNames[kind]);
     ++counts_[kNames[kind]];
     Inflict(kind);
@@ -258,6 +268,7 @@ void Torture::Torment() {
   // What lasts long is rare: the schedule is short.
   Rest(random_.OneIn(12) ? Time(8'000, 15'000) : Time(300, 3000));
   Heal();
+  AwaitRepairs();
   ASSERT_TRUE(Settled()) << "the cluster does not recover after " << last_;
   // Now and then nothing happens for a while.
   if (random_.OneIn(3)) Rest(Time(200, 1000));
@@ -348,8 +359,60 @@ void Torture::Inflict(size_t kind) {
       cluster_.Start(victim);
       Rest(Time(1, 300));
       return Kill(victim);
+    case 18:
+      return FlipBit(random_.OneIn(2) ? Leader() : victim);
     default:
       return;
+  }
+}
+
+// A round has at most two faults, so a good copy remains. A node that is down finds the damage when
+// it starts, or in AwaitRepairs.
+void Torture::FlipBit(int index) {
+  namespace fs = std::filesystem;
+  const auto run = [&](const std::vector<std::string>& command) {
+    if (!paused_[index]) Client(node(index).redis_port(), Millis(4000)).Run(command);
+  };
+  run({"DEBUG", "RELOAD"});  // writes tables
+  std::vector<fs::path> files;
+  std::error_code error;
+  for (fs::recursive_directory_iterator at(node(index).data_dir() + "/db", error), end;
+       !error && at != end; at.increment(error)) {
+    const std::string name = at->path().filename().string();
+    if (name.ends_with(".sst") || name.ends_with(".blob") || name.starts_with("MANIFEST-")) {
+      files.push_back(at->path());
+    }
+  }
+  if (files.empty()) return;
+  const fs::path& path = files[random_.Uniform(files.size())];
+  uint64_t bytes = fs::file_size(path, error);
+  // Damage to the last record of a MANIFEST can pass for an interrupted write.
+  if (!path.has_extension()) bytes /= 2;
+  if (error || bytes == 0) return;  // a compaction has deleted or just created it
+  const auto offset = static_cast<std::streamoff>(random_.Uniform(bytes));
+  std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
+  const int byte = file.seekg(offset).get();
+  file.seekp(offset).put(static_cast<char>(byte ^ 1 << random_.Uniform(8))).flush();
+  damaged_.insert(index);
+  // Either the clients' reads meet the damage, or a scrub does.
+  if (random_.OneIn(2)) return run({"DEBUG", "RELOAD"});
+  run({"SCRUB", "START"});
+}
+
+// Until a whole scrub of each damaged node has found nothing. The test does not restart them.
+void Torture::AwaitRepairs() {
+  for (const int index : std::exchange(damaged_, {})) {
+    EXPECT_TRUE(WaitFor([&] {
+      Client client(node(index).redis_port(), Millis(5000));
+      Reply reply = client.Run({"SCRUB", "START"});
+      while (!reply.failed() && reply.text.find("scrub_in_progress:0") == std::string::npos) {
+        Rest(kPollInterval);
+        reply = client.Run({"INFO", "persistence"});
+      }
+      const bool is_sound = !std::filesystem::exists(node(index).data_dir() + "/DAMAGED");
+      return !node(index).Running() || (is_sound && !client.Run({"PING"}).failed());
+    })) << "node "
+        << index + 1 << " is not repaired after " << last_;
   }
 }
 
@@ -373,6 +436,7 @@ bool Torture::Ask(const std::vector<std::string>& command,
 // The spare node enters, and then another leaves; its leader may die in between.
 void Torture::ChangeMembers() {
   Heal();
+  AwaitRepairs();
   ASSERT_TRUE(Settled()) << "before a change of members";
   const int enters = spare_;
   const std::string id = std::to_string(enters + 1);

@@ -1,8 +1,9 @@
 // Everything that can happen to a cluster of real processes, while clients work on all of its
-// nodes: kills, pauses, cut links, a full disk, members that come and go. What the clients do, and
-// how what they saw is judged, is a subclass's.
+// nodes: kills, pauses, cut links, a full disk, flipped bits, members that come and go. What the
+// clients do, and how what they saw is judged, is a subclass's.
 //
-// Environment: TORTURE_SECONDS for each cluster, TORTURE_SEED repeats the choices of a run.
+// Environment: TORTURE_SECONDS for each cluster, TORTURE_SEED repeats the choices of a run,
+// and TORTURE_FAULT names the first fault of every round.
 #pragma once
 
 #include <atomic>
@@ -10,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -65,6 +67,8 @@ class Torture {
   void ForOthers(int index, F&& f);
   bool Ask(const std::vector<std::string>& command, const std::function<bool(const Reply&)>& done);
   void ChangeMembers();
+  void FlipBit(int index);
+  void AwaitRepairs();
 
   const int members_;
   const int64_t seconds_;
@@ -74,6 +78,7 @@ class Torture {
   std::unique_ptr<SmallDisk> small_;
   int spare_;  // the one that is no member; -1 for a moment
   bool paused_[8] = {};
+  std::set<int> damaged_;
   std::vector<std::atomic<bool>> up_;
   std::atomic<bool> stop_{false};
   std::atomic<int64_t> answers_[4] = {};

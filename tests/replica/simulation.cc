@@ -83,6 +83,11 @@ class SimulatedNode : public SimulatedReplica {
   void BeforeApply(const raft::Entry& entry) override;
   void OnShown() override;
   void OnStateReplaced() override;
+  void OnStateFetched(const raft::SnapshotMetadata& snapshot,
+                      const testing_support::Tables& tables) override {
+    fetched_.emplace(snapshot, tables);
+  }
+  bool StateIsDamaged() const override;
   void ReviewJobItem(Item* item) override;
 
   void Submit(uint64_t ticket, Op op, BatchBuilder& batch);
@@ -99,6 +104,8 @@ class SimulatedNode : public SimulatedReplica {
   mutable uint64_t forward_attempts_ = 0;
   std::optional<int64_t> stale_clock_ns_;  // of late_clock
   bool removed_ = false;
+  std::optional<std::pair<raft::SnapshotMetadata, testing_support::Tables>> fetched_;
+  bool has_led_without_state_ = false;
 };
 
 class Simulation {
@@ -152,10 +159,16 @@ class Simulation {
 
   void SendFrame(raft::NodeId from, raft::NodeId to, std::string frame) {
     Mix(frame.size() * 31 + to);
-    // A link never repeats a frame. Raft and forwarding cope with it, but changes need not.
     std::string_view bytes = frame;
     size_t wanted = 0;
-    const wire::FrameType type = wire::TakeFrame(&bytes, &wanted)->type;
+    const wire::Frame taken = *wire::TakeFrame(&bytes, &wanted);
+    const wire::FrameType type = taken.type;
+    if (options_.repair_fault == RepairFault::kNeverCampaigns && type == wire::FrameType::kRaft &&
+        disks_[from - 1]->state_health == StateHealth::kMissing &&
+        wire::DecodeRaft(taken.body)->type == raft::MessageType::kPreVote) {
+      return;
+    }
+    // A link never repeats a frame. Raft and forwarding cope with it, but changes need not.
     const bool repeats = type == wire::FrameType::kRaft || type == wire::FrameType::kForward;
     Deliver(
         from, to,
@@ -173,6 +186,12 @@ class Simulation {
     if (options_.lose_rows && !data.empty()) data.erase(std::prev(data.end()));
     ++result_.snapshots;
     bool lost = !healing_ && random_.OneIn(4);
+    if (damaged_.contains(from) && options_.repair_fault == RepairFault::kSendsUnverifiedState) {
+      data["damage"] = "";
+    } else if (damaged_.contains(from)) {
+      disks_[from - 1]->state_health = StateHealth::kDamaged;
+      lost = true;
+    }
     Put({from, from, 0, 0, 0, [to, lost, snapshot](SimulatedNode& run) {
            run.driver().OnSnapshotSent(to, !lost, snapshot.index);
          }});
@@ -180,6 +199,12 @@ class Simulation {
     Put({from, to, 0, 0, 0,
          [snapshot, shared = std::make_shared<const testing_support::Tables>(std::move(tables))](
              SimulatedNode& run) { run.ReceiveSnapshot(snapshot, *shared); }});
+  }
+
+  void OnStateReplaced(raft::NodeId id) {
+    damaged_.erase(id);
+    disks_[id - 1]->state_health = StateHealth::kSound;
+    CheckRecords(id);
   }
 
   void OnChanged(const ChangeResult& result) {
@@ -443,6 +468,10 @@ class Simulation {
   void StartNode(int i) {
     Disk& disk = *disks_[static_cast<size_t>(i)];
     ++disk.runs;
+    if (disk.state_health != StateHealth::kSound) {
+      disk.state_health = StateHealth::kMissing;
+      disk.engine.Replace({});
+    }
     CheckRecords(static_cast<raft::NodeId>(i + 1));
     runs_[static_cast<size_t>(i)] =
         std::make_unique<SimulatedNode>(this, static_cast<raft::NodeId>(i + 1), &disk);
@@ -459,6 +488,74 @@ class Simulation {
     disks_[static_cast<size_t>(i)]->engine.Crash();
     ++result_.crashes;
     Disconnect(static_cast<raft::NodeId>(i + 1));
+  }
+
+  // The entries up to this index are committed, and on the disk of a node with a sound state. The
+  // damaged nodes send no snapshots, so that state is usable only if their logs continue it.
+  raft::Index SoundThrough() const {
+    raft::Index index = 0;
+    for (raft::NodeId id = 1; id <= disks_.size(); ++id) {
+      if (!damaged_.contains(id)) index = std::max(index, disks_[id - 1]->hard_state.commit_index);
+    }
+    return index;
+  }
+
+  // The node does not notice it yet.
+  void Damage(raft::NodeId id) {
+    if (!damaged_.insert(id).second) return;
+    const auto is_continued = [this, through = SoundThrough()](raft::NodeId damaged) {
+      const Disk& disk = *disks_[damaged - 1];
+      // The log may be about to restart at an installed snapshot.
+      const std::optional<std::string> flushed = disk.engine.ReadFlushed(engine::kAppliedKey);
+      const raft::Index applied = flushed ? StateMachine::DecodeApplied(*flushed).index : 0;
+      return through > 0 && through >= std::max(disk.start.index, applied);
+    };
+    if (!std::ranges::all_of(damaged_, is_continued)) {
+      damaged_.erase(id);
+    } else if (2 * damaged_.size() > disks_.size()) {
+      ++result_.damaged_majorities;
+    }
+  }
+
+  // What cli/repair does for a running node.
+  void DriveRepair(int i) {
+    SimulatedNode& run = *runs_[static_cast<size_t>(i)];
+    if (run.fetched_) return FinishRepair(i);
+    if (run.lacks_state()) {
+      if (run.leads() && !std::exchange(run.has_led_without_state_, true)) {
+        ++result_.stateless_leaders;
+      }
+      return;
+    }
+    if (!damaged_.contains(run.id_) || !random_.OneIn(40)) return;
+    // A scrub finds the damage, or a read that cannot continue.
+    run.disk_->state_health = StateHealth::kDamaged;
+    const bool is_read = !healing_ && random_.OneIn(3);
+    const ReplicaInfo info = run.role().Info();
+    const auto is_donor = [&info](const PeerInfo& peer) {
+      return peer.id == info.leader && peer.state_health == StateHealth::kSound;
+    };
+    if (!is_read && std::ranges::none_of(info.peers, is_donor)) return;
+    Crash(i);
+    StartNode(i);
+  }
+
+  void FinishRepair(int i) {
+    auto fetched = std::move(*runs_[static_cast<size_t>(i)]->fetched_);
+    Crash(i);
+    Disk& disk = *disks_[static_cast<size_t>(i)];
+    disk.engine.Replace(std::move(fetched.second));
+    if (options_.repair_fault == RepairFault::kDiscardsLog) {
+      engine::LogWrite write;
+      write.snapshot = fetched.first;
+      write.hard_state = disk.hard_state;
+      write.hard_state->term = std::max(disk.hard_state.term, fetched.first.term);
+      write.hard_state->commit_index = fetched.first.index;
+      disk.Append(write);
+    }
+    OnStateReplaced(static_cast<raft::NodeId>(i + 1));
+    ++result_.repairs;
+    StartNode(i);
   }
 
   // The others see their connections to `id` close, whether or not it is running.
@@ -491,12 +588,19 @@ class Simulation {
       run->Work(random_);
       if (faults && random_.OneIn(options_.collections ? 1 : 4)) run->StartOps(random_);
       if (faults && options_.changes && random_.OneIn(80)) AskForSomeChange(run);
-      if (options_.compaction && random_.OneIn(60)) run->FlushState();
+      if (options_.compaction && random_.OneIn(60)) {
+        run->FlushState(damaged_.contains(run->id_) ? SoundThrough() : UINT64_MAX);
+      }
       run->OnTurn();
-      if (run->removed_) Remove(i);
+      if (run->removed_) {
+        Remove(i);
+      } else if (options_.damage) {
+        DriveRepair(i);
+      }
     }
     if (!faults) return;
     const uint64_t calm = options_.collections ? kCollectionCalm : 1;
+    if (options_.damage && random_.OneIn(400)) Damage(static_cast<raft::NodeId>(i + 1));
     if (options_.lease_races) return RaceForTheLease();
     if (options_.rejected_leaders) return RejectTheLeader();
     if (options_.pauses && random_.OneIn(400 * calm)) {
@@ -586,6 +690,7 @@ class Simulation {
   }
 
   bool Quiet() {
+    if (!damaged_.empty()) return false;
     const SimulatedNode* leader = nullptr;
     for (std::unique_ptr<SimulatedNode>& run : runs_) {
       if (!run) continue;
@@ -749,6 +854,7 @@ class Simulation {
   int64_t isolate_at_ns_ = 0;
   std::vector<Packet> network_;
   std::set<std::pair<raft::NodeId, raft::NodeId>> cut_;
+  std::set<raft::NodeId> damaged_;  // whether or not they know it
   uint64_t next_token_ = 1;
   std::map<raft::Index, uint64_t> digests_;
   CollectionLoad load_;
@@ -902,7 +1008,12 @@ void SimulatedNode::OnShown() {
   simulation_->OnDigest(applied(), disk_->engine.txn().digest().value());
 }
 
-void SimulatedNode::OnStateReplaced() { simulation_->CheckRecords(id_); }
+void SimulatedNode::OnStateReplaced() { simulation_->OnStateReplaced(id_); }
+
+bool SimulatedNode::StateIsDamaged() const {
+  return SimulatedReplica::StateIsDamaged() &&
+         simulation_->options().repair_fault != RepairFault::kHidesDamage;
+}
 
 // Turns the change stream on, and sets maxmemory just below the size now and then. LRU and LFU
 // would depend on the real clock.
@@ -1028,6 +1139,7 @@ void SimulatedNode::StartOpOnCollections(Random& random) {
 }
 
 void SimulatedNode::StartOps(Random& random) {
+  if (lacks_state()) return;  // it serves no clients
   if (simulation_->options().live_import) {
     simulation_->OnImported(CountImported(disk_->engine.txn()));
     const std::string request = NextImportRequest(disk_->engine.txn(), random);

@@ -11,6 +11,8 @@
 //     acknowledged, or read, before it was asked.
 // Where collections are asked for, most commands are those of collection_load.h; the leader deletes
 // what is due, and in the end nothing that is due is left.
+// Where damage is asked for, the nodes take the steps of cli/repair/README.md, and in the end all
+// must have a sound state.
 #pragma once
 
 #include <cstdint>
@@ -26,6 +28,14 @@
 #include "tests/support/memory_engine.h"
 
 namespace metastore::replica {
+
+enum class RepairFault : uint8_t {
+  kNone,
+  kDiscardsLog,           // as the installation of any other snapshot does
+  kSendsUnverifiedState,  // so the damage spreads
+  kHidesDamage,           // from the fitness report, so a damaged leader stays
+  kNeverCampaigns,        // without a state, although it may have the only log that can win
+};
 
 struct SimulationOptions {
   uint64_t seed = 1;
@@ -49,6 +59,7 @@ struct SimulationOptions {
   bool witness = false;          // with collections: one more replica, on RocksDB (witness.h)
   bool change_stream = false;    // with collections: it must account for every key in the end
   bool bounded_changes = false;  // or it is trimmed by size, and must stay within that
+  bool damage = false;           // to any states while a usable copy remains; not with changes
   // Only node 1's wall clock is wrong, by up to a year. Otherwise all clocks jump.
   bool one_bad_clock = false;
   // Faults to plant, to show that the judge sees them:
@@ -60,6 +71,7 @@ struct SimulationOptions {
   bool lose_rows = false;             // of collections, in snapshots
   bool expire_by_own_clock = false;   // reads do, instead of by the log's time
   bool free_floors = false;  // the search for what is due begins beyond the last entry's time
+  RepairFault repair_fault = RepairFault::kNone;
 };
 
 struct SimulationResult {
@@ -75,6 +87,9 @@ struct SimulationResult {
   int leader_changes = 0;
   int changes = 0;  // acknowledged
   int removed = 0;
+  int repairs = 0;
+  int damaged_majorities = 0;  // damages that left only a minority sound
+  int stateless_leaders = 0;
   int64_t imported = 0;
   uint64_t expired_keys = 0;    // as all replicas count them
   uint64_t expired_fields = 0;  // the same

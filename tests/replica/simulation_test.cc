@@ -203,10 +203,42 @@ TEST(ReplicaSimulationTest, IndexesAgreeWithDocumentsAndFiltersKeepTheirItems) {
   }
 }
 
+TEST(ReplicaSimulationTest, DamagedStatesAreRepairedWithoutAnOperatorOrALostWrite) {
+  const uint64_t first = FromEnvironment("SEED", FromEnvironment("FIRST", 1));
+  const uint64_t count = std::getenv("SEED") != nullptr ? 1 : FromEnvironment("SEEDS", kSeeds);
+  SimulationResult sum;
+  for (uint64_t seed = first; seed < first + count; ++seed) {
+    SimulationOptions options;
+    options.seed = seed;
+    options.damage = true;
+    options.nodes = seed % 4 == 0 ? 5 : seed % 7 == 0 ? 2 : 3;
+    options.collections = seed % 5 == 0;
+    options.presence = seed % 5 == 1;
+    // Otherwise a majority is often down, and little is written.
+    options.crashes = seed % 3 == 0;
+    options.steps = 10000;
+    const SimulationResult result = RunSimulation(options);
+    ASSERT_TRUE(result.ok) << "seed " << seed << ": " << result.failure;
+    sum.acknowledged += result.acknowledged;
+    sum.repairs += result.repairs;
+    sum.damaged_majorities += result.damaged_majorities;
+    sum.stateless_leaders += result.stateless_leaders;
+  }
+  std::printf("%d acknowledged, %d repairs, %d damaged majorities, %d leaders without a state\n",
+              sum.acknowledged, sum.repairs, sum.damaged_majorities, sum.stateless_leaders);
+  if (count > 10) {
+    EXPECT_GT(sum.acknowledged, 100);
+    EXPECT_GT(sum.repairs, 20);
+    EXPECT_GT(sum.damaged_majorities, 5);
+    EXPECT_GT(sum.stateless_leaders, 0);
+  }
+}
+
 TEST(ReplicaSimulationTest, TheSameSeedGivesTheSameRun) {
   for (uint64_t seed = 1; seed <= 4; ++seed) {
     SimulationOptions options;
     options.seed = seed;
+    options.damage = seed == 2;
     options.changes = seed == 3;
     options.collections = seed == 4;
     EXPECT_EQ(RunSimulation(options).fingerprint, RunSimulation(options).fingerprint)
@@ -256,6 +288,27 @@ TEST(ReplicaSimulationTest, TheJudgeSeesASnapshotWithoutTheSessions) {
 
 TEST(ReplicaSimulationTest, TheJudgeSeesAnAnswerThatTheStateMachineGivesAgain) {
   ExpectSeen([](SimulationOptions* options) { options->answer_twice = true; }, 20);
+}
+
+// Exits as a node does that notices the harm before the judge.
+void ExitAtFirstFailure(RepairFault fault) {
+  for (uint64_t seed = 1; seed <= 500; ++seed) {
+    const SimulationResult result =
+        RunSimulation({.seed = seed, .crashes = false, .damage = true, .repair_fault = fault});
+    if (result.ok) continue;
+    std::fputs(result.failure.c_str(), stderr);
+    std::_Exit(1);
+  }
+}
+
+TEST(ReplicaSimulationTest, TheJudgeSeesEachMistakeInARepair) {
+  if (test::kSanitized) GTEST_SKIP() << "the release build looks for it";
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  EXPECT_DEATH(ExitAtFirstFailure(RepairFault::kDiscardsLog),
+               "is lost|differ|older copy|committed");
+  EXPECT_DEATH(ExitAtFirstFailure(RepairFault::kSendsUnverifiedState), "hold different bytes");
+  EXPECT_DEATH(ExitAtFirstFailure(RepairFault::kHidesDamage), "no progress");
+  EXPECT_DEATH(ExitAtFirstFailure(RepairFault::kNeverCampaigns), "no progress");
 }
 
 TEST(ReplicaSimulationTest, TheJudgeOfCollectionsSeesReadsThatDoNotAskForAReadPoint) {

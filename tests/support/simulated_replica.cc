@@ -67,14 +67,15 @@ void SimulatedReplica::Start(RaftRoleOptions options) {
   state_machine_.feature<eviction::Eviction>().ShareWith(interest_);
   state_machine_.AdoptMembership(disk_->membership);
   shown_ = state_machine_.applied().index;
-  RecoverLog();
   raft::Config& raft = options.driver.raft;
+  raft.lacks_state = disk_->state_health == StateHealth::kMissing;
+  if (!raft.lacks_state) RecoverLog();
   raft.id = id_;
   raft.membership = disk_->membership;
   raft.hard_state = disk_->hard_state;
   raft.log_start = disk_->start;
   raft.last_index = disk_->last_index();
-  raft.applied_index = shown_;
+  raft.applied_index = raft.lacks_state ? disk_->start.index : shown_;
   options.driver.incarnation = disk_->Session();
   options.driver.seed = disk_->Session() << 20;  // no two runs share the ticket of a change
   options.find_command = find_command_;
@@ -125,7 +126,7 @@ void SimulatedReplica::ReceiveSnapshot(const raft::SnapshotMetadata& snapshot,
                                        testing_support::Tables tables) {
   if (driver().awaits_install()) return;
   received_ = std::move(tables);
-  driver().OnSnapshotReceived(snapshot);
+  if (driver().OnSnapshotReceived(snapshot) && lacks_state()) OnStateFetched(snapshot, received_);
 }
 
 void SimulatedReplica::Abandon(uint64_t seq, Lane lane, BatchReply reply) {

@@ -34,6 +34,8 @@ class SimulatedDisk : public raft::LogReader {
   uint64_t number = 0;  // drawn with the disk
   std::map<std::string, std::string> records;
   testing_support::MemoryEngine engine;
+  // What the node knows. With kMissing, the engine must be empty.
+  StateHealth state_health = StateHealth::kSound;
 
   uint64_t Session() const { return (number << 20) + runs; }
   raft::Index last_index() const { return start.index + entries.size(); }
@@ -100,6 +102,7 @@ class SimulatedReplica : protected RaftHost,
   bool leads() const { return driver().node().role() == raft::Role::kLeader; }
   // And visible.
   raft::Index applied() const { return shown_; }
+  bool lacks_state() const { return driver().state_health() == StateHealth::kMissing; }
   bool HasWork() const;
 
   // False if the frame was refused.
@@ -134,6 +137,10 @@ class SimulatedReplica : protected RaftHost,
   virtual void BeforeApply(const raft::Entry& /*entry*/) {}
   virtual void OnShown() {}
   virtual void OnStateReplaced() {}
+  // The node lacks its state, and is to be restarted on this one.
+  virtual void OnStateFetched(const raft::SnapshotMetadata& /*snapshot*/,
+                              const testing_support::Tables& /*tables*/) {}
+  bool StateIsDamaged() const override { return disk_->state_health != StateHealth::kSound; }
   virtual void ReviewJobItem(Item* /*item*/) {}
   void Abandon(uint64_t seq, Lane lane, BatchReply reply) override;
   void Apply(std::vector<raft::Entry> entries) override {

@@ -65,6 +65,7 @@ def steps(minutes: int) -> list[Step]:
         target("without-test"),
         target("ageing-test"),
         target("shard-test"),
+        target("repair-test"),
         target("alerts-test", "micromamba"),
         target("browser-test"),
         *random_steps(minutes),
