@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "raft/membership.h"
+#include "raft/quorum.h"
 
 namespace metastore::replica {
 namespace {
@@ -18,6 +19,21 @@ constexpr int64_t kSnapshotPauseNs = 3'000'000'000;
 constexpr size_t kPageBytes = 4096;
 // A large write stalls each node it passes: the follower, the leader, the followers, and apply.
 constexpr int64_t kStallsPerLargeWrite = 4;
+// A node that has restarted knows neither how long syncs take nor for what its peers are waiting,
+// so its requests allow for the slowest election that the defaults support.
+constexpr int64_t kFirstElectionNs = 15'000'000'000;
+
+// Whether steady links to a majority exist, and have not existed for kFirstElectionNs yet.
+bool HasNewMajority(const raft::Node& node, const std::map<raft::NodeId, int64_t>& linked_since_ns,
+                    int64_t now_ns) {
+  const auto is_linked_for = [&](int64_t ns) {
+    return raft::IsQuorum(node.membership(), [&](raft::NodeId id) {
+      const auto link = linked_since_ns.find(id);
+      return id == node.id() || (link != linked_since_ns.end() && now_ns - link->second >= ns);
+    });
+  };
+  return is_linked_for(kSteadyLinkNs) && !is_linked_for(kFirstElectionNs);
+}
 
 }  // namespace
 
@@ -34,6 +50,7 @@ RaftDriver::RaftDriver(const DriverOptions& options, const raft::LogReader* log,
       stamper_(options.raft.id, options.command_memory_bytes),
       now_ns_(now_ns),
       last_tick_ns_(now_ns),
+      led_term_(options.raft.hard_state.term),
       added_(options.added),
       has_entered_(options.has_entered),
       meter_(options.raft.log_start.index, options.limits.meter_step_bytes,
@@ -309,6 +326,10 @@ void RaftDriver::TransferLeadership(raft::NodeId target) {
 void RaftDriver::PumpChanges() {
   if (now_ns_ - last_watch_ns_ >= kWatchIntervalNs) {
     last_watch_ns_ = now_ns_;
+    if (leader_changes_ == 0 && node_.term() > 0 &&
+        HasNewMajority(node_, linked_since_ns_, now_ns_)) {
+      pace_.OnProgress(now_ns_);
+    }
     ExpireReads();
     if (node_.role() == raft::Role::kLeader) WatchPeers();
   }

@@ -341,7 +341,7 @@ class RaftDriver {
   raft::Term followed_term_ = 0;
   raft::Role seen_role_ = raft::Role::kFollower;
   uint64_t leader_changes_ = 0;
-  raft::Term led_term_ = 0;  // the last one in which a leader was known
+  raft::Term led_term_;  // the last one in which a leader was known, or that of the start
 
   std::optional<raft::Position> added_;
   bool has_entered_;
