@@ -37,10 +37,10 @@ void MembershipChanges::OnAnswer(uint64_t ticket, const ChangeResult& result) {
 void MembershipChanges::Pump(int64_t now_ns) {
   const bool leads = node_.role() == raft::Role::kLeader;
   if (changes_.empty()) return;
-  // The node that was asked for them asks the next leader.
+  // The node that was asked for them asks the next leader, or sees whether its target has won.
   std::erase_if(changes_, [this, leads](const Change& change) {
-    return !leads && change.origin != node_.id() && !change.handed_over &&
-           change.proposed.index == 0;
+    const bool is_done = change.handed_over_in != 0 && change.change.transfer == raft::kNoNode;
+    return !leads && change.origin != node_.id() && !is_done && change.proposed.index == 0;
   });
   std::vector<Change> changes;
   changes.swap(changes_);
@@ -62,17 +62,20 @@ bool MembershipChanges::PumpChange(Change& change, int64_t now_ns) {
       change.proposed = {};
       return false;
     }
-  } else if (change.handed_over) {
-    if (node_.role() != raft::Role::kLeader) return true;
+  } else if (change.handed_over_in != 0) {
+    const raft::NodeId target = change.change.transfer.value_or(raft::kNoNode);
+    if (target == raft::kNoNode && node_.role() != raft::Role::kLeader) return true;
+    if (node_.term() > change.handed_over_in && node_.leader() != raft::kNoNode) {
+      change.result.status = OutcomeOfTransfer(target);
+      return true;
+    }
   } else if (node_.role() == raft::Role::kLeader) {
     if (PumpLeaderChange(change)) return true;
   } else if (node_.leader() != raft::kNoNode && change.asked_at != node_.term()) {
     // A new leader is asked again: changes that were made already change nothing.
     change.again = change.again || change.asked_at != 0;
     if (change.again && change.change.transfer) {
-      if (*change.change.transfer != raft::kNoNode && *change.change.transfer != node_.leader()) {
-        change.result.status = {Code::kUnavailable, "another node became the leader"};
-      }
+      change.result.status = OutcomeOfTransfer(*change.change.transfer);
       return true;
     }
     change.asked_at = node_.term();
@@ -83,7 +86,7 @@ bool MembershipChanges::PumpChange(Change& change, int64_t now_ns) {
   if (change.deadline_ns > (is_logged ? pace_.OverdueNs(now_ns) : now_ns - pace_.slack_ns())) {
     return false;
   }
-  if (change.asked_at != 0) {
+  if (change.asked_at != 0 || (change.handed_over_in != 0 && node_.role() != raft::Role::kLeader)) {
     change.result.status = {Code::kUnavailable, "no quorum in time; the change may still happen"};
   } else if (node_.role() == raft::Role::kLeader && node_.IsChangingMembership()) {
     change.result.status = {Code::kBusy, "another membership change is in progress"};
@@ -91,6 +94,11 @@ bool MembershipChanges::PumpChange(Change& change, int64_t now_ns) {
     change.result.status = {Code::kUnavailable, "no leader in time; nothing was changed"};
   }
   return true;
+}
+
+Status MembershipChanges::OutcomeOfTransfer(raft::NodeId target) const {
+  if (target == raft::kNoNode || target == node_.leader()) return Status::Ok();
+  return {Code::kUnavailable, "another node became the leader"};
 }
 
 bool MembershipChanges::PumpLeaderChange(Change& change) {
@@ -101,7 +109,7 @@ bool MembershipChanges::PumpLeaderChange(Change& change) {
     if (is_valid && node_.membership().voters.size() > 1 && !drain_()) return false;
     Status status = node_.TransferLeadership(target);
     change.result.status = status;
-    change.handed_over = status.ok();
+    if (status.ok()) change.handed_over_in = node_.term();
     return !status.ok();
   }
   // What another change is about to make of the members may be lost with this leader.

@@ -45,15 +45,17 @@ class MembershipChanges {
     MembershipChange change;
     int64_t deadline_ns;
     ChangeResult result;
-    raft::Position proposed;   // index 0: not yet
-    bool handed_over = false;  // leadership, as asked
-    raft::Term asked_at = 0;   // the term whose leader has it; 0: none had
-    bool again = false;        // an earlier leader may have done it
+    raft::Position proposed;        // index 0: not yet
+    raft::Term handed_over_in = 0;  // when this node began the transfer, as the leader
+    raft::Term asked_at = 0;        // the term whose leader has it; 0: none had
+    bool again = false;             // an earlier leader may have done it
   };
 
   // True: the change has its result.
   bool PumpChange(Change& change, int64_t now_ns);
   bool PumpLeaderChange(Change& change);
+  // Once a later term has a leader.
+  Status OutcomeOfTransfer(raft::NodeId target) const;
 
   raft::Node& node_;
   const Pace& pace_;
