@@ -10,7 +10,7 @@ import unittest
 
 import servers
 from starting_support import StartingCase
-from support.clients import connect
+from support.clients import alarm, connect
 from support.nodes import flag
 from support.programs import spawn
 from support.waiting import until
@@ -63,6 +63,21 @@ class UnlistedNodeTest(StartingCase):
 
     def test_a_sole_member_needs_no_reachable_url(self):
         self.await_voter(self.unlisted(self.peer_urls(1)[0], *FAST))
+
+
+class ReusedAddressTest(StartingCase):
+    def test_a_node_at_the_address_of_another_clusters_member_fails_no_probe(self):
+        gone, *others = self.servers.metastore(3, extra=FAST)
+        self.servers.stop([gone])
+        port = flag(gone, "--cluster").split(",")[0].rsplit(":", 1)[1]
+        stranger = self.launch("stranger", "--cluster", f"http://localhost:{port}",
+                               "--peer-listen", f"{servers.HOST}:{port}")
+        self.await_voter(stranger)
+        for node in others:
+            self.await_log(node, "instead of its member")
+        for node in (stranger, *others):
+            self.assertEqual(alarm(node, "two_histories"), "")
+            until(lambda: http_status(node, "/-/ready") == 200)
 
 
 class JoinTest(StartingCase):

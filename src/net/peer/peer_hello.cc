@@ -7,12 +7,13 @@
 namespace metastore::net {
 
 std::string PeerHello::To(raft::NodeId peer, replica::wire::Channel channel,
-                          const std::string& nonce) const {
+                          const std::string& nonce, const std::string& url) const {
   const PeerTransportOptions& options = loop_->options;
   peer::Hello hello;
   hello.set_cluster_id(options.cluster_id);
   hello.set_from(options.id);
   hello.set_to(peer);
+  hello.set_to_url(url);
   hello.set_disk_incarnation(options.disk_incarnation);
   hello.set_channel(static_cast<uint32_t>(channel));
   const replica::Greeting greeting = loop_->handler->GreetingTo(peer);
@@ -46,6 +47,12 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
   const replica::Greeting own = loop_->handler->GreetingTo(hello.from());
   const bool founded_apart = replica::HistoriesDiffer(own.history_id, hello.history_id());
   if (hello.cluster_id() != options.cluster_id || founded_apart) {
+    // This node may merely have the former address of a member of an unrelated cluster.
+    if (!hello.to_url().empty() && !own.url.empty() && hello.to_url() != own.url) {
+      refusal.set_reason("it belongs to another cluster, and has reached " + own.url +
+                         " instead of its member; check that member's name and address");
+      return refusal;
+    }
     refusal.set_other_history(own.has_history && HasHistory(hello) && hello.to() == options.id);
     if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});
     refusal.set_reason(

@@ -23,9 +23,9 @@ class PeerHello {
  public:
   explicit PeerHello(const PeerLoop* loop) : loop_(loop) {}
 
-  // This node's own, as a frame.
-  std::string To(raft::NodeId peer, replica::wire::Channel channel,
-                 const std::string& nonce = {}) const;
+  // This node's own, as a frame. The node that dials gives a nonce and the peer's URL.
+  std::string To(raft::NodeId peer, replica::wire::Channel channel, const std::string& nonce = {},
+                 const std::string& url = {}) const;
   peer::Refusal NewRefusal(const std::string& reason = {}) const;
   // Nothing when all is well; else why nothing may be exchanged with the sender.
   std::optional<peer::Refusal> Check(const peer::Hello& hello) const;

@@ -251,7 +251,8 @@ void PeerLinks::Link::ShakeHands() {
 // with an empty disk must not be led as if it still had its log.
 void PeerLinks::Link::SayHello() {
   auth_ = PeerAuth(peer_->loop->options.Secrets(), PeerAuth::Side::kDialler);
-  const std::string frame = peer_->hello->To(peer_->id, channel_, auth_.NewNonce());
+  const std::string frame =
+      peer_->hello->To(peer_->id, channel_, auth_.NewNonce(), peer_->member.url);
   auth_.OnFirstFrame(std::string_view(frame).substr(replica::wire::kFrameHeaderBytes));
   if (!socket_.Send(frame)) Fail();
 }
