@@ -220,7 +220,10 @@ void PeerReports::OnTurn(const raft::Node& node, bool disk_nearly_full, int64_t 
 
 void PeerReports::TellDisk(const raft::Node& node, bool nearly_full, int64_t now_ns) {
   SendToAll(node, wire::FrameType::kDiskState, MakeReport(nearly_full));
-  auto is_gone = [&node](raft::NodeId peer) { return !raft::IsMember(node.membership(), peer); };
+  // A peer loses its pace when it leaves or stays silent.
+  const auto is_gone = [&](raft::NodeId peer) {
+    return !paces_.contains(peer) || !raft::IsMember(node.membership(), peer);
+  };
   std::erase_if(other_clocks_, is_gone);
   std::erase_if(behind_since_ns_, [&](const auto& behind) { return is_gone(behind.first); });
   clocks_differ_.store(other_clocks_.size());

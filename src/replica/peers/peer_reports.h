@@ -24,8 +24,8 @@
 namespace metastore::replica {
 
 inline constexpr int64_t kReportIntervalNs = 1'000'000'000;
-// A peer that misses this many reports is taken to be down, and what it said of its speed and of
-// its clients' memory expires.
+// A peer that misses this many reports is taken to be down, and what it said of its speed, its
+// clock, its options and its clients' memory expires.
 inline constexpr int kMaxMissedReports = 8;
 // A new master name is reported early, but at most once in this time.
 inline constexpr int64_t kEarlyReportIntervalNs = 20'000'000;

@@ -135,6 +135,18 @@ TEST_F(PeerReportsTest, ThePaceOfASilentPeerExpiresOnlyWhileAMajorityIsHeard) {
   EXPECT_EQ(reports(1).SetOwnPace(0, false), 0);
 }
 
+TEST_F(PeerReportsTest, TheWrongClockOfASilentPeerIsForgotten) {
+  members_[2].clock.Advance(2 * kMaxClockDifferenceMs);
+  Turn({});
+  Turn({});
+  EXPECT_EQ(reports(1).clocks_differ(), 1u);
+  for (int i = 0; i <= kMaxMissedReports; ++i) {
+    now_ns_ += kReportIntervalNs;
+    for (raft::NodeId id : {1, 2}) reports(id).OnTurn(members_[id - 1].node, false, now_ns_);
+  }
+  EXPECT_EQ(reports(1).clocks_differ(), 0u);
+}
+
 TEST_F(PeerReportsTest, EveryNodeHearsThatAMajorityHasNoRoom) {
   Turn({1});
   Turn({1});
