@@ -30,8 +30,6 @@ namespace metastore::net {
 class HttpServer;
 class IoLoop;
 
-// Below the one second that health checkers commonly allow. Distance and slow disks extend it.
-inline constexpr int64_t kHealthTimeoutMs = 750;
 // How often a condition may hold and the key still change before the write.
 inline constexpr int kMaxConditionalAttempts = 32;
 inline constexpr size_t kMaxIdempotencyKeyBytes = 256;

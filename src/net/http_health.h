@@ -1,10 +1,15 @@
 // The responses of /-/health, /-/ready and /-/leader.
 #pragma once
 
+#include <cstdint>
+
 #include "net/http_response.h"
 #include "replica/replica.h"
 
 namespace metastore::net {
+
+// Below the one second that health checkers commonly allow. Distance and slow disks extend it.
+inline constexpr int64_t kHealthTimeoutMs = 750;
 
 // Whether an alarm is raised that makes the node unhealthy.
 bool FailsProbes(const replica::ReplicaInfo& info);

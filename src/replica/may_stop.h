@@ -8,9 +8,9 @@
 
 namespace metastore::replica {
 
-// Names the other voters and new members that are down or catching up; empty if the node may stop.
-// A learner always may, and so may a node that reaches no majority, because it has no quorum to
-// preserve.
+// Names the other voters and new members that are down, sick or catching up; empty if the node may
+// stop. A learner always may, and so may a node that reaches no majority, because it has no quorum
+// to preserve.
 inline std::string ReasonToWait(const ReplicaInfo& info) {
   size_t voters = 1;
   size_t linked = 1;
@@ -24,6 +24,7 @@ inline std::string ReasonToWait(const ReplicaInfo& info) {
       // A leader of an earlier release reports only whom the topology lists as down.
       const TopologyNode* listed = FindNode(info.cluster->topology, peer.id);
       if (peer.behind || (listed != nullptr && listed->down)) state = "is down or catching up";
+      if (peer.sick) state = "is sick or has a stalled connection";
       if (peer.state_health != StateHealth::kSound) state = "is damaged";
       if (peer.linked_since_ms == 0) state = "is not connected";
       if (peer.linked_since_ms != 0) ++linked;

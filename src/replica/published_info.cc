@@ -63,7 +63,8 @@ void PublishedInfo::PublishSnapshots(const RaftDriver& driver, const SnapshotSen
 
 void PublishedInfo::PublishFitness(const std::map<raft::NodeId, Placement>& placements,
                                    const std::map<raft::NodeId, StateHealth>& state_healths,
-                                   int64_t unserved_ns) {
+                                   const std::set<raft::NodeId>& sick_peers, int64_t unserved_ns) {
+  sick_peers_ = sick_peers;
   state_healths_ = state_healths;
   MutexLock lock(mutex_);
   info_.placements = placements;
@@ -120,6 +121,7 @@ std::vector<PeerInfo> PublishedInfo::DescribePeers(const RaftDriver& driver,
     }
     peer.learner = raft::IsLearner(membership, id);
     if (state_healths_.contains(id)) peer.state_health = state_healths_.at(id);
+    peer.sick = sick_peers_.contains(id);
     const int64_t contact_ns = transport_->LastContactNs(id);
     peer.last_contact_ms = contact_ns == 0 ? -1 : (now_ns - contact_ns) / 1'000'000;
     auto link = linked_since_ms_.find(id);

@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -41,7 +42,7 @@ class PublishedInfo {
                         const SnapshotReceiver& receiver);
   void PublishFitness(const std::map<raft::NodeId, Placement>& placements,
                       const std::map<raft::NodeId, StateHealth>& state_healths,
-                      int64_t unserved_ns);
+                      const std::set<raft::NodeId>& sick_peers, int64_t unserved_ns);
   // The next Publish shows it.
   void OnLinkUp(raft::NodeId peer, int64_t wall_ms) { linked_since_ms_[peer] = wall_ms; }
   void OnLinkDown(raft::NodeId peer) { linked_since_ms_.erase(peer); }
@@ -56,6 +57,7 @@ class PublishedInfo {
   const Transport* const transport_;
   std::map<raft::NodeId, int64_t> linked_since_ms_;
   std::map<raft::NodeId, StateHealth> state_healths_;
+  std::set<raft::NodeId> sick_peers_;
   uint64_t snapshots_sent_ = 0;
   uint64_t snapshots_failed_ = 0;
   uint64_t snapshots_installed_ = 0;

@@ -55,6 +55,7 @@ struct PeerInfo {
   std::optional<int64_t> round_trip_us = std::nullopt;
   bool behind = false;  // down or catching up, as the leader has last reported
   StateHealth state_health = StateHealth::kSound;  // as it has reported lately
+  bool sick = false;                               // see IsSickPeer
 };
 
 // A condition that needs an operator.

@@ -1,6 +1,6 @@
 #include "tests/liveness/liveness.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <numeric>
@@ -10,6 +10,7 @@
 #include "replica/may_stop.h"
 #include "tests/liveness/sickness.h"
 #include "tests/liveness/timed_node.h"
+#include "tests/liveness/witnesses.h"
 #include "tests/support/backlog.h"
 
 namespace metastore::replica::timed {
@@ -37,6 +38,7 @@ constexpr int64_t kReplaceSteps = 30;
 constexpr int64_t kUnnoticedNs = 7 * kSecond;
 // From the start of a sickness to the end of the seed, for each sick or killed member.
 constexpr size_t kMaxLeaders = 6;
+constexpr int kSettledExaminations = 3;
 
 enum Client : uint8_t { kWriter, kReader, kLoader, kClients };
 
@@ -95,7 +97,9 @@ class Liveness final : public World {
     stopped_ = true;
     RunUntil("a backlog does not drain", [this] { return IsDrained(); });
     if (!sick_.empty()) AwaitLastLeader();
-    if (!is_stuck_) Judge();
+    if (is_stuck_) return result_;
+    Judge();
+    if (!sick_.empty() || random.OneIn(4)) CheckProbes();
     return result_;
   }
 
@@ -167,14 +171,8 @@ class Liveness final : public World {
                                       sync_ms, apply_ns_per_byte, script_ms);
   }
 
-  void RunFor(int64_t ns) {
-    bool over = false;
-    time.After(ns, [&over] { over = true; });
-    while (!over) time.RunNext();
-  }
-
-  void RunUntil(const char* otherwise, const std::function<bool()>& done) {
-    const int64_t began_ns = now_ns();
+  void RunUntil(const char* otherwise, const std::function<bool()>& done, int64_t extra_ns = 0) {
+    const int64_t began_ns = now_ns() + extra_ns;
     const int64_t acknowledged = acknowledged_;
     while (!is_stuck_ && !done()) {
       RunFor(100 * kMs);
@@ -343,17 +341,27 @@ class Liveness final : public World {
            });
   }
 
+  // A member may have failed in each term that it has led.
+  int64_t LongestProbationNs() const {
+    size_t failures = 0;
+    for (const auto& [id, terms] : terms_by_leader_) failures = std::max(failures, terms.size());
+    int64_t ns = FailedLeaders::kLeastProbationNs;
+    for (; failures > 1; --failures) ns = std::min(Probation::kFactor * ns, Probation::kLongestNs);
+    return ns;
+  }
+
   // Among equal machines, links and priorities alone decide.
   void AwaitLastLeader() {
     const auto rank = [this](raft::NodeId id) {
       const uint32_t priority = machine(id).options.placement().priority;
       return std::pair(MayLead(id), priority == 0 ? 0 : 1000 - priority);
     };
-    RunUntil("the best member does not come to lead", [&] {
+    const auto best_leads = [&] {
       const Node* leader = Leader();
       return leader != nullptr && HasHealthyLeader() &&
              (!are_alike_ || rank(leader->id()) == rank(std::ranges::max(majority_, {}, rank)));
-    });
+    };
+    RunUntil("the best member does not come to lead", best_leads, LongestProbationNs());
     RunUntil("a sick member's probes succeed", [this] {
       return std::ranges::all_of(sick_, [this](const auto& sick) {
         const ReplicaInfo info = node(sick.first)->role().Info();
@@ -420,9 +428,10 @@ class Liveness final : public World {
       snapshot_end_ns_[node.id()] = std::max(snapshot_end_ns_[node.id()], now_ns() + 100 * kMs);
     }
     if (!sick_.empty() && node.leads()) led_terms_.insert(node.driver().node().term());
+    if (node.leads()) terms_by_leader_[node.id()].insert(node.driver().node().term());
     if (random.OneIn(10)) node.FlushAndTruncate();
     if (expires_ && random.OneIn(3)) node.RunJobs(random);
-    if (healed_ns_ && sick_.empty()) CheckMayStop(node);
+    if (healed_ns_ && sick_.empty() && !checks_probes_) CheckMayStop(node);
     if (stopped_ || (healed_ns_ && !majority_.contains(node.id()))) return;
     if (healed_ns_ && HasLaggard()) return;
     for (const Client client : {kWriter, kReader, kLoader}) {
@@ -465,6 +474,7 @@ class Liveness final : public World {
   int64_t CounterAt(raft::NodeId id) { return std::stoll("0" + node(id)->Get("n")); }
 
   void OnAnswer(raft::NodeId id, uint64_t ticket, const BatchReply* reply, bool failed) override {
+    if (witnesses_.OnAnswer(ticket, reply, failed)) return;
     Clients& clients = clients_[id];
     const auto open = clients.open.extract(ticket);
     CHECK(!open.empty());
@@ -571,7 +581,79 @@ class Liveness final : public World {
     }
   }
 
+  // In half of the seeds, any number of disks hang for good.
+  void CheckProbes() {
+    checks_probes_ = true;
+    const bool disks_hang = random.OneIn(2);
+    for (const raft::NodeId id : Ids()) {
+      if (!disks_hang || random.OneIn(2)) continue;
+      log::warn("at {} ms, the disk of node {} hangs", now_ns() / kMs, id);
+      machine(id).disk_hangs_until_ns = INT64_MAX / 2;
+    }
+    const auto is_true = [this](const Witnesses::Findings& found) {
+      return std::ranges::includes(found.serving, found.ready) &&
+             std::ranges::all_of(found.serving, [&](raft::NodeId id) {
+               return found.ready.contains(id) || ServesBadly(id);
+             });
+    };
+    const auto has_majority = [this](const Witnesses::Findings& found) {
+      return 2 * found.serving.size() > size();
+    };
+    const Witnesses::Findings found =
+        Settle("a probe does not tell whether a node serves", is_true);
+    if (!has_majority(found)) {
+      result_.outages += disks_hang;
+      return;
+    }
+    // A node that does not serve is the least likely to be missed, so it is stopped last.
+    std::vector<raft::NodeId> spare;
+    for (const raft::NodeId id : Ids()) {
+      if (size() > 1 && node(id) != nullptr && MayStop(node(id)->role().Info()))
+        spare.push_back(id);
+    }
+    const auto is_idle = [&](raft::NodeId id) { return !found.serving.contains(id); };
+    if (!std::ranges::all_of(spare, is_idle)) std::erase_if(spare, is_idle);
+    if (spare.empty()) return;
+    const raft::NodeId stopped = spare[random.Uniform(spare.size())];
+    majority_.erase(stopped);
+    Kill(stopped);
+    ++result_.stops;
+    Settle("a node that may stop leaves no serving majority", has_majority);
+  }
+
+  // A member that is much slower than the others, or has lost a connection to most of them, fails
+  // its probes although its requests may succeed.
+  bool ServesBadly(raft::NodeId id) {
+    if (sick_.contains(id) && sick_.at(id).is_noticed) return true;
+    const bool is_slower = !are_alike_ || machine(id).disk_hangs_until_ns > 0;
+    return is_slower &&
+           std::ranges::count(node(id)->role().Info().alarms, "member_slow", &Alarm::name) > 0;
+  }
+
+  // Within a bounded time, several examinations in a row must give findings for which `holds`.
+  Witnesses::Findings Settle(const char* otherwise,
+                             const std::function<bool(const Witnesses::Findings&)>& holds) {
+    const int64_t patience_ns = 6 * kSecond + 12 * step_ns_;
+    const int64_t deadline_ns = now_ns() + ReplaceWithinNs() + 4 * patience_ns;
+    Witnesses::Findings found;
+    for (int in_a_row = 0; in_a_row < kSettledExaminations;) {
+      RunFor(kSecond);
+      const std::set<raft::NodeId> served = found.serving;
+      found = witnesses_.Examine(patience_ns);
+      log::info("at {} ms, serving: {}; ready: {}", now_ns() / kMs, fmt::join(found.serving, " "),
+                fmt::join(found.ready, " "));
+      in_a_row = !holds(found) ? 0 : found.serving == served ? in_a_row + 1 : 1;
+      if (in_a_row > 1 || now_ns() < deadline_ns) continue;
+      if (in_a_row == 1 && now_ns() < deadline_ns + 4 * patience_ns) continue;
+      Violate(otherwise);
+      return {};
+    }
+    return found;
+  }
+
   LivenessResult result_;
+  Witnesses witnesses_{this};
+  bool checks_probes_ = false;
   int64_t round_trip_ns_ = 0;  // the longest
   int64_t step_ns_ = 0;        // that and the longest sync
   int64_t ns_per_byte_ = 0;    // of the slowest link and the slowest apply together
@@ -586,6 +668,7 @@ class Liveness final : public World {
   std::set<raft::NodeId> majority_;
   std::map<raft::NodeId, Sickness> sick_;
   std::set<raft::Term> led_terms_;  // since they fell sick
+  std::map<raft::NodeId, std::set<raft::Term>> terms_by_leader_;
   std::optional<int64_t> healed_ns_;
   bool stopped_ = false;  // the clients have
   bool is_stuck_ = false;

@@ -15,6 +15,10 @@
 //   - a healthy member leads within a bound, from which on the rules above apply;
 //   - the sick member's probes fail, and no others;
 //   - leadership moves only a few times, and then stays with the best priority.
+//
+// At the end of those seeds and of some others, any number of disks may hang. Within a bound:
+//   - a node is ready if and only if it serves, except that a sick one may serve and not be ready;
+//   - if a majority serves, one still does after a node has stopped that /-/may-stop allows to.
 #pragma once
 
 #include <cstdint>
@@ -32,6 +36,8 @@ struct LivenessResult {
   int64_t failovers = 0;     // leaders killed after the healing
   int64_t slow_replies = 0;  // that took longer than request-timeout
   int64_t sick_leaders = 0;  // that were replaced
+  int64_t outages = 0;       // in which hung disks left no serving majority
+  int64_t stops = 0;         // that /-/may-stop allowed
 };
 
 // With `drops_probes`, members learn nothing of each other's fitness, so sick leaders stay.

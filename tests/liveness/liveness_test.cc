@@ -38,6 +38,8 @@ TEST(LivenessSimulationTest, AHealedMajorityAnswersEveryRequestAndDrainsEveryBac
     sum.failovers += result.failovers;
     sum.slow_replies += result.slow_replies;
     sum.sick_leaders += result.sick_leaders;
+    sum.outages += result.outages;
+    sum.stops += result.stops;
   }
   CHECK_OK(log::SetLevel("info"));
   for (const auto& [violation, seeds] : seeds_by_violation) {
@@ -47,15 +49,17 @@ TEST(LivenessSimulationTest, AHealedMajorityAnswersEveryRequestAndDrainsEveryBac
   }
   fmt::print(
       "seeds {}..{}: {} replies, {} of them slow, {} scripts, {} snapshots, {} failovers, {} sick "
-      "leaders\n",
+      "leaders, {} outages, {} allowed stops\n",
       first, first + count - 1, sum.answered, sum.slow_replies, sum.scripts, sum.snapshots,
-      sum.failovers, sum.sick_leaders);
+      sum.failovers, sum.sick_leaders, sum.outages, sum.stops);
   if (count < 40) return;
   EXPECT_GT(sum.slow_replies, 0);
   EXPECT_GT(sum.scripts, 0);
   EXPECT_GT(sum.snapshots, 0);
   EXPECT_GT(sum.failovers, 0);
   EXPECT_GT(sum.sick_leaders, 0);
+  EXPECT_GT(sum.outages, 0);
+  EXPECT_GT(sum.stops, 0);
 }
 
 TEST(LivenessSimulationTest, ItFindsSickLeadersThatStayWhenProbesAreDropped) {
@@ -73,11 +77,11 @@ TEST(LivenessSimulationTest, ItFindsSickLeadersThatStayWhenProbesAreDropped) {
   EXPECT_EQ(missing, std::set<std::string>());
 }
 
-// Rare conditions: three split votes in a row between distant nodes, and a link on which one append
-// takes minutes.
+// Rare conditions: three split votes in a row between distant nodes, a link on which one append
+// takes minutes, and an election among restarted nodes with slow disks.
 TEST(LivenessSimulationTest, SplitVotesAndBackloggedLinksCauseNoErrors) {
   CHECK_OK(log::SetLevel("critical"));
-  for (const uint64_t seed : {46289, 65873}) {
+  for (const uint64_t seed : {46289, 65873, 96061}) {
     EXPECT_EQ(RunLivenessSimulation(seed).violations, std::set<std::string>()) << seed;
   }
   CHECK_OK(log::SetLevel("info"));

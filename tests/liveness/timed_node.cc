@@ -57,6 +57,12 @@ RaftRoleOptions DefaultOptions() {
   return options;
 }
 
+void World::RunFor(int64_t ns) {
+  bool over = false;
+  time.After(ns, [&over] { over = true; });
+  while (!over) time.RunNext();
+}
+
 void World::Configure(raft::NodeId id, const RaftRoleOptions& options) {
   Machine& founder = machine(id);
   for (raft::NodeId member = 1; member <= size(); ++member) {

@@ -94,6 +94,7 @@ class World {
   Node* node(raft::NodeId id) { return machine(id).run.get(); }
   Link& link(raft::NodeId from, raft::NodeId to) { return links_[from - 1][to - 1]; }
 
+  void RunFor(int64_t ns);
   // Makes the machine a founder of the cluster.
   void Configure(raft::NodeId id, const RaftRoleOptions& options);
   void Start(raft::NodeId id);

@@ -8,6 +8,7 @@
 
 #include "raft/membership.h"
 #include "raft/quorum.h"
+#include "replica/pace.h"
 
 namespace metastore::replica {
 namespace {
@@ -162,6 +163,17 @@ Diagnosis Diagnose(const raft::Membership& membership, const Links& links, const
         IsUnserved(membership, links, vitals, reaches_majority)};
   }
   return result;
+}
+
+bool IsSickPeer(const LinkState& link, const Diagnosis& own) {
+  if (!link.fitness) return !link.is_unprobed || link.is_silent();
+  const Fitness& peer = *link.fitness;
+  const bool lags =
+      peer.condition != Condition::kFit && peer.delays_ns[kApply] > kLimits[kApply].slow_ns;
+  // Disks that hang together are no slower than a majority, so their members call themselves fit.
+  const bool hangs = peer.delays_ns[kSyncs] > Pace::kMaxSyncNs;
+  return peer.condition == Condition::kUnable || peer.condition == Condition::kSick || lags ||
+         hangs || peer.working_links < own.working_links;
 }
 
 }  // namespace metastore::replica

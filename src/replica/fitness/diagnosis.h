@@ -38,4 +38,8 @@ struct Diagnosis {
 
 Diagnosis Diagnose(const raft::Membership& membership, const Links& links, const Vitals& vitals);
 
+// Whether a peer could not be relied on to serve with the others if this member stopped. A member
+// that is merely slower than they are, or short of disk space, can.
+bool IsSickPeer(const LinkState& link, const Diagnosis& own);
+
 }  // namespace metastore::replica

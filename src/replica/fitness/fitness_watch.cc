@@ -12,6 +12,8 @@ constexpr int64_t kAssessIntervalNs = 100'000'000;
 // Probes are up to 0.3 s apart, and TCP needs 0.6 s to repeat a packet twice.
 constexpr int64_t kLeastStallNs = 1'000'000'000;
 constexpr int64_t kAlarmAfterNs = 2'000'000'000;
+// A short request-timeout must not take a cluster out of service for a brief stall.
+constexpr int64_t kLeastUncommittedNs = 5'000'000'000;
 // A member reports its worst condition for this long, so one that recovers briefly is not chosen.
 constexpr int64_t kRecoveryNs = 3'000'000'000;
 constexpr int64_t kReadyLagNs = 500'000'000;
@@ -43,6 +45,7 @@ bool FitnessWatch::OnTurn(RaftDriver* driver, int64_t now_ns) {
 void FitnessWatch::AddAlarms(std::vector<Alarm>* alarms) const {
   if (link_alarm_.alarm) alarms->push_back(*link_alarm_.alarm);
   if (slow_alarm_.alarm) alarms->push_back(*slow_alarm_.alarm);
+  if (commit_alarm_) alarms->push_back(*commit_alarm_);
 }
 
 void FitnessWatch::Assess(RaftDriver* driver, int64_t step_ns) {
@@ -79,9 +82,11 @@ void FitnessWatch::Assess(RaftDriver* driver, int64_t step_ns) {
   placements_[status.id] = report_.placement;
   const Fitness* leader = nullptr;
   out_of_reach_.clear();
+  sick_peers_.clear();
   state_healths_.clear();
   for (const auto& [id, link] : links) {
     if (link_alarm_.alarm && !link.lets_lead()) out_of_reach_.insert(id);
+    if (IsSickPeer(link, diagnosis)) sick_peers_.insert(id);
     if (!link.fitness) continue;
     placements_[id] = link.fitness->placement;
     if (id == status.leader) leader = &*link.fitness;
@@ -90,6 +95,8 @@ void FitnessWatch::Assess(RaftDriver* driver, int64_t step_ns) {
     out_of_reach_.insert(id);
     driver->OnStateMissing(id);
   }
+  WatchCommits(status, leader, pace, step_ns);
+  failed_leaders_.Watch(status.leader, links, timeout_ns / 2, now_ns_);
   const std::vector<Candidate> candidates = Candidates(node, status, links);
   // A node that was unable a moment ago may have the only log that can win.
   Fitness own = report_;
@@ -108,6 +115,24 @@ void FitnessWatch::Assess(RaftDriver* driver, int64_t step_ns) {
     succession_.Follow(leader);
   }
   report_.patience_ns = succession_.next_patience_ns();
+}
+
+// Reads need no disk, so they go on when a majority cannot store entries. The alarm is raised when
+// writes time out, and lasts without further writes, because the entries stay in the log.
+void FitnessWatch::WatchCommits(const raft::NodeStatus& status, const Fitness* leader,
+                                const Pace& pace, int64_t step_ns) {
+  const bool advances = std::exchange(commit_index_, status.commit_index) != status.commit_index;
+  // The reads of a node that is behind, or has no leader, fail anyway.
+  const bool is_behind = leader != nullptr && leader->applied_index > status.commit_index;
+  const bool waits = !advances && status.last_index > status.commit_index && !is_behind &&
+                     status.leader != raft::kNoNode;
+  uncommitted_ns_ = waits ? std::min(uncommitted_ns_ + step_ns, now_ns_ - pace.progress_ns()) : 0;
+  if (uncommitted_ns_ < kLeastUncommittedNs) return commit_alarm_.reset();
+  if (commit_alarm_ || uncommitted_ns_ < pace.TimeoutNs()) return;
+  commit_alarm_ = Alarm{"commit_stuck",
+                        "Writes fail, because no majority of the voters stores new entries. Check "
+                        "that their disks respond and have free space, and their other alarms."};
+  log::error("{}", commit_alarm_->message);
 }
 
 int64_t FitnessWatch::MeasureApplyLagNs(const raft::NodeStatus& status) {
@@ -149,6 +174,8 @@ std::vector<Candidate> FitnessWatch::Candidates(const raft::Node& node,
     const Fitness assumed = {options_.is_disk_full(id) ? Condition::kDiskFull : Condition::kFit,
                              report_.working_links};
     Candidate& candidate = candidates.emplace_back(Candidate{id, link.fitness.value_or(assumed)});
+    uint32_t& priority = candidate.fitness.placement.priority;
+    if (priority != 0 && failed_leaders_.IsOnProbation(id, now_ns_)) priority = UINT32_MAX;
     if (!follows) continue;
     candidate.match_index = peer->match_index;
     candidate.is_ready = link.works() && peer->match_index >= ready_index_ &&

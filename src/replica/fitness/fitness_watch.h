@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "replica/fitness/diagnosis.h"
+#include "replica/fitness/failed_leaders.h"
 #include "replica/fitness/succession.h"
 #include "replica/raft_driver.h"
 
@@ -44,6 +45,7 @@ class FitnessWatch {
   // Of this node, and of the members that have reported theirs.
   const std::map<raft::NodeId, Placement>& placements() const { return placements_; }
   const std::map<raft::NodeId, StateHealth>& state_healths() const { return state_healths_; }
+  const std::set<raft::NodeId>& sick_peers() const { return sick_peers_; }
 
  private:
   // Raises an alarm once its cause has prevailed for a while, and clears it in the same way.
@@ -55,6 +57,8 @@ class FitnessWatch {
   };
 
   void Assess(RaftDriver* driver, int64_t step_ns);
+  void WatchCommits(const raft::NodeStatus& status, const Fitness* leader, const Pace& pace,
+                    int64_t step_ns);
   int64_t MeasureApplyLagNs(const raft::NodeStatus& status);
   void UpdateReport(const Diagnosis& diagnosis, const raft::NodeStatus& status);
   std::vector<Candidate> Candidates(const raft::Node& node, const raft::NodeStatus& status,
@@ -65,6 +69,7 @@ class FitnessWatch {
   const FitnessOptions options_;
   LinkProbes probes_;
   Succession succession_;
+  FailedLeaders failed_leaders_;
   int64_t now_ns_ = 0;  // of the last assessment
   bool has_acted_ = false;
   raft::NodeId transferee_ = raft::kNoNode;  // of the transfer in progress, if this rule began it
@@ -78,8 +83,12 @@ class FitnessWatch {
   int64_t ready_index_ns_ = 0;
   Debouncer link_alarm_;
   Debouncer slow_alarm_;
+  raft::Index commit_index_ = 0;  // at the last assessment
+  int64_t uncommitted_ns_ = 0;    // for how long entries have waited without any commit
+  std::optional<Alarm> commit_alarm_;
   int64_t unserved_ns_ = 0;
   std::set<raft::NodeId> out_of_reach_;
+  std::set<raft::NodeId> sick_peers_;
   std::map<raft::NodeId, Placement> placements_;
   std::map<raft::NodeId, StateHealth> state_healths_;  // of the peers that report
 };

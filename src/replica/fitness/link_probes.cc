@@ -157,6 +157,7 @@ Links LinkProbes::Judge(const raft::Membership& membership, int64_t stall_ns, in
     Peer& peer = peers_[id];
     LinkState& link = links[id];
     const int64_t contact_ns = transport_->LastContactNs(id);
+    link.silent_ns = now_ns - contact_ns;
     if (contact_ns - peer.probed_ns > stall_ns) {
       // It sends no probes, so its connections are assumed to work as long as it is heard.
       if (is_within(contact_ns, kStallsWithoutProbes * stall_ns)) link.stalled_in = 0;

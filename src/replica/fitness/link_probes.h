@@ -56,6 +56,7 @@ struct LinkState {
   bool is_unprobed = false;            // its release sends no probes
   // Nothing if its reports do not arrive.
   std::optional<Fitness> fitness = std::nullopt;
+  int64_t silent_ns = 0;  // since its last message
 };
 using Links = std::map<raft::NodeId, LinkState>;
 

@@ -65,17 +65,10 @@ Succession::Decision Succession::Lead(const Fitness& own, std::span<const Candid
   wait_ns += timing.slack_ns;
   if (outranked_ns_ < wait_ns) return {best};
   if (own.condition >= Condition::kSick && own.condition < best->fitness.condition) {
-    BeginProbation(timing.now_ns);
+    probation_.Begin(kLeastProbationNs, timing.now_ns);
   }
   outranked_ns_ = wait_ns / 2;  // a transfer that fails is repeated after the other half
   return {best, resigns ? Action::kResign : Action::kTransfer};
-}
-
-void Succession::BeginProbation(int64_t now_ns) {
-  if (IsOnProbation(now_ns)) return;
-  if (now_ns - probation_ends_ns_ > kMostPatienceNs) probation_ns_ = 0;
-  probation_ns_ = std::clamp(kPatienceFactor * probation_ns_, kLeastProbationNs, kMostPatienceNs);
-  probation_ends_ns_ = now_ns + probation_ns_;
 }
 
 void Succession::Follow(const Fitness* leader) {

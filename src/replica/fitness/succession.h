@@ -13,6 +13,7 @@
 
 #include "raft/node.h"
 #include "replica/fitness/fitness.h"
+#include "replica/fitness/probation.h"
 
 namespace metastore::replica {
 
@@ -32,7 +33,6 @@ class Succession {
   static constexpr int64_t kPatienceFactor = 8;
   // Under a leader that nobody outranks, the patience halves in about a minute.
   static constexpr int64_t kPatienceDecayNs = 90'000'000'000;
-  // The probation grows by kPatienceFactor if it is repeated within the longest patience.
   static constexpr int64_t kLeastProbationNs = 60'000'000'000;
 
   struct Timing {
@@ -55,16 +55,13 @@ class Succession {
   int64_t next_patience_ns() const { return next_patience_ns_; }
 
   // Whether this node has lately given up leadership for being slow. As a follower it may look fit.
-  bool IsOnProbation(int64_t now_ns) const { return now_ns < probation_ends_ns_; }
+  bool IsOnProbation(int64_t now_ns) const { return probation_.Lasts(now_ns); }
 
   // Whether this node should let a candidate campaign first.
   static raft::Deferral DeferralOf(const Fitness& own, std::span<const Candidate> candidates);
 
  private:
-  void BeginProbation(int64_t now_ns);
-
-  int64_t probation_ns_ = 0;
-  int64_t probation_ends_ns_ = 0;
+  Probation probation_;
   int64_t outranked_ns_ = 0;  // grows while the leader is outranked, and shrinks otherwise
   int64_t patience_ns_ = kLeastPatienceNs;
   int64_t next_patience_ns_ = kLeastPatienceNs;

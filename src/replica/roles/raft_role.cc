@@ -385,7 +385,8 @@ void RaftRole::Publish() {
   std::vector<Alarm> alarms = history_watch_.Alarms(status.last_index == 0, now_ns_);
   if (apply_alarm_) alarms.push_back(*apply_alarm_);
   fitness_.AddAlarms(&alarms);
-  info_.PublishFitness(fitness_.placements(), fitness_.state_healths(), fitness_.unserved_ns());
+  info_.PublishFitness(fitness_.placements(), fitness_.state_healths(), fitness_.sick_peers(),
+                       fitness_.unserved_ns());
   info_.Publish(*driver_, status, std::move(copies), reports_.behind(), std::move(alarms), now_ns_);
 }
 

@@ -134,6 +134,21 @@ TEST_F(DiagnosisTest, AFaultThatAllMembersShareFailsNoProbeWhileWritesPass) {
   EXPECT_EQ(RaisedAlarm(), "link_stalled!");
 }
 
+TEST_F(DiagnosisTest, APeerIsSickIfTheOthersCouldNotRelyOnIt) {
+  using enum Condition;
+  const auto is_sick = [this](const Fitness& fitness) {
+    return IsSickPeer({.stalled_in = 0, .fitness = fitness}, Diagnosed());
+  };
+  for (const Condition condition : {kDiskFull, kSlow, kFit}) EXPECT_FALSE(is_sick({condition, 2}));
+  for (const Condition condition : {kUnable, kSick}) EXPECT_TRUE(is_sick({condition, 2}));
+  EXPECT_TRUE(is_sick({kFit, 1}));
+  EXPECT_TRUE(is_sick({.working_links = 2, .delays_ns = {0, 5000 * kMs, 0}}));
+  EXPECT_TRUE(is_sick({.condition = kSlow, .working_links = 2, .delays_ns = {0, 0, 6000 * kMs}}));
+  EXPECT_FALSE(is_sick({.working_links = 2, .delays_ns = {0, 0, 6000 * kMs}}));
+  EXPECT_TRUE(IsSickPeer({}, Diagnosed()));
+  EXPECT_FALSE(IsSickPeer({.stalled_in = 0, .is_unprobed = true}, Diagnosed()));
+}
+
 // Feeds 20 probes per second for 10 s from a clock that is an hour behind.
 template <class ExtraNs>
 Delay LatenessOf(ExtraNs extra_ns) {
