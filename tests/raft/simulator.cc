@@ -198,7 +198,8 @@ void Simulator::DriveRepairs() {
   } else if (!leader->lacks_state && other.lacks_state) {
     Message request;
     request.to = other.id;
-    SendSnapshot(*leader, request);
+    // The flushed state stands for a snapshot that has been on its way for long.
+    SendSnapshot(*leader, request, random_.OneIn(2) ? leader->flushed : leader->state);
   }
 }
 
@@ -318,7 +319,7 @@ void Simulator::HandleReady(SimNode& n) {
         breach_ == Breach::kDamagedNodeNeverCampaigns) {
       continue;
     }
-    if (m.type == MessageType::kInstallSnapshot) SendSnapshot(n, m);
+    if (m.type == MessageType::kInstallSnapshot) SendSnapshot(n, m, n.state);
     Send(std::move(m));
   }
   CHECK_EQ(ready.HasWrite(), ready.persist_number != 0);
@@ -434,9 +435,9 @@ void Simulator::Send(Message m) {
   }
 }
 
-void Simulator::SendSnapshot(SimNode& from, const Message& m) {
+void Simulator::SendSnapshot(SimNode& from, const Message& m, const State& state) {
   ++result_.snapshots;
-  Index index = from.state.index;
+  Index index = state.index;
   CHECK_GE(index, m.snapshot.index);
   Delivery d;
   d.at = now_ + 1 + random_.Uniform(is_faulty_ ? 10 * kTick : kTick);
@@ -450,7 +451,7 @@ void Simulator::SendSnapshot(SimNode& from, const Message& m) {
   d.snapshot.metadata.membership = breach_ == Breach::kSnapshotHasTheLatestMembership
                                        ? from.node->membership()
                                        : *from.node->MembershipAt(index);
-  d.snapshot.state = from.state.hash;
+  d.snapshot.state = state.hash;
   network_.push(std::move(d));
 }
 

@@ -134,7 +134,7 @@ class Simulator {
   void CompleteWrites(SimNode& n, bool all);
   void Apply(SimNode& n, size_t count);
   void Send(Message m);
-  void SendSnapshot(SimNode& from, const Message& m);
+  void SendSnapshot(SimNode& from, const Message& m, const State& state);
   void ClientAction();
   void Isolate(NodeId id);
   void Disconnect(NodeId id);
