@@ -205,7 +205,7 @@ TEST(ReplicaSimulationTest, IndexesAgreeWithDocumentsAndFiltersKeepTheirItems) {
 
 TEST(ReplicaSimulationTest, DamagedStatesAreRepairedWithoutAnOperatorOrALostWrite) {
   const uint64_t first = FromEnvironment("SEED", FromEnvironment("FIRST", 1));
-  const uint64_t count = std::getenv("SEED") != nullptr ? 1 : FromEnvironment("SEEDS", kSeeds);
+  const uint64_t count = std::getenv("SEED") != nullptr ? 1 : FromEnvironment("SEEDS", 15);
   SimulationResult sum;
   for (uint64_t seed = first; seed < first + count; ++seed) {
     SimulationOptions options;

@@ -139,7 +139,7 @@ class Drill:
     def __init__(self, servers, seed=1):
         self.servers, self.random, self.tally = servers, random.Random(seed), Tally()
         self.nodes = servers.metastore(
-            3, extra=["--repairs-per-day", "1000", "--log-retain", "1mb"])
+            3, extra=["--repairs-per-day", "1000", "--log-retain", "1mb", "--scrub-rate", "0"])
         fill(self.nodes)
         self.writers = []
         self.writers += [Writer(node, self.writers) for node in self.nodes]
