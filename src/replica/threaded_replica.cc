@@ -451,7 +451,9 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   bool LogWaitsForRoom() const override { return log_role_.waits_for_room(); }
   bool OwnDiskNearlyFull() const override { return worker_.disk_nearly_full(); }
   bool StateIsDamaged() const override {
-    return engine::Damage::OfProcess().Has(engine::Damage::kState);
+    // A damaged log counts too, so that the node steps aside and no other member stops.
+    const engine::Damage& damage = engine::Damage::OfProcess();
+    return damage.Has(engine::Damage::kState) || damage.Has(engine::Damage::kLog);
   }
   // A disk that answers, however slowly, is progress too.
   int64_t ApplyCpuNs() override {

@@ -78,14 +78,23 @@ class ScrubTest(DamageCase):
                 self.assertEqual(self.field("scrub_errors"), 0)
                 self.servers.kill(self.node)
 
-    def test_the_alarm_of_the_log_lasts_while_any_of_its_files_is_damaged(self):
+    def test_the_alarm_of_the_log_lasts_while_it_is_damaged(self):
         self.start()
-        for first, second in (("log", "identity"), ("identity", "log")):
-            for kind, is_damaged in ((first, True), (second, True), (first, True), (second, False)):
-                flip(*self.place(kind))
-                self.scrub()
-                self.assertEqual(has_alarm(self.node, "log_damaged"), is_damaged, kind)
-        self.assertFalse(has_alarm(self.node, "state_damaged"))
+        for is_damaged in (True, False):
+            flip(*self.place("log"))
+            self.scrub()
+            self.assertEqual(has_alarm(self.node, "log_damaged"), is_damaged)
+            self.assertFalse(has_alarm(self.node, "state_damaged"))
+
+    def test_a_damaged_identity_is_written_again(self):
+        self.start()
+        path, at = self.place("identity")
+        good = path.read_bytes()
+        flip(path, at)
+        self.scrub()
+        self.assertEqual(path.read_bytes(), good)
+        self.assertFalse(has_alarm(self.node, "log_damaged"))
+        self.restart()
 
     def test_the_alarm_of_the_log_ends_when_the_log_has_moved_on(self):
         self.start("--log-retain", "0", "--log-flush", "1mb")
@@ -173,8 +182,11 @@ class DamagedBackupTest(DamageCase):
             archive = self.directory / "archive"
             self.tool("backup", "--url", url(self.node), "--output", archive, code=1)
             self.assertFalse(archive.exists())
-        self.assertTrue(has_alarm(self.node, "log_damaged" if kind == "identity" else
-                                  "state_damaged"))
+        if kind == "identity":
+            until(lambda: not has_alarm(self.node, "log_damaged"))
+            self.assertTrue(self.client.save())
+        else:
+            self.assertTrue(has_alarm(self.node, "state_damaged"))
         self.servers.kill(self.node)
 
     def test_a_damaged_node_reuses_only_stored_files_that_verify(self):

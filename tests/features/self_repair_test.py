@@ -433,6 +433,48 @@ class LogAndIdentityTest(DamageCase):
 
         self.check_replacement(damage)
 
+    def damage_logs(self, *nodes):
+        """Returns when the nodes have found the damage."""
+        for _ in range(3):
+            run(nodes[0], "INCR later")
+        for node in nodes:
+            until(lambda: run(node, "GET later") == b"3")
+            flip(*place_of(KEY, sorted(node.data.glob("raft/*.log"))))
+        for node in nodes:
+            run(node, "SCRUB START")
+        for node in nodes:
+            await_log(node, "this node is damaged")
+
+    def test_a_running_node_with_a_damaged_log_is_replaced(self):
+        self.start_filled("--replace-empty-member", "yes")
+        self.damage_logs(self.first)
+        await_repair(self.first)
+        self.assertTrue(has_all_values(self.first))
+
+    def test_two_members_with_damaged_logs_keep_running(self):
+        self.start_filled("--replace-empty-member", "yes")
+        self.servers.stop([self.leader])  # so that neither restarts before both have scrubbed
+        until_writable(self.first)
+        self.damage_logs(self.first, self.second)
+        good = self.servers.restart(self.leader)
+        until(lambda: http_status(good, "/-/leader") == 200)
+        until(lambda: request(good, "/-/may-stop")[1].count("is damaged") == 2)
+        for node in (self.first, self.second):
+            await_log(node, "all must be well")
+            self.assertNotIn("restarting", log(node))
+        self.assertEqual(run(good, "INCR later"), 4)
+
+    def test_a_leader_with_a_damaged_log_steps_aside_and_stays_up(self):
+        self.start_filled()
+        self.damage_logs(node := self.leader)
+        until(lambda: any(http_status(n, "/-/leader") == 200 for n in (self.first, self.second)))
+        until(lambda: all(http_status(n, "/-/may-stop") == 503 for n in self.nodes))
+        damage_value(node, BLOB)
+        run(node, "SCRUB START")
+        await_log(node, "this node is damaged", count=2)
+        await_log(node, "needs replace-empty-member")
+        self.assertNotIn("restarting", log(node))
+
     def test_a_damaged_identity_needs_the_option_and_a_majority(self):
         def damage(node):
             flip(node.data / "IDENTITY", 40, bit=0)

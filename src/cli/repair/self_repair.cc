@@ -14,6 +14,7 @@
 #include "cli/repair/restart.h"
 #include "disk/damage.h"
 #include "disk/file.h"
+#include "engine/core/machine_version.h"
 #include "engine/live_state.h"
 #include "raft/membership.h"
 #include "replica/may_stop.h"
@@ -29,7 +30,7 @@ constexpr char kRepairsFile[] = "/REPAIRS";
 constexpr size_t kMaxRepairsBytes = 64 << 10;
 constexpr int64_t kDaySeconds = 86'400;
 constexpr int kSnapshotPollMs = 20;
-// After a start, it takes a moment to hear of the leader and its state.
+// Long enough to hear the reports of all peers, after a start or after they have found damage.
 constexpr int64_t kQuietNs = 3'000'000'000;
 // A fault that is no damage would restart the process for ever. For this long after a start that
 // has found all files good, it aborts the process instead.
@@ -42,6 +43,17 @@ bool HasDonor(const replica::ReplicaInfo& info) {
     return peer.id == info.leader && peer.linked_since_ms != 0 &&
            peer.state_health == StateHealth::kSound;
   });
+}
+
+int64_t OtherVoters(const replica::ReplicaInfo& info) {
+  return std::ranges::count(info.peers, false, &PeerInfo::learner);
+}
+
+// MayStop alone is also true on a node that reaches no majority.
+bool IsEveryVoterWell(const replica::ReplicaInfo& info) {
+  return replica::MayStop(info) && std::ranges::all_of(info.peers, [](const PeerInfo& peer) {
+           return peer.learner || peer.linked_since_ms != 0;
+         });
 }
 
 bool CanBeReplaced(const server::Settings& settings) {
@@ -104,7 +116,10 @@ void SelfRepair::Start(const engine::LogStore& log, raft::NodeId id) {
   }
   const std::string marker = Damage::OfProcess().Open(settings_->data_dir);
   if (!marker.empty()) Examine(marker);
-  AllowRestart(is_enabled_);
+  // A new member has no term yet, but it has one before it reads any data.
+  const bool is_new_member = log.last_index() == 0 && marker.empty() &&
+                             (settings_->cluster.size() > 1 || settings_->joins());
+  AllowRestart(is_enabled_ || (is_new_member && settings_->repairs_per_day > 0));
 }
 
 void SelfRepair::Examine(const std::string& suspicion) {
@@ -138,13 +153,14 @@ Status SelfRepair::FetchState(replica::OwnedReplica* replica, StartupWait* wait)
       break;
     }
     if (SystemClock()->BootNs() < report_from_ns) continue;
-    wait->Report(HasDonor(info)
-                     ? fmt::format("node {} has not sent its snapshot yet; for that it must run a "
-                                   "release after 0.5.0",
-                                   info.leader)
-                     : "no leader has a good copy of the state, and nothing has been deleted; "
-                       "start the other members. If all are damaged, restore a backup with "
-                       "`metaStore restore`, or start with repairs-per-day 0 to read what is left");
+    wait->Report(
+        HasDonor(info)
+            ? fmt::format("node {} has not sent its snapshot yet; for that it must run a "
+                          "release after 0.5.0, or transfer its leadership (RAFT TRANSFER)",
+                          info.leader)
+            : "no leader has a good copy of the state, and nothing has been deleted; "
+              "start the other members. If all are damaged, restore a backup with "
+              "`metaStore restore`, or start with repairs-per-day 0 to read what is left");
   }
   replica->Stop();
   if (wait->interrupted()) return Status::Ok();
@@ -157,17 +173,37 @@ Status SelfRepair::FetchState(replica::OwnedReplica* replica, StartupWait* wait)
 }
 
 void SelfRepair::Watch(const replica::ReplicaInfo& info) {
-  const auto other_voters = std::ranges::count(info.peers, false, &PeerInfo::learner);
-  AllowRestart(settings_->repairs_per_day > 0 && other_voters > 0);
+  AllowRestart(settings_->repairs_per_day > 0 && OtherVoters(info) > 0);
   const Damage& damage = Damage::OfProcess();
-  // Without a good copy elsewhere, a damaged node that serves is better than one that waits. The
-  // others must be a majority by themselves to replace a member.
-  const bool has_remedy =
-      (damage.Has(Damage::kState) && HasDonor(info)) ||
-      (damage.Has(Damage::kLog) && CanBeReplaced(*settings_) && info.leader != raft::kNoNode &&
-       other_voters > 1 && replica::MayStop(info));
-  if (!has_remedy || std::ssize(RecentRepairs()) >= settings_->repairs_per_day) return;
-  if (!wants_restart_.exchange(true)) kill(getpid(), SIGHUP);
+  if (!damage.Has(Damage::kState) && !damage.Has(Damage::kLog)) {
+    replaceable_since_ns_.reset();
+    return;
+  }
+  const std::string_view obstacle = FindObstacle(info);
+  if (obstacle.empty()) {
+    if (!wants_restart_.exchange(true)) kill(getpid(), SIGHUP);
+  } else if (std::exchange(obstacle_, obstacle) != obstacle) {
+    log::warn("the repair waits, because {}", obstacle);
+  }
+}
+
+// A damaged node that serves is better than one that waits, or one that cannot start again.
+std::string_view SelfRepair::FindObstacle(const replica::ReplicaInfo& info) {
+  if (std::ssize(RecentRepairs()) >= settings_->repairs_per_day) {
+    return "repairs-per-day allows no more";
+  }
+  if (!Damage::OfProcess().Has(Damage::kLog)) {
+    if (!HasDonor(info)) return "no other member with a good copy leads";
+    return info.machine_version < engine::kScrubCommand ? "a member runs 0.5.0 or older" : "";
+  }
+  if (!CanBeReplaced(*settings_)) return "a damaged log needs replace-empty-member and peers";
+  if (info.leader == raft::kNoNode || OtherVoters(info) < 2 || !IsEveryVoterWell(info)) {
+    replaceable_since_ns_.reset();
+    return "a damaged log needs at least two other voters, and all must be well";
+  }
+  const int64_t now_ns = SystemClock()->BootNs();
+  if (!replaceable_since_ns_) replaceable_since_ns_ = now_ns;
+  return now_ns - *replaceable_since_ns_ < kQuietNs ? "another voter may report damage too" : "";
 }
 
 void SelfRepair::BeginExit() {

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/status.h"
@@ -51,6 +52,8 @@ class SelfRepair {
   void BeginExit();
 
  private:
+  // Why the running node does not restart for its repair now; empty if it should.
+  std::string_view FindObstacle(const replica::ReplicaInfo& info);
   void ExitIfRepairedTooOften(const std::string& finding) const;
   Status RecordRepair() const;
   std::vector<int64_t> RecentRepairs() const;
@@ -62,6 +65,8 @@ class SelfRepair {
   bool is_enabled_ = false;  // the option allows repairs, and another member is a voter
   bool lacks_state_ = false;
   int64_t restarts_from_ns_ = 0;
+  std::string_view obstacle_;  // as last logged
+  std::optional<int64_t> replaceable_since_ns_;
   std::atomic<bool> is_exiting_ = false;
   std::atomic<bool> wants_restart_ = false;
 };

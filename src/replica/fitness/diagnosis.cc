@@ -148,7 +148,7 @@ Diagnosis Diagnose(const raft::Membership& membership, const Links& links, const
   } else if (vitals.is_damaged) {
     // It is not unable, because it may have the only log that can win an election.
     result.condition = Condition::kDiskFull;
-    result.cause = "its state is damaged";
+    result.cause = "one of its files is damaged";
   } else if (vitals.is_disk_full) {
     result.condition = Condition::kDiskFull;
     result.cause = "its free disk space is below disk-reserve";

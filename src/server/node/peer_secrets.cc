@@ -24,9 +24,11 @@ void PeerSecrets::Refresh(const engine::View& view, const std::vector<std::strin
   Apply(revocations, configured);
   std::string copy;
   for (const std::string& mark : revocations.marks()) copy += mark + "\n";
-  if (const MutexLock lock(mutex_); std::exchange(copy_, copy) == copy) return;
+  if (const MutexLock lock(mutex_); copy_ == copy) return;
   const Status written = engine::WriteFileAtomically(path_, copy);
-  if (!written.ok()) log::warn("{}", written.message());
+  if (!written.ok()) return log::warn("{}", written.message());
+  const MutexLock lock(mutex_);
+  copy_ = copy;
 }
 
 void PeerSecrets::Apply(const commands::Revocations& revocations,

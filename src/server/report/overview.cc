@@ -86,7 +86,7 @@ void AddClusterAlarms(Overview* overview) {
     damaged += fmt::format("{}node {}", damaged.empty() ? "" : ", ", peer.id);
   }
   if (!damaged.empty()) {
-    alarms.push_back({"peer_damaged", "The state of " + damaged +
+    alarms.push_back({"peer_damaged", "A file of " + damaged +
                                           " is damaged. Stop no other member until it is repaired; "
                                           "if that does not happen, its log gives the cause."});
   }

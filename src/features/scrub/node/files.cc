@@ -16,8 +16,6 @@ namespace {
 
 using engine::Damage;
 
-constexpr char kIdentity[] = "IDENTITY";
-
 uint64_t SizeOrZero(const std::string& path) {
   std::error_code error;
   const uintmax_t bytes = std::filesystem::file_size(path, error);

@@ -12,6 +12,8 @@
 
 namespace metastore::scrub {
 
+inline constexpr char kIdentity[] = "IDENTITY";
+
 struct File {
   std::string path() const { return directory + "/" + name; }
   // False once a compaction, a snapshot or the log has deleted or renamed it.

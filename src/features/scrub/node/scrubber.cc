@@ -171,10 +171,16 @@ Status Scrubber::Note(Damage::Part part, const Status& result) {
 Status Scrubber::Verify(const File& file) {
   paced_ns_ = server_.clock().BootNs();
   const engine::ReadRules rules = {.pace = [this](uint64_t bytes) { return Pace(bytes); }};
-  return Confirm([&] {
+  Status verified = Confirm([&] {
     const Status status = file.Verify(rules);
     return file.Exists() ? status : Status::Ok();
   });
+  if (verified.code() != Code::kCorruption || file.name != kIdentity || !identity_.ok()) {
+    return verified;
+  }
+  log::error("{}; writing it again", verified.message());
+  const Status written = engine::WriteFileAtomically(file.path(), EncodeIdentity(*identity_));
+  return written.ok() ? written : verified;
 }
 
 Status Scrubber::Confirm(const std::function<Status()>& attempt) {

@@ -15,6 +15,7 @@
 
 #include "base/mutex.h"
 #include "base/ticker.h"
+#include "disk/data_directory.h"
 #include "features/scrub/node/files.h"
 #include "server/node/node_service.h"
 #include "server/node/server.h"
@@ -80,6 +81,7 @@ class Scrubber final : public server::NodeService {
   server::Server& server_;
   engine::Engine* const engine_;
   const std::string directory_;
+  const Result<engine::Identity> identity_ = engine::DataDirectory::Peek(directory_);
   const uint32_t node_id_;
   std::vector<int64_t> repairs_s_;  // constant, because every repair restarts the process
   std::atomic<bool> is_stopping_ = false;
