@@ -95,6 +95,7 @@ class DamageCase(ServersCase):
     def hold_repair(self, node, *command):
         """Returns when the node waits for a snapshot that the leader sends very slowly."""
         run(self.leader, "CONFIG SET snapshot-rate 1kb")
+        flush(node)
         damage_value(node, KEY)
         read_damaged(node, *command or ("GET", KEY))
         await_log(node, "receiving the snapshot")
@@ -168,7 +169,6 @@ class StateTest(DamageCase):
                           "--log-archive-interval", "100")
         pipeline(self.leader, ["ACL SETUSER app on >old ~* +@all", "HSET doc:1 title before",
                                "FT.CREATE docs PREFIX 1 doc: SCHEMA title TEXT"])
-        flush(self.first)
         self.hold_repair(self.first)
         pipeline(self.leader, ["ACL SETUSER app <old >new", "HSET doc:1 title during"])
         self.finish_repair(self.first)
@@ -187,7 +187,6 @@ class StateTest(DamageCase):
         key = tag_in(0, 0)
         run(damaged, "SET", key, "moved")
         until(lambda: run(damaged, "RAFT TRANSFER", flag(self.first, "--id")) == b"OK")
-        flush(damaged)
         self.hold_repair(damaged)
         cluster.move(0, 0, 1)
         run(self.leader, "CONFIG SET snapshot-rate 0")

@@ -57,9 +57,13 @@ def place_of(key, paths):
 
 def damage_value(node, key):
     """Returns the damaged file."""
-    path, offset = place_of(key, state_files(node, "0*"))
-    flip(path, offset)
-    return path
+    def attempt():
+        path, offset = place_of(key, state_files(node, "0*"))
+        flip(path, offset)
+        return path
+
+    # A compaction may delete a file meanwhile.
+    return until(attempt, ignoring=(FileNotFoundError, StopIteration))
 
 
 def repairs(node):
