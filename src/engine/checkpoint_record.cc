@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "disk/file.h"
 #include "engine/blob_files.h"
 #include "engine/manifest_check.h"
 #include "engine/rocks.h"
@@ -17,6 +18,7 @@ namespace metastore::engine {
 namespace {
 
 constexpr int kMaxOpenFiles = 64;
+constexpr size_t kMaxCurrentBytes = 256;
 
 // RocksDB starts another MANIFEST at 16 MB.
 Status VerifyManifest(const std::string& path, const ReadRules& rules) {
@@ -47,9 +49,14 @@ Result<std::vector<std::string>> ListLiveFiles(const std::string& directory) {
     status = OpenRocks(Access::kReadOnly, options, directory, families, &handles, &db);
   }
   if (status.ok()) {
-    uint64_t manifest_bytes = 0;
-    status = db->GetLiveFiles(names, &manifest_bytes, /*flush_memtable=*/false);
+    names.clear();
     for (rocksdb::ColumnFamilyHandle* handle : handles) {
+      rocksdb::ColumnFamilyMetaData family;
+      db->GetColumnFamilyMetaData(handle, &family);
+      for (const rocksdb::LevelMetaData& level : family.levels) {
+        for (const rocksdb::SstFileMetaData& table : level.files) names.push_back(table.name);
+      }
+      for (const auto& blob : family.blob_files) names.push_back(blob.blob_file_name);
       db->DestroyColumnFamilyHandle(handle).PermitUncheckedError();
     }
   }
@@ -58,6 +65,9 @@ Result<std::vector<std::string>> ListLiveFiles(const std::string& directory) {
   if (cause.find("IO error") != std::string::npos) return Status::IoError(cause);
   RETURN_IF_ERROR(FromRocks(status, "cannot read the database " + directory));
   for (std::string& name : names) name.erase(0, name.rfind('/') + 1);
+  const Result<std::string> current = ReadSmallFile(directory + "/CURRENT", kMaxCurrentBytes);
+  RETURN_IF_ERROR(current.status());
+  names.push_back(current->substr(0, current->find('\n')));  // the MANIFEST
   return names;
 }
 
