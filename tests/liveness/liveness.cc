@@ -58,6 +58,7 @@ struct Clients {
   size_t bytes = 0;
   int burst = 0;  // the writes that the loader has yet to send
   std::tuple<raft::Index, raft::Index, int64_t> progress;  // at the last tick
+  raft::Index committed = 0;                               // likewise
   bool was_cut_off = false;
   uint64_t absences = 0;
   int64_t returned_ns = 0;  // when the node heard that it had been away before the healing
@@ -418,7 +419,20 @@ class Liveness final : public World {
       clients.returned_ns = now_ns();
   }
 
+  // When a leader that was cut off returns, it may serve before its slowest link is up again. The
+  // member behind that link has then been cut off from a serving cluster.
+  void NoteLateLinks(Node& node) {
+    Clients& clients = clients_[node.id()];
+    const raft::Index committed = node.driver().node().commit_index();
+    if (std::exchange(clients.committed, committed) == committed) return;
+    if (!healed_ns_ || !node.leads() || !clients.was_cut_off) return;
+    for (const raft::NodeId peer : majority_) {
+      if (peer != node.id() && !link(node.id(), peer).up) clients_[peer].was_cut_off = true;
+    }
+  }
+
   void OnTick(Node& node) override {
+    NoteLateLinks(node);
     NoteAbsences(node);
     Clients& clients = clients_[node.id()];
     const std::tuple progress(node.applied(), machine(node.id()).disk.last_index(),

@@ -81,7 +81,7 @@ TEST(LivenessSimulationTest, ItFindsSickLeadersThatStayWhenProbesAreDropped) {
 // takes minutes, and an election among restarted nodes with slow disks.
 TEST(LivenessSimulationTest, SplitVotesAndBackloggedLinksCauseNoErrors) {
   CHECK_OK(log::SetLevel("critical"));
-  for (const uint64_t seed : {46289, 65873, 96061}) {
+  for (const uint64_t seed : {46289, 65873, 95733, 96061, 96850, 98029, 99402}) {
     EXPECT_EQ(RunLivenessSimulation(seed).violations, std::set<std::string>()) << seed;
   }
   CHECK_OK(log::SetLevel("info"));

@@ -74,6 +74,8 @@ void AbsenceWatch::WatchPeer(raft::NodeId id, const LinkState& link, bool reache
 void AbsenceWatch::WatchOwnDisk(const Links& links, int64_t now_ns) {
   const raft::Node& node = driver_->node();
   if (!IsSyncOverdue()) return NoticeEndOfHang(now_ns);
+  // Until its first sync has ended, a node does not know whether its disk is merely slow.
+  if (driver_->pace().synced_ns() == 0 && driver_->SyncingNs() < kHungSyncNs) return;
   const raft::Index applied = node.GetStatus().applied_index;
   const auto goes_on = [&](raft::NodeId id) {
     if (id == node.id()) return false;
