@@ -78,10 +78,10 @@ TEST(LivenessSimulationTest, ItFindsSickLeadersThatStayWhenProbesAreDropped) {
 }
 
 // Rare conditions: three split votes in a row between distant nodes, a link on which one append
-// takes minutes, and an election among restarted nodes with slow disks.
+// takes minutes, and elections among restarted nodes with slow disks or a distant peer.
 TEST(LivenessSimulationTest, SplitVotesAndBackloggedLinksCauseNoErrors) {
   CHECK_OK(log::SetLevel("critical"));
-  for (const uint64_t seed : {46289, 65873, 95733, 96061, 96850, 98029, 99402}) {
+  for (const uint64_t seed : {1215, 46289, 65873, 95733, 96061, 96850, 98029, 99402}) {
     EXPECT_EQ(RunLivenessSimulation(seed).violations, std::set<std::string>()) << seed;
   }
   CHECK_OK(log::SetLevel("info"));

@@ -34,7 +34,8 @@ void AbsenceWatch::Assess(const Links& links, int64_t stall_ns, int64_t now_ns) 
     return Hears(id, stall_ns / 2, now_ns) &&
            sync_ns < kHungSyncNs + slack_ns + driver_->grace_ns();
   });
-  if (was_paused_ || !has_majority) steady_since_ns_ = now_ns;
+  // A node that has just started is still connecting to distant members during its first election.
+  if (was_paused_ || !has_majority || !has_served()) steady_since_ns_ = now_ns;
   WatchOwnDisk(links, now_ns);
   WatchCatchUp(links, now_ns);
   is_cut_off_ = !raft::IsOnlyVoter(node.membership(), node.id()) && (!has_majority || disk_hangs_);
@@ -183,7 +184,11 @@ bool AbsenceWatch::OnFrame(raft::NodeId from, std::string_view body, int64_t now
     if (member.id() != node.id()) continue;
     // A pause can inflate the slack, so it counts only until this run has known a leader.
     const bool is_starting = now_ns - started_ns_ < kStartingNs + (has_served() ? 0 : slack_ns);
-    is_starting&& member.incarnation() != incarnation_ ? driver_->Resend() : Return();
+    if (is_starting && member.incarnation() != incarnation_) {
+      driver_->Resend();
+    } else {
+      Return();
+    }
   }
   if (is_news) Broadcast();
   return true;
