@@ -594,7 +594,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
       log::error("{}", server::kCertificateExpired);
     }
     RefreshPeerSecrets(node);
-    node->repair->Watch(replica->Info());
+    node->repair->Watch(replica->Info(), *node->engine);
     server.audit().EverySecond();
     node->commands_per_s = server.Stats().commands_per_s;
     for (const auto& service : services) service->EverySecond();

@@ -56,7 +56,7 @@ void Damage::Stop(const std::string& failure) {
   // In a dry run, CheckFailed throws, and the real run repeats the read.
   if (!DryRun::active()) {
     const MutexLock lock(mutex_);
-    if (!directory_.empty() && !Has(kState)) WriteMarker("fatal: " + failure);
+    if (!directory_.empty() && !Has(kState)) WriteMarker(kFatalPrefix + failure);
     if (const auto restart = restart_.load()) {
       log::error("{}", failure);
       restart();

@@ -20,6 +20,8 @@ inline constexpr int kExitBadDisk = 4;
 inline constexpr char kDamageRemedy[] =
     ". Nothing has been deleted. Replace this member if another has a good copy, or else restore a "
     "backup with `metaStore restore` (docs/operating/repair.md)";
+// Begins the marker if the damage has stopped the process before any verification.
+inline constexpr char kFatalPrefix[] = "fatal: ";
 
 class Damage {
  public:

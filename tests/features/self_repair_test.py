@@ -42,6 +42,7 @@ def await_log(node, text, count=1):
 def read_damaged(node, *command):
     """The node must close the connection instead of answering."""
     with contextlib.suppress(*AWAY):
+        flush(node)  # a background job may have cached the block before it was damaged
         raise AssertionError(f"the damaged node has answered {run(node, *command)!r}")
 
 
@@ -95,7 +96,6 @@ class DamageCase(ServersCase):
     def hold_repair(self, node, *command):
         """Returns when the node waits for a snapshot that the leader sends very slowly."""
         run(self.leader, "CONFIG SET snapshot-rate 1kb")
-        flush(node)
         damage_value(node, KEY)
         read_damaged(node, *command or ("GET", KEY))
         await_log(node, "receiving the snapshot")
@@ -252,6 +252,21 @@ class DuringRepairTest(DamageCase):
         self.finish_repair(node)
         self.assertFalse((node.data / "repair").exists())
 
+    def test_without_disk_space_the_node_serves_as_long_as_it_can(self):
+        self.start_filled()
+        self.servers.stop([self.first])
+        node = self.relaunch(self.first, "--disk-reserve", "1000000gb")
+        until(lambda: has_all_values(node), ignoring=AWAY)
+        damage_value(node, BLOB)
+        self.assertFalse(scrub(node))
+        await_log(node, "no room for a second copy")
+        self.assertEqual(run(node, "GET", KEY), VALUES[KEY])
+        read_damaged(node, "GET", BLOB)
+        await_log(node, "no room for the snapshot")
+        self.servers.kill(node)
+        await_repair(node := self.relaunch(node, "--disk-reserve", "1mb"))
+        self.assertTrue(has_all_values(node))
+
     def test_the_process_keeps_its_id_name_and_priority_and_leaks_no_descriptor(self):
         self.start_filled()
         node = self.first
@@ -389,6 +404,14 @@ class NoRepairTest(DamageCase):
         node = read_damaged_after("fatal: a read has failed\n", self.second)
         self.assert_exit(node, -signal.SIGABRT)
         self.assertRegex((node.data / "DAMAGED").read_text(), "^fatal: ")
+
+    def test_the_node_exits_with_4_if_it_cannot_record_the_damage(self):
+        self.start_filled()
+        path = damage_value(node := self.first, KEY)
+        (node.data / "DAMAGED").mkdir()
+        read_damaged(node, "GET", KEY)
+        self.assert_exit(node, 4, "cannot record this")
+        self.assertTrue(path.exists())
 
     def test_the_node_exits_with_4_beyond_repairs_per_day(self):
         self.start_filled("--repairs-per-day", "1")

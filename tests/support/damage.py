@@ -56,13 +56,17 @@ def place_of(key, paths):
 
 
 def damage_value(node, key):
-    """Returns the damaged file."""
+    """Returns the damaged file. The node may still have the value in a cache."""
+    flush(node)
+    # A running compaction could have read the value already, and would replace the damaged file.
+    until(lambda: info(node, "persistence")["engine_pending_compaction_bytes"] == 0)
+
     def attempt():
-        path, offset = place_of(key, state_files(node, "0*"))
+        path, offset = place_of(key, reversed(state_files(node, "0*")))
         flip(path, offset)
         return path
 
-    # A compaction may delete a file meanwhile.
+    # The inputs of a finished compaction are deleted a moment later.
     return until(attempt, ignoring=(FileNotFoundError, StopIteration))
 
 

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <csignal>
-#include <sstream>
 #include <utility>
 
 #include "base/clock.h"
@@ -14,10 +13,12 @@
 #include "cli/repair/restart.h"
 #include "disk/damage.h"
 #include "disk/file.h"
+#include "disk/repair_record.h"
 #include "engine/core/machine_version.h"
 #include "engine/live_state.h"
 #include "raft/membership.h"
 #include "replica/may_stop.h"
+#include "replica/roles/disk_room.h"
 
 namespace metastore {
 namespace {
@@ -26,9 +27,6 @@ using engine::Damage;
 using replica::PeerInfo;
 using replica::StateHealth;
 
-constexpr char kRepairsFile[] = "/REPAIRS";
-constexpr size_t kMaxRepairsBytes = 64 << 10;
-constexpr int64_t kDaySeconds = 86'400;
 constexpr int kSnapshotPollMs = 20;
 // Long enough to hear the reports of all peers, after a start or after they have found damage.
 constexpr int64_t kQuietNs = 3'000'000'000;
@@ -43,6 +41,31 @@ bool HasDonor(const replica::ReplicaInfo& info) {
     return peer.id == info.leader && peer.linked_since_ms != 0 &&
            peer.state_health == StateHealth::kSound;
   });
+}
+
+std::string DescribeWait(const replica::ReplicaInfo& info) {
+  for (const replica::SnapshotProgress& snapshot : info.snapshots) {
+    if (!snapshot.is_incoming()) continue;
+    return snapshot.phase == replica::SnapshotProgress::Phase::kWaitingForSpace
+               ? "the disk has no room for the snapshot; free some space, or enlarge the disk"
+               : fmt::format("node {} is sending its snapshot", snapshot.peer);
+  }
+  if (HasDonor(info)) {
+    return fmt::format(
+        "node {} has not begun to send its snapshot; if it runs 0.5.0 or older, transfer its "
+        "leadership to an upgraded member (RAFT TRANSFER)",
+        info.leader);
+  }
+  return "no leader has a good copy of the state, and nothing has been deleted; start the other "
+         "members. If all are damaged, restore a backup with `metaStore restore`, or start with "
+         "repairs-per-day 0 to read what is left";
+}
+
+// The damaged files stay until the snapshot has arrived, which is about as large as they are.
+bool HasRoomForSnapshot(const server::Settings& settings, const engine::Engine& state) {
+  const engine::EngineStats stats = state.Stats();
+  return replica::FreeDiskBytes(settings.data_dir) >=
+         settings.disk_reserve_bytes + stats.sst_bytes + stats.blob_bytes;
 }
 
 int64_t OtherVoters(const replica::ReplicaInfo& info) {
@@ -131,7 +154,7 @@ void SelfRepair::Examine(const std::string& suspicion) {
     log::warn("nothing is repaired, because {}",
               verified.ok() ? "all files match their checksums" : verified.message());
     // Any other finding was verified, and a compaction has deleted its file since.
-    if (suspicion.starts_with("fatal: ")) {
+    if (suspicion.starts_with(engine::kFatalPrefix)) {
       restarts_from_ns_ = SystemClock()->BootNs() + kFalseAlarmNs;
     }
     if (verified.ok()) Damage::OfProcess().Clear(Damage::kState);
@@ -152,15 +175,7 @@ Status SelfRepair::FetchState(replica::OwnedReplica* replica, StartupWait* wait)
                            &replica::SnapshotProgress::phase) > 0) {
       break;
     }
-    if (SystemClock()->BootNs() < report_from_ns) continue;
-    wait->Report(
-        HasDonor(info)
-            ? fmt::format("node {} has not sent its snapshot yet; for that it must run a "
-                          "release after 0.5.0, or transfer its leadership (RAFT TRANSFER)",
-                          info.leader)
-            : "no leader has a good copy of the state, and nothing has been deleted; "
-              "start the other members. If all are damaged, restore a backup with "
-              "`metaStore restore`, or start with repairs-per-day 0 to read what is left");
+    if (SystemClock()->BootNs() >= report_from_ns) wait->Report(DescribeWait(info));
   }
   replica->Stop();
   if (wait->interrupted()) return Status::Ok();
@@ -172,14 +187,14 @@ Status SelfRepair::FetchState(replica::OwnedReplica* replica, StartupWait* wait)
   RestartProcess();
 }
 
-void SelfRepair::Watch(const replica::ReplicaInfo& info) {
+void SelfRepair::Watch(const replica::ReplicaInfo& info, const engine::Engine& state) {
   AllowRestart(settings_->repairs_per_day > 0 && OtherVoters(info) > 0);
   const Damage& damage = Damage::OfProcess();
   if (!damage.Has(Damage::kState) && !damage.Has(Damage::kLog)) {
     replaceable_since_ns_.reset();
     return;
   }
-  const std::string_view obstacle = FindObstacle(info);
+  const std::string_view obstacle = FindObstacle(info, state);
   if (obstacle.empty()) {
     if (!wants_restart_.exchange(true)) kill(getpid(), SIGHUP);
   } else if (std::exchange(obstacle_, obstacle) != obstacle) {
@@ -188,9 +203,11 @@ void SelfRepair::Watch(const replica::ReplicaInfo& info) {
 }
 
 // A damaged node that serves is better than one that waits, or one that cannot start again.
-std::string_view SelfRepair::FindObstacle(const replica::ReplicaInfo& info) {
-  if (std::ssize(RecentRepairs()) >= settings_->repairs_per_day) {
-    return "repairs-per-day allows no more";
+std::string_view SelfRepair::FindObstacle(const replica::ReplicaInfo& info,
+                                          const engine::Engine& state) {
+  if (!HasRepairsLeft()) return "repairs-per-day allows no more";
+  if (!HasRoomForSnapshot(*settings_, state)) {
+    return "the disk has no room for a second copy of the data in addition to disk-reserve";
   }
   if (!Damage::OfProcess().Has(Damage::kLog)) {
     if (!HasDonor(info)) return "no other member with a good copy leads";
@@ -217,30 +234,20 @@ void SelfRepair::AllowRestart(bool is_enabled) {
 }
 
 void SelfRepair::ExitIfRepairedTooOften(const std::string& finding) const {
-  if (std::ssize(RecentRepairs()) < settings_->repairs_per_day) return;
+  if (HasRepairsLeft()) return;
   EndProcess(engine::kExitBadDisk,
              fmt::format("{}. This node has reached repairs-per-day ({}), so its disk or memory is "
                          "probably faulty; replace the machine, or raise that option",
                          finding, settings_->repairs_per_day));
 }
 
-std::vector<int64_t> SelfRepair::RecentRepairs() const {
-  const Result<std::string> text =
-      engine::ReadSmallFile(settings_->data_dir + kRepairsFile, kMaxRepairsBytes);
-  std::istringstream in(text.ok() ? *text : "");
-  std::vector<int64_t> times_s;
-  const int64_t now_s = WallSeconds();
-  for (int64_t time_s = 0; in >> time_s;) {
-    if (time_s > now_s - kDaySeconds && time_s < now_s + kDaySeconds) times_s.push_back(time_s);
-  }
-  return times_s;
+bool SelfRepair::HasRepairsLeft() const {
+  return engine::RepairRecord(settings_->data_dir).CountLastDay(WallSeconds()) <
+         settings_->repairs_per_day;
 }
 
 Status SelfRepair::RecordRepair() const {
-  std::string text;
-  for (const int64_t time_s : RecentRepairs()) text += fmt::format("{}\n", time_s);
-  return engine::WriteFileAtomically(settings_->data_dir + kRepairsFile,
-                                     fmt::format("{}{}\n", text, WallSeconds()));
+  return engine::RepairRecord(settings_->data_dir).Add(WallSeconds());
 }
 
 }  // namespace metastore

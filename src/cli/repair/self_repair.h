@@ -8,12 +8,12 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "base/status.h"
 #include "cli/founding.h"
 #include "cli/repair/probe_responder.h"
 #include "config/settings.h"
+#include "engine/engine.h"
 #include "replica/threaded_replica.h"
 #include "wal/log_store.h"
 
@@ -46,17 +46,17 @@ class SelfRepair {
   // Frees the HTTP port for the server.
   void BeginServing() { probes_.reset(); }
   // Call it regularly while the node serves. It raises SIGHUP when wants_restart() becomes true.
-  void Watch(const replica::ReplicaInfo& info);
+  void Watch(const replica::ReplicaInfo& info, const engine::Engine& state);
   bool wants_restart() const { return wants_restart_; }
   // The node is about to exit, so damage must not restart it.
   void BeginExit();
 
  private:
   // Why the running node does not restart for its repair now; empty if it should.
-  std::string_view FindObstacle(const replica::ReplicaInfo& info);
+  std::string_view FindObstacle(const replica::ReplicaInfo& info, const engine::Engine& state);
   void ExitIfRepairedTooOften(const std::string& finding) const;
   Status RecordRepair() const;
-  std::vector<int64_t> RecentRepairs() const;
+  bool HasRepairsLeft() const;
   void AllowRestart(bool is_enabled);
 
   const std::shared_ptr<const server::Settings> settings_;  // as at the start

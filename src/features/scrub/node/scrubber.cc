@@ -28,11 +28,6 @@ constexpr int64_t kSaveIntervalNs = 30'000'000'000;
 constexpr int64_t kRetryS = 3600;
 constexpr size_t kMaxRecordBytes = 64 << 10;
 
-std::istringstream ReadRecord(const std::string& path) {
-  const Result<std::string> text = engine::ReadSmallFile(path, kMaxRecordBytes);
-  return std::istringstream(text.ok() ? *text : "");
-}
-
 }  // namespace
 
 Scrubber::Scrubber(const server::NodeParts& parts)
@@ -42,7 +37,8 @@ Scrubber::Scrubber(const server::NodeParts& parts)
       node_id_(static_cast<uint32_t>(parts.replica.MakePartHost().id)),
       saved_ns_(server_.clock().BootNs()) {
   Progress stored;
-  std::istringstream record = ReadRecord(directory_ + "/SCRUB");
+  const Result<std::string> text = engine::ReadSmallFile(directory_ + "/SCRUB", kMaxRecordBytes);
+  std::istringstream record(text.ok() ? *text : "");
   record >> stored.created_s >> stored.started_s >> stored.completed_s >> stored.position >>
       stored.failed;
   if (!record || std::min({stored.created_s, stored.started_s, stored.completed_s}) < 0) {
@@ -52,8 +48,6 @@ Scrubber::Scrubber(const server::NodeParts& parts)
     stored = {.created_s = NowS(), .started_s = NowS() - early_s};
   }
   progress_ = stored;
-  std::istringstream repairs = ReadRecord(directory_ + "/REPAIRS");
-  for (int64_t time_s = 0; repairs >> time_s;) repairs_s_.push_back(time_s);
   server_.Provide(this);
 }
 
@@ -79,9 +73,7 @@ Progress Scrubber::progress() const {
 
 OptionValues Scrubber::options() const { return server_.config().settings()->Of<OptionValues>(); }
 
-int64_t Scrubber::RepairsOfLastDay() const {
-  return std::ranges::count_if(repairs_s_, [this](int64_t at_s) { return at_s > NowS() - 86'400; });
-}
+int64_t Scrubber::RepairsOfLastDay() const { return repairs_.CountLastDay(NowS()); }
 
 void Scrubber::Tick() {
   if (BeginIfDue()) {

@@ -16,6 +16,7 @@
 #include "base/mutex.h"
 #include "base/ticker.h"
 #include "disk/data_directory.h"
+#include "disk/repair_record.h"
 #include "features/scrub/node/files.h"
 #include "server/node/node_service.h"
 #include "server/node/server.h"
@@ -83,7 +84,7 @@ class Scrubber final : public server::NodeService {
   const std::string directory_;
   const Result<engine::Identity> identity_ = engine::DataDirectory::Peek(directory_);
   const uint32_t node_id_;
-  std::vector<int64_t> repairs_s_;  // constant, because every repair restarts the process
+  const engine::RepairRecord repairs_{directory_};  // every repair restarts the process
   std::atomic<bool> is_stopping_ = false;
   mutable Mutex mutex_;
   Progress progress_ GUARDED_BY(mutex_);

@@ -1,0 +1,26 @@
+// The file REPAIRS, which holds the times of a node's recent repairs in Unix seconds.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/status.h"
+
+namespace metastore::engine {
+
+class RepairRecord {
+ public:
+  // A file that is missing or unreadable counts as empty.
+  explicit RepairRecord(const std::string& data_directory);
+
+  int64_t CountLastDay(int64_t now_s) const;
+  // Adds a repair to the file, and drops those that no longer count.
+  Status Add(int64_t now_s);
+
+ private:
+  const std::string path_;
+  std::vector<int64_t> times_s_;
+};
+
+}  // namespace metastore::engine
