@@ -39,8 +39,10 @@ void CertificateWatch::Check(const server::Settings& settings,
     error_.clear();
     return;
   }
+  if (now == loaded_) has_refused_ = false;
   if (now == loaded_ || now.empty() || unchanged_checks_++ % kChecksPerAttempt != 0) return;
   const Status status = load();
+  has_refused_ = !status.ok();
   if (status.ok()) {
     loaded_ = now;
     log::info("reloaded the TLS files, which have changed");

@@ -594,7 +594,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
       log::error("{}", server::kCertificateExpired);
     }
     RefreshPeerSecrets(node);
-    node->repair->Watch(replica->Info(), *node->engine);
+    node->repair->Watch(replica->Info(), *node->engine, certificates->has_refused());
     server.audit().EverySecond();
     node->commands_per_s = server.Stats().commands_per_s;
     for (const auto& service : services) service->EverySecond();

@@ -498,6 +498,16 @@ std::string ReasonForClients(SSL_CTX* next, SSL_CTX* loaded) {
   return "";
 }
 
+// 0 for a self-signed certificate, 1 for one without an intermediate certificate, and so on.
+int DepthBelowRoot(SSL_CTX* context) {
+  const ChainPointer chain = ChainOf(context);
+  int depth = 0;
+  for (int i = 0; i < sk_X509_num(chain.get()); ++i) {
+    if (X509_self_signed(sk_X509_value(chain.get(), i), 0) != 1) ++depth;
+  }
+  return depth;
+}
+
 // Any certificate may replace one that clients already refuse. The node's CAs may be only those of
 // the clients' certificates, so they count only if they have issued the loaded one. An operator who
 // names another file may also change the CA.
@@ -511,12 +521,17 @@ Status CheckKeepsClients(const std::string& file, bool is_same_file, SSL_CTX* lo
   const auto trusts = [](SSL_CTX* trusting, SSL_CTX* context) {
     return VerificationError(context, trusting, X509_PURPOSE_SSL_SERVER).empty();
   };
-  if (!is_same_file || !trusts(loaded, loaded) || trusts(loaded, next) || trusts(next, next)) {
-    return Status::Ok();
+  if (!is_same_file || trusts(loaded, next) || trusts(next, next)) return Status::Ok();
+  if (trusts(loaded, loaded)) {
+    return Bad(refused +
+               "it is from an unknown CA; to change the CA, add it to tls-ca-cert-file, or set "
+               "tls-cert-file to another path");
   }
-  return Bad(refused +
-             "it is from an unknown CA; to change the CA, add it to tls-ca-cert-file, or set "
-             "tls-cert-file to another path");
+  // Without the CA, only the form of the chain can be compared.
+  const int depth = DepthBelowRoot(next);
+  if (depth >= std::min(2, DepthBelowRoot(loaded))) return Status::Ok();
+  return Bad(refused + (depth == 0 ? "it is self-signed" : "it has no intermediate certificate") +
+             ", unlike the old one; if that is intended, set tls-cert-file to another path");
 }
 
 }  // namespace

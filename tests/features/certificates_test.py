@@ -12,6 +12,7 @@ import redis
 
 import servers
 from servers import HOST
+from support import damage
 from support.cases import ServersCase
 from support.clients import address, run, script
 from support.programs import checked_tool
@@ -141,6 +142,32 @@ class RenewalTest(CertificateCase):
             until(lambda: reason in node.log_tail(), explain=node.log_tail)
             self.assertEqual(ssl.get_server_certificate((HOST, port)), good)
         self.assertEqual(run(node, "CONFIG", "SET", "tls-cert-file", f"{foreign}/tls.crt"), b"OK")
+
+    def test_without_a_ca_file_the_chain_must_keep_its_form(self):
+        old, new = self.issue("old"), self.issue("new")
+        self.mount(self.issue_below("first", old))
+        (node,) = self.servers.metastore(1, "one", [
+            "--tls-port", str(*self.servers.ports(1)), "--tls-auth-clients", "no",
+            "--tls-cert-file", f"{self.mounted}/tls.crt",
+            "--tls-key-file", f"{self.mounted}/tls.key"])
+        for reason, folder in {"it is self-signed": self.issue("self", signer=()),
+                               "it has no intermediate": self.issue_below("a", new, False)}.items():
+            self.assertIn("Unable to update", self.reload(node, folder), reason)
+            until(lambda: reason in node.log_tail(), explain=node.log_tail)
+        self.assertEqual(self.reload(node, self.issue_below("rotated", new)), "+OK")
+
+    def test_a_repair_does_not_restart_into_a_refused_certificate(self):
+        node, *_ = nodes = self.servers.metastore(3, "three", [
+            "--tls-cluster", "yes", "--tls-cert-file", f"{self.mounted}/tls.crt", "--tls-key-file",
+            f"{self.mounted}/tls.key", "--tls-ca-cert-file", f"{self.mounted}/ca.crt"])
+        damage.fill(nodes)
+        self.mount(self.issue("foreign", signer=()))
+        until(lambda: "the old ones stay in use" in node.log_tail(), explain=node.log_tail)
+        damage.damage_value(node, "blob:1")
+        self.assertFalse(damage.scrub(node))
+        until(lambda: "files that were refused" in node.log_tail(), explain=node.log_tail)
+        self.mount(self.issue("good"))
+        damage.await_repair(node)
 
     def test_any_certificate_replaces_an_expired_one(self):
         self.mount(self.issue_for_days("expired", -9, -1))

@@ -56,6 +56,10 @@ std::string DescribeWait(const replica::ReplicaInfo& info) {
         "leadership to an upgraded member (RAFT TRANSFER)",
         info.leader);
   }
+  if (std::ranges::all_of(info.peers,
+                          [](const PeerInfo& peer) { return peer.linked_since_ms == 0; })) {
+    return "no other member is connected; start them, or see above why they refuse this node";
+  }
   return "no leader has a good copy of the state, and nothing has been deleted; start the other "
          "members. If all are damaged, restore a backup with `metaStore restore`, or start with "
          "repairs-per-day 0 to read what is left";
@@ -187,14 +191,17 @@ Status SelfRepair::FetchState(replica::OwnedReplica* replica, StartupWait* wait)
   RestartProcess();
 }
 
-void SelfRepair::Watch(const replica::ReplicaInfo& info, const engine::Engine& state) {
+void SelfRepair::Watch(const replica::ReplicaInfo& info, const engine::Engine& state,
+                       bool has_refused_tls_files) {
   AllowRestart(settings_->repairs_per_day > 0 && OtherVoters(info) > 0);
   const Damage& damage = Damage::OfProcess();
   if (!damage.Has(Damage::kState) && !damage.Has(Damage::kLog)) {
     replaceable_since_ns_.reset();
     return;
   }
-  const std::string_view obstacle = FindObstacle(info, state);
+  const std::string_view obstacle = has_refused_tls_files
+                                        ? "a restart would load the TLS files that were refused"
+                                        : FindObstacle(info, state);
   if (obstacle.empty()) {
     if (!wants_restart_.exchange(true)) kill(getpid(), SIGHUP);
   } else if (std::exchange(obstacle_, obstacle) != obstacle) {

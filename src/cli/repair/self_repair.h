@@ -46,7 +46,8 @@ class SelfRepair {
   // Frees the HTTP port for the server.
   void BeginServing() { probes_.reset(); }
   // Call it regularly while the node serves. It raises SIGHUP when wants_restart() becomes true.
-  void Watch(const replica::ReplicaInfo& info, const engine::Engine& state);
+  void Watch(const replica::ReplicaInfo& info, const engine::Engine& state,
+             bool has_refused_tls_files);
   bool wants_restart() const { return wants_restart_; }
   // The node is about to exit, so damage must not restart it.
   void BeginExit();
