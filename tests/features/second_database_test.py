@@ -86,6 +86,16 @@ class SecondDatabaseTest(StandbyCase):
             self.await_alarm("import_failed", cause)
             self.assertEqual(run(self.node, "GET", "a"), b"1")
 
+    def test_a_renamed_command_with_such_a_destination_stops_it_too(self):
+        source = self.redis(*renamed("COPY", "MOVE"), "--databases", 32)
+        for command, db in (("NEWMOVE a", 20), ("NEWCOPY a b DB", 16)):
+            script(source, "FLUSHALL;SET a 1")
+            self.follow(source, "FLUSH")
+            self.await_sync(source)
+            script(source, f"{command} {db}")
+            self.await_alarm("import_failed", f"keys in database {db}")
+            self.assertEqual(run(self.node, "GET", "a"), b"1")
+
     def test_standbys_follow(self):
         (cluster,) = self.servers.metastore(1, "second")
         standbys = [self.standby(), cluster]

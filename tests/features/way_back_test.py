@@ -135,6 +135,51 @@ class OverwriteTest(WayBackCase):
         self.migrate(master, "--rollback", "--overwrite-source")
         self.assertEqual(run(master, "KEYS", "*"), [b"k"])
 
+    def test_a_standby_that_was_written_without_a_backlog_is_not_overwritten(self):
+        master = self.servers.redis_from_file(next(NAMES), ["repl-diskless-sync-delay 0", "hz 100"])
+        self.migrate(master, "--standby")
+        run(master, "SAVE")
+        self.servers.stop([self.node, master])
+        master = self.servers.restart(master)
+        run(master, "REPLICAOF", "NO", "ONE")
+        self.write_by_hand(master)
+        self.assertEqual(info(master)["repl_backlog_active"], 0)
+        self.node = self.servers.restart(self.node)
+        until(lambda: run(self.node, "SET", "k", "new") == b"OK")
+        self.assert_spared(master)
+        # A replica makes it create a backlog, which does not cover the earlier write.
+        self.redis("--replicaof", HOST, master.port)
+        until(lambda: info(master)["repl_backlog_active"] == 1)
+        self.assert_spared(master)
+
+    def test_a_standby_that_was_written_before_its_promotion_is_not_overwritten(self):
+        master = self.redis()
+        run(master, "SET", "k", "old")
+        self.migrate(master, "--standby")
+        script(master, "CONFIG SET replica-read-only no;SET order 1;REPLICAOF NO ONE")
+        self.assert_spared(master)
+
+    def test_a_rollback_that_fails_before_the_copy_keeps_the_checksum(self):
+        master = self.redis()
+        run(master, "SET", "k", "old")
+        for _ in range(2):
+            self.migrate(master)
+        fence = run(master, "CONFIG", "GET", "min-replicas-to-write")[1]
+        target = self.tap(self.node)
+        target.hook = lambda request: b"read-only\r\n$3\r\nyes" in request
+        self.assertIn("Stopping", self.migrate(master, "--rollback", code=1, target=target))
+
+        def open_source(request):
+            if b"SYNC" in request:
+                run(master, "CONFIG", "SET", "min-replicas-to-write", 0)
+
+        target.hook = open_source
+        self.assertIn("lifted the fence", self.migrate(master, "--rollback", code=1, target=target))
+        self.assertEqual(run(master, "RESTORE", "order", 0, run(master, "DUMP", "k")), b"OK")
+        run(master, "CONFIG", "SET", "min-replicas-to-write", fence)
+        run(self.node, "CONFIG", "SET", "read-only", "no")
+        self.assert_spared(master)
+
     def test_a_standby_that_was_only_promoted_gets_a_copy(self):
         master = self.redis()
         run(master, "SET", "k", "old")

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "base/parse.h"
+#include "engine/core/view.h"
 #include "features/migration/state/records.h"
 #include "rdb/chunk.h"
 #include "rdb/rdb.h"
@@ -24,6 +25,21 @@ constexpr std::chrono::milliseconds kMinPause(5);
 Status CannotCopy(const StaleKeys::Key& key, std::string_view cause) {
   return Status::Corruption(fmt::format("cannot copy the key '{}' in database {} again: {}",
                                         Printable(key.second, 128), key.first, cause));
+}
+
+// An unknown command, such as a renamed MOVE, may have taken a stale key to a database that does
+// not exist here. Its copy would then delete the key.
+Status CheckDatabases(const StaleKeys::Key& key, std::string_view info) {
+  for (const std::string& line : SplitAtAny(info, "\r\n")) {
+    uint64_t db = 0;
+    if (line.starts_with("db") && ParseUint64(line.substr(2, line.find(':') - 2), &db) &&
+        db >= engine::kDatabases) {
+      return CannotCopy(key, fmt::format("the source has keys in database {}; move them to a "
+                                         "database below {}, and repeat REPLICAOF with FLUSH",
+                                         db, engine::kDatabases));
+    }
+  }
+  return Status::Ok();
 }
 
 Status AddValue(const StaleKeys::Key& key, std::string_view payload, int64_t expire_at_ms,
@@ -68,7 +84,7 @@ Status Recopier::Fetch(client::Client* source, const StaleKeys& stale,
   if (is_cluster) static_cast<void>(source->Call({"READONLY"}));
   for (const auto& [slot, keys] : groups) {
     source->Send({"MULTI"});
-    source->Send({"INFO", "replication"});
+    source->Send({"INFO", "replication", "keyspace"});
     for (const auto& [db, name] : keys) {
       source->Send({"SELECT", std::to_string(db)});
       source->Send({"DUMP", name});
@@ -95,6 +111,7 @@ Status Recopier::Fetch(client::Client* source, const StaleKeys& stale,
         !ParseUint64(client::InfoField(copy.replies[0].text, "master_repl_offset"), &copy.offset)) {
       return Status::IoError("the source has sent copies of keys without an offset in its stream");
     }
+    RETURN_IF_ERROR(CheckDatabases(copy.keys[0], copy.replies[0].text));
     copies_.push_back(std::move(copy));
   }
   const auto now = steady_clock::now();

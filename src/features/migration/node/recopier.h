@@ -24,7 +24,8 @@ class Recopier {
   explicit Recopier(EmitStep emit) : emit_(std::move(emit)) {}
 
   bool IsReady() const { return copies_.empty() && std::chrono::steady_clock::now() >= ready_at_; }
-  // Reads the keys that have been stale longest. kCorruption: the source refuses.
+  // Reads the keys that have been stale longest. kCorruption: the source refuses, or has keys in a
+  // database above 15.
   Status Fetch(client::Client* source, const StaleKeys& stale, std::string_view replication_id,
                bool is_cluster);
   // Call it after each kCommands step, and after Fetch. kCorruption: a value is unsupported.

@@ -28,15 +28,24 @@ Status Connect(const Deployment& source, Dataset* dataset) {
   return dataset->Connect(source.Masters()[0]->endpoint, source.is_cluster);
 }
 
-// A standby takes no writes of its own. Once it is promoted, any write moves its offset past the
-// one at which the cluster's stream ended.
-bool HasOnlyStream(std::string_view info, std::string_view stream_prefix) {
+// A read-only standby takes no writes of its own. Once it is promoted, any write moves its offset
+// past the one at which the cluster's stream ended, but only while it has a backlog, which one that
+// has restarted may lack. Redis clears the second ID when a master creates or frees its backlog, so
+// an active one has existed since the promotion. A promoted metaStore reports no second ID.
+bool HasOnlyStream(const Server& master, std::string_view stream_prefix) {
+  const std::string_view info = master.info;
   if (InfoField(info, "master_replid").starts_with(stream_prefix)) {
     return InfoField(info, "slave_read_only") != "0";
   }
-  return InfoField(info, "master_replid2").starts_with(stream_prefix) &&
-         NumberIn(InfoField(info, "master_repl_offset")) + 1 ==
-             NumberIn(InfoField(info, "second_repl_offset"));
+  if (!InfoField(info, "master_replid2").starts_with(stream_prefix) ||
+      InfoField(info, "repl_backlog_active") != "1" ||
+      NumberIn(InfoField(info, "master_repl_offset")) + 1 !=
+          NumberIn(InfoField(info, "second_repl_offset"))) {
+    return false;
+  }
+  // Writes to a writable replica do not move its offset, and a master's INFO omits this option.
+  const Result<std::string> read_only = Remote(master.endpoint).Option("replica-read-only");
+  return read_only.ok() && *read_only == "yes";
 }
 
 }  // namespace
@@ -93,7 +102,7 @@ Status Origin::Summarize(const Deployment& source) {
 
 Result<bool> IsUnwritten(const Deployment& source, const TargetState& cluster,
                          const std::optional<Origin>& origin) {
-  if (HasOnlyStream(source.Masters()[0]->info, cluster.stream_prefix)) return true;
+  if (HasOnlyStream(*source.Masters()[0], cluster.stream_prefix)) return true;
   if (!origin) return false;
   // The data is the better proof, because it also holds after a restart or a failover.
   if (origin->summary.empty()) return origin->HasSameMasters(source, cluster);

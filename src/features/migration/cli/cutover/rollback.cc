@@ -107,11 +107,11 @@ ServerCopy CopyOf(const CutoverOptions& options, const Deployment& source) {
 
 // The source's data is about to stop matching the summary, so the record names its processes, for
 // a run that continues this one. A standby is not named, because its count of writes keeps growing.
+// The new record is a weaker proof, so a run that leaves the data unchanged must not write it.
 Status RecordOverwriting(const Deployment& source, bool is_standby, Takeover* takeover) {
   if (!takeover->origin) return Status::Ok();
   Origin& origin = *takeover->origin;
   origin.DropProofs();
-  origin.was_rolled_back = false;
   if (!is_standby) {
     origin.masters = Origin::Of(source, takeover->state).masters;
     origin.CountWrites(source, /*before_copy=*/true);
@@ -151,11 +151,10 @@ Status CopyBack(const CutoverOptions& options, const Deployment& source, Takeove
   copy.needs_fence = true;
   copy.allow_loss = options.allow_loss;
   copy.loss_advice = "change that key, or add --allow-loss --no-compare to go back without that";
-  const auto promote = [&] {
-    RETURN_IF_ERROR(PromoteStandby(source));
+  copy.prepare = [&] {
+    if (master.is_standby) RETURN_IF_ERROR(PromoteStandby(source));
     return RecordOverwriting(source, /*is_standby=*/false, takeover);
   };
-  if (master.is_standby) copy.prepare = promote;
   RETURN_IF_ERROR(copy.Run());
   if (options.no_compare) return pause->Confirm();
   const Result<KeysByDatabase> differing = CompareAll(source, options.target);
@@ -169,7 +168,10 @@ Status AllowOverwriting(const CutoverOptions& options, const Deployment& source,
   RETURN_IF_ERROR(source.CheckRoles());
   if (!takeover->is_proven) RETURN_IF_ERROR(CheckNothingIsLost(options, source));
   if (!options.allow_loss) RETURN_IF_ERROR(CheckSourceCanHold(source, options.target));
-  return RecordOverwriting(source, source.Masters()[0]->is_standby, takeover);
+  if (!takeover->origin || !takeover->origin->was_rolled_back) return Status::Ok();
+  // A run that continues this one must not take the read-only cluster for a finished rollback.
+  takeover->origin->was_rolled_back = false;
+  return takeover->origin->Write(&takeover->cluster);
 }
 
 // A later run must not take a fence that is left over for a cutover. Returns the record.

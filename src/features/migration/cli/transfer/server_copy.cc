@@ -316,7 +316,6 @@ Status ServerCopy::Run() const {
     return Status::InvalidArgument(fmt::format("{} has no database {}; raise databases there",
                                                server.Name(), inventory.highest_db()));
   }
-  if (prepare) RETURN_IF_ERROR(prepare());
   std::vector<Receiver> receivers;
   for (const client::Master& master : *masters) {
     client::Remote remote = RemoteOf(server, master);
@@ -329,6 +328,7 @@ Status ServerCopy::Run() const {
     RETURN_IF_ERROR(connection.status());
     receivers.emplace_back(std::move(*connection), is_fenced ? *fence : "0", master.slots);
   }
+  if (prepare) RETURN_IF_ERROR(prepare());
   for (Receiver& receiver : receivers) {
     RETURN_IF_ERROR(receiver.Write(0, {"FLUSHALL"}));
     RETURN_IF_ERROR(receiver.Flush());

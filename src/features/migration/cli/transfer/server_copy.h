@@ -27,7 +27,7 @@ struct ServerCopy {
   bool may_replace = false;  // otherwise the server must have no keys or functions
   bool allow_loss = false;
   bool needs_fence = false;
-  std::function<Status()> prepare = nullptr;  // runs just before the server is changed
+  std::function<Status()> prepare = nullptr;  // runs after all checks, before the first change
   // Ends the error for a key that the server's version cannot hold.
   std::string loss_advice = "change that key, or use --allow-loss";
 };
