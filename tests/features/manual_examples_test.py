@@ -1,13 +1,14 @@
 """Runs the examples of the feature pages in docs/using, with the addresses of real nodes.
 
 Each test unpacks all code blocks of its page, so a new block fails until it is run here.
-text_search_test.py runs those of search.md.
+text_search_test.py runs those of search.md, and first_program_test.py those of first-program.md.
 """
 
 import re
 import subprocess
 import unittest
 
+from redis import Redis
 from redis.cluster import ClusterNode, RedisCluster
 from redis.exceptions import RedisClusterException, RedisError
 from redis.sentinel import Sentinel
@@ -150,11 +151,10 @@ class ManualExamplesTest(ServersCase):
         self.assertEqual(masked(received), masked(events))
 
     def test_clients(self):
-        """Only the lines for redis-py; `make clients-test` covers ioredis, which needs npm."""
-        sentinel, cluster = blocks("clients.md")
+        (example,) = blocks("clients.md")
         self.start(3, "--cluster-enabled", "yes")
-        names = {"Sentinel": Sentinel, "RedisCluster": RedisCluster, "ClusterNode": ClusterNode}
-        for line in re.findall(r"^(.*)# redis-py$", sentinel + cluster, re.M):
+        names = {kind.__name__: kind for kind in (Redis, Sentinel, RedisCluster, ClusterNode)}
+        for line in example.splitlines():
             for name, node in zip("abc", self.nodes):
                 line = line.replace(f'"{name}", 6379', f'"{HOST}", {node.port}')
             # The nodes may not have announced their addresses yet.

@@ -1,7 +1,8 @@
 """Rewrites the generated parts of the manual: the programs' snippets, and the recorded results.
 
 Each part stands between `<!-- matrix: NAME -->` and `<!-- end -->`. HAProxy's configuration goes
-the other way: the matrix reads it from the manual.
+the other way: the matrix reads it from the manual. A part that starts with
+`<!-- example: FILE NAME -->` comes from examples/first_program.
 """
 
 import re
@@ -11,20 +12,22 @@ import results
 from libraries import EVENTS, LIBRARIES, MODES, SOURCES
 
 DOCS = SOURCES.parents[2] / "docs/using"
-PAGES = (DOCS / "clients.md", DOCS / "libraries.md")
+PAGES = (DOCS / "clients.md", DOCS / "libraries.md", DOCS / "first-program.md")
+EXAMPLES = SOURCES.parents[2] / "examples/first_program"
 PART = re.compile(r"(<!-- matrix: (.+?) -->\n).*?(<!-- end -->)", re.DOTALL)
+EXAMPLE = re.compile(r"(<!-- example: (\S+) (\S+) -->\n).*?(<!-- end -->)", re.DOTALL)
+LANGUAGES = {".go": "go", ".java": "java", ".js": "js", ".mjs": "js", ".py": "python",
+             ".rs": "rust"}
 
 
 def haproxy_configuration():
     return re.search(r"```haproxy\n(.*?)```", (DOCS / "libraries.md").read_text(), re.DOTALL)[1]
 
 
-def snippet(name):
-    library = LIBRARIES[name]
-    code = re.search(rf" begin {name}\n(.*?\n)[^\n]* end {name}\n",
-                     (SOURCES / library.source).read_text(), re.DOTALL)[1]
-    language = library.language.replace("node", "js")
-    return f"```{language}\n{textwrap.dedent(code).expandtabs(4)}```\n"
+def snippet(source, name):
+    code = re.search(rf" begin {name}\n(.*?\n)[^\n]* end {name}\n", source.read_text(),
+                     re.DOTALL)[1]
+    return f"```{LANGUAGES[source.suffix]}\n{textwrap.dedent(code).expandtabs(4)}```\n"
 
 
 def table(heading, rows):
@@ -61,24 +64,30 @@ def summary():
 
 def details(mode):
     recorded, controls = results.load("metaStore"), results.load("Redis")
+
+    def text(cell):
+        # The control of the shards is Redis Cluster, which the table before them shows.
+        return str(cell) if mode == "shards" else f"{cell} ({results.control_of(cell, controls)})"
+
     rows = []
     for name, library in LIBRARIES.items():
         cells = [recorded.get((mode, event, name)) for event in EVENTS]
         if any(cells):
             rows.append([name if library.pin else f"{name} {library.version}",
-                         *(f"{cell} ({results.control_of(cell, controls)})" if cell else "-"
-                           for cell in cells)])
+                         *(text(cell) if cell else "-" for cell in cells)])
     return table(["Library", *EVENTS.values()], rows)
 
 
 def part(name):
     if name == "summary":
         return summary()
-    return details(name) if name in MODES else snippet(name)
+    return details(name) if name in MODES else snippet(SOURCES / LIBRARIES[name].source, name)
 
 
 def generated(page):
-    return PART.sub(lambda match: match[1] + part(match[2]) + match[3], page.read_text())
+    text = PART.sub(lambda match: match[1] + part(match[2]) + match[3], page.read_text())
+    return EXAMPLE.sub(lambda match: match[1] + snippet(EXAMPLES / match[2], match[3]) + match[4],
+                       text)
 
 
 def rewrite():
