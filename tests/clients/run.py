@@ -72,6 +72,11 @@ def failover_matrix():
     equal(run_matrix(), 0, "the exit status of the matrix")
 
 
+def first_programs():
+    test = HERE.parent / "project/first_program_test.py"
+    equal(subprocess.call([sys.executable, test, "CurrentLibrariesTest"]), 0, "the exit status")
+
+
 def main():
     if sys.argv[1:2] == ["matrix"]:
         return run_matrix(*sys.argv[2:])
@@ -81,7 +86,8 @@ def main():
     options = parser.parse_args()
     servers.end_on_signals()
     checks = {check.__name__: check for check in (
-        failover_matrix, glide_needs_announce_role, event_source_outlasts_a_lost_quorum)}
+        failover_matrix, first_programs, glide_needs_announce_role,
+        event_source_outlasts_a_lost_quorum)}
     checks.update(module_programs.CHECKS)
     checks.update(shard_programs.CHECKS)
     for event in default_retries.EVENTS:

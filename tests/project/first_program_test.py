@@ -1,7 +1,7 @@
 """Runs the programs of docs/using/first-program.md on the page's ports, and kills their leader.
 
-Debian's redis-py is always there. A test of another library is skipped until `make clients-test`
-has installed it. client_matrix_test.py checks that the page shows the code of these programs.
+CurrentLibrariesTest runs only as a part of `make clients-test`, which installs those libraries.
+client_matrix_test.py checks that the page shows the code of these programs.
 """
 
 import os
@@ -40,11 +40,7 @@ client.execute_command = lose_reply
 """
 
 
-def needs(path):
-    return unittest.skipUnless((BUILD / path).exists(), "`make clients-test` installs the library")
-
-
-class FirstProgramTest(ServersCase):
+class ProgramCase(ServersCase):
     def setUp(self):
         super().setUp()
         self.servers.ports = lambda _count: PORTS
@@ -108,6 +104,8 @@ class FirstProgramTest(ServersCase):
         until(lambda: ask(survivor.port, "DEL greeting") == ":1")
         until(lambda: ask(survivor.port, "EXISTS greeting") == ":1", "a write after the failover")
 
+
+class FirstProgramTest(ProgramCase):
     def test_the_python_program_runs_by_itself(self):
         self.start(sys.executable, "-u", PROGRAMS / "first.py")
         self.expect("working on invoice:7", "20", "")
@@ -115,24 +113,22 @@ class FirstProgramTest(ServersCase):
     def test_the_redis_py_of_debian(self):
         self.check_python()
 
-    @needs("clients-pip/installed")
+
+class CurrentLibrariesTest(ProgramCase):
     def test_the_current_redis_py(self):
         self.check_python(PYTHONPATH=str(BUILD / "clients-pip"))
 
-    @needs("matrix/node/installed")
     def test_ioredis(self):
         shutil.copy(PROGRAMS / "first.mjs", self.servers.directory)
         (self.servers.directory / "node_modules").symlink_to(BUILD / "matrix/node/node_modules")
         self.check_failover("node", "first.mjs")
 
-    @needs("matrix/go/matrix")
     def test_go_redis(self):
         binary = self.servers.directory / "first"
         run("go", "build", "-o", binary, PROGRAMS / "first.go",
             cwd=ROOT / "tests/clients/matrix/go", timeout=5 * TIMEOUT_S)
         self.check_failover(binary)
 
-    @needs("matrix/java/Matrix.class")
     def test_jedis(self):
         self.check_failover("java", "-cp", f"{BUILD}/matrix/java/lib/*", PROGRAMS / "First.java")
 
@@ -142,7 +138,7 @@ def main():
         print(f"skip  first program: no network namespace, and ports of {HOST} are in use")
         return
     end_on_signals()
-    unittest.main()
+    unittest.main(defaultTest="FirstProgramTest")
 
 
 if __name__ == "__main__":
