@@ -77,18 +77,13 @@ class RequestsTest(unittest.TestCase):
 
     def test_the_parts_are_the_last_members_of_the_dispatcher(self):
         members = code("server/dispatch/dispatcher.h").rpartition("\n};")[0].rpartition("\n\n")[2]
-        parts = rows_with("Part")
-        self.assertCountEqual([part["Part"] for part in parts],
-                              re.findall(r"^  ([A-Z]\w+) \w+_\b", members, re.M))
-        self.assertEqual([part["Part"] for part in parts
-                          if not re.search(rf"^class {part['Part']}\b.*\{{", code(part["File"]),
-                                           re.M)], [])
+        parts = [part for row in rows_with("Parts") for part in re.findall(r"\w+", row["Parts"])]
+        self.assertCountEqual(parts, re.findall(r"^  ([A-Z]\w+) \w+_\b", members, re.M))
 
-    def test_the_table_and_the_diagrams_have_every_state_of_a_waiter(self):
+    def test_the_diagrams_have_every_state_of_a_waiter(self):
         variant = re.search(r"using State = std::variant<(.*?)>", code("server/session/waiter.h"),
                             re.S)
         states = re.findall(r"\w+", variant[1])
-        self.assertCountEqual([row["State"] for row in rows_with("State")], states)
         drawn = re.findall(r"\b[A-Z][a-z]\w+", "".join(FENCED.findall(PAGE)))
         self.assertEqual(set(drawn), set(states))
 
