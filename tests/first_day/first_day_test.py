@@ -1,11 +1,11 @@
 """Runs the commands of docs/operating/first-day.md, unchanged, on three machines."""
 
-import collections
 import contextlib
 import itertools
 import json
 import pathlib
 import re
+import shlex
 import ssl
 import subprocess
 import tempfile
@@ -17,17 +17,21 @@ import redis
 
 from machines import BRIDGE, DIRECTORY, MAY_HAVE_FINDINGS, Machine, enter_private_network
 from servers import ROOT, end_on_signals
+from support.programs import run
 from support.waiting import until
 
 HOSTS = {"host1": "10.78.0.1", "host2": "10.78.0.2", "host3": "10.78.0.3"}
 KEYS = {f"key:{i}": str(i) for i in range(1000)}
 
 
-def commands():
+def sections():
+    """Maps each heading to its commands: where to run each, and its line."""
     page = (ROOT / "docs/operating/first-day.md").read_text().replace("\\\n", "")
-    blocks = re.findall(r"^```sh\n# On (\w+)\n(.*?)^```", page, re.S | re.M)
-    assert len(blocks) == page.count("```sh")
-    return [(host, line) for host, lines in blocks for line in lines.splitlines()]
+    found = {title: re.findall(r"^```sh\n# On (\w+)\n(.*?)^```", text, re.S | re.M)
+             for title, text in re.findall(r"^## (.*?)\n(.*?)(?=^## |\Z)", page, re.S | re.M)}
+    assert sum(map(len, found.values())) == page.count("```sh")
+    return {title: [(host, line) for host, lines in blocks for line in lines.splitlines()]
+            for title, blocks in found.items() if blocks}
 
 
 def write_until_refused(client):
@@ -46,14 +50,14 @@ class FirstDayTest(unittest.TestCase):
         self.writers = self.cleanup.enter_context(ThreadPoolExecutor())
         directory = pathlib.Path(
             self.cleanup.enter_context(tempfile.TemporaryDirectory(dir=DIRECTORY)))
-        source = self.cleanup.enter_context(subprocess.Popen(
-            ["redis-server", "--bind", BRIDGE, "--requirepass", "PASSWORD", "--save", "",
-             "--dir", directory], stdout=subprocess.DEVNULL))
-        self.cleanup.callback(source.kill)
-        self.source = redis.Redis(BRIDGE, password="PASSWORD")
-        until(lambda: self.source.mset(KEYS), ignoring=redis.ConnectionError)
-        self.machines = {name: Machine(name, {**HOSTS, "redis1": BRIDGE}, DIRECTORY / "root",
-                                       directory, self.cleanup) for name in HOSTS}
+        self.directory, self.unused = directory, sections()
+        volume = directory / "volume"
+        volume.mkdir()
+        run("mount", "-t", "tmpfs", "tmpfs", volume)
+        self.cleanup.callback(run, "umount", volume)
+        self.machines = {
+            name: Machine(name, {**HOSTS, "redis1": BRIDGE}, DIRECTORY / "root", directory,
+                          self.cleanup, options=[f"--bind={volume}:/mnt/backup"]) for name in HOSTS}
         for machine in self.machines.values():
             machine.connect()
         self.bundle = self.machines["host1"].root / "home/admin/cluster"
@@ -75,26 +79,41 @@ class FirstDayTest(unittest.TestCase):
         with self.http.open(f"http://{HOSTS['host3']}:9090/api/v1/{route}") as response:
             return json.load(response)["data"]
 
-    def follow_the_page(self):
-        for host, line in commands():
-            if line.startswith(("metaStore migrate", "metaStore doctor")):
-                self.await_cluster()
+    def follow(self, title):
+        """Returns the output of the section's commands."""
+        output = ""
+        for host, line in self.unused.pop(title):
             print(f"{host}$ {line}", flush=True)
-            done = self.machines[host].run(line, check=False)
-            if line.startswith("metaStore"):
+            done = self.machines[host].run(f"timeout 300 sh -c {shlex.quote(line)}", check=False)
+            if "metaStore " in line:
                 print(done.stdout, flush=True)
             findings = set(re.findall(r"^FIX +(\w+)", done.stdout, re.M))
-            # The page leaves it to the reader to take the backups off the data disk.
-            self.assertLessEqual(findings, MAY_HAVE_FINDINGS | {"backup"})
+            self.assertLessEqual(findings, MAY_HAVE_FINDINGS)
             self.assertEqual(done.returncode, 1 if findings else 0, done.stdout)
+            output += done.stdout
+        return output
+
+    def start_redis(self):
+        process = self.cleanup.enter_context(subprocess.Popen(
+            ["redis-server", "--bind", BRIDGE, "--requirepass", "PASSWORD", "--save", "",
+             "--dir", self.directory], stdout=subprocess.DEVNULL))
+        self.cleanup.callback(process.kill)
+        source = redis.Redis(BRIDGE, password="PASSWORD")
+        until(lambda: source.mset(KEYS), ignoring=redis.ConnectionError)
+        return source
 
     def test_the_page(self):
-        per_machine = collections.Counter(host for host, _ in commands())
-        self.assertLessEqual(max(per_machine.values()), 5)
-        writer = self.writers.submit(write_until_refused, self.source)
-        self.follow_the_page()
+        self.follow("Start the nodes")
+        self.await_cluster()
+        self.follow("Check the cluster")
+        self.assertIn("hello", self.follow("Prove that you can restore").splitlines())
+        self.follow("Monitor")
+
+        writer = self.writers.submit(write_until_refused, self.start_redis())
+        self.follow("Optional: move in the data of a Redis")
         written = writer.result(timeout=60)
         self.assertGreater(written, 0)
+        self.assertEqual(self.unused, {})
 
         for name, machine in self.machines.items():
             self.assertEqual(self.node(name).mget(KEYS), list(KEYS.values()))
@@ -111,7 +130,7 @@ class FirstDayTest(unittest.TestCase):
         first = self.machines["host1"]
         applied = self.node("host1").info("raft")["raft_applied_index"]
         until(lambda: self.node("host1").info()["log_archive_index"] >= applied)
-        first.run("sudo metaStore check --from /var/lib/metastore/backup")
+        first.run("sudo metaStore check --from /mnt/backup")
 
         first.run("sudo systemctl kill --signal=KILL metastore")
         until(lambda: first.run("sudo systemctl show -P NRestarts metastore").stdout == "1\n",

@@ -1,4 +1,5 @@
-"""Runs the sections of docs/operating/runbook.md, unchanged, on a cluster that began on 0.3.0."""
+"""Upgrades a cluster from 0.5.0 by docs/operating/upgrading.md, and then runs each section of
+docs/operating/runbook.md. The commands of both pages run unchanged."""
 
 import contextlib
 import itertools
@@ -26,7 +27,8 @@ UNAVAILABLE = (redis.RedisError, OSError, KeyError)
 
 def sections():
     """Maps each heading to its blocks: where to run them, and their lines."""
-    page = (ROOT / "docs/operating/runbook.md").read_text()
+    page = "".join((ROOT / "docs/operating" / name).read_text()
+                   for name in ("upgrading.md", "runbook.md"))
     found = {title: re.findall(r"^```sh\n# On (.*?)\n(.*?)^```", text, re.S | re.M)
              for title, text in re.findall(r"^## (.*?)\n(.*?)(?=^## |\Z)", page, re.S | re.M)}
     assert sum(map(len, found.values())) == page.count("```sh")
@@ -193,7 +195,7 @@ class RunbookTest(unittest.TestCase):
         self.verify(may_lose=lambda key, number: key in keys and number not in archived)
 
     def test_the_page(self):
-        self.follow("Upgrade from 0.3.0")
+        self.follow("Rolling upgrade")
         self.verify()
         self.assertEqual(self.client.call("INFO", "raft")["raft_state_machine_version"],
                          newest_machine_version())
