@@ -80,7 +80,7 @@ void StateMachine::RunDry(const DryEntries& work, const engine::View& view,
 
 void StateMachine::RunItemsDry(EntryReader* reader, size_t unread_bytes,
                                const std::function<void()>& poll) {
-  budget_ = commands::EntryBudget(engine::DryRunner::kCommandBytes);
+  totals_.budget = commands::EntryBudget(engine::DryRunner::kCommandBytes);
   scripting_.set_limits(kDryScriptLimits);
   for (BatchHeader header; reader->NextBatch(&header).ok();) {
     for (Feature* feature : features_) feature->BeginBatch(header);

@@ -24,7 +24,6 @@
 #include "machine/system_records.h"
 
 namespace metastore::commands {
-class EntryBudget;
 class Scripting;
 }  // namespace metastore::commands
 
@@ -37,6 +36,7 @@ namespace metastore::replica {
 class Feature;
 class FeatureSet;
 struct AppliedMembership;
+struct CommandTotals;
 
 // Which keys an item may change. Reads of other keys need not wait for it.
 enum class Touches : uint8_t { kNoKeys, kEveryOtherArgument, kEveryArgument, kAllKeys };
@@ -83,7 +83,7 @@ struct Host {
   const commands::CommandFinder find_command;
   const Clock& clock;
   commands::Scripting& scripting;
-  commands::EntryBudget& budget;
+  CommandTotals& totals;
   NodeStatistics& statistics;
   const AppliedMembership& membership;
   const FeatureSet& features;

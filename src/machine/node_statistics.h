@@ -49,7 +49,6 @@ class CommandTimer {
 
 struct NodeStatistics {
   CommandTimer timer;
-  uint64_t changes = 0;  // writes that had an effect
   uint64_t expired_keys = 0;
   uint64_t expired_fields = 0;
 };

@@ -56,7 +56,7 @@ StateMachine::StateMachine(engine::Engine* engine, raft::NodeId node, uint64_t i
             find_command,
             *clock,
             scripting_,
-            budget_,
+            totals_,
             statistics_,
             membership_,
             features_,
@@ -192,12 +192,12 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   engine_->txn().digest().set_covers_system(reader.version() >= engine::kGuardedApply);
   ApplySettings(reader);
   const MathScope math(reader.version() >= engine::kPortableMath ? PortableMath() : LegacyMath());
-  budget_ = commands::EntryBudget(reader.command_memory_bytes());
-  shared_reads_ = 0;
+  totals_.budget = commands::EntryBudget(reader.command_memory_bytes());
+  totals_.shared_reads = 0;
   scripting_.set_limits(reader.script_limits().Within(reader.command_memory_bytes()));
   const engine::DatabaseMap databases = engine_->txn().databases();
   scripting_.SetMachineVersion(reader.version());
-  scripting_.set_limits_weight(budget_.limits_weight(engine_->txn()));
+  scripting_.set_limits_weight(totals_.budget.limits_weight(engine_->txn()));
   host_.item_watchers.clear();
   for (Feature* feature : features_) feature->BeginEntry();
   gate_.BeginEntry(entry.index, reader.version());
@@ -365,7 +365,7 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
       continue;
     }
     const size_t start = bytes->size();
-    const uint64_t changes = statistics_.changes;
+    const uint64_t changes = totals_.changes;
     RunItem(item_, own, bytes);
     if (deferred_ != nullptr) [[unlikely]] {
       reply->views.push_back(std::move(deferred_));
@@ -374,7 +374,7 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
       reply_keeper_.Keep(start, item_.kind == ItemKind::kTransaction);
       reply->ends.push_back({bytes->size()});
     }
-    reply->ends.back().changed = statistics_.changes != changes;
+    reply->ends.back().changed = totals_.changes != changes;
     reply->ends.back().wakes = host_.Settle();
     statistics_.timer.EndItem(reply);
   }
@@ -420,7 +420,7 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
     const engine::EffectDigest& digest = engine_->txn().digest();
     const uint64_t before = digest.value();
     RunWrite(item, spec, own, user ? &*user : nullptr, out);
-    if (digest.value() != before) ++statistics_.changes;
+    if (digest.value() != before) ++totals_.changes;
   }
   if (!own) return;
   commands::NotifyReads(spec, item.args, &engine_->txn().events());
@@ -464,10 +464,11 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
   if (item.kind == ItemKind::kRead) context.set_read_only();
   context.set_scripting(&scripting_);
   context.set_user(user);
-  const bool full = txn.weight().bytes() >= engine::kMaxEntryWeight && budget_.limits_weight(txn);
+  const bool full =
+      txn.weight().bytes() >= engine::kMaxEntryWeight && totals_.budget.limits_weight(txn);
   const Status status = gate_.Run(RunKind::kCommand, spec.name, item.args.size(), [&] {
     return full ? commands::errors::EntryTooLarge()
-                : budget_.RunWrite(spec, context, item.args, reply);
+                : totals_.budget.RunWrite(spec, context, item.args, reply);
   });
   if (!status.ok()) Fail(status, start, out);
   if (storing_reply_) write_status_ = status;

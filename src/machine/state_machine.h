@@ -20,6 +20,7 @@
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
 #include "machine/batch.h"
+#include "machine/command_totals.h"
 #include "machine/contention.h"
 #include "machine/divergence.h"
 #include "machine/feature.h"
@@ -161,7 +162,7 @@ class StateMachine {
   // A later run of this node than the present one has written to the log.
   bool outlived() const { return outlived_; }
   uint64_t expired_keys() const { return statistics_.expired_keys; }
-  uint64_t changes() const { return statistics_.changes; }  // write commands that had an effect
+  uint64_t changes() const { return totals_.changes; }  // write commands that had an effect
   uint64_t expired_fields() const { return statistics_.expired_fields; }
 
   // An engine::DryRunner::Work.
@@ -249,12 +250,11 @@ class StateMachine {
   raft::Position applied_;
   int64_t entry_time_ms_ = 0;
   engine::EntrySettings settings_;
-  commands::EntryBudget budget_;
+  CommandTotals totals_;
   bool storing_reply_ = false;  // the running command is under ONCE
   Status write_status_;         // of the last write under ONCE
   bool shares_reads_ = false;   // a transaction of state machine 12 is running
-  uint64_t shared_reads_ = 0;   // of the entry so far; it varies their random numbers
-  Status reached_limit_;        // by one of them
+  Status reached_limit_;        // by one of its commands
   AppliedMembership membership_;
   bool membership_dirty_ = false;
   std::map<raft::NodeId, SessionState> sessions_;

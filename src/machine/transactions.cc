@@ -50,7 +50,7 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
   resp::Writer reply(out, transaction.protocol);
   // Older versions cannot undo a transaction at a limit, so they leave it half of the entry.
   if (txn.machine_version() < engine::kBacklogs &&
-      (txn.weight().bytes() >= engine::kMaxEntryWeight / 2 || budget_.half_spent())) {
+      (txn.weight().bytes() >= engine::kMaxEntryWeight / 2 || totals_.budget.half_spent())) {
     return commands::WriteError(commands::errors::EntryTooLarge(), reply);
   }
   if (commands::RulesOf(txn).follows_source && HasCommandWith(commands::kWrite, transaction)) {
@@ -60,18 +60,14 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
     return reply.Error(std::string(kDiscarded).append(engine::kOutOfMemoryError));
   }
   if (!WatchesHold(transaction.args[0])) return reply.NullArray();
-  const commands::EntryBudget budget = budget_;
-  const uint64_t changes = statistics_.changes;
-  const uint64_t shared_reads = shared_reads_;
+  const CommandTotals before = totals_;
   shares_reads_ = txn.machine_version() >= engine::kBacklogs;
   const Status status = gate_.Run(RunKind::kTransaction, "exec", 0, [&] {
     return RunQueuedCommands(transaction.args[1], own, reply);
   });
   shares_reads_ = false;
-  if (status.ok()) return budget_.ReleaseReplies();
-  budget_ = budget;
-  shared_reads_ = shared_reads;
-  statistics_.changes = changes;
+  if (status.ok()) return totals_.budget.ReleaseReplies();
+  totals_ = before;
   scripting_.ForgetCompiled();
   reply.Error(std::string(kDiscarded) + status.message());
 }
@@ -137,14 +133,14 @@ void StateMachine::RunSharedRead(const Item& item, const commands::CommandSpec& 
   engine::Txn& txn = engine_->txn();
   // A read leaves the entry's random numbers to the writes after it.
   Random random = txn.random();
-  ++shared_reads_;
+  ++totals_.shared_reads;
   if (spec.Has(Trait::kCallsScript)) {
-    txn.random() = Random(Random(random).Next() + shared_reads_);
+    txn.random() = Random(Random(random).Next() + totals_.shared_reads);
     RunWrite(item, *find_command_(ReplicatedFormOf(spec)), own, user, out);
     txn.random() = random;
     return;
   }
-  commands::ReadContext context(txn, item.db, random.Next() + shared_reads_);
+  commands::ReadContext context(txn, item.db, random.Next() + totals_.shared_reads);
   context.set_user(user);
   if (storing_reply_) context.set_in_script();
   const size_t start = out->size();
@@ -152,14 +148,14 @@ void StateMachine::RunSharedRead(const Item& item, const commands::CommandSpec& 
     const GlobPoll glob_poll(commands::WeighGlobs);
     const uint64_t long_replies = reply_keeper_.long_replies();
     ReplyKeeper::Stream stream(&reply_keeper_, out, item.protocol, spec);
-    RETURN_IF_ERROR(budget_.RunRead(spec, context, item.args, stream.writer()));
+    RETURN_IF_ERROR(totals_.budget.RunRead(spec, context, item.args, stream.writer()));
     stream.Finish();
     const size_t bytes = out->size() - start;
     const bool may_spill =
         reply_keeper_.long_replies() != long_replies || bytes >= ReplyKeeper::kMinSpilledBytes;
-    return may_spill
-               ? Status::Ok()
-               : budget_.HoldReply(spec, item.args, bytes / kReplyUnitBytes * kReplyUnitBytes);
+    return may_spill ? Status::Ok()
+                     : totals_.budget.HoldReply(spec, item.args,
+                                                bytes / kReplyUnitBytes * kReplyUnitBytes);
   });
   if (!status.ok()) Fail(status, start, out);
   if (!own || storing_reply_) return;

@@ -7,13 +7,13 @@
 #include "base/coding.h"
 #include "base/parse.h"
 #include "commands/blocking.h"
-#include "commands/core/budgeted.h"
 #include "commands/core/keys.h"
 #include "commands/core/write_rules.h"
 #include "commands/scripting.h"
 #include "commands/streams/claim_times.h"
 #include "engine/core/save_point.h"
 #include "engine/core/system_keys.h"
+#include "machine/command_totals.h"
 #include "machine/presence/variations.h"
 
 namespace metastore::replica {
@@ -260,21 +260,19 @@ void Presence::RunOrQueue(const Item& item, bool own, std::string* out) {
 }
 
 std::optional<std::string> Presence::RunQueued(const Wait& wait, const WaitQueues::Keep& keep) {
-  if (txn().weight().bytes() >= engine::kMaxEntryWeight / 2 || host().budget.half_spent())
+  if (txn().weight().bytes() >= engine::kMaxEntryWeight / 2 || host().totals.budget.half_spent())
     return {};
   Item command = {.protocol = wait.protocol, .db = wait.db, .args = wait.Args()};
   ApplyVariation(*wait.spec, wait.variation, &command.args);
   commands::RulesOf(txn()).out_of_memory = false;  // it was admitted when it began to wait
-  const commands::EntryBudget budget = host().budget;
-  const uint64_t changes = host().statistics.changes;
+  const CommandTotals before = host().totals;
   engine::SavePoint save_point(&txn());
   std::string reply;
   host().run_command(command, *wait.spec, /*own=*/false, &reply);
   if (keep(reply)) {
     save_point.Keep();
   } else {
-    host().budget = budget;
-    host().statistics.changes = changes;
+    host().totals = before;
   }
   return reply;
 }

@@ -8,6 +8,7 @@
 #include "engine/core/uncharged.h"
 #include "features/migration/state/requests.h"
 #include "features/migration/state/slot_rules.h"
+#include "machine/command_totals.h"
 #include "machine/feature.h"
 #include "machine/shards/participant.h"
 
@@ -21,8 +22,9 @@ class LiveImport final : public replica::Feature, public shards::Participant {
 
   void Apply(const replica::Item& item, bool /*own*/, std::string* reply) override {
     const uint64_t revision = txn().last_revision();
-    ApplyRequest({txn(), host().budget, host().scripting, host().find_command}, item.args, reply);
-    host().statistics.changes += txn().last_revision() - revision;
+    ApplyRequest({txn(), host().totals.budget, host().scripting, host().find_command}, item.args,
+                 reply);
+    host().totals.changes += txn().last_revision() - revision;
   }
 
   void Load() override {

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "base/text/encodings.h"
-#include "commands/core/budgeted.h"
 #include "commands/core/keys.h"
 #include "engine/core/eviction_policy.h"
 #include "engine/core/released_versions.h"
@@ -17,6 +16,7 @@
 #include "features/sharding/state/slot_copy/replayed_slot.h"
 #include "features/sharding/state/slot_copy/staged_value.h"
 #include "features/sharding/state/slot_copy/steps.h"
+#include "machine/command_totals.h"
 #include "machine/shards/items.h"
 #include "machine/shards/move_requests.h"
 #include "machine/shards/published.h"
@@ -126,7 +126,8 @@ class StepRunner {
     for (Step step; !steps.empty(); ++number) {
       if (!step.TakeFrom(&steps) || step.revision >= types::kRevisionBit / 2) return Malformed();
       if (number < move_.steps) continue;
-      if (txn_.weight().bytes() >= engine::kMaxEntryWeight / 2 || host_.budget.half_spent()) {
+      if (txn_.weight().bytes() >= engine::kMaxEntryWeight / 2 ||
+          host_.totals.budget.half_spent()) {
         return Deferred();
       }
       RETURN_IF_ERROR(CheckCapacity(step));
@@ -341,11 +342,11 @@ class StepRunner {
     if (in_script) ctx.set_in_script();
     reply_.clear();
     resp::Writer reply(&reply_, protocol);
-    const bool has_whole_budget = host_.budget.unspent();
+    const bool has_whole_budget = host_.totals.budget.unspent();
     const Random own_random = txn_.random();
     txn_.random() = DecodeRandom(random).value_or(own_random);
     RemovalRevisions numbering(&txn_, removals);
-    const Status status = host_.budget.RunWrite(*spec, ctx, args_, reply);
+    const Status status = host_.totals.budget.RunWrite(*spec, ctx, args_, reply);
     txn_.random() = own_random;
 
     if (commands::IsOverBudget(status)) {
