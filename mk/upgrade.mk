@@ -48,3 +48,8 @@ upgrade-fixtures: test-deps
 	RELEASED_METASTORE=$(RELEASE_11332d48) $(PYTHON_TEST) tests/upgrade/make_killed_once_fixture.py
 	$(patsubst METASTORE=%,METASTORE=$(RELEASE_595e4d67),$(PYTHON_TEST)) \
 	  tests/upgrade/make_version12_fixtures.py
+# A release cannot name its own commit, so its fixtures are written only if its binary is given.
+ifdef RELEASE_0_6_0
+	$(patsubst METASTORE=%,METASTORE=$(RELEASE_0_6_0),$(PYTHON_TEST)) \
+	  tests/upgrade/make_version13_fixtures.py
+endif

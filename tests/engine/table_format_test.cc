@@ -9,7 +9,7 @@
 #include <string>
 
 #include "base/check.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
 #include "engine/reads/lookup_cost.h"

@@ -4,6 +4,6 @@
 
 namespace metastore::server {
 
-inline constexpr int kNewestReleased = 12;
+inline constexpr int kNewestReleased = 13;
 
 }  // namespace metastore::server

@@ -14,7 +14,7 @@
 #include "disk/damage.h"
 #include "disk/file.h"
 #include "disk/repair_record.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/live_state.h"
 #include "raft/membership.h"
 #include "replica/may_stop.h"

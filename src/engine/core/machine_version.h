@@ -17,26 +17,6 @@
 
 namespace metastore::engine {
 
-// FT.AGGREGATE and FT.HYBRID page, group and format times as Redis does.
-inline constexpr uint8_t kRedisAggregates = 13;
-// FT.CREATE takes TEMPORARY, and the members vote on the expiry of such an index.
-inline constexpr uint8_t kTemporaryIndexes = kRedisAggregates;
-// SCAN, HSCAN, SSCAN and ZSCAN return cursors of 31 bits (types/core/scan_cursors.h).
-inline constexpr uint8_t kShortCursors = 13;
-// Every member accepts the subkey classes of notify-keyspace-events.
-inline constexpr uint8_t kSubkeyEvents = 13;
-// All members accept CLIENT MAINT_NOTIFICATIONS.
-inline constexpr uint8_t kMaintenanceNotices = 13;
-// A script's large reply is charged once while its heap exists (script::Call::measures_reply).
-inline constexpr uint8_t kMeasuredReplies = 13;
-// All members accept the frame kReadSample.
-inline constexpr uint8_t kReadSamples = 13;
-// All members read tables with partitioned filters and indexes. An older release may take one that
-// arrives in a snapshot for damaged.
-inline constexpr uint8_t kPartitionedTables = 13;
-// All members know the command SCRUB.
-inline constexpr uint8_t kScrubCommand = 13;
-
 inline constexpr uint8_t kNewestVersion = kRedisAggregates;
 
 }  // namespace metastore::engine

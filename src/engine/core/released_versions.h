@@ -66,6 +66,28 @@ inline constexpr uint8_t kWayBack = kEqualRoutes;
 // FT.AGGREGATE computes with values as the index has them, and queries have more options.
 inline constexpr uint8_t kExactAggregates = kEqualRoutes;
 
+// FT.AGGREGATE and FT.HYBRID page, group and format times as Redis does.
+inline constexpr uint8_t kRedisAggregates = 13;
+// FT.CREATE takes TEMPORARY, and the members vote on the expiry of such an index.
+inline constexpr uint8_t kTemporaryIndexes = kRedisAggregates;
+// SCAN, HSCAN, SSCAN and ZSCAN return cursors of 31 bits (types/core/scan_cursors.h).
+inline constexpr uint8_t kShortCursors = kRedisAggregates;
+// Every member accepts the subkey classes of notify-keyspace-events.
+inline constexpr uint8_t kSubkeyEvents = kRedisAggregates;
+// All members accept CLIENT MAINT_NOTIFICATIONS.
+inline constexpr uint8_t kMaintenanceNotices = kRedisAggregates;
+// A script's large reply is charged once while its heap exists (script::Call::measures_reply).
+inline constexpr uint8_t kMeasuredReplies = kRedisAggregates;
+// All members accept the frame kReadSample.
+inline constexpr uint8_t kReadSamples = kRedisAggregates;
+// All members read tables with partitioned filters and indexes. An older release may take one that
+// arrives in a snapshot for damaged.
+inline constexpr uint8_t kPartitionedTables = kRedisAggregates;
+// All members know the command SCRUB.
+inline constexpr uint8_t kScrubCommand = kRedisAggregates;
+// A live import checks and tracks the destination of COPY and MOVE.
+inline constexpr uint8_t kImportDestinations = kRedisAggregates;
+
 // The newest version that this binary computes: kNewestVersion of machine_version.h.
 extern const uint8_t kMachineVersion;
 

@@ -6,7 +6,7 @@
 
 #include "cli/doctor/checks.h"
 #include "config/options.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/scrub/node/scrubber.h"
 #include "machine/feature_spec.h"
 #include "server/dispatch/local_spec.h"

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/memory_budget.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/search/query_scanner.h"
 #include "features/search/shared_values.h"
 #include "types/geo.h"

@@ -1,7 +1,7 @@
 #include "features/search/search.h"
 
 #include "engine/core/cluster_settings.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/search/background.h"
 #include "features/search/index_trees.h"
 #include "features/search/indexer.h"

@@ -8,7 +8,7 @@
 
 #include "base/mutex.h"
 #include "base/ticker.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/read_sample.h"
 #include "machine/feature_spec.h"
 #include "replica/peers/peer_router.h"

@@ -1,6 +1,6 @@
 #include "types/core/scan_cursors.h"
 
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "engine/core/uncharged.h"
 

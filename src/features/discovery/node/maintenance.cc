@@ -4,7 +4,7 @@
 
 #include "base/parse.h"
 #include "commands/core/errors.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/discovery/node/commands.h"
 #include "server/dispatch/version_gate.h"
 

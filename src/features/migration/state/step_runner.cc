@@ -8,7 +8,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/read_ahead.h"
 #include "commands/source_commands.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/save_point.h"
 #include "engine/core/slot_states.h"
 #include "features/migration/state/slot_rules.h"
@@ -25,8 +25,6 @@ using commands::Args;
 using commands::CommandSpec;
 
 constexpr size_t kShownNameBytes = 64;
-// From this state-machine version on, an import checks and tracks the destination of COPY and MOVE.
-constexpr uint8_t kDestinations = engine::kRedisAggregates;
 
 // The step must be sent again in a later entry.
 Status Deferred() { return Status(Code::kBusy); }
@@ -241,7 +239,7 @@ class StepRunner {
     RETURN_IF_ERROR(CheckSourceCommand(txn_, **spec, static_cast<int>(db), args_));
     if (!progress_.has_rules()) return RunHandler(**spec, static_cast<int>(db), args_);
     StaleKeys::Command command = {**spec, db, args_, std::nullopt};
-    if (txn_.machine_version() >= kDestinations) {
+    if (txn_.machine_version() >= engine::kImportDestinations) {
       command.destination = DestinationOf(**spec, static_cast<int>(db), args_);
     }
     if (command.destination) RETURN_IF_ERROR(CheckDestination(*command.destination));
