@@ -81,7 +81,11 @@ Result<bool> Comparison::Holds(String* value, std::string_view operand) const {
 Status Digest(ReadContext& ctx, Args args, resp::Writer& reply) {
   Result<String> value = String::Find(ctx.view(), ctx.db(), args[1]);
   if (!value.ok() && value.code() != Code::kNotFound) return value.status();
-  value.ok() ? reply.Bulk(DigestOf(&*value)) : reply.Null();
+  if (value.ok()) {
+    reply.Bulk(DigestOf(&*value));
+  } else {
+    reply.Null();
+  }
   return Status::Ok();
 }
 

@@ -29,7 +29,11 @@ class ClusterOptions final : public Feature {
         ApplySettingsItem(txn(), item.args, applied.index == 0 ? nullptr : &applied.membership);
     Announce();
     resp::Writer reply(out, item.protocol);
-    status.ok() ? reply.Ok() : commands::WriteError(status, reply);
+    if (status.ok()) {
+      reply.Ok();
+    } else {
+      commands::WriteError(status, reply);
+    }
   }
 
   // Takes the values of another shard. The declarations of this shard's members stay.

@@ -72,7 +72,11 @@ bool ClientGuide::HasNews() const {
 
 void ClientGuide::Tell(Connections connections) {
   const replica::ReplicaInfo info = server_->replica().Info();
-  server_->stops_at_ns != 0 ? TellOfStop(info, connections) : TellOfPromotion(info, connections);
+  if (server_->stops_at_ns != 0) {
+    TellOfStop(info, connections);
+  } else {
+    TellOfPromotion(info, connections);
+  }
 }
 
 // Sentinel closes all clients of the replica that it promotes. StackExchange.Redis relies on that,

@@ -270,7 +270,11 @@ void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {
           400, fmt::format("Idempotency-Key must have 1 to {} bytes", kMaxIdempotencyKeyBytes));
     }
   }
-  names_member ? CheckAmbiguity() : BeginWrite();
+  if (names_member) {
+    CheckAmbiguity();
+  } else {
+    BeginWrite();
+  }
 }
 
 void HttpExchange::CheckAmbiguity() {

@@ -40,14 +40,21 @@ class ValueWriter {
         WriteList();
         break;
       case Type::kSet:
-        encoding == "intset" ? WriteIntset() : WriteSet();
+        if (encoding == "intset") {
+          WriteIntset();
+        } else {
+          WriteSet();
+        }
         break;
       case Type::kZset:
         WriteSortedSet(encoding == "listpack");
         break;
       case Type::kHash:
-        record_.header().field_deadline_ms ? WriteHashWithDeadlines()
-                                           : WriteHash(encoding == "listpack");
+        if (record_.header().field_deadline_ms) {
+          WriteHashWithDeadlines();
+        } else {
+          WriteHash(encoding == "listpack");
+        }
         break;
       case Type::kStream:
         WriteStream(

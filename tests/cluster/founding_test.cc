@@ -45,7 +45,11 @@ TEST(FoundingTest, EmptyNodesFoundNoClusterBesideAPeerWithData) {
   for (const bool ran_alone : {false, true}) {
     Cluster cluster(3, {"--request-timeout", "4500"});
     Node& first = cluster.node(0);
-    ran_alone ? first.Start(first.peer_url()) : cluster.StartAll();
+    if (ran_alone) {
+      first.Start(first.peer_url());
+    } else {
+      cluster.StartAll();
+    }
     ASSERT_TRUE(Writes(first));
     for (int i = 1; i < 3 && !ran_alone; ++i) ASSERT_TRUE(Writes(cluster.node(i)));
     for (int i = 1; i < 3 && !ran_alone; ++i) {

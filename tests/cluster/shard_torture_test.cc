@@ -159,7 +159,11 @@ class ShardTorture {
     Rest(100, 1000);
     std::string names = Inflict();
     if (random_.OneIn(3)) names += " and " + Inflict();
-    random_.OneIn(20) ? Rest(4000, 8000) : Rest(200, 2000);
+    if (random_.OneIn(20)) {
+      Rest(4000, 8000);
+    } else {
+      Rest(200, 2000);
+    }
     Heal();
     for (int shard = 0; shard < kShards; ++shard) {
       ASSERT_TRUE(WaitFor([&] { return HasLeader(shard); }))
@@ -284,7 +288,11 @@ class ShardTorture {
       for (int member = 0; member < kMembers; ++member) {
         Node& node = cluster_.shard(shard).node(member);
         if (IsAwake(shard, member)) ExpectRunning(shard, member);
-        node.Running() ? node.Resume() : cluster_.shard(shard).Start(member);
+        if (node.Running()) {
+          node.Resume();
+        } else {
+          cluster_.shard(shard).Start(member);
+        }
       }
     }
     down_.clear();

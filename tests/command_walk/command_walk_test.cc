@@ -203,8 +203,11 @@ class CommandWalkTest : public testing::Test {
 
   // Returns to the state after Fill.
   void Undo(const Command& command) {
-    CommandOf(command)->spec->handler.write != nullptr ? node_.DiscardUncommitted()
-                                                       : node_.DropCaches();
+    if (CommandOf(command)->spec->handler.write != nullptr) {
+      node_.DiscardUncommitted();
+    } else {
+      node_.DropCaches();
+    }
   }
 
   // A command that really uses much memory must fail, or use less, under half as large a budget.

@@ -53,7 +53,11 @@ class TablesTest : public ::testing::Test {
   int Scan(bool forward) const {
     const auto it = database_->NewIterator(nullptr, Family::kData, "", "");
     int rows = 0;
-    forward ? it->Seek("") : it->SeekForPrev("z");
+    if (forward) {
+      it->Seek("");
+    } else {
+      it->SeekForPrev("z");
+    }
     for (; it->Valid(); forward ? it->Next() : it->Prev()) ++rows;
     return rows;
   }

@@ -106,7 +106,11 @@ void World::Crash(raft::NodeId id, bool closes) {
 
 void World::SetCut(raft::NodeId from, raft::NodeId to, bool cut) {
   if (std::exchange(link(from, to).cut, cut) == cut) return;
-  cut ? Break(from, to, /*closes=*/false) : Dial(from, to);
+  if (cut) {
+    Break(from, to, /*closes=*/false);
+  } else {
+    Dial(from, to);
+  }
 }
 
 void World::Break(raft::NodeId from, raft::NodeId to, bool closes) {
@@ -148,7 +152,11 @@ void World::At(raft::NodeId id, int64_t after_ns, std::function<void(Node&)> eve
     if (turns) node(id)->Turn();
   };
   time.After(after_ns, [&missed = machine(id).missed, happen = std::move(happen)] {
-    missed ? missed->push_back(happen) : happen();
+    if (missed) {
+      missed->push_back(happen);
+    } else {
+      happen();
+    }
   });
 }
 
@@ -215,7 +223,11 @@ void Node::OnLink(raft::NodeId peer, bool up) {
   link.up = up;
   link.queues = {};
   for (const wire::Channel channel : {wire::Channel::kRaft, wire::Channel::kForward}) {
-    up ? role().OnLinkUp(peer, channel) : role().OnLinkDown(peer, channel);
+    if (up) {
+      role().OnLinkUp(peer, channel);
+    } else {
+      role().OnLinkDown(peer, channel);
+    }
   }
 }
 

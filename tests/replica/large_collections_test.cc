@@ -78,7 +78,11 @@ class TestNode {
     for (int i = first; i < end; ++i) {
       const int other = old ? old(i) : 0;
       for (const char c : commands) {
-        c == '#' || c == '@' ? batch += to_string(c == '#' ? i : other) : batch += c;
+        if (c == '#' || c == '@') {
+          batch += to_string(c == '#' ? i : other);
+        } else {
+          batch += c;
+        }
       }
       batch += ';';
       if (i % 100 != 0 && i + 1 < end) continue;

@@ -8,7 +8,13 @@ namespace metastore::engine {
 class SavePoint {
  public:
   explicit SavePoint(Txn* txn) : txn_(txn) { txn_->SetSavePoint(); }
-  ~SavePoint() { keep_ ? txn_->PopSavePoint() : txn_->RollbackToSavePoint(); }
+  ~SavePoint() {
+    if (keep_) {
+      txn_->PopSavePoint();
+    } else {
+      txn_->RollbackToSavePoint();
+    }
+  }
   SavePoint(const SavePoint&) = delete;
   SavePoint& operator=(const SavePoint&) = delete;
 

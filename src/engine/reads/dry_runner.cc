@@ -59,7 +59,11 @@ struct DryRunner::Loads {
     const std::unique_ptr<View> view = new_view();
     std::string value;
     const bool is_page = place.page.collection != 0;
-    is_page ? view->GetPage(place.page) != nullptr : view->Get(place.family, place.key, &value);
+    if (is_page) {
+      view->GetPage(place.page);
+    } else {
+      view->Get(place.family, place.key, &value);
+    }
     reads += SlowReads::OfThread().count - before.count;
     run->gain_ns += SlowReads::OfThread().ns - before.ns;
     run->loaded_bytes += std::max(kBlockBytes, value.size());
@@ -82,7 +86,11 @@ class DryRunner::Misses {
   // False: `read` would have waited for the disk. `place` is called only then.
   template <class Read, class MakePlace>
   bool Attempt(uint64_t hash, const Read& read, const MakePlace& place) {
-    ++reads_ % kReadsPerPoll == 0 ? Poll() : CheckLimits();
+    if (++reads_ % kReadsPerPoll == 0) {
+      Poll();
+    } else {
+      CheckLimits();
+    }
     const auto [known, is_new] = missed_in_.try_emplace(hash, 0);
     if (known->second == pass_) return ++DryRun::misses(), false;
     // What was loaded may have left the caches again. Waiting for it guarantees progress.

@@ -235,7 +235,11 @@ void WritableBitPages::Write(uint64_t offset, std::string_view bytes) {
   const uint64_t unit = listed_ ? kRowBytes : kLeafBytes;
   while (!bytes.empty()) {
     const std::string_view part = bytes.substr(0, unit - offset % unit);
-    listed_ ? RewriteRow(offset, part) : RewriteLeaf(offset, part);
+    if (listed_) {
+      RewriteRow(offset, part);
+    } else {
+      RewriteLeaf(offset, part);
+    }
     offset += part.size();
     bytes.remove_prefix(part.size());
   }

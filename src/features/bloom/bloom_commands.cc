@@ -276,10 +276,18 @@ Status Info(ReadContext& ctx, Args args, resp::Writer& reply) {
     fields = {field, 1};
   }
   const bool labelled = args.size() == 2 || reply.protocol() == 3;
-  labelled ? reply.Map(fields.size()) : reply.Array(1);
+  if (labelled) {
+    reply.Map(fields.size());
+  } else {
+    reply.Array(1);
+  }
   for (const Field& field : fields) {
     if (labelled) reply.SimpleString(field.label);
-    field.value ? reply.Integer(static_cast<int64_t>(*field.value)) : reply.Null();
+    if (field.value) {
+      reply.Integer(static_cast<int64_t>(*field.value));
+    } else {
+      reply.Null();
+    }
   }
   return Status::Ok();
 }

@@ -91,7 +91,11 @@ bool KeyDirectory::Load(const engine::View& view) {
   }
   const uint64_t epoch = feed_->epoch();
   if (epoch == 0) feed_->Request();
-  epoch == 0 || epoch != epoch_ ? Restart(epoch) : LoadSome(view);
+  if (epoch == 0 || epoch != epoch_) {
+    Restart(epoch);
+  } else {
+    LoadSome(view);
+  }
   return db_ == engine::kDatabases;
 }
 

@@ -37,7 +37,11 @@ Status StoreDocument(engine::Txn& txn, int db, std::string_view key, const Text&
     WritableDocument document(txn, db, key, work != nullptr ? work : &own);
     document.set_deadline_ms(deadline_ms);
     // Such a key is deleted at once, and nothing would reclaim its rows.
-    txn.Expired(deadline_ms) ? document.Reset("null") : document.Reset(text.canonical);
+    if (txn.Expired(deadline_ms)) {
+      document.Reset("null");
+    } else {
+      document.Reset(text.canonical);
+    }
     document.Save();
     return Status::Ok();
   });

@@ -36,7 +36,11 @@ class Location {
     for (uint8_t tag = 0; TakeByte(&rest, &tag);) {
       std::string_view name;
       uint64_t index = 0;
-      tag == 'n' ? TakeBytes(&rest, &name) : TakeBig64(&rest, &index);
+      if (tag == 'n') {
+        TakeBytes(&rest, &name);
+      } else {
+        TakeBig64(&rest, &index);
+      }
       if (!visit(Step{tag == 'n', name, static_cast<int64_t>(index)})) return false;
     }
     return true;

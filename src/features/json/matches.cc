@@ -107,8 +107,11 @@ class Walk {
   bool Enter(const Children& child, bool is_array, Segments rest) {
     if (location_ == nullptr) return From(child.value(), rest);
     const size_t bytes = location_->bytes();
-    is_array ? location_->PushIndex(static_cast<int64_t>(child.index()))
-             : location_->PushName(child.name());
+    if (is_array) {
+      location_->PushIndex(static_cast<int64_t>(child.index()));
+    } else {
+      location_->PushName(child.name());
+    }
     const bool goes_on = From(child.value(), rest);
     location_->Truncate(bytes);
     return goes_on;
@@ -240,8 +243,11 @@ Location LocationOf(const Path& path, size_t count) {
   Location location;
   for (const Segment& segment : Segments(path.segments).first(count)) {
     const Selector& selector = segment.selectors[0];
-    selector.type == Selector::kName ? location.PushName(selector.name)
-                                     : location.PushIndex(selector.index);
+    if (selector.type == Selector::kName) {
+      location.PushName(selector.name);
+    } else {
+      location.PushIndex(selector.index);
+    }
   }
   return location;
 }

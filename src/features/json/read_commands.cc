@@ -175,7 +175,11 @@ Status CheckFormat(std::string_view format) {
 
 void WriteInteger(std::string_view text, resp::Writer& reply) {
   int64_t value = 0;
-  ParseInt64(text, &value) ? reply.Integer(value) : reply.BigNumber(text);
+  if (ParseInt64(text, &value)) {
+    reply.Integer(value);
+  } else {
+    reply.BigNumber(text);
+  }
 }
 
 Status Get(ReadContext& ctx, Args args, resp::Writer& reply) {
@@ -217,7 +221,11 @@ Status MGet(ReadContext& ctx, Args args, resp::Writer& reply) {
     const bool found = record && record->header().type == kJsonType &&
                        AppendMatches(*path, !path->legacy,
                                      Document(ctx.view(), record->payload(), &work).root(), &text);
-    found ? WriteBulk(text, &work, reply) : reply.Null();
+    if (found) {
+      WriteBulk(text, &work, reply);
+    } else {
+      reply.Null();
+    }
   }
   return Status::Ok();
 }

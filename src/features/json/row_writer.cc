@@ -101,7 +101,11 @@ void RowWriter::Split(const std::string& prefix, std::string_view* text) {
   } else {
     const bool is_array = text->front() == '[';
     text->remove_prefix(1);
-    is_array ? InsertElements(prefix, 0, text, &head) : InsertMembers(prefix, text, &head);
+    if (is_array) {
+      InsertElements(prefix, 0, text, &head);
+    } else {
+      InsertMembers(prefix, text, &head);
+    }
     text->remove_prefix(1);
   }
   if (!prefix.empty()) head.text_bytes = bytes_before - text->size();

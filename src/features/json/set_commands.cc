@@ -167,7 +167,11 @@ bool IsEmptyContainer(const Value& value) {
 Status ReplyWhetherSet(Edit& edit, const Result<bool>& set, std::string_view event,
                        resp::Writer& reply) {
   if (!set.ok()) return set.status();
-  *set ? reply.Ok() : reply.Null();
+  if (*set) {
+    reply.Ok();
+  } else {
+    reply.Null();
+  }
   if (*set) edit.Save(event);
   return Status::Ok();
 }
@@ -227,7 +231,11 @@ Status Merge(WriteContext& ctx, Args args, resp::Writer& reply) {
       document.RequireDepth(text->depth);
       Location location = match;
       const bool stores_null = patch.kind() == Kind::kNull && work.KnownRules().merge_stores_nulls;
-      stores_null ? document.Replace("null") : MergeInto(document, &location, patch);
+      if (stores_null) {
+        document.Replace("null");
+      } else {
+        MergeInto(document, &location, patch);
+      }
       return Status::Ok();
     }));
   }
@@ -260,7 +268,11 @@ Status Del(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (deleted == 0) return Status::Ok();
   const bool deletes_key = edit.path().IsRoot() || (!work.rules().keeps_emptied_documents &&
                                                     IsEmptyContainer(document.root()));
-  deletes_key ? edit.DeleteKey("json.del") : edit.Save("json.del");
+  if (deletes_key) {
+    edit.DeleteKey("json.del");
+  } else {
+    edit.Save("json.del");
+  }
   return Status::Ok();
 }
 

@@ -35,7 +35,11 @@ struct Outcomes {
 
 void WriteOutcome(const Outcome& outcome, resp::Writer& reply) {
   if (outcome.type == Outcome::kInteger) return reply.Integer(outcome.integer);
-  outcome.type == Outcome::kText ? reply.Bulk(outcome.text) : reply.Null();
+  if (outcome.type == Outcome::kText) {
+    reply.Bulk(outcome.text);
+  } else {
+    reply.Null();
+  }
 }
 
 void WriteOutcomes(const Outcomes& outcomes, resp::Writer& reply) {

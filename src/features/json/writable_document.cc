@@ -61,7 +61,13 @@ bool WritableDocument::Enter(const Location::Step& step) {
   Children child(*value_);
   if (!(step.is_name ? child.Find(step.name) : child.MoveTo(step.index))) return false;
   ++depth_;
-  if (log_) step.is_name ? log_->SelectMember(step.name) : log_->SelectElement(child.index());
+  if (log_) {
+    if (step.is_name) {
+      log_->SelectMember(step.name);
+    } else {
+      log_->SelectElement(child.index());
+    }
+  }
   Value found = child.value();
   if (value_->split()) {
     holders_.push_back(value_->prefix());
@@ -147,12 +153,21 @@ void WritableDocument::StoreRow(std::string_view text) {
     rows.PutHead(holder, head);
     text = reference;
   }
-  row_name_ ? rows.PutMember(holder, *row_name_, row_position_, text)
-            : rows.SetElement(row_position_, text);
+  if (row_name_) {
+    rows.PutMember(holder, *row_name_, row_position_, text);
+  } else {
+    rows.SetElement(row_position_, text);
+  }
 }
 
 void WritableDocument::Replace(std::string_view text) {
-  if (log_) depth_ == 0 ? log_->GiveUp() : log_->Add("JSON.SET", {std::string(text)});
+  if (log_) {
+    if (depth_ == 0) {
+      log_->GiveUp();
+    } else {
+      log_->Add("JSON.SET", {std::string(text)});
+    }
+  }
   if (depth_ == 0) return Reset(text);
   if (!value_->split()) return Splice(value_->text(), text);
   Grow(std::ssize(text) - static_cast<int64_t>(value_->TextBytes()));

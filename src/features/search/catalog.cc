@@ -214,7 +214,11 @@ std::vector<Alias> AllAliases(const engine::View& view) {
 
 void SetAlias(engine::Txn& txn, std::string_view alias, std::optional<std::string_view> index) {
   const std::string key = CatalogKey(kAliasRow, alias);
-  index ? WritableCatalog(txn).Put(key, *index) : WritableCatalog(txn).Erase(key);
+  if (index) {
+    WritableCatalog(txn).Put(key, *index);
+  } else {
+    WritableCatalog(txn).Erase(key);
+  }
 }
 
 void EraseAliasesOf(engine::Txn& txn, std::string_view index) {

@@ -356,7 +356,11 @@ class ContentSearcher : public QueryRun {
           return !std::isnan(DistanceOf(subject, leaf.field));
         });
     if (!holds || (query_.knn && !IsNearEnough(subject))) return;
-    query_.knn || (scores_ && !has_statistics_) ? Keep(std::move(subject)) : Offer(subject);
+    if (query_.knn || (scores_ && !has_statistics_)) {
+      Keep(std::move(subject));
+    } else {
+      Offer(subject);
+    }
   }
 
   double FarthestKept() const {

@@ -251,7 +251,11 @@ void UpdateRows(engine::Txn& txn, const Index& index, std::string_view key,
   if (content.ok() ? before && before->bytes() == content->bytes() : !before) return;
   RowChange(txn, index, key).Apply(before ? &*before : nullptr, content.ok() ? &*content : nullptr);
   types::WritableTree documents = Writable(txn, index.documents_id());
-  content.ok() ? documents.Put(key, content->bytes()) : documents.Erase(key);
+  if (content.ok()) {
+    documents.Put(key, content->bytes());
+  } else {
+    documents.Erase(key);
+  }
 }
 
 }  // namespace metastore::search

@@ -97,7 +97,11 @@ void Indexer::Rebuild(Index index, Definition definition) {
 void Indexer::Refresh(std::string_view key) {
   if (indexes().empty()) return;
   const std::optional<types::Record> record = types::Peek(TimelessView(*txn_), 0, key);
-  record ? OnPut(0, key, record->header(), record->payload()) : OnRemove(0, key, {});
+  if (record) {
+    OnPut(0, key, record->header(), record->payload());
+  } else {
+    OnRemove(0, key, {});
+  }
 }
 
 template <class Update>
@@ -143,7 +147,11 @@ void Indexer::OnFlush(int db) {
   for (const Cached& each : indexes()) {
     if (each.index.is_outgoing) continue;
     Drop(each.index);
-    keeps_definitions ? Create(each.index) : EraseAliasesOf(*txn_, each.index.name);
+    if (keeps_definitions) {
+      Create(each.index);
+    } else {
+      EraseAliasesOf(*txn_, each.index.name);
+    }
   }
 }
 

@@ -40,8 +40,11 @@ class InfoMap {
   }
   // `singles` are words after the pairs, in RESP2.
   void End(size_t singles = 0) {
-    reply_.protocol() == 3 ? reply_.MapAt(start_, pairs_)
-                           : reply_.ArrayAt(start_, 2 * pairs_ + singles);
+    if (reply_.protocol() == 3) {
+      reply_.MapAt(start_, pairs_);
+    } else {
+      reply_.ArrayAt(start_, 2 * pairs_ + singles);
+    }
   }
 
  private:

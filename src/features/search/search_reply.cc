@@ -26,7 +26,11 @@ void WriteContents(const Contents& contents, resp::Writer& reply) {
   for (const auto& [name, value] : contents) {
     reply.Bulk(name);
     // A part of the reply may have been sent, so an error can only take the value's place.
-    value.ok() ? reply.Bulk(*value) : commands::WriteError(value.status(), reply);
+    if (value.ok()) {
+      reply.Bulk(*value);
+    } else {
+      commands::WriteError(value.status(), reply);
+    }
   }
 }
 
@@ -41,7 +45,11 @@ void WriteHashValue(const Definition& definition, const SearchOptions& options,
                         std::ranges::any_of(definition.fields, is_numeric) &&
                         value.find_first_not_of("-0123456789") != std::string_view::npos &&
                         ParseDouble(value, &number);
-  reprints ? reply.Bulk(FormatDouble(number)) : reply.Bulk(value);
+  if (reprints) {
+    reply.Bulk(FormatDouble(number));
+  } else {
+    reply.Bulk(value);
+  }
 }
 
 void WriteHash(const commands::ReadContext& ctx, const Definition& definition, const Match& match,
@@ -128,7 +136,11 @@ std::optional<std::string> TextAt(const json::Path& path, const json::Value& roo
   json::ForEachMatch(path, root, [&](const json::Value& match) {
     MemoryBudget::Hold(match.TextBytes());
     if (as_array) {
-      text ? text->push_back(',') : text.emplace().push_back('[');
+      if (text) {
+        text->push_back(',');
+      } else {
+        text.emplace().push_back('[');
+      }
       match.AppendText(&*text);
     } else {
       text = match.kind() == json::Kind::kString && !path.IsRoot() ? match.String() : match.Text();
@@ -162,8 +174,11 @@ void WriteMatches(const commands::ReadContext& ctx, const Definition& definition
     reply.Step();
     ctx.view().CountSteps(options.returned.size());
     UnlessMissed([&] {
-      definition.source == Source::kHash ? WriteHash(ctx, definition, match, options, reply)
-                                         : WriteJson(ctx.view(), match, options, &work, reply);
+      if (definition.source == Source::kHash) {
+        WriteHash(ctx, definition, match, options, reply);
+      } else {
+        WriteJson(ctx.view(), match, options, &work, reply);
+      }
     });
   };
   const size_t parts = 1 + (options.with_scores ? 1 : 0) + (options.with_content ? 1 : 0);
@@ -190,7 +205,11 @@ void WriteMatches(const commands::ReadContext& ctx, const Definition& definition
       if (has_labels) reply.Array(0);
     }
   };
-  has_labels ? WriteResultMap(matches.total, write_page, reply) : write_page();
+  if (has_labels) {
+    WriteResultMap(matches.total, write_page, reply);
+  } else {
+    write_page();
+  }
 }
 
 }  // namespace metastore::search

@@ -174,7 +174,11 @@ void PutServed(engine::Txn& txn, uint64_t node, uint64_t waits) {
 
 void SetExposed(engine::Txn& txn, std::string_view key, bool exposed) {
   const std::string name = Tagged(kExposedTag).append(key);
-  exposed ? txn.Put(Family::kSystem, name, {}) : txn.Delete(Family::kSystem, name);
+  if (exposed) {
+    txn.Put(Family::kSystem, name, {});
+  } else {
+    txn.Delete(Family::kSystem, name);
+  }
 }
 
 bool IsExposed(const engine::View& view, std::string_view key) {

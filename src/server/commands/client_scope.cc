@@ -63,7 +63,11 @@ std::string MergeClientReplies(const PeerCalls::Answers& answers, int protocol) 
   }
   std::string bytes;
   resp::Writer reply(&bytes, protocol);
-  counts ? reply.Integer(total) : reply.Verbatim(text);
+  if (counts) {
+    reply.Integer(total);
+  } else {
+    reply.Verbatim(text);
+  }
   return bytes;
 }
 

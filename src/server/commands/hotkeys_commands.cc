@@ -84,7 +84,11 @@ Status Start(LocalContext& ctx, Args args, Writer& reply) {
 }
 
 Status Stop(LocalContext& ctx, Args, Writer& reply) {
-  ctx.server().key_profile().StopHotKeys() ? reply.Ok() : reply.Null();
+  if (ctx.server().key_profile().StopHotKeys()) {
+    reply.Ok();
+  } else {
+    reply.Null();
+  }
   return Status::Ok();
 }
 

@@ -16,7 +16,11 @@ void DescribeConsistency(LocalContext& ctx, resp::Writer& reply) {
       ctx.session().max_staleness.value_or(ctx.server().limits().max_staleness);
   const auto write_ms = [&reply](std::string_view name, std::optional<int64_t> ms) {
     reply.Bulk(name);
-    ms ? reply.Integer(*ms) : reply.Null();
+    if (ms) {
+      reply.Integer(*ms);
+    } else {
+      reply.Null();
+    }
   };
   reply.Map(3);
   reply.Bulk("consistency");

@@ -47,7 +47,11 @@ void CopyRow(Txn& txn, const Conversion& state, Family family, std::string_view 
     key.remove_prefix(1);
   }
   WritableTree tree(txn, state.target, kind);
-  value != nullptr ? tree.Put(key, *value) : tree.Erase(key);
+  if (value != nullptr) {
+    tree.Put(key, *value);
+  } else {
+    tree.Erase(key);
+  }
 }
 
 void Mirror(Txn& txn, Family family, std::string_view key, const std::string* value) {

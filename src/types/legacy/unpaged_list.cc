@@ -154,7 +154,11 @@ void WritableUnpagedList::Push(std::string_view element, bool front) {
     InsertBetween(front ? 0 : size(), element);
     return;
   }
-  front ? end -= kListStep : end += kListStep;
+  if (front) {
+    end -= kListStep;
+  } else {
+    end += kListStep;
+  }
   if (counted()) {
     ranked().Insert(RowName(end), element);
   } else {
@@ -241,7 +245,11 @@ bool WritableUnpagedList::InsertByShift(uint64_t index, std::string_view element
   if (std::min(index, behind) > kMaxShift) return false;
   if (front ? ends_.head < kListStep : ends_.tail > UINT64_MAX - kListStep) return false;
   const std::vector<std::string> moved = Copy(front ? 0 : index, front ? index : behind);
-  front ? ends_.head -= kListStep : ends_.tail += kListStep;
+  if (front) {
+    ends_.head -= kListStep;
+  } else {
+    ends_.tail += kListStep;
+  }
   uint64_t position = ends_.head + index * kListStep;
   PutRow(position, element);
   position = front ? ends_.head : position + kListStep;
@@ -343,7 +351,11 @@ uint64_t WritableUnpagedList::Remove(std::string_view element, uint64_t limit, b
         positions.push_back(PositionOf(cursor));
       }
       if (++i == size()) break;
-      reverse ? cursor.Prev() : cursor.Next();
+      if (reverse) {
+        cursor.Prev();
+      } else {
+        cursor.Next();
+      }
     }
   }
   if (positions.empty()) return 0;
@@ -396,7 +408,11 @@ bool WritableUnpagedList::RemoveByShift(const std::vector<uint64_t>& positions) 
   for (uint64_t i = 0; i < removed; ++i) {
     uint64_t& end = front ? ends_.head : ends_.tail;
     DeleteRow(end);
-    front ? end += kListStep : end -= kListStep;
+    if (front) {
+      end += kListStep;
+    } else {
+      end -= kListStep;
+    }
   }
   return true;
 }

@@ -30,7 +30,11 @@ class UnpagedList {
   Ranked::Cursor At(uint64_t index) const;
   void Get(uint64_t index, std::string* element) const;
   static void Step(Ranked::Cursor* cursor, bool reverse) {
-    reverse ? cursor->Prev() : cursor->Next();
+    if (reverse) {
+      cursor->Prev();
+    } else {
+      cursor->Next();
+    }
   }
   static Status Check(const engine::View& view, const CollectionHeader& header,
                       std::string_view rest);

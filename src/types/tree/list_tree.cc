@@ -180,7 +180,11 @@ uint64_t WritableListTree::Remove(std::string_view value, uint64_t limit, bool r
       first = std::min(first, rank);
       end = std::max(end, rank + 1);
     }
-    reverse ? row.Prev() : row.Next();
+    if (reverse) {
+      row.Prev();
+    } else {
+      row.Next();
+    }
   }
   if (first < end) {
     // Repeated LREMs with a count extend one filter, since all equal rows up to here are removed.
@@ -204,7 +208,11 @@ void WritableListTree::Sweep(engine::Txn& txn, uint64_t collection) {
 }
 
 void WritableListTree::EraseRanks(uint64_t first, uint64_t end) {
-  end == first + 1 ? tree().TakeAt(first, nullptr, nullptr) : tree().EraseRanks(first, end);
+  if (end == first + 1) {
+    tree().TakeAt(first, nullptr, nullptr);
+  } else {
+    tree().EraseRanks(first, end);
+  }
   for (Filter& filter : filters_) {
     filter.first -= std::clamp(filter.first, first, end) - first;
     filter.end -= std::clamp(filter.end, first, end) - first;
@@ -248,7 +256,11 @@ void WritableListTree::StoreFilters() {
   }
   WritableTree filters(*txn_, collection_, TreeKind::kFilters);
   stored_ = has_filters();
-  stored_ ? filters.Put({}, encoded) : filters.Erase({});
+  if (stored_) {
+    filters.Put({}, encoded);
+  } else {
+    filters.Erase({});
+  }
   if (stored_) filters.Detach(RootOf(collection_, TreeKind::kFilters).number);
 }
 

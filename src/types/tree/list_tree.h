@@ -31,7 +31,11 @@ class ListTree {
   // Moves to the next visible row.
   void Step(TreeCursor* cursor, bool reverse) const {
     do {
-      reverse ? cursor->Prev() : cursor->Next();
+      if (reverse) {
+        cursor->Prev();
+      } else {
+        cursor->Next();
+      }
     } while (has_filters() && cursor->Valid() && Hides(*cursor));
   }
 

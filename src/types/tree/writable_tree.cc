@@ -386,7 +386,11 @@ void WritableTree::CutBelow(uint64_t number, uint64_t first, uint64_t end, bool 
   CHECK_LT(first, end);
   CHECK_LE(end, page->rows());
   if (page->leaf()) {
-    detach ? Detach(CopyToNewPage(*page, first, end)) : DeleteExternals(*page, first, end);
+    if (detach) {
+      Detach(CopyToNewPage(*page, first, end));
+    } else {
+      DeleteExternals(*page, first, end);
+    }
     Edit(number, {PageEdit::kSplice, first, end - first});
     return;
   }
@@ -402,7 +406,11 @@ void WritableTree::CutBelow(uint64_t number, uint64_t first, uint64_t end, bool 
     const uint64_t count = std::min(left, page->ChildRows(i) - offset);
     left -= count;
     if (count == page->ChildRows(i)) {
-      detach ? Detach(child) : DeleteSubtree(child);
+      if (detach) {
+        Detach(child);
+      } else {
+        DeleteSubtree(child);
+      }
       if (removal.amount++ == 0) removal.index = i;
     } else {
       CutBelow(child, offset, offset + count, detach);

@@ -63,7 +63,11 @@ class JsonModelTest : public JsonTest {
     if (patch.kind != 'o' || target->kind != 'o') return target->Become(patch);
     for (const ModelRef& member : patch.children) {
       const ModelRef old = target->Member(member->name);
-      old != nullptr ? Merge(old.get(), *member) : target->Add(member->name, *member);
+      if (old != nullptr) {
+        Merge(old.get(), *member);
+      } else {
+        target->Add(member->name, *member);
+      }
     }
   }
 
@@ -78,7 +82,11 @@ class JsonModelTest : public JsonTest {
       return {{name, "k", path.text + '[' + ModelNode::Quoted(member) + ']', value.Text()}, "+OK"};
     }
     for (const ModelMatch& match : Outermost(path)) {
-      merges ? Merge(match.node.get(), value) : match.node->Become(value);
+      if (merges) {
+        Merge(match.node.get(), value);
+      } else {
+        match.node->Become(value);
+      }
     }
     return {{name, "k", path.text, value.Text()}, "+OK"};
   }

@@ -204,7 +204,11 @@ TEST_F(JsonStorageTest, CheckNoticesAnyChangedOrMissingRow) {
     for (const std::string& value : {""s, "\1\1\7"s, "[ 1]"s, std::string(16, '\1')}) {
       Store(text);
       ASSERT_EQ(Damage(), "");
-      value.empty() ? Rows().EraseRanks(rank, rank + 1) : Rows().SetAt(rank, value);
+      if (value.empty()) {
+        Rows().EraseRanks(rank, rank + 1);
+      } else {
+        Rows().SetAt(rank, value);
+      }
       EXPECT_NE(Damage(), "") << rank;
     }
   }

@@ -231,7 +231,11 @@ TEST_F(SearchWorkTest, ATextThatDoesNotFitKeepsNoOtherDocumentOut) {
     EXPECT_TRUE(follower_->totals().is_full);
     EXPECT_EQ(Ask("common").total, "201");
     ExpectPage("'*=>[KNN 1 @v $p]' PARAMS 2 p zzzz", 1, 100);
-    is_deleted ? void(node_.Do("DEL book")) : follower_->SetMaxBytes(64 << 20);
+    if (is_deleted) {
+      node_.Do("DEL book");
+    } else {
+      follower_->SetMaxBytes(64 << 20);
+    }
     Follow();
     EXPECT_EQ(follower_->totals().lag, 0U);
     EXPECT_FALSE(follower_->totals().is_full);

@@ -63,8 +63,11 @@ class TreeTest : public testing::Test {
       ASSERT_EQ(tree().Erase(key), model->erase(key) == 1);
     } else {
       const uint64_t count = random.Uniform(model->size() - rank + 1);
-      choice == 999 ? tree().DetachRanks(rank, rank + count)
-                    : tree().EraseRanks(rank, rank + count);
+      if (choice == 999) {
+        tree().DetachRanks(rank, rank + count);
+      } else {
+        tree().EraseRanks(rank, rank + count);
+      }
       model->erase(at, std::next(at, static_cast<ptrdiff_t>(count)));
     }
   }
@@ -99,7 +102,11 @@ TEST_F(TreeTest, RandomChangesMatchAMapWhateverIsCachedCommittedOrRolledBack) {
       txn().SetSavePoint();
       for (int i = 0; i < 60; ++i) ASSERT_NO_FATAL_FAILURE(ChangeAtRandom(random, &changed));
       const bool keep = random.Uniform(5) != 0;
-      keep ? txn().PopSavePoint() : txn().RollbackToSavePoint();
+      if (keep) {
+        txn().PopSavePoint();
+      } else {
+        txn().RollbackToSavePoint();
+      }
       if (keep) model = std::move(changed);
       if (round % 40 == 0) SweepDetached(txn(), nullptr);
       if (local.Uniform(2) == 0) continue;

@@ -83,7 +83,11 @@ void BackupService::SubmitSave(replica::Lane lane, uint64_t ticket) {
   const auto answer = [this, lane, ticket](const Status& status) {
     std::string encoded;
     resp::Writer reply(&encoded, 2);
-    status.ok() ? reply.Ok() : commands::WriteError(status, reply);
+    if (status.ok()) {
+      reply.Ok();
+    } else {
+      commands::WriteError(status, reply);
+    }
     options_.replica->Reply(lane, ticket, encoded);
   };
   if (!StartSave(answer)) answer(commands::errors::SaveInProgress());
@@ -101,7 +105,11 @@ Downloads::Done BackupService::ReplyWithPiece(replica::Lane lane, uint64_t ticke
   return [this, lane, ticket](const Result<std::string>& piece) {
     std::string encoded;
     resp::Writer reply(&encoded, 2);
-    piece.ok() ? reply.Bulk(*piece) : commands::WriteError(piece.status(), reply);
+    if (piece.ok()) {
+      reply.Bulk(*piece);
+    } else {
+      commands::WriteError(piece.status(), reply);
+    }
     options_.replica->Reply(lane, ticket, encoded);
   };
 }

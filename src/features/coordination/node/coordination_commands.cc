@@ -108,7 +108,11 @@ Result<int64_t> ParseTtl(std::string_view text) {
 }
 
 void WriteToken(uint64_t token, Writer& reply) {
-  token == 0 ? reply.Null() : reply.Integer(static_cast<int64_t>(token));
+  if (token == 0) {
+    reply.Null();
+  } else {
+    reply.Integer(static_cast<int64_t>(token));
+  }
 }
 
 // WAIT has no effect here. For a client that waits, the node adds QUEUE and repeats the command.
@@ -159,11 +163,19 @@ Status LockInfo(ReadContext& ctx, Args args, Writer& reply) {
   const std::optional<Claim> holder = lock.Holder();
   reply.Map(4);
   reply.Bulk("owner");
-  holder ? reply.Bulk(holder->owner) : reply.Null();
+  if (holder) {
+    reply.Bulk(holder->owner);
+  } else {
+    reply.Null();
+  }
   reply.Bulk("token");
   WriteToken(holder ? holder->number : 0, reply);
   reply.Bulk("ttl");
-  holder ? reply.Integer(std::max<int64_t>(0, holder->deadline_ms - ctx.now_ms())) : reply.Null();
+  if (holder) {
+    reply.Integer(std::max<int64_t>(0, holder->deadline_ms - ctx.now_ms()));
+  } else {
+    reply.Null();
+  }
   server::WriteField("waiters", static_cast<int64_t>(lock.CountWaiters()), reply);
   return Status::Ok();
 }

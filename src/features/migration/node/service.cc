@@ -37,7 +37,11 @@ void ImportService::Run(Queue queue, Command command, replica::Lane lane, uint64
   const auto answer = [this, lane, ticket](const Result<std::string>& result) {
     std::string reply;
     resp::Writer writer(&reply, 2);
-    result.ok() ? writer.SimpleString(*result) : writer.Error(result.status().message());
+    if (result.ok()) {
+      writer.SimpleString(*result);
+    } else {
+      writer.Error(result.status().message());
+    }
     log_.replica().Reply(lane, ticket, reply);
   };
   TaskPool& pool = queue == Queue::kControl ? control_ : migrations_;

@@ -140,7 +140,11 @@ Status Sync(commands::ReadContext& ctx, Args args, Writer& reply) {
   if (!sync.rdb_only) return Custom("ERR a standby needs a connection of its own");
   const auto write_file = [&](const auto& take) {
     const auto sink = [&](std::string_view bytes) {
-      bytes.empty() ? reply.Step() : take(bytes);
+      if (bytes.empty()) {
+        reply.Step();
+      } else {
+        take(bytes);
+      }
       return Status::Ok();
     };
     const bool is_valkey = sync.has_version || sync.rdb_version == rdb::kValkey9Version;

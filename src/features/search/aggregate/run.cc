@@ -29,7 +29,11 @@ void WriteCell(const Cell& cell, bool is_exact, resp::Writer& reply) {
     reply.Array(list->size());
     for (const std::string& element : *list) reply.Bulk(element);
   } else {
-    cell == Cell() ? reply.Null() : reply.Bulk(Shown(cell, is_exact));
+    if (cell == Cell()) {
+      reply.Null();
+    } else {
+      reply.Bulk(Shown(cell, is_exact));
+    }
   }
 }
 
@@ -113,8 +117,11 @@ Status Pipeline::Run(const engine::View& view, Matches matches, resp::Writer& re
     Row row{std::move(match.key)};
     for (size_t i = 0; i < request.query.probes.size(); ++i) {
       if (request.query.probes[i].name.empty()) continue;
-      std::isnan(match.distances[i]) ? row.cells.emplace_back()
-                                     : row.cells.emplace_back(match.distances[i]);
+      if (std::isnan(match.distances[i])) {
+        row.cells.emplace_back();
+      } else {
+        row.cells.emplace_back(match.distances[i]);
+      }
     }
     if (request.needs_scores) row.cells.emplace_back(match.score);
     return row;

@@ -171,7 +171,11 @@ class Growth {
     }
     const auto at = snapshot_.parts.begin() + static_cast<ptrdiff_t>(number);
     *at = {at->slots - read.slots};
-    at->slots == 0 ? void(*at = read) : void(snapshot_.parts.insert(at, read));
+    if (at->slots == 0) {
+      *at = read;
+    } else {
+      snapshot_.parts.insert(at, read);
+    }
     return read.slots;
   }
 

@@ -54,7 +54,11 @@ std::optional<uint32_t> Snapshot::FindSlot(uint64_t sequence) const {
   uint32_t low = 0;
   for (auto high = static_cast<uint32_t>(slots.size() - 1); low < high;) {
     const uint32_t middle = low + (high - low) / 2;
-    slot(middle).sequence < sequence ? low = middle + 1 : high = middle;
+    if (slot(middle).sequence < sequence) {
+      low = middle + 1;
+    } else {
+      high = middle;
+    }
   }
   return slot(low).sequence == sequence ? std::optional(low) : std::nullopt;
 }

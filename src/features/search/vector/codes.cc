@@ -64,7 +64,11 @@ void Codes::Store(uint32_t slot, const char* code) {
 
 void Codes::Assign(uint32_t slot, uint32_t row) {
   while (end_slot() < slot) rows_by_slot_.Append(&kNoRow);
-  slot == end_slot() ? rows_by_slot_.Append(&row) : rows_by_slot_.Set(slot, &row);
+  if (slot == end_slot()) {
+    rows_by_slot_.Append(&row);
+  } else {
+    rows_by_slot_.Set(slot, &row);
+  }
   largest_square_ = std::max(largest_square_, HeaderOf(rows_[row]).square);
 }
 

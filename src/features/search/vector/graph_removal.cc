@@ -32,8 +32,11 @@ Bitmap Graph::BeginRemoval(const Bitmap& dead_slots, Codes* codes) {
     for (uint32_t row = chain.first; (row = links_->node(row).next_copy) != kNoRow;) {
       if (!is_dead(row) && is_dead(chain.first)) codes->Swap(row, chain.first);
       // A checkpoint may be saved before EndRemoval, and must not take the row for a first one.
-      is_dead(row) ? void(links_->node(row).row = kNoRow)
-                   : links_->SetNextCopy(std::exchange(chain.last, row), row);
+      if (is_dead(row)) {
+        links_->node(row).row = kNoRow;
+      } else {
+        links_->SetNextCopy(std::exchange(chain.last, row), row);
+      }
     }
     links_->SetNextCopy(chain.last, kNoRow);
     if (is_dead(chain.first)) links_->chains.erase(hash);
@@ -66,7 +69,11 @@ bool Graph::Bypass(const Codes& codes, const Bitmap& dead_rows, uint32_t row) {
       if (i >= lost && candidates.size() >= lost * kConsideredPerLink) break;
       for (const uint32_t to : links_->list(dead[i], level)) {
         if (!seen.insert(to).second) continue;
-        is_dead(to) ? dead.push_back(to) : candidates.push_back({codes.LinkLength(row, to), to});
+        if (is_dead(to)) {
+          dead.push_back(to);
+        } else {
+          candidates.push_back({codes.LinkLength(row, to), to});
+        }
       }
     }
     std::ranges::sort(candidates);

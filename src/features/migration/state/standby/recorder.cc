@@ -177,7 +177,11 @@ Status StandbyRecorder::Run(const commands::CommandSpec& spec, commands::WriteCo
   if (has_effect && status.ok() && !written.starts_with('-'))
     Express(form, ctx.db(), args, written);
   for (const auto& [db, key] : std::exchange(touched_, {})) {
-    form == Form::kDeadlines ? effects_->AddDeadline({db, key}) : effects_->AddKey({db, key});
+    if (form == Form::kDeadlines) {
+      effects_->AddDeadline({db, key});
+    } else {
+      effects_->AddKey({db, key});
+    }
   }
   return status;
 }

@@ -68,7 +68,11 @@ Status Cutover(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() > 2) return Status(Code::kSyntax);
   if (args.back().size() > kMaxCutoverBytes) return Custom("ERR the record exceeds 256 KB");
   std::string record;
-  ctx.txn().Get(Family::kSystem, kCutoverKey, &record) ? reply.Bulk(record) : reply.Null();
+  if (ctx.txn().Get(Family::kSystem, kCutoverKey, &record)) {
+    reply.Bulk(record);
+  } else {
+    reply.Null();
+  }
   if (args.size() == 2) ctx.txn().Put(Family::kSystem, kCutoverKey, std::string(args[1]));
   return Status::Ok();
 }

@@ -72,7 +72,11 @@ Status ShardMapCommand(server::LocalContext& ctx, Args /*args*/, resp::Writer& r
   const std::shared_ptr<const engine::View> view = ctx.NewView();
   server::ReplyFromState(ctx, reply, [view](resp::Writer& out) {
     const std::optional<shards::ShardMap> map = shards::ReadShardMap(*view);
-    map ? out.Bulk(EncodeWithoutSecret(*map)) : out.Null();
+    if (map) {
+      out.Bulk(EncodeWithoutSecret(*map));
+    } else {
+      out.Null();
+    }
   });
   return Status::Ok();
 }

@@ -74,7 +74,11 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
     calls_->Call(
         to, message_,
         [self = shared_from_this(), to](Result<std::string> reply) {
-          reply.ok() ? self->OnReply(to, std::move(*reply)) : self->OnFailure(to, reply.status());
+          if (reply.ok()) {
+            self->OnReply(to, std::move(*reply));
+          } else {
+            self->OnFailure(to, reply.status());
+          }
         },
         is_read_ ? 0 : deadline_ms_);
   }

@@ -64,7 +64,11 @@ void MergedWatchers::Run() {
       const bool is_page = poll->first == shard;
       calls_.Call(poll->first, poll->second,
                   [this, poll, is_page, after = cursor.id](const Result<std::string>& reply) {
-                    is_page ? OnPage(*poll, after, reply) : OnArrival(*poll, reply);
+                    if (is_page) {
+                      OnPage(*poll, after, reply);
+                    } else {
+                      OnArrival(*poll, reply);
+                    }
                   });
     }
   }

@@ -95,7 +95,11 @@ void ShardedExchange::BeginList() {
   if (calls_->map() == nullptr) return net::HttpExchange::BeginList();
   const auto list = [this] {
     const int slot = net::FirstListedSlot(*query_);
-    calls_->HasSlot(slot) ? net::HttpExchange::BeginList() : LeaveShard(slot);
+    if (calls_->HasSlot(slot)) {
+      net::HttpExchange::BeginList();
+    } else {
+      LeaveShard(slot);
+    }
   };
   if (const net::Forwarding* forwarding = caller_->forwarding()) event_id_ = forwarding->event_id;
   if (caller_->forwarding() != nullptr || query_->cursor != 0 ||
@@ -120,7 +124,11 @@ void ShardedExchange::FinishWatch() {
   ReadState([view = std::shared_ptr(NewView()),
              watch = watch_] { return changes::CheckWatchCoverage(*view, watch); },
             [this](std::optional<net::HttpResponse> refusal) {
-              refusal ? Finish(std::move(*refusal)) : OpenMergedWatch();
+              if (refusal) {
+                Finish(std::move(*refusal));
+              } else {
+                OpenMergedWatch();
+              }
             });
 }
 
