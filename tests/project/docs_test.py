@@ -92,7 +92,7 @@ class DocsTest(unittest.TestCase):
         self.assertEqual(len(make("help").splitlines()), 12)
 
     def test_the_readme_is_short(self):
-        self.assertLessEqual(len((ROOT / "README.md").read_text().splitlines()), 110)
+        self.assertLessEqual(len((ROOT / "README.md").read_text().splitlines()), 108)
 
     def test_the_index_lists_every_page(self):
         index = ROOT / "docs/README.md"
