@@ -3,14 +3,14 @@
 .PHONY: run cluster shards stop-cluster
 run: deps
 	+@$(AGAIN) all
-	exec ./metaStore $(ARGS)
+	exec $(if $(filter release,$(CONFIG)),.,$(BUILD))/metaStore $(ARGS)
 
 cluster: deps
-	+@$(AGAIN) all
+	+@$(AGAIN) all CONFIG=release
 	@tools/local_cluster.sh start
 ## shards: Starts three shards of one node on this machine.
 shards: deps
-	+@$(AGAIN) all
+	+@$(AGAIN) all CONFIG=release
 	@tools/local_cluster.sh shards
 ## stop-cluster: Stops the nodes of `make cluster` or `make shards`.
 stop-cluster:
