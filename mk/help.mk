@@ -10,7 +10,7 @@ help:
 	@echo "make release-check  run every check of a release that has not yet passed (MINUTES=30)"
 	@echo "make format         apply clang-format"
 	@echo "make lint           run clang-format, clang-tidy, flake8 and mypy"
-	@echo "make bench          measure every published figure (ARGS=--help)"
+	@echo "make bench          measure the figures of docs/bench/results.md (ARGS=--help)"
 	@echo "make install        install to PREFIX (/usr/local), keeping an existing configuration"
 	@echo "make clean          remove what was built"
 	@echo "make help-all       list the other targets too"

@@ -36,6 +36,7 @@ quick-test: unit-deps
 	+@$(AGAIN) --output-sync=target $(QUICK_TESTS:%=run-unit-%)
 	$(PYTHON_TEST) tests/project/docs_test.py
 	$(PYTHON_TEST) tests/project/requests_test.py
+	$(PYTHON_TEST) tests/project/source_names_test.py
 unit-binaries: $(UNIT_TESTS:%=$(BUILD)/tests/%_test)
 # As many at once as there are jobs, the longest first; what one prints comes whole at its end.
 UNIT_RUNS := $(patsubst %,run-unit-%,$(LONG_TESTS) $(QUICK_TESTS))

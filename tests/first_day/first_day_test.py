@@ -1,5 +1,6 @@
 """Runs the commands of docs/operating/first-day.md, unchanged, on three machines."""
 
+import collections
 import contextlib
 import itertools
 import json
@@ -103,6 +104,8 @@ class FirstDayTest(unittest.TestCase):
         return source
 
     def test_the_page(self):
+        per_machine = collections.Counter(host for host, _ in self.unused["Start the nodes"])
+        self.assertLessEqual(max(per_machine.values()), 5)
         self.follow("Start the nodes")
         self.await_cluster()
         self.follow("Check the cluster")
