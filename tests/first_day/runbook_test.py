@@ -160,6 +160,22 @@ class RunbookTest(unittest.TestCase):
         self.follow("Replace a machine", new=[name])
         self.verify()
 
+    def add_removed_node(self):
+        self.client.call("RAFT", "REMOVE", 2)
+        until(lambda: self.machines["host2"].run(
+            "sudo systemctl show -P ExecMainStatus metastore").stdout == "3\n")
+        self.follow("Replace a node's data")
+        self.verify()
+
+    def lose_majority(self):
+        with self.client.lock:
+            self.client.call("DBSIZE")  # The survivor now has every acknowledged write.
+            self.lose(FIRST[1:])
+            self.follow("Recover from a lost majority")
+        self.boot(FIRST[1:])
+        self.follow("Replace a machine", new=FIRST[1:])
+        self.verify()
+
     def change_address(self):
         machine = self.machines["host9"] = self.machines.pop("host3")
         del self.hosts["host3"]
@@ -202,7 +218,9 @@ class RunbookTest(unittest.TestCase):
         self.without_failures("Renew the certificates")
         self.rotate_password()
         self.without_failures("Rotate the cluster secret")
+        self.add_removed_node()
         self.replace("host2")
+        self.lose_majority()
         self.change_address()
         self.restore()
 
