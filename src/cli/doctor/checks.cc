@@ -78,7 +78,7 @@ Verdict CheckMembers(const Nodes& members) {
   }
   if (voters < 3) {
     verdict.findings.push_back({"with fewer than three voters, one failure stops the cluster",
-                                "Add nodes with --join until there are three."});
+                                "Add nodes until there are three (docs/operating/membership.md)."});
   }
   return verdict;
 }

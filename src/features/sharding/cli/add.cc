@@ -217,7 +217,8 @@ class Addition {
                           status.message(), id)};
     }
     cli::PrintLine(fmt::format(
-        "Added {} as shard {}. Give it slots with metaStore shard rebalance.", group_.Name(), id));
+        "Added {} as shard {}. It has no slots until metaStore shard rebalance has run.",
+        group_.Name(), id));
     return Status::Ok();
   }
 
