@@ -124,7 +124,7 @@ TEST(KnownLogTest, EachVersionComputesWhatItAlwaysDid) {
       ASSERT_EQ(now.substr(0, compared), line.substr(0, compared))
           << kLog << ", lines " << before << " to " << number
           << ": the state machine computes other bytes than it did: see "
-             "engine/core/machine_version.h";
+             "engine/core/machine_version.h, and record an unreleased version with NEW_DIGESTS=1";
       line = now;
       before = number;
       continue;
