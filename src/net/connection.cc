@@ -214,8 +214,10 @@ void Connection::Receive() {
   }
   const std::string_view bytes = ReceiveInto(to, room);
   if (bytes.empty()) {
+    if (!own_buffer || closed()) return;
+    // The buffer may have grown for a TLS record that is not complete yet.
     if (is_short && !in_turns_) input_.Shrink();
-    return;
+    return Publish();
   }
   if (own_buffer) {
     input_.Filled(bytes.size());

@@ -87,26 +87,71 @@ class SlowUploadTest(ServersCase):
                               b"HTTP/1.1 204")
 
 
+class TlsClient:
+    """A TLS client whose records can be sent in parts."""
+
+    def __init__(self, context, connection):
+        self.socket, self.incoming, self.outgoing = connection, ssl.MemoryBIO(), ssl.MemoryBIO()
+        self.tls = context.wrap_bio(self.incoming, self.outgoing, server_hostname="localhost")
+        self.complete(self.tls.do_handshake)
+
+    def complete(self, operation):
+        while True:
+            try:
+                return operation()
+            except ssl.SSLWantReadError:
+                self.socket.sendall(self.outgoing.read())
+                if not (received := self.socket.recv(65536)):
+                    return b""
+                self.incoming.write(received)
+
+    def send(self, count=-1):
+        self.socket.sendall(self.outgoing.read(count))
+
+    def reply(self):
+        return self.complete(self.tls.read)
+
+
 class TlsTest(ServersCase):
     CLIENTS = 200
 
-    def test_clients_wait_instead_of_being_closed(self):
+    def setUp(self):
+        super().setUp()
         certificate, key = self_signed(self.servers.directory, kind=P256, alt_names="DNS:localhost")
         (port,) = self.servers.ports(1)
-        (node,) = self.servers.metastore(extra=[
+        (self.node,) = self.servers.metastore(extra=[
             "--tls-port", str(port), "--tls-cert-file", certificate, "--tls-key-file", key,
             "--tls-auth-clients", "no", "--maxmemory-clients", "2mb", "--max-inflight-bytes", "1mb",
             "--io-threads", "2"])
         context = ssl.create_default_context(cafile=certificate)
-        clients = [self.enterContext(context.wrap_socket(dial(port), server_hostname="localhost"))
-                   for _ in range(self.CLIENTS)]
-        for client in clients:
-            client.sendall(encode("PING"))
-            self.assertEqual(read_until(client, b"\n"), b"+PONG\r\n")
-        with stopped(node, wait=True):  # so that all requests arrive together
-            for client in clients:
-                client.sendall(encode(["SET", "page", b"p" * 40_000]))
-        self.assertEqual([read_until(client, b"\n") for client in clients], [OK] * self.CLIENTS)
+        self.clients = [TlsClient(context, self.enterContext(dial(port)))
+                        for _ in range(self.CLIENTS)]
+        for client in self.clients:
+            client.tls.write(encode("PING"))
+            self.assertEqual(client.reply(), b"+PONG\r\n")
+            client.tls.write(encode(["SET", "page", b"p" * 40_000]))
+
+    def send_together(self, count=-1):
+        with stopped(self.node, wait=True):
+            for client in self.clients:
+                client.send(count)
+
+    def assert_all_are_answered(self):
+        self.assertEqual([client.reply() for client in self.clients], [OK] * len(self.clients))
+
+    def test_clients_wait_instead_of_being_closed(self):
+        self.send_together()
+        self.assert_all_are_answered()
+
+    def test_a_buffer_counts_as_soon_as_it_grows_for_an_incomplete_record(self):
+        # The first records of these clients, with 16 KB each, just fit before memory is short.
+        del self.clients[40:]
+        self.send_together(17_000)
+        until(lambda: run(self.node, "CLIENT LIST").count(b"qbuf=16384") == len(self.clients))
+        self.send_together(1000)
+        until(lambda: info(self.node, "memory")["mem_clients_normal"] > MB)
+        self.send_together()
+        self.assert_all_are_answered()
 
 
 class RefusalTest(ServersCase):
