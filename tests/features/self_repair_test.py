@@ -389,19 +389,24 @@ class NoRepairTest(DamageCase):
     def test_a_marker_without_damage_is_dropped(self):
         self.start_filled()
 
-        def read_damaged_after(marker, node):
+        def start_with(marker, node, count):
             self.servers.kill(node)
             (node.data / "DAMAGED").write_text(marker)
             until_writable(node := self.servers.restart(node))
             until(lambda: readiness(node) == 200, ignoring=AWAY)
-            self.assertFalse(repairs(node) or (node.data / "DAMAGED").exists())
-            damage_value(node, KEY)
-            read_damaged(node, "GET", KEY)
+            self.assertEqual((repairs(node), (node.data / "DAMAGED").exists()), (count, False))
             return node
 
-        await_repair(read_damaged_after("a table that was compacted since\n", self.first))
-        # The cause may be a bug, so a supervisor must see the next failure.
-        node = read_damaged_after("fatal: a read has failed\n", self.second)
+        fatal = "fatal: a read has failed\n"
+        node = start_with(fatal, start_with("a table that was compacted since\n", self.first, 0), 1)
+        damage_value(node, KEY)
+        read_damaged(node, "GET", KEY)
+        await_repair(node, count=2)
+
+        # The cause may be a bug, so a supervisor must see the failure once no repairs are left.
+        node = start_with(fatal, start_with(fatal, self.second, 1), 2)
+        damage_value(node, KEY)
+        read_damaged(node, "GET", KEY)
         self.assert_exit(node, -signal.SIGABRT)
         self.assertRegex((node.data / "DAMAGED").read_text(), "^fatal: ")
 

@@ -30,8 +30,8 @@ using replica::StateHealth;
 constexpr int kSnapshotPollMs = 20;
 // Long enough to hear the reports of all peers, after a start or after they have found damage.
 constexpr int64_t kQuietNs = 3'000'000'000;
-// A fault that is no damage would restart the process for ever. For this long after a start that
-// has found all files good, it aborts the process instead.
+// A fault that is no damage would restart the process for ever. Once such restarts have used up
+// repairs-per-day, it aborts the process instead for this long.
 constexpr int64_t kFalseAlarmNs = 600'000'000'000;
 
 int64_t WallSeconds() { return SystemClock()->WallMs() / 1000; }
@@ -157,9 +157,13 @@ void SelfRepair::Examine(const std::string& suspicion) {
   if (verified.code() != Code::kCorruption) {
     log::warn("nothing is repaired, because {}",
               verified.ok() ? "all files match their checksums" : verified.message());
-    // Any other finding was verified, and a compaction has deleted its file since.
+    // Any other finding was verified, and a compaction has deleted its file since. A fatal one may
+    // have the same cause, or be a bug, so it counts as a repair.
     if (suspicion.starts_with(engine::kFatalPrefix)) {
-      restarts_from_ns_ = SystemClock()->BootNs() + kFalseAlarmNs;
+      const bool is_counted = is_enabled_ && HasRepairsLeft() && RecordRepair().ok();
+      if (!is_counted || !HasRepairsLeft()) {
+        restarts_from_ns_ = SystemClock()->BootNs() + kFalseAlarmNs;
+      }
     }
     if (verified.ok()) Damage::OfProcess().Clear(Damage::kState);
     return;
