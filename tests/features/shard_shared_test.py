@@ -174,8 +174,9 @@ class ThreeShards(unittest.TestCase):
 
     def test_a_shard_that_hangs_delays_no_other_and_misses_what_exceeds_the_queue(self):
         subscriber = self.subscribe(1, "small")
-        with stopped(self.cluster.live(2)):
-            for _ in range(9):
+        with stopped(self.cluster.live(2), wait=True):
+            # The queue holds 64 MB. The batch in flight arrives too, and can hold several messages.
+            for _ in range(18):
                 self.clients[0].publish("large", b"x" * (8 << 20))
                 self.clients[0].publish("small", "end")
                 self.assertEqual(messages(subscriber, b"end"), [])
