@@ -206,6 +206,8 @@ TEST(LongWriteTest, ReadsOfOtherKeysOvertakeItOnEveryNode) {
     EXPECT_EQ(Client(cluster.node(i).redis_port()).Run({"GET", "other"}).text, "v");
   pollfd reply{writer.fd(), POLLIN, 0};
   EXPECT_EQ(poll(&reply, 1, 0), 0) << "the reads waited for the write";
+  // Three nodes compare 300 million elements each, which can outlast a client's usual wait.
+  ASSERT_EQ(poll(&reply, 1, static_cast<int>(10 * kLiveness.count())), 1);
   // Until its verdict is committed, reads of the transaction's own keys may precede it too.
   ASSERT_FALSE(writer.Receive().failed());
   EXPECT_EQ(Client(node.redis_port()).Run({"GET", "busy"}).text, "new");
