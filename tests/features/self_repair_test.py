@@ -386,6 +386,14 @@ class NoRepairTest(DamageCase):
             (whole / "db").rename(node.data / "db")
             until_writable(self.servers.restart(node))
 
+    def test_a_start_that_cannot_verify_the_files_uses_up_no_repair(self):
+        self.start_filled()
+        self.servers.stop([node := self.first])
+        (node.data / "DAMAGED").write_text("fatal: a read has failed\n")
+        state_files(node, "*.sst")[0].unlink()
+        self.assert_exit(self.relaunch(node), 1, "No such file")
+        self.assertEqual(repairs(node), 0)
+
     def test_a_marker_without_damage_is_dropped(self):
         self.start_filled()
 

@@ -160,7 +160,8 @@ void SelfRepair::Examine(const std::string& suspicion) {
     // Any other finding was verified, and a compaction has deleted its file since. A fatal one may
     // have the same cause, or be a bug, so it counts as a repair.
     if (suspicion.starts_with(engine::kFatalPrefix)) {
-      const bool is_counted = is_enabled_ && HasRepairsLeft() && RecordRepair().ok();
+      const bool is_counted =
+          verified.ok() && is_enabled_ && HasRepairsLeft() && RecordRepair().ok();
       if (!is_counted || !HasRepairsLeft()) {
         restarts_from_ns_ = SystemClock()->BootNs() + kFalseAlarmNs;
       }
