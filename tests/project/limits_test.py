@@ -78,6 +78,7 @@ def sources():
         "Wait [without": [option("request-timeout") / 1000],
         "Pipelined writes": of("replica/raft_driver.h", "least_window_bytes"),
         "Commands in flight": [auto("max_inflight_bytes")[1]],
+        "Reads that follow": of("server/dispatch/batches.h", "kMaxReadsInLog"),
         "Memory for [reads": [],
         "Timed-out requests": of("replica/open_requests.h", "kMaxOverdueRequests"),
         "Writes waiting": of("server/node/held_writes.h", "kMaxHeldWrites", "kMaxHeldBytes"),
@@ -128,8 +129,10 @@ def sources():
                                const("server/dispatch/reply_streams.h", "kStreamStallNs")],
         "TLS handshake": [const("net/tls.h", "kHandshakeTimeoutMs"),
                           const("net/http_connection.h", "kHttpHandshakeTimeoutMs")],
+        "New TLS handshakes": of("net/tls.h", "kMaxHandshakesPerTurn"),
         "`tcp-keepalive`": of("net/listener.cc", "kMaxIdleS"),
         "Unread messages": defaults("client-output-buffer-limit")[-3:],
+        "Events awaiting": of("net/io_loop.h", "kMaxWaitingEventBytes"),
         "Keys read and": [events / 2],
         "Messages in one": [events],
         "Remembered": of("features/migration/state/standby/roster.cc", "kMaxExpected"),
@@ -145,6 +148,7 @@ def sources():
         "Key in a listing": of("net/keys/json.h", "kMaxJsonKeyBytes"),
         "Connections, without": of("net/io_loop.h", "http_connections"),
         "Watchers": [],
+        "Unsent events": of("features/changes/node/watchers.h", "kWatchChunkBytes"),
     }
 
 
