@@ -8,12 +8,15 @@ browser-test: deps
 	+@$(AGAIN) $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/project/status_page_test.py
 
-# Debian 12's package of promtool would also start a Prometheus server.
-PROMTOOL := $(or $(shell command -v promtool),$(abspath build/prometheus/bin/promtool))
-$(abspath build/prometheus/bin/promtool):
-	micromamba create -q -y -p $(abspath build/prometheus) --override-channels -c conda-forge prometheus
+# The package is only unpacked, because installing it would start a Prometheus server.
+UNPACKED_PROMTOOL := $(abspath build/prometheus/usr/bin/promtool)
+PROMTOOL := $(or $(shell command -v promtool),$(UNPACKED_PROMTOOL))
+$(UNPACKED_PROMTOOL): | test-deps
+	rm -rf build/prometheus && mkdir -p build/prometheus
+	cd build/prometheus && apt-get -q download prometheus && dpkg-deb -x prometheus_*.deb .
+	@test -x $@ || { echo "This release of Debian has promtool in another package. Install it." >&2; exit 1; }
 ## alerts-test: Checks the alert rules and dashboard queries with promtool, from PATH or from
-##   micromamba.
+##   Debian 12's package of Prometheus.
 alerts-test: test-deps $(PROMTOOL)
 	+@$(AGAIN) $(BUILD)/metaStore
 	$(PROMTOOL) test rules deploy/monitoring/alerts_test.yml

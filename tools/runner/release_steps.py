@@ -66,7 +66,7 @@ def steps(minutes: int) -> list[Step]:
         target("ageing-test"),
         target("shard-test"),
         target("repair-test"),
-        target("alerts-test", "micromamba"),
+        target("alerts-test"),
         target("browser-test"),
         *random_steps(minutes),
         target("asan", may_skip=True),
