@@ -41,17 +41,22 @@ class Generator(random.Random):
         return {name: self.value(3) for name in NAMES} | {"list": [self.scalar() for _ in range(9)]}
 
     def path(self, value, definite=False):
-        """A path below the root that follows the document, so that it usually has matches."""
-        path = "$"
+        """A path below the root that follows the document, so that it usually has matches.
+
+        A negative index before the start selects the first element, as in Redis, but nothing in
+        Kvrocks. It is therefore used only while the path leads to one array, whose size is known.
+        """
+        path, is_exact = "$", True
         while isinstance(value, (dict, list)) and value and (path == "$" or self.random() < 0.6):
             if isinstance(value, dict):
                 step = self.choice(list(value))
                 exact, wide = [f".{step}", f"['{step}']"], [".*", ".missing"]
             else:
                 step = self.randrange(len(value))
-                exact = [f"[{step}]", f"[{step - len(value)}]"]
+                exact = [f"[{step}]", f"[{step - len(value) if is_exact else step}]"]
                 wide = ["[*]", f"[{step}:]", f"[:{step + 1}]", "[::2]", "[7]", "[?(@.a==2.5)]"]
-            path += self.choice(exact if definite else exact * 4 + wide)
+            selector = self.choice(exact if definite else exact * 4 + wide)
+            path, is_exact = path + selector, is_exact and selector in exact
             value = value[step]
         return path
 
