@@ -32,7 +32,8 @@ commonLabels: {}
 image:
   # Where you pushed the image built from deploy/Dockerfile.
   repository: metastore
-  # Empty means the chart's appVersion.
+  # Empty means the chart's appVersion. An image of 0.5.0 or earlier does not open port 6380, so it
+  # also needs `defaults: "0.5"`.
   tag: ""
   # If set, as sha256:..., it is used instead of the tag.
   digest: ""
