@@ -49,12 +49,15 @@ async function main() {
     for (; !isEnding; await pause(ADD_INTERVAL_MS)) {
       if (added - seen.size >= MAX_BACKLOG_JOBS) continue;
       const n = added++;
-      await again(() => queue.add("double", { n }, { jobId: `job-${n}` }));
+      // Without a quorum, recording a job's result can get an error, which uses up an attempt.
+      await again(() => queue.add("double", { n }, { jobId: `job-${n}`, attempts: 3 }));
     }
   }));
 
   const unfinished = () => queues[0].getJobCountByTypes("waiting", "active", "delayed");
   while ((await again(unfinished)) > 0) await pause(100);
+  const failed = await again(() => queues[0].getFailed());
+  assert.deepStrictEqual(failed.map((job) => `${job.id}: ${job.failedReason}`), []);
   for (const [state, count] of Object.entries(await again(() => queues[0].getJobCounts()))) {
     assert.strictEqual(count, state === "completed" ? added : 0, `jobs that are ${state}`);
   }
