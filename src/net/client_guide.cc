@@ -133,14 +133,16 @@ void ClientGuide::Release(Connections connections) {
   const replica::ReplicaInfo info = server_->replica().Info();
   const bool was_master = info.cluster->topology.leader == info.id &&
                           server_->replica().interest().sentinels().IsInUse();
-  // A client that comes back to this node waits as long as the others did, instead of spinning.
+  // A client that comes back to this node waits as long as the others did, instead of spinning. One
+  // that only subscribes does not, because it misses messages until it picks another node.
   const int64_t connected_by_ms = dispatcher_->now_ms() - server::CutOffAfterMs(*server_);
   for (Connection* connection : connections) {
     const Session& session = *connection->session();
-    if (session.created_ms > connected_by_ms) continue;
     const server::Command* last = session.last_command;
     const bool uses_data =
         last != nullptr && last->spec->handler.local == nullptr && !session.max_staleness;
+    const bool only_subscribes = session.subscriptions() > 0 && !uses_data && !session.has_written;
+    if (session.created_ms > connected_by_ms && !only_subscribes) continue;
     const bool must_leave = was_master && session.port == server::ClientPort::kRedis &&
                             (uses_data || session.has_written);
     connection->ReleaseIfListening(must_leave);

@@ -154,6 +154,17 @@ class ListenersTest(Case):
         self.assertIsNone(run(node, "GET", "after"))
         until(lambda: run(standby, "LLEN", "second") == 1)
 
+    def test_a_subscriber_that_returns_to_a_node_that_is_cut_off_does_not_wait_again(self):
+        node = self.first
+        subscriber = self.listen(node, b"SUBSCRIBE news\r\n", b":1")
+        with stopped(self.leader, self.second):
+            read_until(subscriber, None)
+            # This connection is older, so one waiting time for both would end it no later.
+            cache = self.listen(node, b"HELLO 3\r\nCLIENT TRACKING ON\r\n", b"+OK")
+            read_until(self.listen(node, b"SUBSCRIBE news\r\n", b":1"), None)
+            cache.sendall(b"PING\r\n")
+            self.assertIn(b"PONG", read_until(cache, b"PONG"))
+
 
 if __name__ == "__main__":
     end_on_signals()
