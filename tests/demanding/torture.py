@@ -23,6 +23,8 @@ from workloads import CLIENTS, Failover, checked
 
 SECONDS_PER_CLUSTER = 60
 SECONDS_PER_CRASH = 20
+# A busy machine must not turn a slow request into an error.
+REQUEST_TIMEOUT_S = 30
 # The smallest values still hold one round of every client, so no client may be closed or refused.
 CHOICES = {
     "io-threads": range(1, 17),
@@ -43,6 +45,12 @@ CHOICES = {
 }
 
 
+def is_refused_after_a_start(error, began):
+    """A node that has lagged ever since its start refuses a write that has waited 1.5 s behind a
+    read. These clients leave it no rest. A timeout has the same text, but comes much later."""
+    return "is catching up" in str(error) and time.monotonic() - began < REQUEST_TIMEOUT_S
+
+
 class Cluster:
     def __init__(self, running, seed):
         self.running = running
@@ -50,8 +58,8 @@ class Cluster:
         options = self.choose_options()
         flags = [word for name, value in options.items() for word in (f"--{name}", str(value))]
         print(f"TORTURE_SEED={seed}", *flags, flush=True)
-        # A busy machine must not turn a slow request into an error.
-        self.nodes = running.metastore(3, "node", [*flags, "--request-timeout", "30000",
+        self.nodes = running.metastore(3, "node", [*flags, "--request-timeout",
+                                                   f"{REQUEST_TIMEOUT_S}s",
                                                    "--election-timeout", "3000"])
         if self.random.random() < 0.5:
             checked(call(self.nodes[0], "CONFIG", "SET", "change-stream", "changes",
@@ -70,12 +78,13 @@ class Cluster:
         for number, workload in enumerate(itertools.cycle(workloads)):
             if self.stop.is_set() and all(self.rounds[each.__name__] for each in workloads):
                 return
-            before = self.disturbances
+            before, began = self.disturbances, time.monotonic()
             try:
                 workload(self, random, f"{workload.__name__}{number}")
                 self.rounds[workload.__name__] += 1
-            except (ConnectionError, Failover):
-                if before == self.disturbances and before % 2 == 0:
+            except (ConnectionError, Failover) as error:
+                is_undisturbed = before == self.disturbances and before % 2 == 0
+                if is_undisturbed and not is_refused_after_a_start(error, began):
                     raise
                 until(lambda: self.disturbances % 2 == 0, "the recovery")
 
