@@ -35,6 +35,9 @@ class ContributingTest(unittest.TestCase):
         self.assertEqual([name for name in names
                           if not find_binaries(name) and not find_python(name)], [])
 
+    def test_the_name_of_a_scenario_selects_the_golden_logs(self):
+        self.assertEqual(find_binaries("all_charges"), ["server_test"])
+
     def test_the_binary_in_gdb_contains_the_test(self):
         for binary, name in self.found(r"build/debug/tests/(\w+) --gtest_filter='\*(\w+)'"):
             self.assertEqual(find_binaries(name), [binary])

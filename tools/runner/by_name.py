@@ -2,7 +2,8 @@
 
 Usage: python3 -m runner.by_name BUILD_DIRECTORY NAME
 
-NAME is any part of `Suite.Test` in C++ or of `Class.test` in Python, or a Python file's name.
+NAME is any part of `Suite.Test` in C++ or of `Class.test` in Python, or the name of a Python
+file or of a golden scenario.
 """
 
 import ast
@@ -15,11 +16,12 @@ from pathlib import Path
 GOOGLE_TEST = re.compile(r"^TEST(?:_[FP])?\(\s*(\w+),\s*(\w+)\)", re.M)
 # The other Python tests need tools or privileges, and have targets of their own.
 PYTHON_FOLDERS = ("tests/features", "tests/project", "tests/upgrade")
+SCENARIOS = Path("tests/server/scenarios")
 
 
 def find_binaries(name: str) -> list[str]:
     """Each folder of tests/ or tests/features is one binary (mk/test_build.mk)."""
-    binaries = set()
+    binaries = {"server_test"} if (SCENARIOS / f"{name}.txt").exists() else set()
     for path in Path("tests").rglob("*_test.cc"):
         text = path.read_text()
         if name.rpartition(".")[2] in text and any(
