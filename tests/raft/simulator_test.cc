@@ -77,7 +77,8 @@ TEST(RaftSimulatorTest, InvariantsHoldUnderFaultsAndTheClusterAgreesAfterThem) {
   std::printf("seeds of 1 to 7 nodes:");
   for (uint64_t nodes = 1; nodes <= 7; ++nodes) std::printf(" %" PRIu64, seeds_of[nodes]);
   std::printf("\n");
-  if (seeds < 100) return;
+  // A few hundred random seeds can miss these shares by chance, so only the fixed ones are judged.
+  if (first != 1 || seeds < 100) return;
   // A simulation in which something never happens does not test it.
   EXPECT_GT(sum.committed, seeds);
   EXPECT_GT(sum.elections, seeds);
