@@ -524,7 +524,10 @@ void IoLoop::Tick() {
       session->absences = std::max<uint64_t>(session->absences, dispatcher_.batches().absences());
     }
   }
-  if (guide_.CheckCutOff()) guide_.Release(AllConnections());
+  const bool is_cut_off = guide_.CheckCutOff();
+  // Lettuce and fred ask only the first Sentinel that accepts their connection.
+  if (listener_) listener_->RefuseSentinelClients(is_cut_off);
+  if (is_cut_off) guide_.Release(AllConnections());
 }
 
 // --- IoLoops ---------------------------------------------------------------------------------

@@ -175,7 +175,23 @@ Listener::~Listener() {
 
 void Listener::EmptyQueues() {
   for (auto& socket : sockets_) {
-    if (!Accept(socket.get())) DropAcceptQueue(socket->fd);
+    if (!socket->refuses && !Accept(socket.get())) DropAcceptQueue(socket->fd);
+  }
+}
+
+void Listener::RefuseSentinelClients(bool refuses) {
+  for (auto& socket : sockets_) {
+    if (socket->port != server::ClientPort::kSentinel || socket->refuses == refuses) continue;
+    const auto backlog = static_cast<int>(server_->config().settings()->tcp_backlog);
+    // On Linux, shutdown ends the listening of a socket, and listen resumes it.
+    if ((refuses ? ::shutdown(socket->fd, SHUT_RD) : ::listen(socket->fd, backlog)) != 0) {
+      log::warn("cannot {} the Sentinel port: {}", refuses ? "close" : "open", ::strerror(errno));
+      continue;
+    }
+    socket->refuses = refuses;
+    CHECK_EQ(refuses ? event_del(&socket->event) : event_add(&socket->event, nullptr), 0);
+    log::info("the Sentinel port {}",
+              refuses ? "refuses connections while this node is cut off" : "is open again");
   }
 }
 
@@ -199,7 +215,9 @@ void Listener::OnRested(evutil_socket_t, short, void* self) {
   if (listener->reserve_fd_ < 0) {
     listener->reserve_fd_ = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
   }
-  for (auto& socket : listener->sockets_) CHECK_EQ(event_add(&socket->event, nullptr), 0);
+  for (auto& socket : listener->sockets_) {
+    if (!socket->refuses) CHECK_EQ(event_add(&socket->event, nullptr), 0);
+  }
 }
 
 void Listener::Rest() {

@@ -49,6 +49,8 @@ class Listener {
   void Add(const std::vector<int>& sockets, bool tls, server::ClientPort port);
   // Accepts or closes every client that has connected so far.
   void EmptyQueues();
+  // While this is set, the Sentinel port refuses connections. It stays bound.
+  void RefuseSentinelClients(bool refuses);
   // Closes the sockets.
   void Stop();
 
@@ -58,6 +60,7 @@ class Listener {
     int fd;
     bool tls;
     server::ClientPort port;
+    bool refuses = false;
     struct event event;
   };
   static void OnAcceptable(evutil_socket_t, short, void* socket);

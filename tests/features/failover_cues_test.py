@@ -187,6 +187,20 @@ class SentinelTest(Case):
 
 
 class CutOffTest(Case):
+    def test_the_sentinel_port_refuses_connections_until_the_node_has_recovered(self):
+        self.start_with_port("--sentinel-port")
+
+        def accepts(server):
+            with socket.socket() as probe:
+                return probe.connect_ex((HOST, server.port)) == 0
+
+        with stopped(self.first, self.second):
+            until(lambda: not accepts(self.leader.door))
+            self.assertTrue(accepts(self.leader))
+        until(lambda: accepts(self.leader.door))
+        until(lambda: isinstance(
+            run(self.leader.door, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"), list))
+
     def test_a_former_master_sends_its_sentinel_and_cluster_clients_away(self):
         self.start_three("--cluster-enabled", "yes")
         run(self.leader, "SENTINEL", "MASTERS")
