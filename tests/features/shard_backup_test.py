@@ -294,19 +294,21 @@ class PointInTimeTest(ShardCase):
             node = self.exported("--until", f"@{moment // 1000}.{moment % 1000:03}")
             self.assertEqual(contents([node]), self.expected)
 
-        # With a clock that lags, the source can forget a move before the target seems to know it.
         pairs = [(BEGIN, ACCEPT), (FREEZE, PREPARE), (RELEASE, PREPARE), (RELEASE, DECIDE)]
-        for source, target in [*(pairs if LONG else []), (FORGET, PREPARE)]:
+        # With a clock that lags, the source can forget a move before the target seems to know it.
+        # Until it forgets a move, the source keeps the data, and so can take the slots back.
+        for source, target in [*(pairs if LONG else []), (FORGET, PREPARE), (RELEASE, ACCEPT)]:
             with self.subTest(source=source, target=target):
                 nodes = self.restore_after(source, target)
                 self.stop_and_check(nodes)
                 nodes = [self.servers.restart(node) for node in nodes]
                 self.attach(nodes)
                 self.assert_whole(nodes, min(self.entry(0, source).time_ms, released_ms))
-                self.assertEqual(connect(nodes[1]).dbsize() > 0, source >= RELEASE)
+                self.assertEqual(connect(nodes[1]).dbsize() > 0,
+                                 source >= RELEASE and target >= PREPARE)
                 self.stop_and_check(nodes)
 
-        misfits = [(RELEASE, ACCEPT, "has no data of them"),
+        misfits = [(FORGET, ACCEPT, "has no data of them"),
                    (BEGIN, DECIDE, "both have slots 0-99")]
         for source, target, cause in misfits if LONG else misfits[1:]:
             with self.subTest(source=source, target=target):
