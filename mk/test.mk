@@ -125,10 +125,15 @@ shard-sim: unit-deps
 	SEEDS=$(SEEDS) FIRST=$(FIRST) SHARDS=$(or $(SHARDS),100) $(BUILD)/tests/shard_simulator_test
 
 .PHONY: ageing-test
-AGEING_ELEMENTS ?= 10000000
-## ageing-test: Counts steps after a million operations on collections of up to 10 million elements.
+# The test fills 20 large collections and ages 48 in all. With 10 million elements and a million
+# operations, that takes hours. `make bench-scale` measures ageing at that size.
+AGEING_ELEMENTS ?= 1000000
+AGEING_OPERATIONS ?= 250000
+## ageing-test: Counts steps after AGEING_OPERATIONS (250000) on collections of up to
+##   AGEING_ELEMENTS (1000000).
 ageing-test: $(BUILD)/tests/replica_test
-	AGEING_ELEMENTS=$(AGEING_ELEMENTS) AGEING_OPERATIONS=1000000 $< --gtest_filter='AgeingTest.*'
+	AGEING_ELEMENTS=$(AGEING_ELEMENTS) AGEING_OPERATIONS=$(AGEING_OPERATIONS) \
+	  $< --gtest_filter='AgeingTest.*'
 
 TORTURE_TIME = $(shell echo $$(( $(or $(MINUTES),10) * 60 )))
 # Half of the time for the demanding clients, and a tenth for each of the tests with faults: two
