@@ -44,12 +44,20 @@ bool Counts(const Argument& argument, const Argument& next) {
          (argument.name.starts_with("num") || argument.name == "count");
 }
 
+bool NeedsIndex(const std::string& word) { return word.starts_with("ft.") && word != "ft.create"; }
+
 }  // namespace
 
 Words Generator::Next(Choices& choices, int64_t now_ms) {
   choices_ = &choices;
   now_ms_ = now_ms;
   AddCommand(0);
+  // A random FT.CREATE is seldom valid and seldom comes first, so few queries would find an index.
+  if (std::ranges::any_of(words_, NeedsIndex) && ask_({"ft._list"}).children.empty() &&
+      !choices.OneIn(8)) {
+    words_.clear();
+    AddWords(choices.Among(*ValuesFor("index-creation")));
+  }
   return std::exchange(words_, {});
 }
 
@@ -113,11 +121,7 @@ void Generator::AddValue(const Argument& argument, Frame& frame) {
         name, std::string(argument.type)}) {
     const std::vector<std::string>* values = ValuesFor(list);
     if (values == nullptr) continue;
-    const std::string& value = (*values)[choices_->Below(values->size())];
-    if (value.empty()) words_.emplace_back();
-    for (const std::string_view word : SplitAtAny(value, "\t")) {
-      if (!word.empty()) words_.emplace_back(word);
-    }
+    AddWords(choices_->Among(*values));
     return;
   }
   if (frame.serial > kMaxShortList) {
@@ -126,6 +130,13 @@ void Generator::AddValue(const Argument& argument, Frame& frame) {
     words_.emplace_back(choices_->OneIn(3) ? "b" : "a");  // names must meet more often than values
   } else {
     words_.push_back(AnyString(*choices_));
+  }
+}
+
+void Generator::AddWords(std::string_view value) {
+  if (value.empty()) words_.emplace_back();
+  for (const std::string_view word : SplitAtAny(value, "\t")) {
+    if (!word.empty()) words_.emplace_back(word);
   }
 }
 

@@ -42,6 +42,8 @@ class Generator {
   void AddAll(const std::vector<server::Argument>& arguments, Frame& frame);
   void AddOnce(const server::Argument& argument, Frame& frame);
   void AddValue(const server::Argument& argument, Frame& frame);
+  // A tab in `value` separates two words.
+  void AddWords(std::string_view value);
   // False if the argument does not depend on the state.
   bool AddFromState(const server::Argument& argument, const Frame& frame);
   std::string Key(const Frame& frame);
