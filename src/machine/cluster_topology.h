@@ -35,6 +35,8 @@ class ClusterTopology final : public Feature {
     return {{engine::kTopologyKey, IsSingle<DecodeTopology>, "the topology does not decode"}};
   }
 
+  void ShareWith(const engine::Interest& interest) override { interest.Shared<CurrentTerm>(); }
+
   void Load() override {
     announced_ = topology_ = {};
     std::string record;

@@ -7,6 +7,7 @@
 #include "base/memory.h"
 #include "commands/slots/script_slots.h"
 #include "machine/presence/status.h"
+#include "machine/shards/published.h"
 #include "replica/patience.h"
 #include "replica/scripts/supervisor.h"
 #include "server/node/declared_users.h"
@@ -59,6 +60,9 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
   ConfigureObservers(*this, limits);
   engine::Interest& interest = replica->interest();
   monitors_.set_interest(&interest);
+  // In a build without sharding or eviction, several threads would otherwise race to create these.
+  shards::PublishedOf(interest);
+  replica->space_limit();
   // Cluster clients add up the counts of the nodes themselves.
   const std::atomic<bool>* cluster_enabled = &interest.Shared<commands::StrictViolations>().wanted;
   interest.SetReceiverCount([this, cluster_enabled](bool shard, std::string_view channel) {
