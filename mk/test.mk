@@ -4,6 +4,9 @@
 # A server must exit at its first report, because the cluster tests do not search its log.
 # The path is absolute, because some tests start servers in other directories.
 export TSAN_OPTIONS ?= suppressions='$(CURDIR)/tests/support/tsan.supp':ignore_noninstrumented_modules=1:halt_on_error=1
+# Loading symbols for its first suppressed race stops a node for seconds, which causes an election.
+# A report therefore has offsets, which `addr2line -fCi -e build/tsan/metaStore` translates.
+cluster-test tsan-short: TSAN_OPTIONS := $(TSAN_OPTIONS):symbolize=0
 # It decides the order in which Python iterates over a set of strings.
 export PYTHONHASHSEED ?= 1
 # Debian's interpreter, because it is the one that has python3-redis.
