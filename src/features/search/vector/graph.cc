@@ -13,6 +13,8 @@ namespace {
 // The candidates that a search keeps above the lowest level. With one, as HNSW has it, a query
 // between tight clusters often descends into the wrong one.
 constexpr size_t kUpperCandidates = 24;
+// The library allocates this many locks for each graph. Its versions name the constant differently.
+constexpr size_t kLibraryLocks = 65536;
 
 size_t CapacityFor(size_t rows) { return rows + rows / 4; }
 
@@ -38,8 +40,7 @@ size_t Graph::BytesFor(const Codes& codes) {
   // Beside its links, a row has a label, a hash, a lock, a level, a mark for visits, and on average
   // less than one upper list. The first rows pay for the library's fixed table of locks.
   const size_t row_bytes = 2 * codes.spec().m * sizeof(uint32_t) + sizeof(std::mutex) + 88;
-  const size_t table_bytes =
-      hnswlib::HierarchicalNSW<double>::max_update_element_locks * sizeof(std::mutex);
+  const size_t table_bytes = kLibraryLocks * sizeof(std::mutex);
   return CapacityFor(codes.size()) * row_bytes +
          table_bytes / kMinRows * std::min(codes.size(), kMinRows);
 }
@@ -59,7 +60,8 @@ void Graph::LinkNext(const Codes& codes, bool is_live) {
   }
   // The library gives an element the id that follows the last one.
   auto& index = links_->index;
-  const size_t rows = std::exchange(index.cur_element_count, row);
+  const size_t rows = links_->rows();
+  index.cur_element_count = row;
   links_->codes = &codes;
   index.addPoint(&added, row);
   index.label_lookup_.erase(row);
@@ -119,7 +121,7 @@ std::optional<std::vector<uint32_t>> Graph::Search(const Codes& codes, const Cod
 
 void Graph::Save(const Output& out) const {
   SaveNumber(linked_, out);
-  const size_t rows = links_ == nullptr ? 0 : links_->index.cur_element_count;
+  const size_t rows = links_ == nullptr ? 0 : links_->rows();
   SaveNumber(rows, out);
   if (rows == 0) return;
   const auto& index = links_->index;

@@ -65,6 +65,8 @@ class Graph::Links final : public hnswlib::SpaceInterface<double> {
     node(row) = {};
   }
 
+  // The count is atomic in hnswlib 0.8, but not in 0.6.
+  size_t rows() const { return index.cur_element_count; }
   std::span<const uint32_t> list(uint32_t row, int level) const {
     hnswlib::linklistsizeint* const stored = index.get_linklist_at_level(row, level);
     return {stored + 1, index.getListCount(stored)};
