@@ -32,8 +32,14 @@ COMMANDS = {
 EFFECTS = {
     "changes": lambda client: client.exists("changes"),
     "eviction": lambda client: "evicted_keys" in client.info("stats"),
+    "warming": lambda client: "warming" in thread_names(client),
 }
 OPTIONS = {"changes": "change-stream", "coordination": "once-retention", "eviction": "maxmemory"}
+
+
+def thread_names(client):
+    tasks = Path(f"/proc/{client.info('server')['process_id']}/task")
+    return {path.read_text().strip() for path in tasks.glob("*/comm")}
 
 
 def needs():
