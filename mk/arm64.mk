@@ -28,7 +28,7 @@ arm64-binaries: $(ARM64_SYSROOT)/complete
 	  PKG_CONFIG='env PKG_CONFIG_LIBDIR=$(ARM64_LIBDIR)/pkgconfig:$(ARM64_SYSROOT)/usr/share/pkgconfig PKG_CONFIG_SYSROOT_DIR=$(ARM64_SYSROOT) pkg-config' \
 	  build/arm64/metaStore build/arm64/tests/portability_test
 
-$(BUILD)/tests/portability_test: $(ARM64_TESTS:%.cc=$(BUILD)/%.o) $(LIBS)
+$(BUILD)/tests/portability_test: $(ARM64_TESTS:%.cc=$(BUILD)/%.o) $(SUPPORT).a $(LIBS)
 	@echo "LINK $@"
 	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) -lgmock -lgtest -lgtest_main $(ROCKSDB) $(LDLIBS)
 
