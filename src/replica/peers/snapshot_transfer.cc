@@ -144,7 +144,8 @@ void SnapshotSender::OnAck(raft::NodeId peer, std::string_view body, int64_t now
   if (bytes > before && transfer->accepted) {
     transfer->ack_gap_ns = std::max(gap_ns, transfer->ack_gap_ns - transfer->ack_gap_ns / 16);
   }
-  if (lost || bytes < before || bytes > transfer->sent_bytes) {
+  // The peer skips empty files, so its first position can differ from ours even at byte 0.
+  if (!transfer->accepted || lost || bytes < before || bytes > transfer->sent_bytes) {
     transfer->next = wanted;
     transfer->sent_bytes = bytes;
     transfer->offered_after_bytes = 0;

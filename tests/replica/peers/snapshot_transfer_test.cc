@@ -8,9 +8,11 @@
 
 #include "base/coding.h"
 #include "base/mailbox.h"
+#include "disk/file.h"
 #include "engine/core/system_keys.h"
 #include "raft/membership.h"
 #include "tests/support/fake_clock.h"
+#include "tests/support/memory_engine.h"
 #include "tests/support/scratch.h"
 #include "tests/support/seed.h"
 
@@ -71,6 +73,21 @@ class SnapshotEnd final : public Transport {
 
   test::FakeClock clock_;
   Mailbox<std::function<void()>> done_;
+};
+
+// The checkpoints of newer versions of RocksDB begin with an empty file, which gets no chunk. This
+// engine adds one to the checkpoints of `real`, so that the tests meet it with every version.
+class EmptyFileFirst final : public testing_support::MemoryEngine {
+ public:
+  explicit EmptyFileFirst(engine::Engine* real) : real_(real) {}
+
+  Status Checkpoint(const std::string& directory) override {
+    RETURN_IF_ERROR(real_->Checkpoint(directory));
+    return engine::WriteFileAtomically(directory + "/0", "");
+  }
+
+ private:
+  engine::Engine* const real_;
 };
 
 class SnapshotTransferTest : public testing::Test {
@@ -161,12 +178,10 @@ class SnapshotTransferTest : public testing::Test {
   std::map<wire::FrameType, size_t> frames_;
   SnapshotEnd leader_{scratch_ / "leader"};
   SnapshotEnd follower_{scratch_ / "follower"};
-  SnapshotSender sender_{leader_.engine.get(),
-                         &leader_,
-                         &leader_.worker,
-                         scratch_ / "out",
-                         0,
-                         [this](raft::NodeId, bool ok, raft::Index) { failed_ = !ok; }};
+  EmptyFileFirst checkpoints_{leader_.engine.get()};
+  SnapshotSender sender_{
+      &checkpoints_,    &leader_, &leader_.worker,
+      scratch_ / "out", 0,        [this](raft::NodeId, bool ok, raft::Index) { failed_ = !ok; }};
   SnapshotReceiver receiver_{&follower_, &follower_.worker, scratch_ / "in",
                              [this](const raft::SnapshotMetadata&) { return received_ = true; }};
 };
