@@ -82,7 +82,8 @@ class Release:
                      explain=self.describe, patience_s=PATIENCE_S)
 
     def describe(self):
-        text = self.kubectl("get", "pods")
+        text = self.kubectl("get", "pods,persistentvolumeclaims")
+        text += self.kubectl("get", "events", "--field-selector", "type=Warning")
         for pod in self.kubectl("get", "pods", "--output", "name").split():
             text += f"\n{pod}:\n" + subprocess.run(
                 ["kubectl", "--namespace", self.namespace, "logs", "--all-containers", pod],
