@@ -7,6 +7,7 @@ import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
+from pathlib import Path
 from statistics import median
 from typing import Any
 
@@ -78,6 +79,15 @@ def start(lab: Lab, disk: Any, keys: int, cache_mb: int) -> dict[str, Driver]:
     return drivers
 
 
+def fill_page_cache(directory: Path) -> None:
+    """Reads all servers' tables, because some kernels drop idle pages although memory is free."""
+    for path in directory.rglob("*.sst"):
+        # A compaction may have deleted the file.
+        with contextlib.suppress(FileNotFoundError), path.open("rb", buffering=0) as table:
+            while table.read(1 << 20):
+                pass
+
+
 def random_load(name: str, keys: int) -> Load:
     command, numbers = (READS | WRITES)[name]
     mix = " , ".join(command.replace("#", str(number)) for number in range(numbers))
@@ -123,6 +133,7 @@ def run(setup: Setup) -> dict[str, Any]:
         for name in READS:
             load = random_load(name, keys)
             if name in CACHED:
+                fill_page_cache(lab.directory)
                 cached[f"pipelined {name}"] = compare(setup, readers, disk,
                                                       replace(load, depth=DEPTH), 0)
             slow[name] = compare(setup, readers, disk, load, DELAY_US)
@@ -131,6 +142,7 @@ def run(setup: Setup) -> dict[str, Any]:
         for name in WRITES:
             slow[name] = compare(setup, drivers, disk, random_load(name, keys), DELAY_US)
             if name in CACHED:
+                fill_page_cache(lab.directory)
                 cached[name] = compare(setup, drivers, disk, random_load(name, keys), 0)
         workers = int(drivers[KVROCKS].ask("CONFIG GET workers").split()[-1])
     return {"slow": slow, "cached": cached, "hot": hot, "keys": keys, "cache_mb": cache_mb,
