@@ -47,7 +47,8 @@ void SnapshotSender::Start(raft::NodeId peer, raft::Term term, raft::Index appli
   if (transfers_.contains(peer)) return;
   auto transfer = std::make_shared<Transfer>();
   transfer->peer = transfer->progress.peer = peer;
-  transfer->id = next_id_++;
+  // The counter starts again with the process, but a restarted node leads only in a later term.
+  transfer->id = (term << 32) + next_id_++;
   transfer->term = term;
   transfer->at_least = applied;
   transfer->directory = directory_ + "/" + std::to_string(transfer->id);
@@ -310,6 +311,7 @@ void SnapshotReceiver::OnOffer(raft::NodeId from, std::string_view body, raft::I
   auto incoming = std::make_shared<Incoming>();
   incoming->from = from;
   incoming->id = offer.id();
+  incoming->term = offer.term();
   incoming->total_bytes = offer.total_bytes();
   incoming->snapshot.index = offer.snapshot().index();
   incoming->snapshot.term = offer.snapshot().term();
@@ -321,7 +323,8 @@ void SnapshotReceiver::OnOffer(raft::NodeId from, std::string_view body, raft::I
     return;
   }
   // The same offer again. Verifying a large copy takes longer than the leader waits in silence.
-  if (incoming_ && incoming_->from == from && incoming_->id == incoming->id) {
+  if (incoming_ && incoming_->from == from && incoming_->id == incoming->id &&
+      incoming_->term == incoming->term) {
     return Ack(*incoming_, incoming_->wanted, false, false, /*busy=*/incoming_->unwritten > 0);
   }
   std::shared_ptr<Incoming> previous = std::move(incoming_);

@@ -11,6 +11,7 @@
 #include "disk/file.h"
 #include "engine/core/system_keys.h"
 #include "raft/membership.h"
+#include "replica/peer.pb.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/memory_engine.h"
 #include "tests/support/scratch.h"
@@ -115,11 +116,42 @@ class SnapshotTransferTest : public testing::Test {
     txn.Put(engine::Family::kSystem, engine::kMembershipKey,
             record + raft::EncodeMembership(members));
     leader_.engine->Commit();
-    sender_.Start(2, 1, 1, now_ns_);
+    StartLeader(/*term=*/1);
   }
   ~SnapshotTransferTest() override {
     leader_.Stop();
     follower_.Stop();
+  }
+
+  // Starts a transfer as a new process would, which knows nothing of earlier transfers.
+  void StartLeader(raft::Term term) {
+    leader_.sent.clear();
+    sender_ = std::make_unique<SnapshotSender>(
+        &checkpoints_, &leader_, &leader_.worker, scratch_ / "out", 0,
+        [this](raft::NodeId, bool ok, raft::Index) { failed_ = !ok; });
+    sender_->Start(2, term, 1, now_ns_);
+  }
+
+  // Returns the offer that the leader sends next, and leaves it in the queue.
+  peer::SnapshotOffer NextOffer() {
+    Pass(0);
+    std::string_view in = leader_.sent.at(0);
+    size_t wanted = 0;
+    peer::SnapshotOffer offer;
+    EXPECT_TRUE(offer.ParseFromString(std::string(wire::TakeFrame(&in, &wanted)->body)));
+    return offer;
+  }
+
+  // Delivers a part of the snapshot. The leader then writes, restarts and is elected again.
+  void RestartLeaderHalfway() {
+    for (size_t chunks = AcceptOffer() / 2; chunks > 0; --chunks) Carry(&leader_);
+    follower_.Settle();
+    follower_.sent.clear();
+    engine::Txn& txn = leader_.engine->txn();
+    txn.BeginEntry(2, 1, 1);
+    txn.Put(engine::Family::kMeta, "later", "value");
+    leader_.engine->Commit();
+    StartLeader(/*term=*/2);
   }
 
   // Lets the leader send all that it may.
@@ -127,7 +159,7 @@ class SnapshotTransferTest : public testing::Test {
     now_ns_ += ns;
     for (int idle = 0; idle < 2;) {
       const size_t before = leader_.sent.size();
-      sender_.OnTime(now_ns_);
+      sender_->OnTime(now_ns_);
       leader_.Settle();
       idle = leader_.sent.size() == before ? idle + 1 : 0;
     }
@@ -145,7 +177,7 @@ class SnapshotTransferTest : public testing::Test {
     if (lose) return;
     if (frame.type == wire::FrameType::kSnapshotOffer) receiver_.OnOffer(1, frame.body, 0);
     if (frame.type == wire::FrameType::kSnapshotChunk) receiver_.OnChunk(1, frame.body);
-    if (frame.type == wire::FrameType::kSnapshotAck) sender_.OnAck(2, frame.body, now_ns_);
+    if (frame.type == wire::FrameType::kSnapshotAck) sender_->OnAck(2, frame.body, now_ns_);
   }
 
   // Carries one frame each way per `step_ns`, until the follower has the snapshot.
@@ -179,9 +211,7 @@ class SnapshotTransferTest : public testing::Test {
   SnapshotEnd leader_{scratch_ / "leader"};
   SnapshotEnd follower_{scratch_ / "follower"};
   EmptyFileFirst checkpoints_{leader_.engine.get()};
-  SnapshotSender sender_{
-      &checkpoints_,    &leader_, &leader_.worker,
-      scratch_ / "out", 0,        [this](raft::NodeId, bool ok, raft::Index) { failed_ = !ok; }};
+  std::unique_ptr<SnapshotSender> sender_;
   SnapshotReceiver receiver_{&follower_, &follower_.worker, scratch_ / "in",
                              [this](const raft::SnapshotMetadata&) { return received_ = true; }};
 };
@@ -196,12 +226,32 @@ TEST_F(SnapshotTransferTest, LostFramesAreRepeated) {
   Complete(kSnapshotTestSecondNs / 4, /*lost_percent=*/20);
 }
 
+TEST_F(SnapshotTransferTest, ARestartedLeaderStartsANewTransfer) {
+  const uint64_t first_id = NextOffer().id();
+  RestartLeaderHalfway();
+  EXPECT_NE(NextOffer().id(), first_id) << "followers up to 0.5.0 compare only the ID";
+  Complete(1);
+}
+
+// Leaders up to 0.5.0 number their transfers from 1 after each start.
+TEST_F(SnapshotTransferTest, AnIdThatIsReusedInALaterTermNamesANewTransfer) {
+  const peer::SnapshotOffer first = NextOffer();
+  RestartLeaderHalfway();
+  peer::SnapshotOffer second = NextOffer();
+  ASSERT_NE(second.total_bytes(), first.total_bytes());
+  second.set_id(first.id());
+  receiver_.OnOffer(1, second.SerializeAsString(), 0);
+  follower_.Settle();
+  EXPECT_EQ(receiver_.Progress(1, 0, false).value_or(SnapshotProgress{}).total_bytes,
+            second.total_bytes());
+}
+
 class SnapshotWindowTest : public SnapshotTransferTest, public testing::WithParamInterface<int> {};
 
 TEST_P(SnapshotWindowTest, AnyWindowCompletesOnALossyLink) {
   random_.seed(test::Seed() + GetParam());
   const uint64_t window_bytes = 1 + random_() % (uint64_t{1} << GetParam());
-  sender_.set_window_bytes(window_bytes);
+  sender_->set_window_bytes(window_bytes);
   EXPECT_LE(AcceptOffer(), 8 + window_bytes / engine::kCheckpointChunkBytes);
   Complete(kSnapshotTestSecondNs / (1 + random_() % 8), /*lost_percent=*/random_() % 20);
 }
