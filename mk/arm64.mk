@@ -9,15 +9,23 @@ ARM64_PACKAGES := libc6-dev $(filter %-dev,$(BUILD_PACKAGES)) libgtest-dev libgm
 ARM64_CXXFLAGS ?= -O0
 ARM64_TESTS := $(wildcard tests/server/known_*_test.cc tests/base/algorithms/*_test.cc tests/script/*_test.cc) \
 	tests/base/fiber_test.cc tests/base/parse_test.cc
-QEMU := qemu-aarch64 -cpu neoverse-n1 -L $(ARM64_SYSROOT)
+QEMU_PREFIX := $(abspath build/qemu)
+QEMU_BINARY := $(QEMU_PREFIX)/bin/qemu-execve-aarch64
+QEMU := $(QEMU_BINARY) -cpu neoverse-n1 -L $(ARM64_SYSROOT)
+
+# Debian 12's qemu 7.2 cannot run these tests. Under it, a memset clears the wrong bytes if it resumes
+# after a page fault, as in a pinned script, and the tests take more than 14 GB of memory.
+$(QEMU_BINARY):
+	micromamba create -q -y -p $(QEMU_PREFIX) --override-channels -c conda-forge qemu-execve-aarch64=10
 
 $(ARM64_SYSROOT)/complete:
 	tools/arm64_sysroot.sh $(@D) $(ARM64_PACKAGES)
 	@touch $@
 
 ## arm64-test: Cross-builds for arm64, and runs the golden logs and a mixed cluster under qemu-user.
+##   It needs micromamba.
 arm64-test:
-	$(call install_packages,$(BUILD_PACKAGES) g++-aarch64-linux-gnu qemu-user dpkg-dev python3-redis)
+	$(call install_packages,$(BUILD_PACKAGES) g++-aarch64-linux-gnu dpkg-dev python3-redis)
 	+@$(AGAIN) arm64-binaries
 	+@$(AGAIN) arm64-unit
 	+@$(AGAIN) arm64-cluster
@@ -32,10 +40,10 @@ $(BUILD)/tests/portability_test: $(ARM64_TESTS:%.cc=$(BUILD)/%.o) $(SUPPORT).a $
 	@echo "LINK $@"
 	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) -lgmock -lgtest -lgtest_main $(ROCKSDB) $(LDLIBS)
 
-# qemu-user ignores the address-space limit that the excluded tests set.
-arm64-unit:
-	$(QEMU) build/arm64/tests/portability_test --gtest_brief=1 --gtest_filter='-ArenaSpaceTest.*'
+# qemu-user ignores the address-space limit that ArenaSpaceTest sets, and arm64 has no x87 unit.
+arm64-unit: $(QEMU_BINARY)
+	$(QEMU) build/arm64/tests/portability_test --gtest_filter='-ArenaSpaceTest.*:*.AgreesWithTheX87Unit'
 
-arm64-cluster: $(or $(PREBUILT),$(BUILD)/metaStore) $(RELEASED_METASTORE)
+arm64-cluster: $(or $(PREBUILT),$(BUILD)/metaStore) $(RELEASED_METASTORE) $(QEMU_BINARY)
 	METASTORE=$< ARM64_METASTORE='$(QEMU) $(abspath build/arm64/metaStore)' \
 	  PYTHONPATH=tests:tests/compat /usr/bin/python3 tests/upgrade/arm64_test.py

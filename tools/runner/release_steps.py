@@ -72,7 +72,7 @@ def steps(minutes: int) -> list[Step]:
         target("asan", may_skip=True),
         target("tsan", may_skip=True),
         target("upgrade-test", may_skip=True),
-        target("arm64-test"),
+        target("arm64-test", "micromamba"),
         target("clients-test", "micromamba", "npm"),
         target("kvrocks-test", "micromamba"),
         target("killed-transactions-test", "npm"),
