@@ -5,20 +5,23 @@ import random
 import re
 import subprocess
 import sys
+import time
 import unittest
 from unittest import mock
 
 import dataset
-from nodes import Nodes, check, info, lead, released_binary, soon
+from nodes import Nodes, check, info, lead, released_binary
 from servers import HOST, ROOT, end_on_signals, metastore_binary
 from support.clients import Client, address
 from support.versions import newest_machine_version
+from support.waiting import until
 
 NUMBERS = (ROOT / "tests/server/known_numbers.lua").read_text()
 SCRATCH_DB = 3  # not among dataset.DATABASES
 X86, ARM = 0, 2  # indexes of nodes
 # Emulation is slow, and a short log forces snapshots.
-OPTIONS = ("--election-timeout", "3000", "--request-timeout", "60000",
+ELECTION_TIMEOUT_S = 3
+OPTIONS = ("--election-timeout", str(1000 * ELECTION_TIMEOUT_S), "--request-timeout", "60000",
            "--log-retain", "0", "--log-flush", "1mb")
 
 
@@ -54,9 +57,9 @@ class MixedClusterTest(unittest.TestCase):
     def assert_digests_agree(self):
         call = Client(self.nodes[ARM], db=SCRATCH_DB)
         applied = max(int(info(node, "raft_applied_index")) for node in self.nodes)
-        soon(lambda: call("INCR", "progress")
-             and all(int(info(node, "raft_state_compared_index")) >= applied
-                     for node in self.nodes), "comparison of the state digests")
+        until(lambda: call("INCR", "progress")
+              and all(int(info(node, "raft_state_compared_index")) >= applied
+                      for node in self.nodes), "comparison of the state digests")
         for node in self.nodes:
             self.assertIn(info(node, "raft_state_differs"), ("", "0"))
 
@@ -87,10 +90,10 @@ class MixedClusterTest(unittest.TestCase):
             dataset.write(leader, f"from{sender}")
             missed = int(info(leader, "raft_applied_index"))
             call = Client(leader, db=SCRATCH_DB)
-            soon(lambda: call("SET", "filler", filler)
-                 and int(info(leader, "raft_log_first")) > missed, "log compaction")
+            until(lambda: call("SET", "filler", filler)
+                  and int(info(leader, "raft_log_first")) > missed, "log compaction")
             node = self.nodes[receiver] = self.running.restart(self.nodes[receiver])
-            soon(lambda: int(info(node, "raft_snapshots_installed")) > 0, "a snapshot")
+            until(lambda: int(info(node, "raft_snapshots_installed")) > 0, "a snapshot")
             self.assert_replicas_agree()
         self.running.stop(self.nodes)
         check(self.arm_binary, self.nodes[X86].data)
@@ -99,6 +102,10 @@ class MixedClusterTest(unittest.TestCase):
     def test_random_commands_give_equal_replies_and_digests(self):
         self.start(metastore_binary())
         (reference,) = self.running.metastore(name="reference")
+        # Under load the emulated node always lags, and a node that has lagged since its start
+        # refuses writes in slow pipelines. That ends after two election timeouts without a lag.
+        self.assert_digests_agree()
+        time.sleep(4 * ELECTION_TIMEOUT_S)
         subprocess.run([sys.executable, ROOT / "tests/compat/differential.py",
                         address(reference), f"{HOST}:{self.nodes[ARM].port}",
                         "--commands", "10000", "--seed", "1", "--tolerance-ms", "30000"],
