@@ -6,7 +6,10 @@
 ARM64_SYSROOT := $(abspath build/arm64-sysroot)
 ARM64_LIBDIR := $(ARM64_SYSROOT)/usr/lib/aarch64-linux-gnu
 ARM64_PACKAGES := libc6-dev $(filter %-dev,$(BUILD_PACKAGES)) libgtest-dev libgmock-dev
-ARM64_CXXFLAGS ?= -O0
+# The compiler could fuse floating-point operations only when it optimizes, as it does for users.
+ARM64_CXXFLAGS ?= -O2
+# A few tests take most of the time, so there are many more parts than cores.
+ARM64_SHARDS := 32
 ARM64_TESTS := $(wildcard tests/server/known_*_test.cc tests/base/algorithms/*_test.cc tests/script/*_test.cc) \
 	tests/base/fiber_test.cc tests/base/parse_test.cc
 QEMU_PREFIX := $(abspath build/qemu)
@@ -42,7 +45,8 @@ $(BUILD)/tests/portability_test: $(ARM64_TESTS:%.cc=$(BUILD)/%.o) $(SUPPORT).a $
 
 # qemu-user ignores the address-space limit that ArenaSpaceTest sets, and arm64 has no x87 unit.
 arm64-unit: $(QEMU_BINARY)
-	$(QEMU) build/arm64/tests/portability_test --gtest_filter='-ArenaSpaceTest.*:*.AgreesWithTheX87Unit'
+	seq 0 $$(($(ARM64_SHARDS) - 1)) | xargs -P $(JOBS) -I{} env GTEST_TOTAL_SHARDS=$(ARM64_SHARDS) GTEST_SHARD_INDEX={} \
+	  $(QEMU) build/arm64/tests/portability_test --gtest_filter='-ArenaSpaceTest.*:*.AgreesWithTheX87Unit'
 
 arm64-cluster: $(or $(PREBUILT),$(BUILD)/metaStore) $(RELEASED_METASTORE) $(QEMU_BINARY)
 	METASTORE=$< ARM64_METASTORE='$(QEMU) $(abspath build/arm64/metaStore)' \
