@@ -26,7 +26,7 @@ from containers import INSIDE, enter_private_network, image
 from kube import guest_node
 from kube.control_plane import ADDRESS, ControlPlane
 from kube.kubelet import Kubelet
-from kube.release import Counter, Release
+from kube.release import CHART, Counter, Release
 from kube.sandbox import Image
 from kube.volumes import Provisioner
 from servers import ROOT, metastore_binary
@@ -85,6 +85,9 @@ class Steps(unittest.TestCase):
 
     def install(self, values=None, **options):
         self.release.install({"image": {"tag": "new"}, **(values or {})}, **options)
+        self.start_writing()
+
+    def start_writing(self):
         self.counter = Counter(self.release)
         self.counter.start()
         self.addCleanup(self.counter.stop)
@@ -268,6 +271,24 @@ class Steps(unittest.TestCase):
         self.release.until(lambda: PODS[0] not in self.release.ready_pods())
         self.release.upgrade({"config": {"log-level": "notice"}, "rollout": {"waitSeconds": 60}})
         self.assertEqual(self.replacements()[0], f"{PODS[0]}, which is outdated and not ready.")
+        self.assert_nothing_lost()
+
+    def test_too_few_machines(self):
+        """The error names the pod that has no machine, as well as the pods that wait for it."""
+        spare = self.release.kubectl("get", "nodes", "--output", "name").split()[2:]
+        self.release.kubectl("cordon", *spare)
+        self.addCleanup(self.release.kubectl, "uncordon", *spare)
+        output = self.release.helm("install", "db", CHART, succeeds=False, values={
+            "image": {"tag": "new"}, "antiAffinity": {"required": True},
+            "rollout": {"waitSeconds": 20}})
+        error = output.split("The rollout has stopped")[1]
+        for pod in PODS:
+            self.assertIn(f"{pod} is not ready", error)
+        self.assertIn("(Unschedulable); see kubectl describe pod", error)
+        self.release.kubectl("uncordon", *spare)
+        self.release.upgrade({"rollout": {"waitSeconds": 240}})
+        self.release.read_password("db-metastore")
+        self.start_writing()
         self.assert_nothing_lost()
 
     def test_rollback(self):

@@ -118,6 +118,22 @@ class RolloutTest(unittest.TestCase):
         self.roll_out(pod(CRASHED, revision="new", exit_code=3), succeeds=False)
         self.assertIn("delete the claim data-db-0", self.output)
 
+    def test_a_waiting_pod_does_not_hide_the_pod_that_it_waits_for(self):
+        waiting = pod(RUNNING, revision="new")
+        unscheduled = waiting.split("  - status:")[0] + (
+            "  - message: no room\n    reason: Unschedulable\n  phase: Pending\n")
+        stopping = waiting.replace("metadata:", "metadata:\n  deletionTimestamp: now")
+        for cause, message in (
+                (unscheduled, "db-2 is not ready (Unschedulable); see kubectl describe pod db-2"),
+                (pod(CRASHED, revision="new"), "db-2 is not ready (CrashLoopBackOff)"),
+                (pod(CRASHED, revision="new", exit_code=3), "delete the claim data-db-2"),
+                (stopping, "db-2 is still stopping")):
+            with self.subTest(message):
+                self.roll_out(waiting, waiting, cause, replacement=cause, succeeds=False)
+                error = self.output.splitlines()[-1]
+                self.assertIn(message, error)
+                self.assertIn("db-0 is not ready", error)
+
 
 # A file POD.ROUTE makes a probe succeed. A file SET.VERB or POD.VERB overrides a node's reply.
 NODES = {

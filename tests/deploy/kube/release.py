@@ -43,7 +43,9 @@ class Release:
     def install(self, values=None, chart=CHART):
         self.helm("install", "db", chart, values={**self.base_values, **(values or {})})
         self.wait_until_ready()
-        secret = (values or {}).get("auth", {}).get("existingSecret", "db-metastore")
+        self.read_password((values or {}).get("auth", {}).get("existingSecret", "db-metastore"))
+
+    def read_password(self, secret):
         self.login["password"] = base64.b64decode(self.get("secret", secret)["data"]["password"])
 
     def upgrade(self, values=None, *options, succeeds=True):

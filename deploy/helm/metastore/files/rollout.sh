@@ -88,9 +88,14 @@ reasons() {
     sed "s/..*/ (&)/"
 }
 
+# Each pod is named, because one that cannot start may be the reason why the others are not ready.
+add_obstacle() {
+  obstacle="${obstacle:+$obstacle; }$1"
+}
+
 # Sorts the outdated pods of a StatefulSet into `incompatible`, `down`, `stuck`, `unready` and `ready`,
 # as NAME/UID with the highest ordinal first. Sets `serving` to the number of ready servers, `current`
-# to the number of up-to-date pods, and `obstacle` to the reason why no voter may be stopped.
+# to the number of up-to-date pods, and `obstacle` to the reasons why no voter may be stopped.
 survey() {
   incompatible= down= stuck= unready= ready= obstacle= serving=0 current=0
   if ! template=$(api "/apis/apps/v1/namespaces/$namespace/statefulsets/$1"); then
@@ -106,13 +111,13 @@ survey() {
   for ordinal in $(seq $((replicas - 1)) -1 0); do
     name=$1-$ordinal
     if ! pod=$(api "/api/v1/namespaces/$namespace/pods/$name"); then
-      obstacle="pod $name cannot be read ($pod); see kubectl describe statefulset $1"
+      add_obstacle "pod $name cannot be read ($pod); see kubectl describe statefulset $1"
       continue
     fi
     state=$(server_state "$pod")
     [ "$state" != serving ] || serving=$((serving + 1))
     if [ -n "$(field "$pod" '  deletionTimestamp')" ]; then
-      obstacle="pod $name is still stopping; kubectl logs $name shows what it waits for"
+      add_obstacle "pod $name is still stopping; kubectl logs $name shows what it waits for"
     elif [ "$(field "$pod" '    controller-revision-hash')" = "$revision" ]; then
       current=$((current + 1))
       is_ready "$pod" || wait_for_pod
@@ -123,9 +128,12 @@ survey() {
 }
 
 wait_for_pod() {
-  obstacle="pod $name is not ready$(reasons "$pod"); see kubectl logs $name"
   if [ "$state" = down ] && [ "$(field "$pod" '        exitCode')" = $REMOVED_EXIT_CODE ]; then
-    obstacle="pod $name has the data of a removed member; delete the claim data-$name and the pod"
+    add_obstacle "pod $name has the data of a removed member; delete the claim data-$name and the pod"
+  elif [ "$(field "$pod" '  phase')" = Pending ]; then
+    add_obstacle "pod $name is not ready$(reasons "$pod"); see kubectl describe pod $name"
+  else
+    add_obstacle "pod $name is not ready$(reasons "$pod"); see kubectl logs $name"
   fi
 }
 
