@@ -17,8 +17,9 @@ void Pending::Add(Lane lane, uint64_t ticket, std::string body, uint32_t count,
   batches_.push_back(std::move(batch));
 }
 
-bool Pending::Holds(std::string_view body) const {
-  return std::ranges::any_of(batches_, [body](const Batch& batch) {
+bool Pending::HoldsFrom(size_t first, std::string_view body) const {
+  const auto begin = batches_.begin() + static_cast<ptrdiff_t>(first);
+  return std::any_of(begin, batches_.end(), [body](const Batch& batch) {
     return batch.lane == kNoLane && !batch.answered && batch.bytes->ends_with(body);
   });
 }

@@ -32,7 +32,9 @@ class Pending {
   void Add(Lane lane, uint64_t ticket, std::string body, uint32_t count, int64_t deadline_ns);
 
   // Whether a batch with this body has neither been applied nor expired.
-  bool Holds(std::string_view body) const;
+  bool Holds(std::string_view body) const { return HoldsFrom(0, body); }
+  // The same, and the present leader has not been given it.
+  bool HoldsUnsent(std::string_view body) const { return HoldsFrom(handed_, body); }
 
   // The next batch that the present leader has not been given, encoded; null when there is none.
   // Good until the next call that is not const.
@@ -86,6 +88,7 @@ class Pending {
     std::shared_ptr<std::string> bytes;
   };
 
+  bool HoldsFrom(size_t first, std::string_view body) const;
   void MakeEmpty(Batch* batch);
 
   const raft::NodeId node_;

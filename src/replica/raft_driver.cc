@@ -469,9 +469,12 @@ void RaftDriver::FollowLeader() {
 }
 
 void RaftDriver::ProposeWaiting() {
-  // A slow apply must not make the waiting batches time out, and it may need one as a verdict.
-  if (scanned_ >= large_index_ && now_ns_ - committed_ns_ > options_.request_timeout_ns / 2) {
-    large_index_ = 0;
+  if (large_index_ != 0 && scanned_ >= large_index_) {
+    // Apply cannot finish before its verdict is logged, along with this node's earlier batches.
+    const bool blocks_apply = verdict_ && pending_.HoldsUnsent(*verdict_);
+    // A slow apply must not make the waiting batches time out. One may be a follower's kill.
+    const bool is_overdue = now_ns_ - committed_ns_ > options_.request_timeout_ns / 2;
+    if (blocks_apply || is_overdue) large_index_ = 0;
   }
   // One entry write at a time: what arrives during its fsync makes up the next entry.
   if (node_.role() != raft::Role::kLeader || writes_under_way_ > 0 || large_index_ != 0) return;

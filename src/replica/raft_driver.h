@@ -177,9 +177,10 @@ class RaftDriver {
   // See raft::Node::OnDisconnected. Call OnTime before it.
   void OnDisconnected(raft::NodeId peer) { node_.OnDisconnected(peer); }
   void Submit(Lane lane, uint64_t ticket, std::string body, uint32_t count);
-  // For an item that is proposed again and again until it takes effect. Copies of one that is still
+  // A verdict is proposed again and again until it takes effect. Copies of one that is still
   // pending would pile up faster than a slow cluster commits them.
-  void SubmitUnlessPending(std::string body) {
+  void SubmitVerdict(std::string body) {
+    verdict_ = body;
     if (!pending_.Holds(body)) Submit(kNoLane, 0, std::move(body), 1);
   }
   // The leader has dropped what this node forwarded.
@@ -369,7 +370,8 @@ class RaftDriver {
   // A large entry that this leader has not applied yet, or 0. Each node holds it several times, so
   // no further batch is read or proposed meanwhile.
   raft::Index large_index_ = 0;
-  uint8_t proposed_version_ = 0;  // of this leader's last entry
+  std::optional<std::string> verdict_;  // the last one that this node submitted
+  uint8_t proposed_version_ = 0;        // of this leader's last entry
 
   int64_t forward_progress_ns_ = 0;
   int64_t forward_retry_ns_ = kForwardRetryNs;

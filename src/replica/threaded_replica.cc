@@ -335,7 +335,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     ScriptSupervisor::Options options;
     options.request_timeout_ns = options_.driver.request_timeout_ns;
     options.wake = [this] { transport_->Wake(); };
-    options.submit = [this](std::string batch) { driver().SubmitUnlessPending(std::move(batch)); };
+    options.submit = [this](std::string batch) { driver().SubmitVerdict(std::move(batch)); };
     options.broadcast = [this](std::string_view message) {
       if (interest().machine_version() < engine::kBoundedWork) return;
       for (const raft::Peer& peer : driver().node().membership().peers) {

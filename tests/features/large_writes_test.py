@@ -16,6 +16,8 @@ from support.waiting import PATIENCE_S, by_role, until, until_writable
 MOVE = """for i = 1, redis.call('LLEN', KEYS[1]) do
   redis.call('RPUSH', KEYS[2], redis.call('LPOP', KEYS[1]))
 end"""
+ENQUEUE = """for i = 1, #ARGV do redis.call('RPUSH', KEYS[1], ARGV[i]) end
+return redis.call('LLEN', KEYS[1])"""
 # A slow machine must not make a node look absent.
 PATIENT = ("--request-timeout", "120000", "--election-timeout", "3000")
 NO_DELAY = ("--repl-diskless-sync-delay", "0")
@@ -61,6 +63,20 @@ class QueueTest(ServersCase):
         with concurrent.futures.ThreadPoolExecutor(len(calls)) as pool:
             self.assertTrue(all(pool.map(lambda call: call.set("report", value), calls)))
         self.assertEqual(run(leader, "STRLEN", "report"), len(value))
+        self.assert_within_total(leader)
+
+    def test_large_scripts_get_their_verdicts_without_a_timeout(self):
+        # The clients give up long before any wait that depends on this timeout ends.
+        options = ("--request-timeout", "3600000", "--election-timeout", "3000")
+        leader, follower, _ = by_role(small_nodes.start(self.servers, 3, extra=options))
+        jobs = [b"j" * 10_000] * 4000
+
+        def load(queue, call):
+            return call.eval(ENQUEUE, 1, queue, *jobs)
+
+        calls = [self.connect(node) for node in (leader, leader, follower)]
+        with concurrent.futures.ThreadPoolExecutor(len(calls)) as pool:
+            self.assertEqual(list(pool.map(load, "abc", calls)), [len(jobs)] * 3)
         self.assert_within_total(leader)
 
 

@@ -172,11 +172,10 @@ Node::Node(World* world, raft::NodeId id)
     : SimulatedReplica(id, &world->machine(id).disk, server::FindCommandSpec),
       world_(world),
       machine_(world->machine(id)),
-      scripts_(
-          {.wake = [] {},
-           .submit = [this](std::string batch) { driver().SubmitUnlessPending(std::move(batch)); },
-           .broadcast = [](std::string_view) {}},
-          this) {
+      scripts_({.wake = [] {},
+                .submit = [this](std::string batch) { driver().SubmitVerdict(std::move(batch)); },
+                .broadcast = [](std::string_view) {}},
+               this) {
   Start(machine_.options);
 }
 

@@ -49,7 +49,7 @@ class Leader : public DriverOutputs,
     if (disk_hangs_) return;
     for (uint64_t number : std::exchange(written_, {})) driver_->OnPersisted(number);
     driver_->Pump();
-    if (applied_.index > 0) driver_->OnApplied(applied_, 0);
+    if (applied_.index > 0 && !apply_is_held) driver_->OnApplied(applied_, 0);
   }
 
   Result<raft::Term> TermAt(raft::Index index) const override {
@@ -103,6 +103,7 @@ class Leader : public DriverOutputs,
   bool HasListeners() const override { return false; }
 
   std::optional<uint8_t> known_version;
+  bool apply_is_held = false;
   size_t link_capacity = SIZE_MAX;
   std::vector<uint64_t> forwarded;
 
@@ -135,6 +136,34 @@ TEST(RaftDriverTest, NothingFollowsALargeEntryUntilItIsApplied) {
   EXPECT_TRUE(driver.WantsForwards());
   leader.Turn();
   EXPECT_EQ(driver.node().last_index(), large + 1);
+}
+
+TEST(RaftDriverTest, AVerdictDoesNotWaitForTheLargeEntriesBeforeIt) {
+  for (const int large_batches : {1, 3}) {
+    Leader leader({.entry_bytes = kLargeWriteBytes, .forwarded_bytes = kLargeWriteBytes});
+    for (int i = 0; i < 25; ++i) leader.Turn();
+    leader.apply_is_held = true;
+    RaftDriver& driver = leader.driver();
+    const auto submit_large = [&] {
+      driver.Submit(kNoLane, 0, std::string(kLargeWriteBytes, 'x'), 1);
+    };
+    const auto new_commits = [&] {
+      const raft::Index before = driver.node().commit_index();
+      for (int i = 0; i < 10; ++i) leader.Turn();
+      return static_cast<int>(driver.node().commit_index() - before);
+    };
+
+    for (int i = 0; i < large_batches; ++i) submit_large();
+    EXPECT_EQ(new_commits(), 1);
+    driver.SubmitVerdict("verdict");
+    EXPECT_EQ(new_commits(), large_batches);
+
+    // Once the verdict is logged, large entries take turns again, even if it is repeated.
+    submit_large();
+    submit_large();
+    driver.SubmitVerdict("verdict");
+    EXPECT_EQ(new_commits(), 1);
+  }
 }
 
 // Before that it votes for nobody, so a leader that counted it and restarted would never lead again
