@@ -43,6 +43,7 @@ PROGRAMS = {
     "curl": """for url; do :; done
         case "$*" in
           *DELETE*)
+            [ -z "$REFUSAL" ] || { echo "$REFUSAL"; exit 22; }
             case "$*" in *gracePeriod*) cut='!' ;; esac
             echo "$(cat clock) ${url##*-}$cut" >>deleted
             sed -i '1a\\  deletionTimestamp: now' "${url##*/}" ;;
@@ -90,6 +91,13 @@ class RolloutTest(unittest.TestCase):
         broken = pod(side=CRASHED, revision="new")
         self.assertEqual(self.roll_out(pod(), pod(), pod(), replacement=broken, succeeds=False),
                          ["2"])
+        self.assertIn("see kubectl describe pod db-2", self.output)
+
+    def test_a_refused_deletion_does_not_hide_the_other_pods(self):
+        self.roll_out(pod(CRASHED), pod(CRASHED), pod(RUNNING, revision="new"), succeeds=False,
+                      REFUSAL="403")
+        for message in "db-0 cannot be deleted (403)", "db-1 cannot be", "db-2 is not ready":
+            self.assertIn(message, self.output.splitlines()[-1])
 
     def test_servers_that_are_down_go_at_once(self):
         self.assertEqual(self.roll_out(pod(CRASHED), pod(CRASHED), pod(RUNNING))[0], "1! 0!")

@@ -130,7 +130,7 @@ survey() {
 wait_for_pod() {
   if [ "$state" = down ] && [ "$(field "$pod" '        exitCode')" = $REMOVED_EXIT_CODE ]; then
     add_obstacle "pod $name has the data of a removed member; delete the claim data-$name and the pod"
-  elif [ "$(field "$pod" '  phase')" = Pending ]; then
+  elif [ "$(field "$pod" '  phase')" = Pending ] || [ "$state" = serving ]; then
     add_obstacle "pod $name is not ready$(reasons "$pod"); see kubectl describe pod $name"
   else
     add_obstacle "pod $name is not ready$(reasons "$pod"); see kubectl logs $name"
@@ -162,9 +162,9 @@ delete() {
     --header 'Content-Type: application/json' --data "$options"); then
     echo "Replacing pod ${1%/*}, $2."
     deadline=$(($(date +%s) + wait_seconds))
-    obstacle="pod ${1%/*} is being replaced"
+    add_obstacle "pod ${1%/*} is being replaced"
   else
-    obstacle="pod ${1%/*} cannot be deleted ($answer)"
+    add_obstacle "pod ${1%/*} cannot be deleted ($answer)"
   fi
 }
 
