@@ -6,8 +6,9 @@ RELEASE_1ced316 ?= build/released-1ced316/metaStore
 RELEASE_d54eab06 ?= build/released-d54eab06/metaStore
 RELEASE_11332d48 ?= build/released-11332d48/metaStore
 RELEASE_595e4d67 ?= build/released-595e4d67/metaStore
+RELEASE_a72d7106 ?= build/released-a72d7106/metaStore
 RELEASES = $(RELEASED_METASTORE) $(RELEASE_1ced316) $(RELEASE_d54eab06) $(RELEASE_11332d48) \
-  $(RELEASE_595e4d67)
+  $(RELEASE_595e4d67) $(RELEASE_a72d7106)
 # The binary that a single run upgrades from.
 export RELEASED_METASTORE ?= $(RELEASE_6639289)
 
@@ -30,6 +31,7 @@ upgrade-test: test-deps
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
 	RELEASED_METASTORE=$(RELEASE_11332d48) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
 	RELEASED_METASTORE=$(RELEASE_595e4d67) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
+	RELEASED_METASTORE=$(RELEASE_a72d7106) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
 	for released in $(RELEASES); do export RELEASED_METASTORE=$$released; \
 	  $(PYTHON_TEST) tests/upgrade/rolling_test.py && \
 	  $(PYTHON_TEST) tests/upgrade/sharding_test.py ShardingTest.convert_running_cluster || exit; done
@@ -48,8 +50,5 @@ upgrade-fixtures: test-deps
 	RELEASED_METASTORE=$(RELEASE_11332d48) $(PYTHON_TEST) tests/upgrade/make_killed_once_fixture.py
 	$(patsubst METASTORE=%,METASTORE=$(RELEASE_595e4d67),$(PYTHON_TEST)) \
 	  tests/upgrade/make_version12_fixtures.py
-# A release cannot name its own commit, so its fixtures are written only if its binary is given.
-ifdef RELEASE_0_6_0
-	$(patsubst METASTORE=%,METASTORE=$(RELEASE_0_6_0),$(PYTHON_TEST)) \
+	$(patsubst METASTORE=%,METASTORE=$(RELEASE_a72d7106),$(PYTHON_TEST)) \
 	  tests/upgrade/make_version13_fixtures.py
-endif
