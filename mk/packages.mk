@@ -8,7 +8,8 @@ BUILD_PACKAGES := g++ make pkgconf python3 librocksdb-dev libgflags-dev libsnapp
 # What `make test` runs: the unit tests, their linker, and the clients of the smoke test.
 UNIT_PACKAGES := libgtest-dev libgmock-dev libhiredis-dev mold redis-tools python3-redis curl
 TEST_PACKAGES := $(UNIT_PACKAGES) redis-server python3-rq python3-celery ruby-sidekiq openssl strace procps \
-	golang-go golang-gopkg-redis.v5-dev python3-jsonschema git debhelper patchelf spin valgrind
+	golang-go golang-gopkg-redis.v5-dev python3-jsonschema git debhelper patchelf spin valgrind \
+	php-cli php-redis php-predis ruby-redis
 BENCH_PACKAGES := libbenchmark-dev python3-matplotlib python3-numpy
 LINT_PACKAGES := clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev flake8 mypy
 SUDO := $(shell [ "$$(id -u)" = 0 ] || echo sudo)

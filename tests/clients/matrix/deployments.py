@@ -209,7 +209,9 @@ class MetaStore(Deployment):
 
     def transfer(self):
         leader, target = self.await_leader(), self.follower()
-        leader.client.execute_command("FAILOVER", "TO", target.address, PORT)
+        # The leader refuses a target that has only just returned from the previous event.
+        wait_for(lambda: leader.client.execute_command("FAILOVER", "TO", target.address, PORT),
+                 "FAILOVER")
         wait_for(lambda: self.leader() is target, "the transfer")
 
     def prepare_stop(self, node):

@@ -11,7 +11,7 @@ MODES = {"address": "One address", "sentinel": "Sentinel", "cluster": "Cluster",
 EVENTS = {"kill": "Leader killed", "kill-follower": "Follower killed", "hang": "Leader hung",
           "cut": "Leader cut off", "transfer": "Transfer", "restart": "Rolling restart"}
 PIN_FILES = {"java": "pom.xml", "go": "go.mod", "python": "requirements.txt", "rust": "Cargo.toml",
-             "node": "package.json"}
+             "node": "package.json", "php": "versions.txt", "ruby": "versions.txt"}
 
 
 @dataclasses.dataclass
@@ -44,5 +44,8 @@ LIBRARIES = {
     "ioredis": Library("node/main.js", '"ioredis"'),
     "node-redis": Library("node/main.js", '"redis"'),
     "GLIDE": Library("node/main.js", 'valkey-glide"', has_sentinel=False),
+    "phpredis": Library("php/with_phpredis.php", "php-redis"),
+    "Predis": Library("php/with_predis.php", "php-predis"),
+    "redis-rb": Library("ruby/main.rb", "ruby-redis"),
     "StackExchange.Redis": Library("python/stand_in.py", ""),
 }

@@ -16,8 +16,8 @@ PAGES = (DOCS / "clients.md", DOCS / "libraries.md", DOCS / "first-program.md")
 EXAMPLES = SOURCES.parents[2] / "examples/first_program"
 PART = re.compile(r"(<!-- matrix: (.+?) -->\n).*?(<!-- end -->)", re.DOTALL)
 EXAMPLE = re.compile(r"(<!-- example: (\S+) (\S+) -->\n).*?(<!-- end -->)", re.DOTALL)
-LANGUAGES = {".go": "go", ".java": "java", ".js": "js", ".mjs": "js", ".py": "python",
-             ".rs": "rust"}
+LANGUAGES = {".go": "go", ".java": "java", ".js": "js", ".mjs": "js", ".php": "php",
+             ".py": "python", ".rb": "ruby", ".rs": "rust"}
 
 
 def haproxy_configuration():

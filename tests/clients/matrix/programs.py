@@ -12,6 +12,7 @@ apart. A program never repeats a number, so only the library can double a write.
 
 import collections
 import os
+import signal
 import subprocess
 import sys
 import threading
@@ -67,7 +68,8 @@ class Program:
         self.reader.start()
 
     def stop(self):
-        self.process.kill()
+        if self.process.returncode is None:
+            os.killpg(self.process.pid, signal.SIGKILL)  # PHP's programs have child processes
         self.process.wait()
         self.reader.join()
 
@@ -77,6 +79,8 @@ class Program:
                     *self._java_trust(), "-cp", f"{BUILT}/java:{BUILT}/java/lib/*", "Matrix"]
         return {"go": [BUILT / "go/matrix"], "rust": [BUILT / "rust/debug/matrix"],
                 "node": ["node", SOURCES / "node/main.js"],
+                "php": ["php", SOURCES / "php/main.php"],
+                "ruby": ["ruby", SOURCES / "ruby/main.rb"],
                 "python": [sys.executable, SOURCES / "python/main.py"]}[self.language]
 
     def _java_trust(self):
