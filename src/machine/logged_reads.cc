@@ -4,7 +4,6 @@
 #include "base/memory_budget.h"
 #include "base/unwind.h"
 #include "commands/core/bounded_read.h"
-#include "commands/core/errors.h"
 #include "commands/core/notify.h"
 #include "engine/txn_history.h"
 #include "machine/state_machine.h"
@@ -68,23 +67,16 @@ void StateMachine::RunOrDefer(const Item& item, const commands::CommandSpec& spe
 bool StateMachine::RunIfBrief(const Item& item, const commands::CommandSpec& spec,
                               std::string* out) {
   const types::UseRecorder::Scope uses(host_.uses, (spec.flags & commands::kAdmin) == 0);
-  commands::ReadContext context(engine_->txn(), item.db, read_seeds_.Next());
-  context.set_encoding_limits(&own_clients_.encoding_limits);
-  const size_t start = out->size();
-  Status status;
+  commands::ReadContext context =
+      commands::ReadSetup{&own_clients_.encoding_limits, nullptr, nullptr}.On(
+          engine_->txn(), item.db, read_seeds_.Next());
   {
     brief_read_.Begin(item.args.size());
     const WorkWatch::Scope watched(&brief_read_);
-    if (!commands::RunBounded(spec, context, item.args, item.protocol, kMaxLoggedReplyBytes,
-                              /*in_a_moment=*/true, out, &status)) {
+    if (!commands::RunIfShort(spec, context, item.args, item.protocol, kMaxLoggedReplyBytes, out)) {
       logged_reply_bytes_ += kMaxLoggedReplyBytes;
       return false;
     }
-  }
-  if (!status.ok()) {
-    out->resize(start);
-    resp::Writer reply(out, item.protocol);
-    commands::WriteError(status, reply);
   }
   const WorkWatch::Scope unwatched(nullptr);
   commands::NotifyMisses(context, spec, item.args, &engine_->txn().events());

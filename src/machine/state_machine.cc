@@ -431,10 +431,8 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
 void StateMachine::RunRead(const Item& item, const commands::CommandSpec& spec,
                            const commands::User* user, size_t earlier_bytes, std::string* out) {
   engine::Txn& txn = engine_->txn();
-  commands::ReadContext context(txn, item.db, read_seeds_.Next());
-  context.set_encoding_limits(&own_clients_.encoding_limits);
-  context.set_scripting(&scripting_);
-  context.set_user(user);
+  const commands::ReadSetup setup = {&own_clients_.encoding_limits, &scripting_, user};
+  commands::ReadContext context = setup.On(txn, item.db, read_seeds_.Next());
   const size_t start = out->size();
   const Status status = gate_.RunRead(spec.name, [&] {
     // A read-only script has a watcher of its own.

@@ -17,6 +17,8 @@ namespace metastore::net {
 namespace {
 
 using server::ClientAddress;
+using server::Notice;
+using server::Quirk;
 using server::Session;
 
 constexpr int64_t kSecondNs = 1'000'000'000;
@@ -32,15 +34,15 @@ bool IsLoopback(std::string_view address) {
 // one again, which suits a load balancer.
 std::optional<ClientAddress> NextAddress(const replica::ReplicaInfo& info, const Session& session) {
   // The other node's certificate may not cover the name that the client checks.
-  if (session.notice != Session::Notice::kWithAddress || session.by_tls || session.by_unix_socket ||
-      session.port != server::ClientPort::kRedis || info.leader == info.id) {
+  if (session.cues.notice != Notice::kWithAddress || session.identity.by_tls ||
+      session.identity.by_unix_socket || session.identity.port != server::ClientPort::kRedis ||
+      info.leader == info.id) {
     return std::nullopt;
   }
   const replica::TopologyNode* leader = replica::FindNode(info.cluster->topology, info.leader);
   if (leader == nullptr || leader->port == 0) return std::nullopt;
-  if (IsLoopback(leader->host) && !IsLoopback(session.peer_address)) return std::nullopt;
-  // redis-py takes the new host, but keeps the port with which it was configured.
-  if (session.lib_name.starts_with("redis-py") &&
+  if (IsLoopback(leader->host) && !IsLoopback(session.identity.peer_address)) return std::nullopt;
+  if (session.identity.Has(Quirk::kKeepsConfiguredPort) &&
       server::AddressOf(info, info.id, false).value_or(ClientAddress()).port != leader->port) {
     return std::nullopt;
   }
@@ -93,10 +95,10 @@ void ClientGuide::TellOfPromotion(const replica::ReplicaInfo& info, Connections 
   bool is_settled = true;
   for (Connection* connection : connections) {
     Session* session = connection->session();
-    if (!session->awaits_promotion || session->sync.is_streaming) continue;
+    if (!session->cues.awaits_promotion || session->sync.is_streaming) continue;
     if (connection->IsIdle()) {
-      session->awaits_promotion = false;
-      connection->Finish();
+      session->cues.awaits_promotion = false;
+      connection->Dismiss("this node has become the leader");
     } else {
       is_settled = false;
     }
@@ -116,12 +118,10 @@ void ClientGuide::TellOfStop(const replica::ReplicaInfo& info, Connections conne
   const int64_t sequence = stops_at_ns / 1'000'000 % INT32_MAX;
   for (Connection* connection : connections) {
     Session* session = connection->session();
-    if (session->notice == Session::Notice::kNone || session->protocol != 3) continue;
-    // node-redis 6.4 keeps a new address for good. Without one, it exits or loses its
-    // subscriptions.
-    if (session->lib_name.starts_with("node-redis")) continue;
+    if (session->cues.notice == Notice::kNone || session->protocol != 3) continue;
+    if (session->identity.Has(Quirk::kFailsOnMovingPush)) continue;
     const auto to = gives_address ? NextAddress(info, *session) : std::nullopt;
-    session->notice = Session::Notice::kNone;
+    session->cues.notice = Notice::kNone;
     dispatcher_->Deliver(session, Moving(sequence, seconds, to));
   }
 }
@@ -138,13 +138,14 @@ void ClientGuide::Release(Connections connections) {
   const int64_t connected_by_ms = dispatcher_->now_ms() - server::CutOffAfterMs(*server_);
   for (Connection* connection : connections) {
     const Session& session = *connection->session();
-    const server::Command* last = session.last_command;
+    const server::Command* last = session.usage.last_command;
     const bool uses_data =
         last != nullptr && last->spec->handler.local == nullptr && !session.max_staleness;
-    const bool only_subscribes = session.subscriptions() > 0 && !uses_data && !session.has_written;
-    if (session.created_ms > connected_by_ms && !only_subscribes) continue;
-    const bool must_leave = was_master && session.port == server::ClientPort::kRedis &&
-                            (uses_data || session.has_written);
+    const bool only_subscribes =
+        session.listening.subscriptions() > 0 && !uses_data && !session.pipeline.has_written;
+    if (session.usage.created_ms > connected_by_ms && !only_subscribes) continue;
+    const bool must_leave = was_master && session.identity.port == server::ClientPort::kRedis &&
+                            (uses_data || session.pipeline.has_written);
     connection->ReleaseIfListening(must_leave);
   }
 }

@@ -34,6 +34,15 @@ constexpr int64_t kLingerMs = 2000;
 constexpr size_t kLargeCommandBytes = 1 << 20;
 // The rest of a failed pipeline may still be in the client's send buffer, which can be this large.
 constexpr uint64_t kRefusedAheadBytes = 4 << 20;
+// Libraries send a pipeline in several parts only from this size on, and its next part follows
+// within this time.
+constexpr uint64_t kSplitPipelineBytes = 1 << 10;
+constexpr int64_t kPipelineGapMs = 100;
+// Beyond this size, the client may still be sending although the socket is empty.
+constexpr uint64_t kLongPipelineBytes = 64 << 10;
+// How long a dismissed client may keep sending, and how long a killed client stays at most.
+constexpr int64_t kMaxDismissalMs = 5000;
+constexpr int64_t kMaxKillMs = 1000;
 constexpr int kMaxPieces = 64;
 // While memory is short, a client needs its turn to hold more of a request than this.
 constexpr size_t kSmallRequestBytes = 4 << 10;
@@ -48,7 +57,7 @@ constexpr int64_t kSlowTurnMs = 200;
 bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
 
 bool RunsScript(const server::Session& session) {
-  return session.job != nullptr && session.job->runs_script();
+  return session.in_flight.job != nullptr && session.in_flight.job->runs_script();
 }
 
 }  // namespace
@@ -107,7 +116,7 @@ Connection::Connection(IoLoop* loop, int fd, std::unique_ptr<TlsStream> tls,
                        std::unique_ptr<server::Session> session)
     : loop_(loop), fd_(fd), tls_(std::move(tls)), session_(std::move(session)) {
   session_->set_owner(this);
-  handshake_began_ms_ = session_->created_ms;
+  handshake_began_ms_ = session_->usage.created_ms;
   if (tls_ == nullptr) {
     AssignEvents(&OnReadable, &OnWritable);
   } else {
@@ -169,14 +178,14 @@ void Connection::ShakeHands() {
   const TlsStream::Handshake state = tls_->ShakeHands();
   if (state == TlsStream::Handshake::kFailed) {
     log::debug("client {} {} closed: the TLS handshake failed: {}", session_->id(),
-               session_->peer_address,
+               session_->identity.peer_address,
                tls_->error().empty() ? "it closed the connection" : tls_->error());
     return Close();
   }
   SetReading(state == TlsStream::Handshake::kWantsRead);
   SetWriting(state == TlsStream::Handshake::kWantsWrite);
   if (state != TlsStream::Handshake::kDone) return;
-  session_->certified_names = loop_->CertifiedNames(*tls_);
+  session_->login.certified_names = loop_->CertifiedNames(*tls_);
   AssignEvents(&OnReadable, &OnWritable);
   Start();
 }
@@ -229,12 +238,12 @@ void Connection::Receive() {
     if (closed()) return;
     if (!session_->close_after_reply) input_.Append(bytes.substr(consumed));
     // On a busy connection, Flush may never find the socket empty.
-    if (!session_->refusal.empty()) ReviewRefusal(bytes.size() < kSmallRequestBytes);
+    if (!session_->pipeline.refusal.empty()) ReviewRefusal(bytes.size() < kSmallRequestBytes);
   }
   if (is_short && !in_turns_) input_.Shrink();
   Publish();
   if (input_.size() > loop_->dispatcher().limits().client_query_buffer_bytes &&
-      !session_->is_shard) {
+      !session_->login.is_shard) {
     return CloseForInput("its query buffer exceeds client-query-buffer-limit");
   }
   ReceiveTlsEnd();
@@ -250,10 +259,10 @@ bool Connection::TakeTurn() {
   if (in_turns_) return MaySend();
   // TLS yields whole records of up to 16 KB, so a large one has to wait in the socket.
   const uint64_t coming = tls_ == nullptr ? 0 : tls_->undecrypted_bytes() + BytesInSocket();
-  const uint64_t bytes = input_.size() + session_->transaction_bytes + coming;
-  if (bytes < kSmallRequestBytes || !session_->authenticated) return true;
+  const uint64_t bytes = input_.size() + session_->usage.transaction_bytes + coming;
+  if (bytes < kSmallRequestBytes || !session_->login.authenticated) return true;
   in_turns_ = true;
-  commands_before_turn_ = session_->commands;
+  commands_before_turn_ = session_->usage.commands;
   turn_began_ms_ = progress_ms_ = loop_->dispatcher().now_ms();
   ticket_ = loop_->input_turns().Join(session_->id(), [loop = loop_] { loop->Post([] {}); });
   return MaySend();
@@ -271,7 +280,7 @@ bool Connection::MaySend() {
   // and leaves memory for smaller requests if this one turns out to be too large.
   const uint64_t request = input_.size() + parser_.bytes_wanted() + kReceiveBytes;
   const uint64_t growth = std::max<uint64_t>(2 * request, input_.capacity()) - input_.capacity();
-  if (!loop_->IsMemoryShort(4, growth + session_->transaction_bytes + parser_.memory())) {
+  if (!loop_->IsMemoryShort(4, growth + session_->usage.transaction_bytes + parser_.memory())) {
     return turns.TakeSecondTurn(session_->id());
   }
   turns.PassSecondTurn(session_->id());
@@ -279,14 +288,15 @@ bool Connection::MaySend() {
 }
 
 void Connection::ReviewTurn(int64_t now_ms) {
-  if (session_->commands != commands_before_turn_ && session_->queued_commands < 0) {
+  if (session_->usage.commands != commands_before_turn_ && session_->usage.queued_commands < 0) {
     input_.Shrink();
     return LeaveTurns();
   }
-  const bool waits_for_node = awaits_turn_ || (stalled_ && !WaitsForReader() && !session_->blocked);
-  if (waits_for_node || session_->bytes_in >= progress_bytes_ + kTurnProgressBytes) {
+  const bool waits_for_node =
+      awaits_turn_ || (stalled_ && !WaitsForReader() && !session_->usage.blocked);
+  if (waits_for_node || session_->usage.bytes_in >= progress_bytes_ + kTurnProgressBytes) {
     progress_ms_ = now_ms;
-    progress_bytes_ = session_->bytes_in;
+    progress_bytes_ = session_->usage.bytes_in;
   }
   if (!waits_for_node && now_ms - turn_began_ms_ >= kSlowTurnMs && BytesInSocket() == 0) {
     if (HasTurn()) loop_->input_turns().first_is_slow = true;
@@ -305,7 +315,7 @@ std::string_view Connection::ReceiveInto(char* to, size_t room) {
   const ssize_t n = net::Receive(fd_, tls_.get(), to, room);
   if (n > 0) {
     loop_->stats().CountReceived(static_cast<uint64_t>(n));
-    session_->bytes_in.Add(static_cast<uint64_t>(n));
+    session_->usage.bytes_in.Add(static_cast<uint64_t>(n));
     return {to, static_cast<size_t>(n)};
   }
   if (n == 0) {
@@ -325,12 +335,12 @@ void Connection::ReceiveWhileStalled() {
   if (input_ended_ || !MustReadAhead()) return SetReading(false);
   busy_ms_ = loop_->dispatcher().now_ms();
   if (ShouldSetRepliesAside()) {
-    set_aside_.Splice(&session_->output());
+    set_aside_.Splice(&session_->replies.output());
     return;
   }
   if (IsBacklogFull()) {
     // It could disconnect unnoticed and then be given what others wait for.
-    if (session_->blocked) {
+    if (session_->usage.blocked) {
       return CloseForInput(
           "it is blocked, and its further input reaches client-query-buffer-limit or "
           "maxmemory-clients");
@@ -352,10 +362,40 @@ uint64_t Connection::BytesInSocket() const {
 void Connection::ReviewRefusal(bool socket_was_emptied) {
   const uint64_t unread = socket_was_emptied ? 0 : BytesInSocket();
   const uint64_t unparsed = input_.size() + backlog_.bytes();
-  if (refusal_ends_at_ == 0) refusal_ends_at_ = session_->bytes_in + unread + kRefusedAheadBytes;
-  if (unread + unparsed > 0 && session_->bytes_in - unparsed < refusal_ends_at_) return;
-  session_->refusal = {};
+  if (refusal_ends_at_ == 0)
+    refusal_ends_at_ = session_->usage.bytes_in + unread + kRefusedAheadBytes;
+  if (unread + unparsed > 0 && session_->usage.bytes_in - unparsed < refusal_ends_at_) return;
+  session_->pipeline.refusal = {};
   refusal_ends_at_ = 0;
+}
+
+bool Connection::HasUnreadInput() const {
+  return !input_.empty() || !backlog_.empty() || BytesInSocket() > 0;
+}
+
+void Connection::ReviewPipeline(int64_t now_ms) {
+  if (session_->replies.has_slots() || !input_.empty() || !backlog_.empty() ||
+      session_->is_dismissed())
+    return;
+  // Asking the kernel after every short request would cost too much.
+  const bool may_go_on = session_->usage.bytes_in - pipeline_began_at_ >= kSplitPipelineBytes ||
+                         now_ms - session_->usage.last_command_ms >= kPipelineGapMs;
+  if (may_go_on && BytesInSocket() > 0) return;
+  session_->pipeline.has_effect = false;
+  pipeline_began_at_ = session_->usage.bytes_in;
+}
+
+void Connection::ReviewDismissal() {
+  const int64_t now_ms = loop_->dispatcher().now_ms();
+  if (dismissed_ms_ < 0) pipeline_began_at_ = session_->usage.bytes_in;
+  const bool owes_replies = session_->replies.has_slots() || !backlog_.empty();
+  if (dismissed_ms_ < 0 || (owes_replies && !session_->signals.kill_requested))
+    dismissed_ms_ = now_ms;
+  if (session_->close_after_reply) return;
+  const bool is_sending = session_->usage.bytes_in - pipeline_began_at_ >= kLongPipelineBytes &&
+                          now_ms - session_->usage.last_command_ms < kPipelineGapMs;
+  if ((is_sending || HasUnreadInput()) && now_ms - dismissed_ms_ < kMaxDismissalMs) return;
+  session_->close_after_reply = true;
 }
 
 void Connection::DiscardInput() {
@@ -370,40 +410,41 @@ void Connection::DiscardInput() {
 
 // Whether no further command runs before the client reads.
 bool Connection::WaitsForReader() const {
-  return writing_ && (session_->output().bytes() > server::kMaxReplyBytes / 2 ||
+  return writing_ && (session_->replies.output().bytes() > server::kMaxReplyBytes / 2 ||
                       (unsent_ >= kMinSpillBytes && loop_->TooMuchUnsent()));
 }
 
 bool Connection::MustReadAhead() const {
   // Most first tries succeed at once, so little is read behind one.
   if (session_->waiter != nullptr && backlog_.bytes() < kSmallBacklogBytes) return true;
-  return session_->blocked || session_->waits_for == server::Session::WaitsFor::kPause ||
+  return session_->usage.blocked || session_->pipeline.waits_for == server::WaitsFor::kPause ||
          RunsScript(*session_) || WaitsForReader();
 }
 
 // Of requests and replies, whichever takes less room grows first.
 bool Connection::ShouldSetRepliesAside() const {
-  return session_->authenticated && WaitsForReader() && !session_->output().empty() &&
+  return session_->login.authenticated && WaitsForReader() && !session_->replies.output().empty() &&
          unread_bytes() < loop_->dispatcher().limits().output_memory_bytes &&
          (unread_bytes() < backlog_.bytes() || IsBacklogFull());
 }
 
 // As in Redis, a blocked client that stops sending stops waiting. Earlier replies are sent first.
 bool Connection::IsAbandoned() const {
-  return input_ended_ && session_->blocked && unread_bytes() == 0;
+  return input_ended_ && session_->usage.blocked && unread_bytes() == 0;
 }
 
 bool Connection::IsBacklogFull() const {
   const size_t bytes = input_.size() + backlog_.bytes();
   if (bytes >= loop_->dispatcher().limits().client_query_buffer_bytes) return true;
   return backlog_.bytes() >= kSmallBacklogBytes &&
-         (!session_->authenticated || loop_->IsMemoryNearlyFull());
+         (!session_->login.authenticated || loop_->IsMemoryNearlyFull());
 }
 
 void Connection::WatchInput() {
   if (session_->close_after_reply && !input_ended_) return SetReading(true);
   if (!input_ended_) {
-    if (!MustReadAhead() || (!session_->blocked && IsBacklogFull() && !ShouldSetRepliesAside()))
+    if (!MustReadAhead() ||
+        (!session_->usage.blocked && IsBacklogFull() && !ShouldSetRepliesAside()))
       return;
     SetReading(true);
   }
@@ -415,13 +456,13 @@ void Connection::WatchInput() {
 }
 
 void Connection::CloseForInput(std::string_view reason) {
-  log::warn("client {} {} closed: {}", session_->id(), session_->peer_address, reason);
+  log::warn("client {} {} closed: {}", session_->id(), session_->identity.peer_address, reason);
   loop_->stats().query_limit_disconnections.Add(1);
   Close();
 }
 
 void Connection::CloseForOutput(std::string_view reason) {
-  log::warn("client {} {} closed: {}", session_->id(), session_->peer_address, reason);
+  log::warn("client {} {} closed: {}", session_->id(), session_->identity.peer_address, reason);
   loop_->stats().output_limit_disconnections.Add(1);
   Close();
 }
@@ -429,8 +470,8 @@ void Connection::CloseForOutput(std::string_view reason) {
 size_t Connection::Parse(std::string_view bytes) {
   server::Dispatcher& dispatcher = loop_->dispatcher();
   std::vector<std::string_view>& args = loop_->args();
-  parser_.set_max_bulk_bytes(session_->is_shard ? kMaxShardMessageBytes
-                                                : dispatcher.limits().proto_max_bulk_bytes);
+  parser_.set_max_bulk_bytes(session_->login.is_shard ? kMaxShardMessageBytes
+                                                      : dispatcher.limits().proto_max_bulk_bytes);
   size_t done = 0;
   while (true) {
     if (session_->close_after_reply) {
@@ -442,7 +483,7 @@ size_t Connection::Parse(std::string_view bytes) {
       Stall();
       return done;
     }
-    parser_.set_authenticated(session_->authenticated || session_->is_shard);
+    parser_.set_authenticated(session_->login.authenticated || session_->login.is_shard);
     size_t consumed = 0;
     switch (parser_.Next(bytes.substr(done), &consumed, &args)) {
       case resp::Parser::Result::kNeedMore:
@@ -456,7 +497,7 @@ size_t Connection::Parse(std::string_view bytes) {
         session_->close_after_reply = true;
         break;
       case resp::Parser::Result::kCommand:
-        session_->input_is_drained = done + consumed == bytes.size() && backlog_.empty();
+        session_->pipeline.input_is_drained = done + consumed == bytes.size() && backlog_.empty();
         if (!dispatcher.Dispatch(session_.get(), args)) {
           // The parser reads the command once more when it can be taken.
           Stall();
@@ -522,7 +563,7 @@ void Connection::OnReadBack(std::string_view bytes) {
   if (closed()) return;
   if (!bytes.empty()) return Flush(bytes);
   log::warn("client {} {} closed: its replies could not be read back from disk", session_->id(),
-            session_->peer_address);
+            session_->identity.peer_address);
   Close();
 }
 
@@ -541,27 +582,28 @@ bool Connection::Send(server::OutputBuffer* output, std::string_view read_back) 
   if (n <= 0) return !closed();
   output->Consume(static_cast<size_t>(n));
   loop_->stats().CountSent(static_cast<uint64_t>(n));
-  session_->bytes_out.Add(static_cast<uint64_t>(n));
+  session_->usage.bytes_out.Add(static_cast<uint64_t>(n));
   busy_ms_ = loop_->dispatcher().now_ms();
   input_full_since_ms_ = -1;
   return true;
 }
 
 void Connection::CountUnsent() {
-  const size_t bytes = set_aside_.resident_bytes() + session_->output().resident_bytes() +
-                       session_->resident_slot_bytes();
+  const size_t bytes = set_aside_.resident_bytes() + session_->replies.output().resident_bytes() +
+                       session_->replies.resident_slot_bytes();
   loop_->AddUnsent(std::exchange(unsent_, bytes), bytes);
 }
 
 bool Connection::Spill() {
   // Messages keep coming whether or not a client reads, so a file would only delay its end.
-  if (loop_->spill_file() == nullptr || session_->subscriptions() > 0 || session_->monitor) {
+  if (loop_->spill_file() == nullptr || session_->listening.subscriptions() > 0 ||
+      session_->listening.monitor) {
     return false;
   }
   CountUnsent();
   const size_t before = unsent_;
   set_aside_.Spill(loop_->spill_file());
-  session_->output().Spill(loop_->spill_file());
+  session_->replies.output().Spill(loop_->spill_file());
   CountUnsent();
   Publish();
   return unsent_ < before;
@@ -571,10 +613,11 @@ void Connection::Flush(std::string_view read_back) {
   if (closed()) return;
   const int64_t now_ms = loop_->dispatcher().now_ms();
   // Before the errors leave, because the client may answer them with a new attempt.
-  if (!session_->refusal.empty()) ReviewRefusal(/*socket_was_emptied=*/false);
-  const bool held = session_->hold != server::Session::Hold::kNone;
+  if (!session_->pipeline.refusal.empty()) ReviewRefusal(/*socket_was_emptied=*/false);
+  if (session_->pipeline.has_effect) ReviewPipeline(now_ms);
+  const bool held = session_->pipeline.hold != server::Hold::kNone;
   if (unread_bytes() > 0 && !held &&
-      !Send(set_aside_.empty() ? &session_->output() : &set_aside_, read_back)) {
+      !Send(set_aside_.empty() ? &session_->replies.output() : &set_aside_, read_back)) {
     return;
   }
   CountUnsent();
@@ -588,8 +631,8 @@ void Connection::Flush(std::string_view read_back) {
 bool Connection::OverOutputLimits(int64_t now_ms) {
   const server::Limits& limits = loop_->dispatcher().limits();
   const server::OutputLimit& limit =
-      session_->subscriptions() > 0 ? limits.pubsub_output : limits.output;
-  size_t bytes = set_aside_.bytes() + session_->reply_bytes();
+      session_->listening.subscriptions() > 0 ? limits.pubsub_output : limits.output;
+  size_t bytes = set_aside_.bytes() + session_->replies.reply_bytes();
   if (session_->cut_off) return true;
   if (limit.hard_bytes > 0 && bytes > limit.hard_bytes) return true;
   if (limit.soft_bytes == 0 || bytes <= limit.soft_bytes) {
@@ -601,17 +644,18 @@ bool Connection::OverOutputLimits(int64_t now_ms) {
 }
 
 void Connection::CloseIfDone() {
+  if (session_->is_dismissed()) ReviewDismissal();
   if (!input_ended_ && !session_->close_after_reply) return;
   if (input_ended_ && session_->waiter != nullptr) {
     // The client may be gone, so it must not be given what others wait for. It may also still read,
     // so a try that is in flight gets its reply.
     session_->waiter->end = server::Waiter::End::kInputEnded;
-    loop_->server().queued_wait_ids.CancelEarly(session_->queued_wait_id.exchange(0));
+    loop_->server().queued_wait_ids.CancelEarly(session_->signals.queued_wait_id.exchange(0));
     return Stall();
   }
   if (stalled_ && !session_->close_after_reply) return;  // commands are left
-  if (session_->has_slots() || unread_bytes() > 0) return;
-  if (input_ended_ || session_->commands == 0) return Close();
+  if (session_->replies.has_slots() || unread_bytes() > 0) return;
+  if (input_ended_ || session_->usage.commands == 0) return Close();
   if (lingers_since_ms_ >= 0) return;
   if (!has_discarded_ && BytesInSocket() == 0) return Close();
   lingers_since_ms_ = loop_->dispatcher().now_ms();
@@ -622,42 +666,44 @@ void Connection::CloseIfDone() {
   SetReading(true);
 }
 
-void Connection::Finish() {
-  session_->close_after_reply = true;
+void Connection::Dismiss(std::string_view cause, server::Waiter::End end) {
+  session_->Dismiss(cause);
+  if (!input_ended_) loop_->dispatcher().EndWait(session_.get(), end);
   if (tls_ == nullptr || tls_->established()) SetReading(!input_ended_);
   CloseIfDone();
 }
 
+void Connection::Kill() {
+  loop_->dispatcher().DropScripts(*session_);
+  if (!session_->MayHaveEffect() || session_->login.is_shard) return Close();
+  Dismiss(server::kKilledCause);
+}
+
 void Connection::ReleaseIfListening(bool regardless) {
-  if (closed() || session_->close_after_reply) return;
-  if (!regardless && !session_->blocked && session_->subscriptions() == 0 && !session_->tracking) {
+  if (closed() || session_->is_closing()) return;
+  if (!regardless && !session_->usage.blocked && session_->listening.subscriptions() == 0 &&
+      !session_->listening.tracking) {
     return;
   }
-  Release(session_->blocked ? server::Waiter::End::kCutOff : server::Waiter::End::kNone);
+  Dismiss("this node is cut off from the cluster", server::Waiter::End::kCutOff);
 }
 
 void Connection::ReleaseIfWriting() {
-  if (!session_->has_written && !session_->is_shard) return;
-  if (loop_->dispatcher().batches().IsOutdated(*session_)) Release(server::Waiter::End::kClosing);
+  if (!session_->pipeline.has_written && !session_->login.is_shard) return;
+  if (loop_->dispatcher().batches().IsOutdated(*session_)) Dismiss(server::kWasAwayCause);
 }
 
 bool Connection::IsIdle() const {
-  return !session_->has_slots() && session_->transaction == nullptr && input_.empty() &&
-         backlog_.empty() && BytesInSocket() == 0;
+  return !session_->replies.has_slots() && session_->transaction == nullptr && !HasUnreadInput();
 }
 
 bool Connection::IsInsideWrite() const {
-  using enum server::Session::WaitsFor;
-  if (!session_->has_written || session_->blocked || session_->waits_for == kPause) return false;
-  return session_->in_write_pipeline || session_->hold != server::Session::Hold::kNone;
-}
-
-void Connection::Release(server::Waiter::End end) {
-  if (!input_ended_) {
-    session_->unblock_requested = static_cast<uint8_t>(end);
-    loop_->dispatcher().Unblock(session_.get());
-  }
-  Finish();
+  using enum server::WaitsFor;
+  if (!session_->pipeline.has_written || session_->usage.blocked ||
+      session_->pipeline.waits_for == kPause)
+    return false;
+  return session_->pipeline.in_write_pipeline || session_->in_flight.has_trial ||
+         session_->pipeline.hold != server::Hold::kNone;
 }
 
 void Connection::Sweep(int64_t now_ms) {
@@ -665,7 +711,12 @@ void Connection::Sweep(int64_t now_ms) {
     if (now_ms - lingers_since_ms_ >= kLingerMs) Close();
     return;
   }
-  if (session_->must_reconnect && IsIdle()) return Finish();
+  if (dismissed_ms_ >= 0) {
+    if (session_->signals.kill_requested && now_ms - dismissed_ms_ >= kMaxKillMs) return Close();
+    CloseIfDone();
+    if (closed()) return;
+  }
+  if (session_->cues.must_reconnect && IsIdle()) return Dismiss("a member has failed");
   if (in_turns_) Publish();
   if (RunsScript(*session_)) {
     // A client that has stopped sending may still read, so its script runs until others need the
@@ -680,7 +731,7 @@ void Connection::Sweep(int64_t now_ms) {
     if (closed()) return;
     if (input_full_since_ms_ >= 0 && now_ms - input_full_since_ms_ >= kFullInputTimeoutMs) {
       return CloseForInput(
-          session_->authenticated
+          session_->login.authenticated
               ? "it does not read its replies, and its pipeline reaches client-query-buffer-limit "
                 "or maxmemory-clients"
               : "it does not read its replies and has not logged in");
@@ -694,12 +745,12 @@ void Connection::Sweep(int64_t now_ms) {
   }
   int64_t timeout_s = loop_->dispatcher().limits().timeout_s;
   // Whoever waits for a reply, for messages or for what MONITOR shows has nothing to say.
-  if (session_->has_slots() || session_->subscriptions() > 0 || session_->monitor ||
-      session_->sync.is_streaming || reading_back_ != nullptr || awaits_turn_ ||
-      session_->waits_for == server::Session::WaitsFor::kIntake) {
+  if (session_->replies.has_slots() || session_->listening.subscriptions() > 0 ||
+      session_->listening.monitor || session_->sync.is_streaming || reading_back_ != nullptr ||
+      awaits_turn_ || session_->pipeline.waits_for == server::WaitsFor::kIntake) {
     busy_ms_ = now_ms;
   }
-  const int64_t silent_since_ms = std::max<int64_t>(session_->last_command_ms, busy_ms_);
+  const int64_t silent_since_ms = std::max<int64_t>(session_->usage.last_command_ms, busy_ms_);
   if (timeout_s > 0 && now_ms - silent_since_ms > timeout_s * 1000) return Close();
   if (loop_->dispatcher().Stalled(*session_)) {
     return CloseForOutput("it read almost none of a large reply for " +
@@ -709,24 +760,24 @@ void Connection::Sweep(int64_t now_ms) {
 }
 
 void Connection::Publish() {
-  if (input_.empty() && backlog_.empty()) session_->in_write_pipeline = false;
+  if (input_.empty() && backlog_.empty()) session_->pipeline.in_write_pipeline = false;
   if (in_turns_) [[unlikely]] {
     ReviewTurn(loop_->dispatcher().now_ms());
   }
-  session_->query_bytes = input_.size() + backlog_.bytes();
-  session_->query_capacity = input_.capacity() + backlog_.memory() + parser_.memory();
-  session_->output_bytes = unread_bytes();
-  session_->output_memory =
-      set_aside_.memory() + session_->output().memory() + session_->resident_slot_bytes();
-  session_->outstanding_count = session_->slot_count();
+  session_->usage.query_bytes = input_.size() + backlog_.bytes();
+  session_->usage.query_capacity = input_.capacity() + backlog_.memory() + parser_.memory();
+  session_->usage.output_bytes = unread_bytes();
+  session_->usage.output_memory = set_aside_.memory() + session_->replies.output().memory() +
+                                  session_->replies.resident_slot_bytes();
+  session_->usage.outstanding_count = session_->replies.slot_count();
   const uint64_t memory = session_->memory();
   loop_->AddMemory(memory_, memory);
   memory_ = memory;
   if (!HasTurn()) return;
-  const bool fits =
-      session_->query_bytes + session_->transaction_bytes + session_->standing_bytes <=
-      loop_->dispatcher().limits().large_request_memory_bytes;
-  loop_->input_turns().exempt_bytes = fits ? memory - session_->output_memory : 0;
+  const bool fits = session_->usage.query_bytes + session_->usage.transaction_bytes +
+                        session_->usage.standing_bytes <=
+                    loop_->dispatcher().limits().large_request_memory_bytes;
+  loop_->input_turns().exempt_bytes = fits ? memory - session_->usage.output_memory : 0;
 }
 
 void Connection::Close() {

@@ -89,8 +89,10 @@ class Connection {
   void Close();
   bool closed() const { return fd_ < 0; }
   bool stalled() const { return stalled_; }
-  // Close when everything that was taken is answered and sent; take nothing more.
-  void Finish();
+  // See Session::Dismiss. It also ends the client's wait.
+  void Dismiss(std::string_view cause, server::Waiter::End end = server::Waiter::End::kClosing);
+  // For CLIENT KILL: closes at once, unless the client would then repeat a write.
+  void Kill();
   // Once a second: idle and output limits.
   void Sweep(int64_t now_ms);
   // The node is cut off. Ends a client that is blocked, subscribed or tracking keys, or any client
@@ -126,9 +128,13 @@ class Connection {
   void LeaveTurns();
   void DiscardInput();
   uint64_t BytesInSocket() const;
-  // Ends Session::refusal once the input that it covers has been answered.
+  // Ends Pipeline::refusal once the input that it covers has been answered.
   void ReviewRefusal(bool socket_was_emptied);
-  void Release(server::Waiter::End end);
+  bool HasUnreadInput() const;
+  // Ends Pipeline::has_effect when the last replies of a pipeline are about to leave.
+  void ReviewPipeline(int64_t now_ms);
+  // Stops reading from a dismissed client once its input is answered.
+  void ReviewDismissal();
   bool WaitsForReader() const;
   bool MustReadAhead() const;
   bool ShouldSetRepliesAside() const;
@@ -144,7 +150,7 @@ class Connection {
   void ReadBack(const server::OutputBuffer& output);
   void OnReadBack(std::string_view bytes);
   void CountUnsent();
-  size_t unread_bytes() const { return set_aside_.bytes() + session_->output().bytes(); }
+  size_t unread_bytes() const { return set_aside_.bytes() + session_->replies.output().bytes(); }
   // Parses and dispatches from the front; returns the bytes consumed.
   size_t Parse(std::string_view bytes);
   void Stall();
@@ -174,11 +180,13 @@ class Connection {
   bool in_turns_ = false;        // it has joined the InputTurns
   bool awaits_turn_ = false;     // and is not read meanwhile
   int64_t progress_ms_ = 0;      // when it got its turn, or last sent enough to keep it
-  uint64_t progress_bytes_ = 0;  // Session::bytes_in at that time
+  uint64_t progress_bytes_ = 0;  // Usage::bytes_in at that time
   int64_t turn_began_ms_ = 0;    // when it joined the line, or last had to wait in it
   uint64_t commands_before_turn_ = 0;
   uint64_t ticket_ = 0;
-  uint64_t refusal_ends_at_ = 0;      // in Session::bytes_in; 0: not known yet
+  uint64_t refusal_ends_at_ = 0;      // in Usage::bytes_in; 0: not known yet
+  uint64_t pipeline_began_at_ = 0;    // in Usage::bytes_in
+  int64_t dismissed_ms_ = -1;         // or later, while it was owed replies
   bool has_discarded_ = false;        // input that came after the last command was taken
   int64_t lingers_since_ms_ = -1;     // everything is sent, and the client is about to close
   int64_t input_full_since_ms_ = -1;  // and the client has read nothing

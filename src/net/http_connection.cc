@@ -41,9 +41,9 @@ std::unique_ptr<server::Session> NewWatchClient(server::Server& server, int fd,
                                                 const HttpPeer& peer) {
   auto client = std::make_unique<server::Session>(
       server.clients().NextId(), server::SessionKind::kResp, server.clock().WallMs());
-  client->peer_address = peer.address;
-  client->fd = fd;
-  client->name = "http-watch";
+  client->identity.peer_address = peer.address;
+  client->identity.fd = fd;
+  client->identity.name = "http-watch";
   return client;
 }
 

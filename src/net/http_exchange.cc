@@ -374,15 +374,15 @@ void HttpExchange::OpenSession() {
   session_ = std::make_unique<server::Session>(
       loop_->server().clients().NextId(), server::SessionKind::kHttp, loop_->dispatcher().now_ms());
   session_->set_owner(caller_);
-  session_->user = access_.user;
-  session_->absences = caller_->absences;
-  session_->fd = caller_->fd();
-  session_->has_hung_up = &HasHungUp;
-  session_->peer_address = caller_->peer().address;
+  session_->login.user = access_.user;
+  session_->pipeline.absences = caller_->absences;
+  session_->identity.fd = caller_->fd();
+  session_->identity.has_hung_up = &HasHungUp;
+  session_->identity.peer_address = caller_->peer().address;
   session_->max_staleness = max_staleness_;
   if (users_were_known_ || step_ == Step::kProbe) return;
-  session_->came_early = access_.is_anonymous;
-  session_->logged_in_early = !access_.is_anonymous;
+  session_->login.came_early = access_.is_anonymous;
+  session_->login.logged_in_early = !access_.is_anonymous;
 }
 
 void HttpExchange::CloseSession() {
@@ -399,9 +399,9 @@ void HttpExchange::CheckDeadline() {
 }
 
 void HttpExchange::OnReply() {
-  if (session_->has_slots() || session_->output().empty()) return;
+  if (session_->replies.has_slots() || session_->replies.output().empty()) return;
   deadline_ms_ = INT64_MAX;
-  Handle(session_->output().TakeAll());
+  Handle(session_->replies.output().TakeAll());
   // A read on another thread may bring a large value too.
   if (after_read_ == nullptr && std::exchange(holds_get_slot_, false)) http_->ReleaseGetSlot(this);
 }

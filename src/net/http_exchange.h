@@ -49,7 +49,7 @@ class HttpExchange {
            after_call_ != nullptr;
   }
   bool waits_for_disk() const {
-    return disk_read_.running() || (session_ != nullptr && session_->job != nullptr);
+    return disk_read_.running() || (session_ != nullptr && session_->in_flight.job != nullptr);
   }
   // The session's output may have grown.
   void OnReply();

@@ -184,21 +184,35 @@ void IoLoop::Join() { relay_.Join(); }
 bool IoLoop::Run() {
   prctl(PR_SET_NAME, "io");
   role_.Bind();
-  while (true) {
-    const bool has_more = !runnable_.empty() || !mail_.empty() || dispatcher_.HasRunnableReads() ||
-                          (http_ != nullptr && http_->HasRunnable());
-    // What this thread has told itself is taken at once: replies, above all.
-    if (has_more || !woken_here_) {
-      CHECK_GE(event_base_loop(base_, EVLOOP_ONCE | (has_more ? EVLOOP_NONBLOCK : 0)), 0);
-    }
-    if (woken_here_ || !mail_.empty()) TakeMail();
-    NoticeAbsence();
-    ResumeStalled();
-    if (stopping_) FinishConnections();
-    if (!EndOfTurn()) return false;
-    if (!stopping_) continue;
-    if (Drained() || server_->clock().BootNs() >= stop_deadline_ns_) break;
+  do {
+    if (!Turn(/*may_wait=*/true)) return false;
+  } while (!EndIfStopped());
+  return true;
+}
+
+bool IoLoop::Step() {
+  role_.Bind();
+  Tick();
+  return Turn(/*may_wait=*/false) && !EndIfStopped();
+}
+
+bool IoLoop::Turn(bool may_wait) {
+  const bool has_more = !may_wait || !runnable_.empty() || !mail_.empty() ||
+                        dispatcher_.HasRunnableReads() ||
+                        (http_ != nullptr && http_->HasRunnable());
+  // What this thread has told itself is taken at once: replies, above all.
+  if (has_more || !woken_here_) {
+    CHECK_GE(event_base_loop(base_, EVLOOP_ONCE | (has_more ? EVLOOP_NONBLOCK : 0)), 0);
   }
+  if (woken_here_ || !mail_.empty()) TakeMail();
+  NoticeAbsence();
+  ResumeStalled();
+  if (stopping_) FinishConnections();
+  return EndOfTurn();
+}
+
+bool IoLoop::EndIfStopped() {
+  if (!stopping_ || (!Drained() && server_->clock().BootNs() < stop_deadline_ns_)) return false;
   {
     MutexLock lock(events_mutex_);
     takes_events_ = false;
@@ -233,8 +247,8 @@ void IoLoop::ReportDrain() {
 void IoLoop::FinishConnections() {
   const bool is_late = server_->clock().BootNs() >= cut_pipelines_ns_;
   for (Connection* connection : AllConnections()) {
-    if (connection->session()->close_after_reply) continue;
-    if (is_late || !connection->IsInsideWrite()) connection->Finish();
+    if (connection->session()->is_dismissed()) continue;
+    if (is_late || !connection->IsInsideWrite()) connection->Dismiss("this node is shutting down");
   }
 }
 
@@ -287,9 +301,10 @@ bool IoLoop::Take(Message& message) {
     TakeSent(*sent);
   } else if (auto* adopted = std::get_if<Adopted>(&message)) {
     uint64_t id = adopted->session->id();
-    bool killed = adopted->session->kill_requested;
+    bool killed = adopted->session->signals.kill_requested;
     auto connection = std::make_unique<Connection>(
-        this, adopted->fd, adopted->session->by_tls ? tls_->AcceptClient(adopted->fd) : nullptr,
+        this, adopted->fd,
+        adopted->session->identity.by_tls ? tls_->AcceptClient(adopted->fd) : nullptr,
         std::move(adopted->session));
     Connection* added = connection.get();
     connections_.emplace(id, std::move(connection));
@@ -298,8 +313,8 @@ bool IoLoop::Take(Message& message) {
   } else if (auto* kill = std::get_if<Kill>(&message)) {
     auto found = connections_.find(kill->session_id);
     if (found == connections_.end()) return true;
-    if (found->second->session()->kill_requested) {
-      found->second->Close();
+    if (found->second->session()->signals.kill_requested) {
+      found->second->Kill();
     } else if (!found->second->closed()) {
       dispatcher_.Unblock(found->second->session());
     }
@@ -346,7 +361,7 @@ void IoLoop::LimitUnsent() {
   while (unsent_.total() > limit && unsent_.own() > 0) {
     if (http_ != nullptr) unread_->most_http_bytes = http_->MostUnsent();
     const LargestClient largest = FindLargestClient(
-        [](const server::Session& client) -> uint64_t { return client.output_memory; });
+        [](const server::Session& client) -> uint64_t { return client.usage.output_memory; });
     const auto found = connections_.find(largest.id);
     if (found != connections_.end() && found->second->Spill()) continue;
     // One client may have a string of any length to receive: else nobody could ever read that.
@@ -357,7 +372,7 @@ void IoLoop::LimitUnsent() {
     log::warn(
         "client {} {} closed: unread replies exceed twice output-memory and it holds the most, {} "
         "bytes",
-        largest.id, found->second->session()->peer_address, found->second->unsent());
+        largest.id, found->second->session()->identity.peer_address, found->second->unsent());
     stats_->output_limit_disconnections.Add(1);
     found->second->Close();
   }
@@ -397,7 +412,7 @@ void IoLoop::LimitMemory() {
     if (found->second->Spill()) continue;
     log::warn(
         "client {} {} closed: clients exceed maxmemory-clients and it holds the most, {} bytes",
-        largest.id, found->second->session()->peer_address, largest.bytes);
+        largest.id, found->second->session()->identity.peer_address, largest.bytes);
     stats_->evicted_clients.Add(1);
     found->second->Close();
   }
@@ -521,7 +536,8 @@ void IoLoop::Tick() {
     returned_ns_ = 0;
     for (Connection* connection : AllConnections()) {
       server::Session* session = connection->session();
-      session->absences = std::max<uint64_t>(session->absences, dispatcher_.batches().absences());
+      session->pipeline.absences =
+          std::max<uint64_t>(session->pipeline.absences, dispatcher_.batches().absences());
     }
   }
   const bool is_cut_off = guide_.CheckCutOff();

@@ -77,6 +77,9 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   // Answers what is under way for at most `grace_ms`, closes every connection, ends the thread.
   void BeginStop(int64_t grace_ms);
   void Join();
+  // Instead of Start, for a test that controls time: one tick and one turn on the calling thread,
+  // which does not wait. False: the loop has stopped.
+  bool Step();
 
   // --- loop thread -----------------------------------------------------------------------------
   event_base* base() { return base_; }
@@ -132,9 +135,12 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   static void OnWake(evutil_socket_t, short, void* self);
   static void OnTick(evutil_socket_t, short, void* self);
   static void OnDeadline(evutil_socket_t, short, void* self);
-  // False, here and from EndOfTurn: the standby thread has taken the loop over
+  // False, from these two and from EndOfTurn: the standby thread has taken the loop over
   // (base/relay.h).
   bool Run();
+  bool Turn(bool may_wait) REQUIRES(role_);
+  // After BeginStop: closes what is left once the loop is drained or its time is over.
+  bool EndIfStopped() REQUIRES(role_);
   void Wake();
   void WakeByDescriptor();
   // What came from other roles. Events that fill the outputs of many clients are left in the

@@ -15,6 +15,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "config/config.h"
 #include "net/io_loop.h"
 #include "server/dispatch/local_access.h"
 
@@ -281,24 +282,26 @@ void Listener::Welcome(int fd, bool by_tls, server::ClientPort port) {
   struct sockaddr_storage peer = {};
   socklen_t size = sizeof peer;
   if (::getpeername(fd, reinterpret_cast<struct sockaddr*>(&peer), &size) == 0) {
-    session->by_unix_socket = peer.ss_family == AF_UNIX;
+    session->identity.by_unix_socket = peer.ss_family == AF_UNIX;
     // The client's end of a Unix socket has no name.
-    session->peer_address = session->by_unix_socket ? LocalAddress(fd) : AddressText(peer);
+    session->identity.peer_address =
+        session->identity.by_unix_socket ? LocalAddress(fd) : AddressText(peer);
   }
-  session->local_address = LocalAddress(fd);
-  session->fd = fd;
-  session->has_hung_up = &HasHungUp;
-  session->by_tls = by_tls;
-  session->port = port;
-  if (!session->by_sentinel_port()) session->absences = home_->dispatcher().batches().absences();
-  session->came_early = !server_->knows_users;
-  session->authenticated = server_->users()->AreOpen(limits);
+  session->identity.local_address = LocalAddress(fd);
+  session->identity.fd = fd;
+  session->identity.has_hung_up = &HasHungUp;
+  session->identity.by_tls = by_tls;
+  session->identity.port = port;
+  if (!session->identity.by_sentinel_port())
+    session->pipeline.absences = home_->dispatcher().batches().absences();
+  session->login.came_early = !server_->knows_users;
+  session->login.authenticated = server_->users()->AreOpen(limits);
   if (!server::IsLocal(*session) && server::RefusesRemoteClients(*server_)) {
     if (server::AdmitsShards(*server_)) {
-      session->must_be_shard = true;
-      session->authenticated = false;
+      session->login.must_be_shard = true;
+      session->login.authenticated = false;
     } else {
-      session->output().Append("-" + std::string(server::kProtectedModeError) + "\r\n");
+      session->replies.output().Append("-" + std::string(server::kProtectedModeError) + "\r\n");
       session->close_after_reply = true;
       home_->stats().connections_rejected.Add(1);
     }

@@ -257,6 +257,18 @@ TEST(LayersTest, BehaviourFollowsTraitsAndNotCommandNames) {
       << "declare a trait in commands/core/command_traits.h";
 }
 
+std::vector<std::string> FilesWith(std::string_view text) {
+  std::vector<std::string> paths;
+  for (const auto& [path, source] : ReadSources()) {
+    if (source.find(text) != std::string::npos) paths.push_back(path);
+  }
+  return paths;
+}
+
+TEST(LayersTest, OnlyTheTableOfQuirksRecognizesALibraryByItsName) {
+  EXPECT_EQ(FilesWith("lib_name."), std::vector<std::string>{"server/session/quirks.h"});
+}
+
 TEST(LayersTest, AComparisonOfACommandNameIsFound) {
   for (const char* line :
        {"command->full_name == kMulti", "(*spec)->name != kDelete",

@@ -4,6 +4,7 @@ import contextlib
 import os
 import select
 import socket
+import threading
 import time
 import unittest
 from unittest import mock
@@ -46,6 +47,15 @@ class Case(ServersCase):
         for client in clients:
             with contextlib.suppress(ConnectionError):
                 read_until(client, b"applied")
+
+    def with_hanging_disk(self, node):
+        flag = self.servers.directory / "hangs"
+        self.servers.stop([node])
+        with mock.patch.dict(os.environ, LD_PRELOAD=str(HANGING_DISK.resolve(strict=True)),
+                             DISK_HANGS_WHILE=str(flag)):
+            node = self.servers.restart(node)
+        until_writable(node)
+        return node, flag
 
     def serve_without_it(self, survivor):
         until_writable(survivor)
@@ -132,12 +142,7 @@ class AbsenceTest(Case):
 
     def test_a_write_that_waited_for_a_hung_disk_does_not_run(self):
         self.start("--request-timeout", "60000")
-        flag = self.servers.directory / "hangs"
-        self.servers.stop([self.first])
-        with mock.patch.dict(os.environ, LD_PRELOAD=str(HANGING_DISK.resolve(strict=True)),
-                             DISK_HANGS_WHILE=str(flag)):
-            node = self.servers.restart(self.first)
-        until_writable(node)
+        node, flag = self.with_hanging_disk(self.first)
         worker = self.send(node.port, "BLMOVE jobs taken LEFT LEFT 0\r\n")
         until(lambda: info(node, "clients")["blocked_clients"] == 1)
         flag.touch()
@@ -206,6 +211,51 @@ class AbsenceTest(Case):
             client.shutdown(socket.SHUT_WR)
             self.assertRegex(read_until(client, None), rb"^\$-1\r\n:\d\r\n$")
         until(lambda: run(self.leader, "GET", "n") == b"6")
+
+
+class PipelineTest(Case):
+    """tests/crossing has every combination, in simulated time. These use real processes."""
+
+    def test_a_pipeline_that_has_begun_is_answered_after_an_absence(self):
+        self.start("--request-timeout", "60000")
+        node, flag = self.with_hanging_disk(self.first)
+        client = self.send(node.port, "PING\r\n", b"+PONG")
+        flag.touch()
+        # This is more than the sockets hold, so the client is still sending when the node returns.
+        pairs = 300_000
+        sender = threading.Thread(target=client.sendall, args=[b"INCR n\r\nWATCH k\r\n" * pairs])
+        sender.start()
+        until(lambda: run(self.leader, "GET", "n"))
+        self.serve_without_it(self.leader)
+        flag.unlink()
+        sender.join()
+        with client.makefile("rb") as stream:
+            replies = stream.readlines()
+        self.assertEqual(len(replies), 2 * pairs)
+        applied = sum(reply.startswith(b":") for reply in replies)
+        self.assertEqual(int(run(self.leader, "GET", "n")), applied)
+        self.assertRegex(replies[-1], b"^-UNKNOWNOUTCOME this node was away .* was not applied")
+
+    def test_a_waiter_that_has_moved_keeps_its_place_when_its_old_node_returns(self):
+        self.start()
+        run(self.leader, "LOCK", "ACQUIRE", "job", "holder", 60_000)
+
+        def wait(node, owner):
+            blocked = info(node, "clients")["blocked_clients"]
+            client = self.send(node.port, f"LOCK ACQUIRE job {owner} 60000 WAIT 0\r\n")
+            until(lambda: info(node, "clients")["blocked_clients"] > blocked)
+            return client
+
+        abandoned = wait(self.first, "first")
+        wait(self.leader, "second")
+        with stopped(self.first):
+            wait(self.leader, "first")
+            self.serve_without_it(self.leader)
+        self.await_end(abandoned)
+        until_writable(self.first)
+        run(self.leader, "LOCK", "RELEASE", "job", "holder")
+        until(lambda: {b"first", b"second"} & set(run(self.leader, "LOCK", "INFO", "job") or ()))
+        self.assertIn(b"first", run(self.leader, "LOCK", "INFO", "job"))
 
 
 class LostQuorumTest(Case):

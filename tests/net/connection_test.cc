@@ -265,7 +265,7 @@ TEST_P(ConnectionTest, AClientThatDoesNotReadIsServedOnlyWithinItsLimits) {
     ASSERT_LT(sent, 256u << 20) << "the server goes on reading";
   }
   node.server->clients().VisitAll([](const server::Session& client) {
-    EXPECT_LE(client.output_bytes, 2u << 20);
+    EXPECT_LE(client.usage.output_bytes, 2u << 20);
     EXPECT_LE(client.total_memory(), 6u << 20);
   });
   // Others are served, and so is the slow one when it reads.
@@ -448,8 +448,9 @@ TEST_P(ConnectionTest, LargeRepliesReachAFastClientWhileASlowOneTakesItsTime) {
     fast.Expect("+PONG\r\n");
   }
   EXPECT_GT(test::LargeReads::running, 0);
-  node.server->clients().VisitAll(
-      [](const server::Session& client) { EXPECT_LT(client.output_memory, size_t{2} << 20); });
+  node.server->clients().VisitAll([](const server::Session& client) {
+    EXPECT_LT(client.usage.output_memory, size_t{2} << 20);
+  });
   EXPECT_EQ(slow.Receive(LargeReplyBytes(20'000)).size(), LargeReplyBytes(20'000));
   slow.Expect("+PONG\r\n");
 }
@@ -535,7 +536,7 @@ TEST_P(ConnectionTest, AClientThatGoesOrIsKilledInALargeReplyEndsIt) {
   EXPECT_EQ(killed.Receive(100).size(), 100u);
   EXPECT_EQ(test::LargeReads::running, 1);
   node.server->clients().Kill(nullptr, [](const server::Session& client) {
-    const server::Command* last = client.last_command.get();  // `other` may have sent nothing
+    const server::Command* last = client.usage.last_command.get();  // `other` may have sent nothing
     return last != nullptr && last->full_name == "counted";
   });
   EXPECT_LT(killed.ReceiveAll().size(), LargeReplyBytes(20'000) - 100);
@@ -657,9 +658,9 @@ TEST(UnixSocketTest, ClientsOfTheMachineConnectAndTheFileGoesWithTheNode) {
   socket.Send("SET k v\r\nGET k\r\n");
   socket.Expect("+OK\r\n$1\r\nv\r\n");
   node.server->clients().VisitAll([&path](const server::Session& session) {
-    EXPECT_TRUE(session.by_unix_socket);
-    EXPECT_EQ(session.peer_address, path + ":0");
-    EXPECT_EQ(session.local_address, path + ":0");
+    EXPECT_TRUE(session.identity.by_unix_socket);
+    EXPECT_EQ(session.identity.peer_address, path + ":0");
+    EXPECT_EQ(session.identity.local_address, path + ":0");
   });
   node.Stop();
   EXPECT_NE(::stat(path.c_str(), &file), 0);

@@ -78,7 +78,7 @@ TEST_P(PipelineTest, CompletesWhenOnlyItsRequestsFitTheLimits) {
   Socket socket = Connect();
   socket.Send(Repeat(Fill(10'000, 10'000), 3000));
   node().server->clients().VisitAll(
-      [](const server::Session& client) { EXPECT_LT(client.output_bytes, 2 * kMegabyte); });
+      [](const server::Session& client) { EXPECT_LT(client.usage.output_bytes, 2 * kMegabyte); });
   socket.HalfClose();
   ExpectRepeated(&socket, Filled(10'000), 3000);
   EXPECT_EQ(socket.ReceiveAll(), "");

@@ -24,8 +24,8 @@ HandlerTest::~HandlerTest() = default;
 std::unique_ptr<Session> HandlerTest::NewSession() {
   auto session =
       std::make_unique<Session>(server_.clients().NextId(), SessionKind::kResp, clock_.WallMs());
-  session->peer_address = "127.0.0.1:" + std::to_string(40000 + session->id());
-  session->local_address = "127.0.0.1:6379";
+  session->identity.peer_address = "127.0.0.1:" + std::to_string(40000 + session->id());
+  session->identity.local_address = "127.0.0.1:6379";
   server_.clients().Add(session.get(), nullptr);
   return session;
 }

@@ -57,8 +57,9 @@ bool LoopTest::Client::Send(const test::Words& words) {
 bool LoopTest::Client::Send(std::string_view line) { return Send(WordsOf(line)); }
 
 std::string LoopTest::Client::Received() {
-  session_->refusal = {};  // as a connection does that has no further input
-  return session_->output().TakeAll();
+  session_->pipeline.refusal = {};  // as a connection does that has no further input
+  if (!session_->replies.has_slots()) session_->pipeline.has_effect = false;
+  return session_->replies.output().TakeAll();
 }
 
 std::string LoopTest::Client::Run(const test::Words& words) {

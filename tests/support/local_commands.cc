@@ -24,7 +24,7 @@ Status Ping(server::LocalContext&, commands::Args, resp::Writer& reply) {
   return Status::Ok();
 }
 Status Auth(server::LocalContext& context, commands::Args, resp::Writer& reply) {
-  context.session().authenticated = true;
+  context.session().login.authenticated = true;
   reply.Ok();
   return Status::Ok();
 }
@@ -36,12 +36,12 @@ Status Select(server::LocalContext& context, commands::Args args, resp::Writer& 
 Status Reply(server::LocalContext& context, commands::Args args, resp::Writer& reply) {
   server::Session& session = context.session();
   if (args[1] == "on") {
-    session.reply_mode = server::ReplyMode::kOn;
+    session.replies.reply_mode = server::ReplyMode::kOn;
     reply.Ok();
   } else if (args[1] == "off") {
-    session.reply_mode = server::ReplyMode::kOff;
-  } else if (session.reply_mode != server::ReplyMode::kOff) {
-    session.reply_mode = server::ReplyMode::kSkipNext;
+    session.replies.reply_mode = server::ReplyMode::kOff;
+  } else if (session.replies.reply_mode != server::ReplyMode::kOff) {
+    session.replies.reply_mode = server::ReplyMode::kSkipNext;
   }
   return Status::Ok();
 }

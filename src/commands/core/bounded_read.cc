@@ -36,11 +36,10 @@ class Bound final : public resp::Sink {
   const bool in_a_moment_;
 };
 
-}  // namespace
-
+// False: the handler was left by an exception of its sink. Otherwise *status is the handler's.
 bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
                 size_t limit_bytes, bool in_a_moment, std::string* out, Status* status,
-                size_t earlier_bytes) {
+                size_t earlier_bytes = 0) {
   Bound bound(out->size(), limit_bytes, in_a_moment);
   const bool charges = context.Has(engine::kFullBudget);
   resp::Writer writer(out, protocol, &bound,
@@ -52,6 +51,31 @@ bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int pr
     if (in_a_moment) types::UseRecorder::Retract();  // the stream that follows counts them
     return false;
   }
+}
+
+// Replaces what a failed read has written from `start` on with its error.
+Status EndReply(Status status, size_t start, int protocol, std::string* out) {
+  if (status.ok()) return status;
+  out->resize(start);
+  resp::Writer writer(out, protocol);
+  WriteError(status, writer);
+  return status;
+}
+
+}  // namespace
+
+std::optional<Status> RunIfShort(const CommandSpec& spec, ReadContext& context, Args args,
+                                 int protocol, size_t limit_bytes, std::string* out) {
+  const size_t start = out->size();
+  if ((spec.flags & kLargeReply) == 0) {
+    resp::Writer writer(out, protocol);
+    return EndReply(RunBudgetedRead(spec, context, args, writer), start, protocol, out);
+  }
+  Status status;
+  if (!RunBounded(spec, context, args, protocol, limit_bytes, /*in_a_moment=*/true, out, &status)) {
+    return std::nullopt;
+  }
+  return EndReply(std::move(status), start, protocol, out);
 }
 
 Status RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
@@ -74,11 +98,7 @@ Status RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int pr
     status = errors::Custom(
         "ERR the reply is too large: the limit inside a transaction or script is 64 MB");
   }
-  if (status.ok()) return status;
-  out->resize(start);
-  resp::Writer writer(out, protocol);
-  WriteError(status, writer);
-  return status;
+  return EndReply(std::move(status), start, protocol, out);
 }
 
 bool TransactionReplies::GrowTo(size_t bytes) {

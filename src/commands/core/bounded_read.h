@@ -3,10 +3,12 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 
 #include "base/memory_budget.h"
 #include "commands/core/command_spec.h"
+#include "commands/core/context.h"
 
 namespace metastore::commands {
 
@@ -14,16 +16,30 @@ namespace metastore::commands {
 // so does a longer reply in a script.
 inline constexpr size_t kMaxWholeReplyBytes = size_t{64} << 20;
 
-// Runs a read handler as long as what it adds to *out stays below `limit_bytes` and, with
-// `in_a_moment`, as long as it does not walk over much without a reply. False: it was left, by an
-// exception of its writer's sink, which goes no further than here. Otherwise *status is the
-// handler's.
-bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
-                size_t limit_bytes, bool in_a_moment, std::string* out, Status* status,
-                size_t earlier_bytes = 0);
+// What a client's reads depend on besides the state. Every route takes its contexts from here, so
+// that none can forget a part.
+struct ReadSetup {
+  ReadContext On(const engine::View& view, int db, uint64_t seed) const {
+    ReadContext context(view, db, seed);
+    context.set_encoding_limits(encoding);
+    context.set_scripting(scripting);
+    context.set_user(user);
+    return context;
+  }
 
-// Appends the reply or the error of a read to *out, and returns the error too. `earlier_bytes` is
-// the size of the replies before it in its transaction.
+  const types::EncodingLimits* encoding;
+  Scripting* scripting;  // null if no script can run
+  const User* user;      // null if anything is allowed
+};
+
+// The first attempt at a read: appends its reply or its error to *out, and returns the error too.
+// Nothing: a command with kLargeReply was stopped, because its reply has reached `limit_bytes` or
+// it has walked over much without one. *out then ends with the beginning of that reply.
+std::optional<Status> RunIfShort(const CommandSpec& spec, ReadContext& context, Args args,
+                                 int protocol, size_t limit_bytes, std::string* out);
+
+// The same for a reply of any size. `earlier_bytes` is the size of the replies before it in its
+// transaction.
 Status RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
                 size_t earlier_bytes, std::string* out);
 

@@ -49,12 +49,10 @@ void StreamReaders::Serve(engine::Txn& txn) {
     if (!routing::IsReadable(txn, *wait.spec, wait.Args())) continue;
     commands::ReadContext context(txn, wait.db, /*seed=*/0);
     std::string reply;
-    Status status;
-    const bool complete =
-        commands::RunBounded(*wait.spec, context, wait.Args(), wait.protocol, kMaxStreamReadBytes,
-                             /*in_a_moment=*/true, &reply, &status);
-    if (complete && (!status.ok() || commands::FoundNothing(reply))) continue;
-    if (complete) txn.events().WaitEnded(id, reply);
+    const std::optional<Status> status = commands::RunIfShort(
+        *wait.spec, context, wait.Args(), wait.protocol, kMaxStreamReadBytes, &reply);
+    if (status && (!status->ok() || commands::FoundNothing(reply))) continue;
+    if (status) txn.events().WaitEnded(id, reply);
     Remove(id);
   }
 }

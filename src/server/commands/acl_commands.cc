@@ -143,7 +143,7 @@ Status AclDelUser(WriteContext& ctx, Args args, Writer& reply) {
 // --- what holds on this node -----------------------------------------------------------------
 
 Status AclWhoAmI(LocalContext& ctx, Args, Writer& reply) {
-  reply.Bulk(ctx.session().user_name);
+  reply.Bulk(ctx.session().identity.user_name);
   return Status::Ok();
 }
 

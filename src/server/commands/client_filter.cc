@@ -14,16 +14,17 @@ using commands::errors::Custom;
 
 namespace {
 
+using Identity = Session::Identity;
 using Test = std::function<bool(const Session&)>;
 
 constexpr std::string_view kNot = "NOT-";
 // Valkey's flags, including those that no client has here.
 constexpr std::string_view kFlags = "ABEIMNOPRSTUbcdeirtux";
 
-constexpr std::pair<std::string_view, std::string Session::*> kTextFilters[] = {
-    {"ADDR", &Session::peer_address},   {"LADDR", &Session::local_address},
-    {"NAME", &Session::name},           {"LIB-NAME", &Session::lib_name},
-    {"LIB-VER", &Session::lib_version}, {"USER", &Session::user_name},
+constexpr std::pair<std::string_view, std::string Identity::*> kTextFilters[] = {
+    {"ADDR", &Identity::peer_address},   {"LADDR", &Identity::local_address},
+    {"NAME", &Identity::name},           {"LIB-NAME", &Identity::lib_name},
+    {"LIB-VER", &Identity::lib_version}, {"USER", &Identity::user_name},
 };
 
 std::string_view HostOf(std::string_view address) {
@@ -66,7 +67,9 @@ Result<Test> AgeTest(bool idle, std::string_view value, int64_t now_ms) {
     return Custom("ERR " + name + " is not an integer or out of range");
   if (seconds <= 0) return Custom("ERR " + name + " should be greater than 0");
   return Test([=](const Session& client) {
-    return (now_ms - (idle ? client.last_command_ms : client.created_ms).get()) / 1000 >= seconds;
+    return (now_ms - (idle ? client.usage.last_command_ms : client.usage.created_ms).get()) /
+               1000 >=
+           seconds;
   });
 }
 
@@ -94,7 +97,8 @@ Result<Test> TakeTest(LocalContext& ctx, const std::string& filter, Args* args) 
   if (name == "FLAGS" || name == "CAPA") return LettersTest(filter, value);
   if (filter == "IDLE" || filter == "MAXAGE") return AgeTest(filter == "IDLE", value, ctx.now_ms());
   if (name == "IP")
-    return Test([value](const Session& client) { return HostOf(client.peer_address) == value; });
+    return Test(
+        [value](const Session& client) { return HostOf(client.identity.peer_address) == value; });
   if (name == "USER" && ctx.server().users()->Find(value) == nullptr) {
     return Custom("ERR No such user '" + std::string(value) + "'");
   }
@@ -103,7 +107,7 @@ Result<Test> TakeTest(LocalContext& ctx, const std::string& filter, Args* args) 
     // A client without a name does not have the empty name, but a user can.
     const bool possible = !value.empty() || name == "USER";
     return Test([=, member = text.second](const Session& client) {
-      return possible && client.*member == value;
+      return possible && client.identity.*member == value;
     });
   }
   return Status(Code::kSyntax);

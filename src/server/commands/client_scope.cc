@@ -116,7 +116,7 @@ Status RunInClientScope(commands::LocalHandler handler, LocalContext& ctx, comma
                   "ran only on this node\r\n");
   });
   // One connection cannot use up the calls with a pipeline.
-  ctx.session().waits_for = Session::WaitsFor::kLog;
+  ctx.session().pipeline.waits_for = WaitsFor::kLog;
   return Status::Ok();
 }
 

@@ -117,7 +117,7 @@ Status ConfigGet(LocalContext& ctx, Args args, resp::Writer& reply) {
         return bytes;
       });
     });
-    ctx.session().waits_for = Session::WaitsFor::kLog;
+    ctx.session().pipeline.waits_for = WaitsFor::kLog;
   } else {
     ReplyFromState(ctx, reply, [answer](resp::Writer& out) { out.Raw(answer()); });
   }
@@ -176,14 +176,14 @@ void SubmitClusterChanges(LocalContext& ctx, const engine::SettingValues& change
     ctx.AnswerLater([settings](replica::Replica&, replica::Lane lane, uint64_t ticket) {
       settings->ReplyWhenApplied(lane, ticket);
     });
-    ctx.session().waits_for = Session::WaitsFor::kLog;
+    ctx.session().pipeline.waits_for = WaitsFor::kLog;
     return;
   }
   ctx.AnswerLater([changes](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
     replica.Submit(lane, ticket,
                    SettingsBatch(replica::SettingsAction::kSet, raft::kNoNode, changes), 1);
   });
-  ctx.session().waits_for = Session::WaitsFor::kSettings;
+  ctx.session().pipeline.waits_for = WaitsFor::kSettings;
 }
 
 }  // namespace metastore::server

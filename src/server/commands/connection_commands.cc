@@ -59,7 +59,7 @@ Status OnOrOff(std::string_view word, bool* on) {
 
 Status Ping(LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() > 2) return errors::WrongArity("ping");
-  if (ctx.session().protocol == 2 && ctx.session().subscriptions() > 0) {
+  if (ctx.session().protocol == 2 && ctx.session().listening.subscriptions() > 0) {
     reply.Array(2);
     reply.Bulk("pong");
     reply.Bulk(args.size() == 2 ? args[1] : "");
@@ -103,7 +103,7 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   if (credentials != nullptr) {
     RETURN_IF_ERROR(Authenticate(ctx, args[0], credentials[0], credentials[1]));
   }
-  if (!session.authenticated && !ctx.server().users()->AreOpen(ctx.server().limits())) {
+  if (!session.login.authenticated && !ctx.server().users()->AreOpen(ctx.server().limits())) {
     return Error(
         "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO "
         "<proto> AUTH <user> <pass> option can be used to authenticate the client and select the "
@@ -114,19 +114,20 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   reply.set_protocol(session.protocol);
 
   const Limits limits = ctx.server().limits();
-  const AnnouncedRole role = AnnouncedRoleOf(ctx.replica().Info(), ctx.server(), session.port);
+  const AnnouncedRole role =
+      AnnouncedRoleOf(ctx.replica().Info(), ctx.server(), session.identity.port);
   const std::string zone = ctx.server().config().settings()->availability_zone;
   reply.Map((role == AnnouncedRole::kSentinel ? 6 : 7) + (zone.empty() ? 0 : 1));
   WriteField("server", "redis", reply);
   WriteField("version", AnnouncedRedisVersion(ctx.server()), reply);
   WriteField("proto", session.protocol, reply);
   WriteField("id", static_cast<int64_t>(session.id()), reply);
-  WriteField("mode", AnnouncedMode(limits, session.port), reply);
+  WriteField("mode", AnnouncedMode(limits, session.identity.port), reply);
   if (role != AnnouncedRole::kSentinel) {
     WriteField("role", role == AnnouncedRole::kMaster ? "master" : "replica", reply);
   }
   reply.Bulk("modules");
-  if (session.by_sentinel_port()) {
+  if (session.identity.by_sentinel_port()) {
     reply.Array(0);
   } else {
     WriteModules(AnnouncedModules(ctx.server()), reply);
@@ -157,18 +158,18 @@ Status Quit(LocalContext& ctx, Args, Writer& reply) {
 
 Status Reset(LocalContext& ctx, Args, Writer& reply) {
   Session& session = ctx.session();
-  if (session.subscriptions() > 0) ctx.pubsub().Forget(&session);
-  if (session.tracking) ctx.tracking().Disable(&session);
-  if (session.monitor) ctx.server().monitors().Remove(session.id());
-  session.monitor = false;
+  if (session.listening.subscriptions() > 0) ctx.pubsub().Forget(&session);
+  if (session.listening.tracking) ctx.tracking().Disable(&session);
+  if (session.listening.monitor) ctx.server().monitors().Remove(session.id());
+  session.listening.monitor = false;
   session.db = 0;
   session.protocol = 2;
   LogOut(&ctx.server(), &session);
-  session.reply_mode = ReplyMode::kOn;
+  session.replies.reply_mode = ReplyMode::kOn;
   session.no_evict = false;
   session.no_touch = false;
   session.readonly = false;
-  session.notice = Session::Notice::kNone;
+  session.cues.notice = Notice::kNone;
   session.max_staleness.reset();
   session.sync = {};
   session.transaction.reset();
@@ -198,10 +199,10 @@ Status ClientId(LocalContext& ctx, Args, Writer& reply) {
 }
 
 Status ClientGetName(LocalContext& ctx, Args, Writer& reply) {
-  if (ctx.session().name.empty()) {
+  if (ctx.session().identity.name.empty()) {
     reply.Null();
   } else {
-    reply.Bulk(ctx.session().name);
+    reply.Bulk(ctx.session().identity.name);
   }
   return Status::Ok();
 }
@@ -313,13 +314,14 @@ Status ClientSwitch(LocalContext& ctx, Args args, Writer& reply) {
 Status ClientReply(LocalContext& ctx, Args args, Writer& reply) {
   Session& session = ctx.session();
   if (EqualsIgnoreCase(args[2], "ON")) {
-    session.reply_mode = ReplyMode::kOn;
+    session.replies.reply_mode = ReplyMode::kOn;
     reply.Ok();
   } else if (EqualsIgnoreCase(args[2], "OFF")) {
-    session.reply_mode = ReplyMode::kOff;
+    session.replies.reply_mode = ReplyMode::kOff;
   } else if (EqualsIgnoreCase(args[2], "SKIP")) {
     // SKIP has no effect, and no reply, while replies are off.
-    if (session.reply_mode != ReplyMode::kOff) session.reply_mode = ReplyMode::kSkipNext;
+    if (session.replies.reply_mode != ReplyMode::kOff)
+      session.replies.reply_mode = ReplyMode::kSkipNext;
   } else {
     return Syntax();
   }
@@ -401,7 +403,7 @@ Status ClientTracking(LocalContext& ctx, Args args, Writer& reply) {
 
 Status ClientCaching(LocalContext& ctx, Args args, Writer& reply) {
   const TrackingOptions* options =
-      ctx.session().tracking ? ctx.tracking().OptionsOf(&ctx.session()) : nullptr;
+      ctx.session().listening.tracking ? ctx.tracking().OptionsOf(&ctx.session()) : nullptr;
   if (options == nullptr) {
     return Error(
         "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or "
@@ -421,13 +423,14 @@ Status ClientCaching(LocalContext& ctx, Args args, Writer& reply) {
 }
 
 Status ClientGetRedir(LocalContext& ctx, Args, Writer& reply) {
-  reply.Integer(ctx.session().redirect);
+  reply.Integer(ctx.session().listening.redirect);
   return Status::Ok();
 }
 
 Status ClientTrackingInfo(LocalContext& ctx, Args, Writer& reply) {
   const Session& session = ctx.session();
-  const TrackingOptions* options = session.tracking ? ctx.tracking().OptionsOf(&session) : nullptr;
+  const TrackingOptions* options =
+      session.listening.tracking ? ctx.tracking().OptionsOf(&session) : nullptr;
   std::vector<std::string_view> flags = {options == nullptr ? "off" : "on"};
   if (options != nullptr) {
     const bool caching = ctx.tracking().caching(&session);
@@ -437,13 +440,13 @@ Status ClientTrackingInfo(LocalContext& ctx, Args, Writer& reply) {
     if (options->optout) flags.push_back("optout");
     if (options->optout && caching) flags.push_back("caching-no");
     if (options->noloop) flags.push_back("noloop");
-    if (session.tracking_broken) flags.push_back("broken_redirect");
+    if (session.listening.tracking_broken) flags.push_back("broken_redirect");
   }
   reply.Map(3);
   reply.Bulk("flags");
   reply.Set(flags.size());
   for (std::string_view flag : flags) reply.Bulk(flag);
-  WriteField("redirect", session.redirect, reply);
+  WriteField("redirect", session.listening.redirect, reply);
   reply.Bulk("prefixes");
   options == nullptr ? reply.Array(0) : WriteStrings(options->prefixes, reply);
   return Status::Ok();

@@ -24,13 +24,13 @@ using resp::Writer;
 namespace {
 
 ClusterView LookAtAllShards(LocalContext& ctx) {
-  return ViewForClients(ctx.server(), ctx.replica().Info(), ctx.session().by_tls);
+  return ViewForClients(ctx.server(), ctx.replica().Info(), ctx.session().identity.by_tls);
 }
 
 // At this node's shard.
 ClusterView Look(LocalContext& ctx) {
   return ViewCluster(ctx.replica().Info(), SlotsModeOf(*ctx.config().settings()),
-                     ctx.session().by_tls);
+                     ctx.session().identity.by_tls);
 }
 
 const NodeView* FindAddress(const ClusterView& view, std::string_view host, int64_t port) {

@@ -34,8 +34,8 @@ Words WordsOf(ChannelKind kind) {
 
 // What a client is told that it is subscribed to: shard channels are counted by themselves.
 int64_t CountFor(const Session& session, ChannelKind kind) {
-  if (kind == ChannelKind::kShard) return session.shard_channels;
-  return int64_t{session.channels} + session.patterns;
+  if (kind == ChannelKind::kShard) return session.listening.shard_channels;
+  return int64_t{session.listening.channels} + session.listening.patterns;
 }
 
 // Each channel is answered by a push of its own.

@@ -186,7 +186,7 @@ Status Info(LocalContext& ctx, Args args, Writer& reply) {
   ReplyFromState(
       ctx, reply,
       [server = &ctx.server(), names = std::vector<std::string>(args.begin() + 1, args.end()),
-       by_tls = session.by_tls, port = session.port](Writer& out) {
+       by_tls = session.identity.by_tls, port = session.identity.port](Writer& out) {
         const std::vector<std::string_view> sections(names.begin(), names.end());
         out.Verbatim(InfoText(*server, sections, by_tls, port));
       });
@@ -205,8 +205,8 @@ Status Time(LocalContext& ctx, Args, Writer& reply) {
 Status Role(LocalContext& ctx, Args, Writer& reply) {
   NoteRoleQuestion(ctx.server(), &ctx.session());
   const replica::ReplicaInfo info = ctx.replica().Info();
-  const bool by_tls = ctx.session().by_tls;
-  const AnnouncedRole role = AnnouncedRoleOf(info, ctx.server(), ctx.session().port);
+  const bool by_tls = ctx.session().identity.by_tls;
+  const AnnouncedRole role = AnnouncedRoleOf(info, ctx.server(), ctx.session().identity.port);
   if (role == AnnouncedRole::kSentinel) {
     reply.Array(2);
     reply.Bulk("sentinel");
@@ -293,8 +293,8 @@ Status Shutdown(LocalContext& ctx, Args args, Writer&) {
 // Once more it has no effect, and no reply, as in Redis.
 Status Monitor(LocalContext& ctx, Args, Writer& reply) {
   if (ctx.in_transaction()) return Error("ERR MONITOR isn't allowed for DENY BLOCKING client");
-  if (ctx.session().monitor) return Status::Ok();
-  ctx.session().monitor = true;
+  if (ctx.session().listening.monitor) return Status::Ok();
+  ctx.session().listening.monitor = true;
   ctx.server().monitors().Add(ctx.session().id());
   reply.Ok();
   return Status::Ok();
@@ -384,7 +384,7 @@ Status Debug(LocalContext& ctx, Args args, Writer& reply) {
     ctx.AnswerLater([](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
       replica.SubmitReload(lane, ticket);
     });
-    ctx.session().waits_for = Session::WaitsFor::kLog;
+    ctx.session().pipeline.waits_for = WaitsFor::kLog;
     return Status::Ok();
   }
   if (args.size() != 3) return errors::BadSubcommand("DEBUG", args[1]);

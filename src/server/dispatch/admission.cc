@@ -52,7 +52,7 @@ std::string UnknownCommand(Args args) {
 
 // In RESP2 a message cannot be told from a reply, so subscribers may do little else.
 bool MayRunWhileSubscribed(const Session& session, const Command& command) {
-  return session.protocol != 2 || session.subscriptions() == 0 ||
+  return session.protocol != 2 || session.listening.subscriptions() == 0 ||
          command.spec->Has(commands::Trait::kWhileSubscribed);
 }
 
@@ -92,7 +92,7 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
     command = subcommand;
   }
   // ACL LOG and CLIENT LIST name a command that is refused, too.
-  session->last_command = command;
+  session->usage.last_command = command;
   const commands::CommandSpec& spec = *command->spec;
   const commands::Handler& handler = spec.handler;
   // A container without a subcommand has no handler.
@@ -106,9 +106,10 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
     *refusal = errors::Custom(kDebugDisabledError);
   } else if ((spec.flags & commands::kNeedsCluster) != 0 && !limits_->cluster_enabled) {
     *refusal = errors::Custom("ERR This instance has cluster support disabled");
-  } else if (session->by_sentinel_port() && !(*refusal = CheckOnSentinelPort(*command)).ok()) {
+  } else if (session->identity.by_sentinel_port() &&
+             !(*refusal = CheckOnSentinelPort(*command)).ok()) {
     // The refusal names the port to use.
-  } else if (session->monitor && (handler.read != nullptr || handler.write != nullptr)) {
+  } else if (session->listening.monitor && (handler.read != nullptr || handler.write != nullptr)) {
     *refusal = errors::Custom("ERR Replica can't interact with the keyspace");
   } else if (!MayRunWhileSubscribed(*session, *command)) {
     *refusal = errors::Custom(

@@ -19,7 +19,6 @@ namespace {
 using replica::BatchOutcome;
 
 constexpr std::string_view kExecArgs[] = {"EXEC"};
-const std::string kWasAwayReply = "-" + std::string(kWasAwayError) + "\r\n";
 const std::string kUnknownOutcomeReply = "-" + std::string(kUnknownOutcomeError) + "\r\n";
 
 // The reply, with the parts that are on disk in place of their placeholders.
@@ -81,11 +80,9 @@ void BatchReplies::Handle(replica::BatchReply reply) {
   }
   if (!applied || (!batch.is_write && count == 1)) NameActualCause(server_->replica(), &reply);
   if (const auto on_answer = std::exchange(batch.on_answer, nullptr)) {
-    Session* session = batch.targets[0].session;
     batches_->Answered(batch.targets[0]);
     batches_->Answered(&batch);
-    on_answer(reply.bytes);
-    return sessions_->Release(session);
+    return on_answer(reply.bytes);
   }
   const auto elapsed_ns =
       static_cast<uint64_t>(std::max<int64_t>(0, turn_->boot_ns() - batch.start_ns));
@@ -100,6 +97,7 @@ void BatchReplies::Handle(replica::BatchReply reply) {
   if (reply.outcome == BatchOutcome::kNotApplied) {
     for (const Batches::Target& target : batch.targets) ++unanswered[target.session];
   }
+  std::string was_away;
   size_t begin = 0;
   auto view = reply.views.begin();
   for (uint32_t i = 0; i < count; ++i) {
@@ -113,8 +111,10 @@ void BatchReplies::Handle(replica::BatchReply reply) {
       bytes = bytes.substr(begin, end - begin);
       begin = end;
     } else if (!unanswered.empty()) {
-      if (session->absences < server_->replica().intake().absences) bytes = kWasAwayReply;
-      if (session->in_log > unanswered[session]--) bytes = kUnknownOutcomeReply;
+      if (session->pipeline.absences < server_->replica().intake().absences) {
+        bytes = was_away = "-" + std::string(WasAwayError(*session)) + "\r\n";
+      }
+      if (session->in_flight.in_log > unanswered[session]--) bytes = kUnknownOutcomeReply;
     }
     const replica::Routed routed = applied ? reply.ends[i].routed : replica::Routed::kRan;
     if (routed == replica::Routed::kDeferred) {
@@ -122,10 +122,11 @@ void BatchReplies::Handle(replica::BatchReply reply) {
       continue;
     }
     if (routed == replica::Routed::kHeld) [[unlikely]] {
-      router_->Hold(std::move(target), bytes);
+      router_->Hold(std::move(target), bytes, batch.start_ns);
       continue;
     }
     if (routed == replica::Routed::kMoved) [[unlikely]] {
+      batches_->Answered(target);
       Refuse(target, reply, router_->slots().Redirect(*session, reply.ends[i].slot).message());
       continue;
     }
@@ -133,6 +134,10 @@ void BatchReplies::Handle(replica::BatchReply reply) {
     if (IsTry(*session, target.slot)) {
       Waits::TryTook(session, ran_ns);
     } else {
+      if (!target.read && reply.outcome != BatchOutcome::kNotApplied &&
+          (batch.is_write || (target.command->spec->flags & commands::kWrite) != 0)) {
+        session->pipeline.has_effect = true;
+      }
       stats_->Count(*target.command, target.argc, bytes);
       if (applied) {
         stats_->command(target.command->index).Took(static_cast<uint64_t>(ran_ns));
@@ -149,10 +154,9 @@ void BatchReplies::Handle(replica::BatchReply reply) {
     }
     if (!target.queued.empty()) CountQueued(target, bytes);
     batches_->Answered(target);
-    if (!batch.is_write) session->RefuseWritesAfter(bytes);
+    if (!batch.is_write) session->pipeline.RefuseWritesAfter(bytes);
     if (applied && reply.ends[i].wakes && !bytes.empty()) presence_->AwaitRounds(session);
     Answer(target, reply, bytes, count == 1 ? &reply.bytes : nullptr);
-    sessions_->Release(session);
   }
   if (batch.is_write) {
     stats_->write_latency.Record(elapsed_ns / 1000, count);
@@ -166,7 +170,7 @@ void BatchReplies::Defer(Batches::Target* target, std::string_view item,
                          std::shared_ptr<const engine::View> view) {
   replica::Item logged;
   CHECK_OK(TakeItem(&item, &logged));
-  const auto own = std::make_shared<QueuedRead::Own>();
+  auto own = std::make_unique<QueuedRead::Own>();
   own->view = std::move(view);
   commands::Args args = logged.args;
   if ((target->command->spec->flags & commands::kExecutes) != 0) {
@@ -176,20 +180,20 @@ void BatchReplies::Defer(Batches::Target* target, std::string_view item,
     args = target->reads->at(0).args;
   }
   // Its keys have been remembered at its place in the log.
-  QueuedRead read = {target->session, target->slot,    target->command,
-                     logged.db,       logged.protocol, /*track=*/false};
-  read.own = own;
+  QueuedRead read = {target->session, std::move(target->slot), target->command,
+                     logged.db,       logged.protocol,         /*track=*/false};
+  read.own = std::move(own);
   reads_->AddDeferred(std::move(read), args);
   batches_->Answered(*target);
 }
 
-void BatchReplies::GiveUp(const Batches::Target& target, std::string_view error) {
+void BatchReplies::GiveUp(Batches::Target target, std::string_view error) {
   replica::BatchReply batch;
   batch.outcome = BatchOutcome::kNotApplied;
   Refuse(target, batch, error);
 }
 
-void BatchReplies::Refuse(const Batches::Target& target, const replica::BatchReply& batch,
+void BatchReplies::Refuse(Batches::Target& target, const replica::BatchReply& batch,
                           std::string_view error) {
   Session* session = target.session;
   std::string line;
@@ -198,9 +202,7 @@ void BatchReplies::Refuse(const Batches::Target& target, const replica::BatchRep
     stats_->command(target.command->index).rejected.Add(1);
     stats_->CountError(line);
   }
-  batches_->Answered(target);
   Answer(target, batch, line, /*whole=*/nullptr);
-  sessions_->Release(session);
 }
 
 void BatchReplies::CountQueued(const Batches::Target& exec, std::string_view reply) {
@@ -210,41 +212,42 @@ void BatchReplies::CountQueued(const Batches::Target& exec, std::string_view rep
   }
 }
 
-void BatchReplies::Answer(const Batches::Target& target, const replica::BatchReply& batch,
+void BatchReplies::Answer(Batches::Target& target, const replica::BatchReply& batch,
                           std::string_view reply, std::string* whole) {
   Session* session = target.session;
-  if (IsTry(*session, target.slot) && waits_->TryEnded(session, batch.outcome, reply)) {
+  if (IsTry(*session, target.slot) &&
+      waits_->TryEnded(session, batch.outcome, reply, &target.slot)) {
     if (session->waiter == nullptr) return;
     group_commit_->Gone(&session->pace);
-    session->ReleasePushes();
+    session->replies.ReleasePushes();
     sessions_->MarkDirty(session);
     return;
   }
   group_commit_->Answered(&session->pace);
-  if (batch.outcome != BatchOutcome::kApplied) session->RefuseWritesAfter(reply);
+  if (batch.outcome != BatchOutcome::kApplied) session->pipeline.RefuseWritesAfter(reply);
   if (session->closed()) return;
-  if (session->transaction == nullptr || !session->transaction->ExecutesAt(target.slot)) {
+  if (session->transaction == nullptr || !session->transaction->ExecutesAt(target.slot.number())) {
     return Fill(target, batch, reply, whole);
   }
   // The batch may be gone by the time that the local commands have run.
-  const auto exec = std::make_shared<Batches::Target>(
-      Batches::Target{session, target.slot, target.command, target.argc, false, target.queued});
+  const auto exec = std::make_shared<Batches::Target>(Batches::Target{
+      session, std::move(target.slot), target.command, target.argc, false, target.queued});
   const auto parts = std::make_shared<replica::BatchReply>();
   parts->spilled = batch.spilled;
   executor_->FinishTransaction(
-      session, target.slot, reply,
+      session, exec->slot.number(), reply,
       [this, exec, parts](std::string joined) { Fill(*exec, *parts, joined, &joined); });
 }
 
-void BatchReplies::Fill(const Batches::Target& target, const replica::BatchReply& batch,
+void BatchReplies::Fill(Batches::Target& target, const replica::BatchReply& batch,
                         std::string_view reply, std::string* whole) {
   Session* session = target.session;
   if (!batch.spilled.empty()) {
-    session->Fill(target.slot, WithSpilledParts(batch, reply, !target.queued.empty()));
+    std::move(target.slot).Fill(WithSpilledParts(batch, reply, !target.queued.empty()));
   } else if (whole != nullptr && reply.size() >= OutputBuffer::kMoveBytes) {
-    session->Fill(target.slot, std::move(*whole));
+    std::move(target.slot).Fill(std::move(*whole));
   } else {
-    session->Fill(target.slot, reply);
+    std::move(target.slot).Fill(reply);
   }
   sessions_->MarkDirty(session);
 }

@@ -19,8 +19,6 @@ namespace metastore::server {
 
 class Reads;
 
-inline constexpr std::string_view kNotAppliedError =
-    "CLUSTERDOWN no quorum within the request timeout; the command was not applied";
 inline constexpr std::string_view kUnknownOutcomeError =
     "UNKNOWNOUTCOME no answer within the request timeout; the command may have been applied or may "
     "still be";
@@ -45,22 +43,21 @@ class BatchReplies {
 
   // The turn must have begun.
   void Handle(replica::BatchReply reply);
-  // Answers a command that apply has held, and that is not submitted again.
-  void GiveUp(const Batches::Target& target, std::string_view error);
+  // A Batches::Refuse.
+  void GiveUp(Batches::Target target, std::string_view error);
 
  private:
   // Passes on a read that apply has deferred. `item` is what the log had of it.
   void Defer(Batches::Target* target, std::string_view item,
              std::shared_ptr<const engine::View> view);
   // For a command that has not run.
-  void Refuse(const Batches::Target& target, const replica::BatchReply& batch,
-              std::string_view error);
+  void Refuse(Batches::Target& target, const replica::BatchReply& batch, std::string_view error);
   // Counts the commands that ran with an EXEC, by its reply.
   void CountQueued(const Batches::Target& exec, std::string_view reply);
   // `whole` is null, or a string that consists of `reply` and may be moved from.
-  void Answer(const Batches::Target& target, const replica::BatchReply& batch,
-              std::string_view reply, std::string* whole);
-  void Fill(const Batches::Target& target, const replica::BatchReply& batch, std::string_view reply,
+  void Answer(Batches::Target& target, const replica::BatchReply& batch, std::string_view reply,
+              std::string* whole);
+  void Fill(Batches::Target& target, const replica::BatchReply& batch, std::string_view reply,
             std::string* whole);
 
   Server* const server_;

@@ -23,11 +23,11 @@ constexpr size_t kSpareLists = 8;
 
 // What else a command does is known before it runs, and has been looked at.
 std::optional<std::string_view> UserFor(const Session& session, const Command& command) {
-  const commands::User* user = session.restricted_user();
+  const commands::User* user = session.login.restricted_user();
   // A token belongs to its user, and a script may follow any prefix.
-  if (replica::IsPrefix(*command.spec) && session.user != nullptr &&
-      (user != nullptr || session.user->name() != commands::kDefaultUser)) {
-    return session.user->name();
+  if (replica::IsPrefix(*command.spec) && session.login.user != nullptr &&
+      (user != nullptr || session.login.user->name() != commands::kDefaultUser)) {
+    return session.login.user->name();
   }
   if (user == nullptr || !commands::NeedsUser(*command.spec)) return {};
   return user->name();
@@ -50,22 +50,25 @@ void AddReport(std::string_view report, replica::BatchBuilder* batch) {
 }  // namespace
 
 Batches::Batches(replica::Replica* replica, replica::Lane lane, const TurnClock* turn,
-                 GroupCommit* group_commit, LoopStats* stats, QueuedWaitIds* wait_ids)
+                 GroupCommit* group_commit, LoopStats* stats, QueuedWaitIds* wait_ids,
+                 const LateWrites* late_writes, Refuse refuse)
     : replica_(replica),
       lane_(lane),
       turn_(turn),
       group_commit_(group_commit),
       stats_(stats),
-      wait_ids_(wait_ids) {}
+      wait_ids_(wait_ids),
+      late_writes_(late_writes),
+      refuse_(std::move(refuse)) {}
 
-void Batches::Add(commands::Args args, Target&& target) {
+void Batches::Add(commands::Args args, Target&& target, Delay delay) {
   const Session& session = *target.session;
-  const uint64_t bytes = session.argument_bytes;
+  const uint64_t bytes = session.usage.argument_bytes;
   if (IsWorthASync(kEarlyBatchItems) && open_.targets.back().session != &session) {
     Close();
     replica_->EndTurn(/*is_idle=*/false);
   }
-  Open(bytes);
+  if (!Open(bytes, &target, delay)) return;
   builder_.Add(target.read ? ItemKind::kRead : ItemKind::kWrite, session.protocol, session.db, args,
                UserFor(session, *target.command));
   Added(bytes, std::move(target));
@@ -81,7 +84,8 @@ void Batches::Add(const Transaction& transaction, Target&& target) {
     items.Add(read ? ItemKind::kRead : ItemKind::kWrite, protocol, queued.db, queued.args,
               UserFor(*target.session, *queued.command));
   }
-  Open(transaction.bytes());
+  // One that only reads is here because of the size of its replies.
+  if (!Open(transaction.bytes(), transaction.writes() > 0 ? &target : nullptr)) return;
   builder_.AddTransaction(protocol, transaction.watched(), &items);
   Added(transaction.bytes(), std::move(target));
 }
@@ -98,7 +102,7 @@ void Batches::AddPlaceholder(Target&& target) {
   }
   const std::string keys = std::to_string(args.size() - replica::kPlaceholderKeysAt);
   args[replica::kPlaceholderKeysAt - 1] = keys;
-  Open(reads.bytes());
+  if (!Open(reads.bytes(), &target)) return;
   builder_.Add(ItemKind::kRead, target.session->protocol, target.session->db, args);
   Added(reads.bytes(), std::move(target));
 }
@@ -106,15 +110,15 @@ void Batches::AddPlaceholder(Target&& target) {
 void Batches::AddWait(const replica::WaitRequest& request, Target&& target) {
   const Session& session = *target.session;
   std::string head;
-  Open(session.argument_bytes);
+  if (!Open(session.usage.argument_bytes, &target)) return;
   builder_.Add(ItemKind::kWait, session.protocol, session.db, EncodeWaitRequest(request, &head));
-  Added(session.argument_bytes, std::move(target));
+  Added(session.usage.argument_bytes, std::move(target));
 }
 
 // It takes no part in group commit, because its client may be gone.
-void Batches::AddAgain(const replica::Item& item, uint64_t bytes, Target&& target) {
+void Batches::AddAgain(const replica::Item& item, uint64_t bytes, Target&& target, Delay delay) {
   Answered(target);
-  Open(bytes);
+  if (!Open(bytes, &target, delay)) return;
   builder_.Add(item.kind, item.protocol, item.db, item.args, item.user);
   Count(bytes, std::move(target), &open_);
   if (builder_.count() >= kMaxBatchItems) Close();
@@ -139,7 +143,9 @@ void Batches::Report(replica::BatchBuilder* items, bool vouches,
 }
 
 void Batches::DropScripts(const Session& session) {
-  if (session.in_log == 0 || replica_->interest().machine_version() < engine::kBoundedWork) return;
+  if (session.in_flight.in_log == 0 ||
+      replica_->interest().machine_version() < engine::kBoundedWork)
+    return;
   Close();
   replica::DropRequest request = {lane_, {}};
   std::vector<replica::CommandRange>& ranges = request.commands;
@@ -166,37 +172,45 @@ void Batches::Ask(const std::function<void(replica::Replica&, replica::Lane, uin
   batch.is_write = false;
   batch.start_ns = turn_->boot_ns();
   batch.on_answer = std::move(on_answer);
-  Count(target.session->argument_bytes, std::move(target), &batch);
+  Count(target.session->usage.argument_bytes, std::move(target), &batch);
   batches_.push_back(std::move(batch));
   ask(*replica_, lane_, ticket);
 }
 
-void Batches::Open(uint64_t bytes) {
+bool Batches::Open(uint64_t bytes, Target* target, Delay delay) {
+  if (target != nullptr && !target->read) {
+    if (const std::string_view error = Refusal(*target->session, delay); !error.empty()) {
+      refuse_(std::move(*target), error);
+      return false;
+    }
+  }
   if (builder_.count() > 0 && builder_.bytes() + bytes > kMaxBatchBytes) Close();
-  if (builder_.count() > 0) return;
+  if (builder_.count() > 0) return true;
   open_.start_ns = turn_->boot_ns();
-  if (spare_targets_.empty()) return;
+  if (spare_targets_.empty()) return true;
   open_.targets = std::move(spare_targets_.back());
   spare_targets_.pop_back();
+  return true;
 }
 
 void Batches::Added(uint64_t bytes, Target&& target) {
-  // A failed trial enters the log even if its client has left.
+  // A client may send a write that is tried first, and close at once.
   if (!target.session->closed()) group_commit_->Joined(&target.session->pace);
   Count(bytes, std::move(target), &open_);
   if (builder_.bytes() >= kMaxBatchBytes || builder_.count() >= kMaxBatchItems) Close();
 }
 
 void Batches::Count(uint64_t bytes, Target&& target, Batch* batch) {
-  ++target.session->in_log;
+  ++target.session->in_flight.in_log;
   ++commands_;
   reads_ += target.read;
   const uint64_t counted = bytes + kCommandOverheadBytes;
   batch->counted_bytes += counted;
   bytes_ += counted;
   target.counted_bytes = counted;
-  target.session->bytes_in_log += counted;
-  target.session->logged_slots_end = std::max(target.session->logged_slots_end, target.slot + 1);
+  target.session->in_flight.bytes_in_log += counted;
+  target.session->in_flight.logged_slots_end =
+      std::max(target.session->in_flight.logged_slots_end, target.slot.number() + 1);
   batch->targets.push_back(std::move(target));
 }
 
@@ -302,21 +316,22 @@ bool Batches::HasRoomForRead() const {
 }
 
 bool Batches::TakeViewCredit(Session* session) {
-  if (session->view_credit == 0 || replica::DeferredReadsHoldMuch()) {
-    session->view_credit = 1;
+  if (session->in_flight.view_credit == 0 || replica::DeferredReadsHoldMuch()) {
+    session->in_flight.view_credit = 1;
     return false;
   }
-  --session->view_credit;
+  --session->in_flight.view_credit;
   return true;
 }
 
 void Batches::Answered(const Target& target) {
   // Three times what DeferredReadsHoldMuch allows is still less than what apply allows.
   if (target.read && !replica::DeferredReadsHoldMuch()) {
-    target.session->view_credit = std::min(target.session->view_credit + 3, kMaxViewCredit);
+    target.session->in_flight.view_credit =
+        std::min(target.session->in_flight.view_credit + 3, kMaxViewCredit);
   }
-  --target.session->in_log;
-  target.session->bytes_in_log -= target.counted_bytes;
+  --target.session->in_flight.in_log;
+  target.session->in_flight.bytes_in_log -= target.counted_bytes;
   --commands_;
   reads_ -= target.read;
 }

@@ -2,7 +2,9 @@
 // handed over when it is full or at the end of a turn, and stay in the books until its answer
 // comes.
 //
-// Batches are numbered by tickets, so the answer to one is found by its place. Owning loop only.
+// It is the only door into the log: however a write has come here, Refusal decides whether it
+// enters. Batches are numbered by tickets, so the answer to one is found by its place. Owning
+// loop only.
 #pragma once
 
 #include <cstddef>
@@ -18,6 +20,7 @@
 #include "engine/core/events.h"
 #include "machine/proposal.h"
 #include "replica/replica.h"
+#include "server/dispatch/late_writes.h"
 #include "server/node/key_profile.h"
 #include "server/node/queued_wait_ids.h"
 #include "server/node/stats.h"
@@ -47,7 +50,7 @@ class Batches {
   // A command of a batch, and where its reply goes.
   struct Target {
     Session* session;
-    uint64_t slot;
+    ReplySlot slot;
     const Command* command;
     uint32_t argc;
     bool read = false;
@@ -78,12 +81,24 @@ class Batches {
     bool is_write = true;  // false: from Ask, and irrelevant to group commit and write latency
   };
 
+  // Answers a command that has not run and will not.
+  using Refuse = std::function<void(Target target, std::string_view error)>;
+
   // The pointers outlive the object.
   Batches(replica::Replica* replica, replica::Lane lane, const TurnClock* turn,
-          GroupCommit* group_commit, LoopStats* stats, QueuedWaitIds* wait_ids);
+          GroupCommit* group_commit, LoopStats* stats, QueuedWaitIds* wait_ids,
+          const LateWrites* late_writes, Refuse refuse);
+
+  // The error for a write of this session, or nothing if it may enter the log. Every Add function
+  // asks, and answers a write with the error instead of adding it.
+  std::string_view Refusal(const Session& session, Delay delay = {}) const {
+    if (IsOutdated(session)) return WasAwayError(session);
+    if (!session.pipeline.refusal.empty() || delay.since_ns == 0) return session.pipeline.refusal;
+    return late_writes_->Judge(session, delay);
+  }
 
   // The session's command, in its database and protocol. Its argument_bytes are those of `args`.
-  void Add(commands::Args args, Target&& target);
+  void Add(commands::Args args, Target&& target, Delay delay = {});
   // Of the transaction's commands those that run in the log, as one item.
   void Add(const Transaction& transaction, Target&& target);
   // A placeholder for target.reads (machine/logged_reads.h).
@@ -91,14 +106,19 @@ class Batches {
   // The try of a blocked client that may join the replicated queues.
   void AddWait(const replica::WaitRequest& request, Target&& target);
   // Moves a command that apply has held from its answered batch to the open one.
-  void AddAgain(const replica::Item& item, uint64_t bytes, Target&& target);
+  void AddAgain(const replica::Item& item, uint64_t bytes, Target&& target, Delay delay);
+  // Answers such a command with an error instead.
+  void GiveUp(Target&& target, std::string_view error) {
+    Answered(target);
+    refuse_(std::move(target), error);
+  }
   // The batches from now on name a new round (machine/routing/fences.h).
   void BeginRound() { ++round_; }
   // The absences of this node that the loop has dealt with (replica/intake/intake.h).
   uint64_t absences() const { return absences_; }
   void set_absences(uint64_t absences) { absences_ = absences; }
   // Whether the client connected before the last of them, and so may have given up on its input.
-  bool IsOutdated(const Session& session) const { return session.absences < absences_; }
+  bool IsOutdated(const Session& session) const { return session.pipeline.absences < absences_; }
   // Whether no write is open or unanswered.
   bool is_idle() const { return builder_.count() == 0 && write_batches_ == 0; }
   bool has_round() const { return round_ != 0; }
@@ -148,8 +168,8 @@ class Batches {
 
  private:
   Batch* FindBatch(const engine::Origin& origin);
-  // Before an item of so many bytes is added, and after it.
-  void Open(uint64_t bytes);
+  // Before an item of so many bytes is added, and after it. False: the target has been refused.
+  [[nodiscard]] bool Open(uint64_t bytes, Target* target, Delay delay = {});
   void Added(uint64_t bytes, Target&& target);
   void Count(uint64_t bytes, Target&& target, Batch* batch);
   bool IsWorthASync(uint32_t items) const;
@@ -163,6 +183,8 @@ class Batches {
   GroupCommit* const group_commit_;
   LoopStats* const stats_;
   QueuedWaitIds* const wait_ids_;
+  const LateWrites* const late_writes_;
+  const Refuse refuse_;
   std::function<void()> before_batch_;
   // Vouching batches of unknown outcome. They are settled when a later one is applied.
   size_t doubtful_ = 0;

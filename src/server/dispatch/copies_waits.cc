@@ -28,8 +28,11 @@ const replica::ReplicaInfo& Waits::Cluster() {
 
 bool Waits::Begin(Session* session, const Command* command, commands::Args args,
                   const CopiesWait& wait) {
-  pipelined_[session].push_back(
-      {session->AddSlot(), session->logged_slots_end, command, {args.begin(), args.end()}, wait});
+  pipelined_[session].push_back({session->replies.AddSlot(),
+                                 session->in_flight.logged_slots_end,
+                                 command,
+                                 {args.begin(), args.end()},
+                                 wait});
   return wait.IsLikely(Cluster());
 }
 
@@ -54,21 +57,22 @@ void Waits::ReviewCopies() {
 void Waits::ReviewPipelined(Session* session, std::deque<PipelinedWait>* waits) {
   const auto has_index = [](const PipelinedWait& each) { return each.has_index; };
   for (auto it = std::ranges::partition_point(*waits, has_index); it != waits->end(); ++it) {
-    if (it->logged_slots_end > 0 && !session->IsFilled(it->logged_slots_end - 1)) break;
+    if (it->logged_slots_end > 0 && !session->replies.IsFilled(it->logged_slots_end - 1)) break;
     it->wait.index = Cluster().applied_index;
     it->has_index = true;
   }
-  for (; !waits->empty() && session->IsFirst(waits->front().slot); waits->pop_front()) {
-    const PipelinedWait& first = waits->front();
+  for (; !waits->empty() && session->replies.IsFirst(waits->front().slot); waits->pop_front()) {
+    PipelinedWait& first = waits->front();
     const std::vector<std::string_view> args(first.args.begin(), first.args.end());
     std::string reply = ReplyTo(first.wait, Cluster(), session->protocol);
-    if (first.wait.Reached(Cluster())) {
+    if (first.wait.Reached(Cluster()) || session->is_dismissed()) {
       executor_->Count(*session, *first.command, args, reply, /*ns=*/0);
-      session->Fill(first.slot, std::move(reply));
+      std::move(first.slot).Fill(std::move(reply));
       sessions_->MarkDirty(session);
       continue;
     }
-    Waiter* waiter = NewWaiter(session, first.slot, first.command, args, first.wait.timeout_ms);
+    Waiter* waiter =
+        NewWaiter(session, std::move(first.slot), first.command, args, first.wait.timeout_ms);
     waiter->state = first.wait;
     waiter->timeout_reply = std::move(reply);
     for_copies_.emplace(waiter->number, waiter);

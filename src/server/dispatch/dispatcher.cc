@@ -9,8 +9,6 @@
 namespace metastore::server {
 namespace {
 
-using WaitsFor = Session::WaitsFor;
-
 // How far the node's sums of bytes in flight may lag behind each loop.
 constexpr uint64_t kInflightStepBytes = 16 << 10;
 constexpr int64_t kWindowPollNs = 10'000'000;
@@ -24,7 +22,8 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       bytes_in_log_(&server->bytes_in_log, kInflightStepBytes),
       bytes_of_reads_(&server->bytes_of_reads, kInflightStepBytes),
       turn_(&server->clock()),
-      batches_(&server->replica(), lane, &turn_, &group_commit_, stats, &server->queued_wait_ids),
+      batches_(&server->replica(), lane, &turn_, &group_commit_, stats, &server->queued_wait_ids,
+               &late_writes_, std::bind_front(&BatchReplies::GiveUp, &batch_replies_)),
       presence_(server, lane, &turn_, &sessions_, &batches_, &pubsub_),
       pushes_(server, &batches_, &sessions_),
       pubsub_(
@@ -40,10 +39,8 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       admission_(server, &limits_, &permissions_, &versions_, stats),
       executor_(server, &limits_, stats, &transactions_, &pubsub_, &tracking_, &pushes_, &batches_,
                 &sessions_),
-      router_(
-          server, &limits_, &turn_, &batches_, &pubsub_,
-          [this] { return reads_.RequestPermission(); },
-          std::bind_front(&BatchReplies::GiveUp, &batch_replies_)),
+      router_(server, &limits_, &turn_, &batches_, &pubsub_,
+              [this] { return reads_.RequestPermission(); }),
       waits_(server, &turn_, &sessions_, &executor_, &batches_, &presence_,
              [this] { return reads_.RequestPermission(); }),
       reads_(server, lane, &limits_, &turn_, &group_commit_, &sessions_, &waits_, &executor_,
@@ -177,8 +174,8 @@ bool Dispatcher::Handle(const engine::CommitEvents& events, size_t* next) {
 
 void Dispatcher::Unregister(Session* session) {
   server_->clients().Remove(session);
-  if (session->monitor) server_->monitors().Remove(session->id());
-  if (std::exchange(session->waits_for, WaitsFor::kNothing) == WaitsFor::kPause) {
+  if (session->listening.monitor) server_->monitors().Remove(session->id());
+  if (std::exchange(session->pipeline.waits_for, WaitsFor::kNothing) == WaitsFor::kPause) {
     server_->blocked_clients.fetch_sub(1);
   }
   pubsub_.Forget(session);
@@ -190,13 +187,13 @@ void Dispatcher::Unregister(Session* session) {
 void Dispatcher::Close(std::unique_ptr<Session> session) {
   Session* closed = session.get();
   CHECK(!closed->closed());
-  if (closed->kill_requested) batches_.DropScripts(*closed);
+  closed->Close();
   reads_.streams().Close(closed);
   Unregister(closed);
   waits_.Close(closed);
   router_.Close(*closed);
   group_commit_.Gone(&closed->pace);
-  sessions_.Close(std::move(session));
+  sessions_.Keep(std::move(session));
 }
 
 }  // namespace metastore::server

@@ -85,7 +85,7 @@ class Dispatcher {
   bool overloaded() { return IsOverLimit(&bytes_in_log_, batches_.counted_bytes()); }
   // The same, or this session pipelines more than the cluster delivers (Replica::WindowBytes).
   bool LacksRoomInLog(const Session& session) {
-    return overloaded() || (session.bytes_in_log >= kUnpacedBytes && IsWindowFull());
+    return overloaded() || (session.in_flight.bytes_in_log >= kUnpacedBytes && IsWindowFull());
   }
   // While many replies are on disk, a read waits for its client's writes instead of following them
   // into the log, where its reply is made whether or not the client reads.
@@ -116,6 +116,10 @@ class Dispatcher {
   }
   // CLIENT UNBLOCK was said of the session.
   void Unblock(Session* session) { waits_.Unblock(session); }
+  // For a session that is dismissed.
+  void EndWait(Session* session, Waiter::End end) { waits_.Stop(session, end); }
+  // For one that is killed.
+  void DropScripts(const Session& session) { batches_.DropScripts(session); }
 
   // Answers of the replica for this lane.
   void Handle(replica::BatchReply reply);
@@ -167,7 +171,7 @@ class Dispatcher {
   static constexpr uint64_t kUnpacedBytes = 64 << 10;
 
   bool IsWindowFull();
-  // Whether the cause of Session::waits_for still holds.
+  // Whether the cause of Pipeline::waits_for still holds.
   bool MustWait(Session* session);
   // For a session that is outdated or has a refusal. True: the command is not to run.
   bool RefuseLate(Session* session, const Command& command, bool writes);
@@ -181,8 +185,8 @@ class Dispatcher {
   // one with arguments, ends it.
   Status Refuse(Session* session, std::string_view name, const Status& refusal);
   // The command is not taken before the session has nothing of that kind in flight.
-  static bool Postpone(Session* session, Session::WaitsFor what) {
-    session->waits_for = what;
+  static bool Postpone(Session* session, WaitsFor what) {
+    session->pipeline.waits_for = what;
     return false;
   }
   // The command is not taken while CLIENT PAUSE holds.
@@ -204,7 +208,7 @@ class Dispatcher {
   bool TakeRead(Session* session, const Command* command, commands::Args args);
   // Every client may have one read in flight, so the parked reads of others cannot hold it up.
   bool LacksRoomForRead(const Session& session) {
-    return session.reads_queued >= kMaxReadsQueued ||
+    return session.in_flight.reads_queued >= kMaxReadsQueued ||
            (session.has_reads() && IsOverLimit(&bytes_of_reads_, reads_.counted_bytes()));
   }
   // Whether a read may follow its session's writes into the log now.
@@ -238,7 +242,15 @@ class Dispatcher {
   void Try(const Waiter& waiter);
 
   // What the node itself answers to a command, in its place among the session's replies.
-  void Answer(Session* session, std::string_view reply);
+  void Answer(Session* session, std::string_view reply) {
+    session->replies.Add(reply);
+    sessions_.MarkDirty(session);
+  }
+  // Closes the connection after the replies that are due, and before that of this command.
+  void Drop(Session* session) {
+    session->close_after_reply = true;
+    sessions_.MarkDirty(session);
+  }
 
   Server* const server_;
   const replica::Lane lane_;

@@ -8,7 +8,6 @@
 #include "acl/user_store.h"
 #include "base/random.h"
 #include "commands/blocking.h"
-#include "commands/core/bounded_read.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
 #include "commands/core/needs_user.h"
@@ -130,11 +129,11 @@ void Executor::Await(LocalContext* context, const Command& command, Args args, D
     done(std::move(reply));
   };
   // The client's later commands must neither affect this one nor overtake it.
-  if (session->waits_for != Session::WaitsFor::kSettings) {
-    session->waits_for = Session::WaitsFor::kLog;
+  if (session->pipeline.waits_for != WaitsFor::kSettings) {
+    session->pipeline.waits_for = WaitsFor::kLog;
   }
   batches_->Ask(context->TakeAsk(),
-                {session, /*slot=*/0, &command, static_cast<uint32_t>(args.size())},
+                {session, ReplySlot(), &command, static_cast<uint32_t>(args.size())},
                 std::move(on_answer));
 }
 
@@ -156,14 +155,13 @@ void Executor::Count(const Session& session, const Command& command, Args args,
   Took(session, command, args, ns, reply.size());
 }
 
-Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read, Args args,
+Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args args,
                                 bool time_is_logged, std::string* out) {
   view.TakeMetOverdue();  // other reads share the View
   const commands::CommandSpec& spec = *read.command->spec;
   const size_t start = out->size();
   const types::UseRecorder::Scope uses(&uses_, CountsAsUse(*read.session, spec));
   bool complete = true;
-  Status status;
   slice_.Reset();
   std::optional<ReadResults> results;
   if (const std::shared_ptr<ReadJob> job = ReadJobs::Take(read.session)) {
@@ -190,7 +188,7 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
     // Every other read ends in a job at the latest.
     const uint8_t cold_starts = IsTry(*read.session, read.slot) ? read.cold_starts : 0;
     cold = jobs_.ExpectsDisk(read) ||
-           !FromMemory(cold_starts, [&] { complete = RunHandler(view, read, args, out, &status); });
+           !FromMemory(cold_starts, [&] { complete = RunHandler(view, read, args, out); });
   }
   const bool met_overdue = view.TakeMetOverdue();
   std::unique_ptr<ReadResults> trace;
@@ -204,11 +202,6 @@ Executor::Outcome Executor::Run(const engine::View& view, const QueuedRead& read
   if ((spec.flags & commands::kWatches) != 0) {
     transactions_->Watch(read.session, from_job ? std::move(results->watched)
                                                 : KeysToWatch(view, read.db, args.subspan(1)));
-  }
-  if (!status.ok()) {
-    out->resize(start);
-    resp::Writer writer(out, read.protocol);
-    commands::WriteError(status, writer);
   }
   // What a large reply begins with is enough for the statistics.
   if (!IsTry(*read.session, read.slot)) {
@@ -235,7 +228,7 @@ bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, Args 
   const bool cold = !FromMemory([&] {
     // As in apply, a script has the rights that the state gives to its user.
     std::optional<commands::User> user;
-    const commands::User* cached = trial.session->restricted_user();
+    const commands::User* cached = trial.session->login.restricted_user();
     if (cached != nullptr && commands::NeedsUser(spec)) {
       user = commands::FindUser(view, cached->name(), FindCommandSpec);
       if (!user) return;
@@ -256,20 +249,12 @@ bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, Args 
 }
 
 bool Executor::RunHandler(const engine::View& view, const QueuedRead& read, Args args,
-                          std::string* out, Status* status) {
+                          std::string* out) {
   const commands::CommandSpec& spec = *read.command->spec;
-  commands::ReadContext context(view, read.db, read.seed);
-  context.set_encoding_limits(&limits_->encoding);
-  context.set_user(read.session->restricted_user());
+  commands::ReadContext context = SetupFor(*read.session).On(view, read.db, read.seed);
   ReadForEffects(context, spec, args, *limits_);
-  if ((spec.flags & commands::kLargeReply) != 0) {
-    return commands::RunBounded(spec, context, args, read.protocol, kShortReplyBytes,
-                                /*in_a_moment=*/true, out, status);
-  }
-  context.set_scripting(&scripting_);
-  resp::Writer writer(out, read.protocol);
-  *status = commands::RunBudgetedRead(spec, context, args, writer);
-  return true;
+  return commands::RunIfShort(spec, context, args, read.protocol, kShortReplyBytes, out)
+      .has_value();
 }
 
 void Executor::RunHere(LocalContext* context, const Transaction::Queued& queued, std::string* out) {
@@ -294,10 +279,7 @@ ReadResults Executor::RunQueuedReads(const engine::View& view, const QueuedRead&
     const Transaction::Queued queued = open.at(i);
     if (!queued.in_log()) continue;
     const types::UseRecorder::Scope uses(&uses_, CountsAsUse(*exec.session, *queued.command->spec));
-    commands::ReadContext context(view, queued.db, seeds.Next());
-    context.set_encoding_limits(&limits_->encoding);
-    context.set_scripting(&scripting_);
-    context.set_user(exec.session->restricted_user());
+    commands::ReadContext context = SetupFor(*exec.session).On(view, queued.db, seeds.Next());
     const int64_t start_ns = server_->clock().BootNs();
     ReadForEffects(context, *queued.command->spec, queued.args, *limits_);
     results.over_budget =
@@ -311,7 +293,7 @@ ReadResults Executor::RunQueuedReads(const engine::View& view, const QueuedRead&
 }
 
 // The reads run first and have no effects, so that the transaction can still be run again.
-Executor::Outcome Executor::RunTransaction(const engine::View& view, const QueuedRead& exec,
+Executor::Outcome Executor::RunTransaction(const engine::View& view, QueuedRead& exec,
                                            bool time_is_logged, std::optional<ReadResults> from_job,
                                            std::string* out) {
   ReadResults results;
@@ -370,14 +352,15 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, const Queue
   }
   if (later == nullptr) return Outcome::kReplied;
   later->transaction = std::move(of_session);
-  later->slot = exec.slot;
+  later->slot = exec.slot.number();
   later->joined = out->substr(begin, split - begin);
   later->rest = later->replies = out->substr(split);
-  later->done = [this, exec](std::string reply) {
+  later->done = [this, session = exec.session, command = exec.command,
+                 slot = std::make_shared<ReplySlot>(std::move(exec.slot))](std::string reply) {
     const std::string_view args[] = {"EXEC"};
-    Count(*exec.session, *exec.command, args, reply, /*ns=*/0);
-    exec.session->Fill(exec.slot, std::move(reply));
-    sessions_->MarkDirty(exec.session);
+    Count(*session, *command, args, reply, /*ns=*/0);
+    std::move(*slot).Fill(std::move(reply));
+    sessions_->MarkDirty(session);
   };
   out->resize(begin);
   Suspend(&local, later);
@@ -396,17 +379,16 @@ void Executor::BeforeStream(const engine::View& view, const QueuedRead& exec) {
 void Executor::SubmitTransaction(Batches::Target target) {
   Session* session = target.session;
   Transaction* transaction = session->transaction.get();
-  transaction->ExecuteAt(target.slot);
+  transaction->ExecuteAt(target.slot.number());
   for (size_t i = 0; i < transaction->size(); ++i) {
     const Transaction::Queued queued = transaction->at(i);
     if (!queued.in_log()) continue;
     target.queued.push_back({queued.command, static_cast<uint32_t>(queued.args.size())});
   }
+  const bool has_locals = transaction->locals() > 0;
+  if (has_locals || transaction->changes_users()) session->pipeline.waits_for = WaitsFor::kLog;
   batches_->Add(*transaction, std::move(target));
-  if (transaction->locals() > 0 || transaction->changes_users()) {
-    session->waits_for = Session::WaitsFor::kLog;
-  }
-  if (transaction->locals() == 0) transactions_->End(session);
+  if (!has_locals) transactions_->End(session);
 }
 
 void Executor::FinishTransaction(Session* session, uint64_t slot, std::string_view replies,
@@ -443,7 +425,7 @@ void Executor::Suspend(LocalContext* context, const std::shared_ptr<Unfinished>&
   // Until now the replies may have belonged to the caller.
   if (exec->replies.empty()) exec->rest = exec->replies = exec->rest;
   Session* session = &context->session();
-  session->PushesFollow(exec->slot);  // its reads have run
+  session->replies.PushesFollow(exec->slot);  // its reads have run
   const Transaction::Queued queued = exec->transaction->at(exec->next);
   Await(context, *queued.command, queued.args, [this, session, exec](const std::string& reply) {
     if (session->closed()) return;

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "commands/core/bounded_read.h"
 #include "commands/core/command_table.h"
 #include "commands/scripting.h"
 #include "config/limits.h"
@@ -61,12 +62,12 @@ class Executor {
     kLarge,       // the reply has to be streamed
     kMetOverdue,  // see View::TakeMetOverdue; never if `time_is_logged`
     kInJob,       // it continues as Session::job; run it again when that is done
-    kLater,       // EXEC waits for a local command, and then fills its slot and counts itself
+    kLater,       // EXEC takes its slot along, waits for a local command, and counts itself
     kNeedsLog,    // EXEC's replies do not fit in memory, and only apply can write them to disk
   };
   // The same for a read, also for EXEC. Unless kReplied, *out is as it was.
-  Outcome Run(const engine::View& view, const QueuedRead& read, commands::Args args,
-              bool time_is_logged, std::string* out);
+  Outcome Run(const engine::View& view, QueuedRead& read, commands::Args args, bool time_is_logged,
+              std::string* out);
   // Runs a write as a read (server/polling/trial_txn.h). False: it must enter the log.
   bool RunTrial(const engine::View& view, const QueuedRead& trial, commands::Args args,
                 std::string* reply);
@@ -106,11 +107,14 @@ class Executor {
   // What the log has no part in: a local command, or one that is refused.
   void RunHere(LocalContext* context, const Transaction::Queued& queued, std::string* out);
   // Unless kReplied or kLater, the transaction is still there.
-  Outcome RunTransaction(const engine::View& view, const QueuedRead& exec, bool time_is_logged,
+  Outcome RunTransaction(const engine::View& view, QueuedRead& exec, bool time_is_logged,
                          std::optional<ReadResults> from_job, std::string* out);
   // False: the reply is too large, and incomplete.
   bool RunHandler(const engine::View& view, const QueuedRead& read, commands::Args args,
-                  std::string* out, Status* status);
+                  std::string* out);
+  commands::ReadSetup SetupFor(const Session& session) {
+    return {&limits_->encoding, &scripting_, session.login.restricted_user()};
+  }
   // After a run on this thread: starts a job if the run was `cold` or its script too slow.
   bool MoveToJob(const QueuedRead& read, commands::Args args, bool cold);
   ReadResults RunQueuedReads(const engine::View& view, const QueuedRead& exec);

@@ -2,10 +2,10 @@
 
 namespace metastore::server {
 
-HeldReplies::Hold& HeldReplies::Begin(Session* session, int64_t at_most_ns) {
-  Hold& hold = holds_[session];
-  if (session->hold == Session::Hold::kNone) {
-    session->hold = Session::Hold::kOutput;
+HeldReplies::Held& HeldReplies::Begin(Session* session, int64_t at_most_ns) {
+  Held& hold = holds_[session];
+  if (session->pipeline.hold == Hold::kNone) {
+    session->pipeline.hold = Hold::kOutput;
     hold.deadline_ns = turn_->boot_ns() + replica::PatienceNs(*replica_, at_most_ns);
   }
   return hold;
@@ -14,21 +14,21 @@ HeldReplies::Hold& HeldReplies::Begin(Session* session, int64_t at_most_ns) {
 void HeldReplies::AwaitRounds(Session* session, uint64_t index) {
   if (index == 0 || session->closed() || session->kind() != SessionKind::kResp) return;
   Begin(session, kMaxRoundHoldNs).round = index;
-  session->hold = Session::Hold::kAll;
+  session->pipeline.hold = Hold::kAll;
 }
 
 void HeldReplies::AwaitReport(Session* session, uint64_t report) {
   Begin(session, kMaxReportHoldNs).report = report;
 }
 
-void HeldReplies::AwaitReport(Session* session, uint64_t slot, uint64_t report, bool follows_log) {
+void HeldReplies::AwaitReport(Session* session, ReplySlot slot, uint64_t report, bool follows_log) {
   const int64_t deadline_ns = turn_->boot_ns() + replica::PatienceNs(*replica_, kMaxReportHoldNs);
-  gates_.push_back({session, slot, report, follows_log ? INT64_MAX : deadline_ns});
+  gates_.push_back({session, std::move(slot), report, follows_log ? INT64_MAX : deadline_ns});
 }
 
-void HeldReplies::Open(const Gate& gate) {
-  gate.session->PushesFollow(gate.slot + 1);
-  gate.session->Fill(gate.slot, std::string_view());
+void HeldReplies::Open(Gate& gate) {
+  gate.session->replies.PushesFollow(gate.slot.number() + 1);
+  std::move(gate.slot).Skip();
   sessions_->MarkDirty(gate.session);
 }
 
@@ -54,10 +54,10 @@ void HeldReplies::EndOfTurn(uint64_t oldest_round, uint64_t answered_report) {
     const bool waits =
         (oldest_round != 0 && oldest_round <= hold.round) || answered_report < hold.report;
     if (waits && turn_->boot_ns() < hold.deadline_ns) {
-      session->hold = Session::Hold::kAll;
+      session->pipeline.hold = Hold::kAll;
       ++it;
     } else {
-      session->hold = Session::Hold::kNone;
+      session->pipeline.hold = Hold::kNone;
       sessions_->MarkDirty(session);
       it = holds_.erase(it);
     }

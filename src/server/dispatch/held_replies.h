@@ -28,9 +28,9 @@ class HeldReplies {
   void AwaitRounds(Session* session, uint64_t index);
   // Until the loop's report of this number has been answered.
   void AwaitReport(Session* session, uint64_t report);
-  // The same for the replies after that slot, which is then filled with nothing. A report that
+  // The same for the replies after that slot, whose own reply is dropped. A report that
   // follows the client's commands in the log marks a place among them, and so has no deadline.
-  void AwaitReport(Session* session, uint64_t slot, uint64_t report, bool follows_log);
+  void AwaitReport(Session* session, ReplySlot slot, uint64_t report, bool follows_log);
   // Fills the slots that wait for the reports up to this one.
   void OnReached(uint64_t report);
   void Close(Session* session);
@@ -40,24 +40,24 @@ class HeldReplies {
   void EndOfTurn(uint64_t oldest_round, uint64_t answered_report);
 
  private:
-  struct Hold {
+  struct Held {
     uint64_t round = 0;
     uint64_t report = 0;
     int64_t deadline_ns = 0;
   };
   struct Gate {
     Session* session;
-    uint64_t slot;
+    ReplySlot slot;
     uint64_t report;
     int64_t deadline_ns;
   };
-  Hold& Begin(Session* session, int64_t at_most_ns);
-  void Open(const Gate& gate);
+  Held& Begin(Session* session, int64_t at_most_ns);
+  void Open(Gate& gate);
 
   const replica::Replica* const replica_;
   const TurnClock* const turn_;
   LoopSessions* const sessions_;
-  std::unordered_map<Session*, Hold> holds_;
+  std::unordered_map<Session*, Held> holds_;
   std::deque<Gate> gates_;  // in the order of their reports
 };
 

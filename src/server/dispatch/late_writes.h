@@ -7,12 +7,14 @@
 #include <utility>
 
 #include "replica/patience.h"
-#include "server/dispatch/batch_replies.h"
 #include "server/session/session.h"
 #include "server/session/turn_clock.h"
 
 namespace metastore::server {
 
+inline constexpr std::string_view kNotAppliedError =
+    "CLUSTERDOWN no quorum within the request timeout; the command was not applied";
+inline constexpr std::string_view kWasAwayCause = "this node was away while the others served";
 inline constexpr std::string_view kWasAwayError =
     "CLUSTERDOWN this node was away while the others served; the command was not applied";
 inline constexpr std::string_view kCatchingUpError =
@@ -22,6 +24,19 @@ inline constexpr std::string_view kClientLeftError =
 
 // A write that has waited for this long, more than an ordinary failover, counts as held.
 inline constexpr int64_t kLongWaitNs = 1'500'000'000;
+
+// For a write of a client that connected before this node's last absence.
+inline std::string_view WasAwayError(const Session& session) {
+  static const std::string after_effect = PartialPipelineError(kWasAwayCause);
+  return session.pipeline.has_effect && session.kind() == SessionKind::kResp ? after_effect
+                                                                             : kWasAwayError;
+}
+
+// What a write has waited for on this node.
+struct Delay {
+  WaitsFor cause = WaitsFor::kNothing;
+  int64_t since_ns = 0;  // 0: it has not waited
+};
 
 class LateWrites {
  public:
@@ -49,37 +64,43 @@ class LateWrites {
 
   // A library repeats a whole pipeline, so a handover lets one finish that has begun to write.
   bool Holds(const Session& session) const {
-    return !is_open_ ||
-           (phase_ != Phase::kNone && (phase_ == Phase::kHolding || !session.in_write_pipeline));
+    return !is_open_ || (phase_ != Phase::kNone &&
+                         (phase_ == Phase::kHolding || !session.pipeline.in_write_pipeline));
   }
   bool HasTimedOut(const Session& session) const {
-    return session.waits_since_ns != 0 && session.waits_since_ns <= intake_->timed_out_ns;
+    return session.pipeline.waits_since_ns != 0 &&
+           session.pipeline.waits_since_ns <= intake_->timed_out_ns;
   }
 
-  // The session's next command is no longer postponed. A close alone withdraws nothing, because on
-  // a healthy node a client may send its commands and close at once.
+  // The error for a write that has waited like that, or nothing if it may run. A close alone
+  // withdraws nothing, because on a healthy node a client may send its commands and close at once.
+  std::string_view Judge(const Session& session, Delay delay) const {
+    using enum WaitsFor;
+    const auto [cause, since_ns] = delay;
+    const bool was_long = turn_->boot_ns() - since_ns > replica::PatienceNs(*replica_, kLongWaitNs);
+    // Without peers, the client cannot have gone on elsewhere.
+    const bool has_peers = intake_->open_until_ns != INT64_MAX || cause == kSlots;
+    // A Sentinel client has had replies to its handshake, unlike one that only sends and closes.
+    const bool may_have_switched = since_ns <= handover_ns_ && session.pipeline.had_replies;
+    const bool was_held = cause == kPause || since_ns <= intake_->cut_off_ns || may_have_switched ||
+                          (was_long && (has_peers || cause == kIntake));
+    if (was_held && session.HasLeft()) return kClientLeftError;
+    const bool awaited_apply =
+        cause == kNothing || cause == kReads || cause == kReplies || cause == kLog;
+    return was_long && awaited_apply && since_ns <= intake_->catching_up_ns ? kCatchingUpError : "";
+  }
+
+  // The session's next command no longer waits. The verdict holds for all that have arrived.
   void OnResume(Session* session) {
-    using enum Session::WaitsFor;
-    const Session::WaitsFor cause = session->waits_for;
-    if (cause == kIntake && HasTimedOut(*session)) {
-      session->refusal = kNotAppliedError;
+    Pipeline& pipeline = session->pipeline;
+    if (pipeline.waits_since_ns == 0) return;
+    if (pipeline.waits_for == WaitsFor::kIntake && HasTimedOut(*session)) {
+      pipeline.refusal = kNotAppliedError;
       ++intake_->timeouts;
     }
-    const int64_t since_ns = std::exchange(session->waits_since_ns, 0);
-    if (since_ns == 0) return;
-    const bool was_long = turn_->boot_ns() - since_ns > replica::PatienceNs(*replica_, kLongWaitNs);
-    const bool awaited_apply = cause == kReads || cause == kReplies || cause == kLog;
-    if (was_long && awaited_apply && since_ns <= intake_->catching_up_ns) {
-      session->refusal = kCatchingUpError;
-    }
-    if (session->has_hung_up == nullptr) return;
-    const bool has_peers = intake_->open_until_ns != INT64_MAX;
-    // A Sentinel client has had replies to its handshake, unlike one that only sends and closes.
-    const bool may_have_switched = since_ns <= handover_ns_ && session->had_replies;
-    const bool was_held = cause == kPause || since_ns <= intake_->cut_off_ns ||
-                          (cause == kIntake && (was_long || may_have_switched)) ||
-                          (was_long && (cause == kSlots || (cause == kReads && has_peers)));
-    if (was_held && session->has_hung_up(session->fd)) session->refusal = kClientLeftError;
+    const Delay delay = {pipeline.waits_for, std::exchange(pipeline.waits_since_ns, 0)};
+    if (const std::string_view error = Judge(*session, delay); !error.empty())
+      pipeline.refusal = error;
   }
 
  private:

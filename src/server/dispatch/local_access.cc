@@ -13,7 +13,7 @@ bool IsLoopbackClient(std::string_view address) {
 }
 
 bool IsLocal(const Session& session) {
-  return session.by_unix_socket || IsLoopbackClient(session.peer_address);
+  return session.identity.by_unix_socket || IsLoopbackClient(session.identity.peer_address);
 }
 
 bool RefusesRemoteClients(Server& server) {

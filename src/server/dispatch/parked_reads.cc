@@ -18,12 +18,12 @@ bool IsLinearizable(const ReadGroup& group) {
 
 }  // namespace
 
-void ParkedReads::Park(const QueuedRead& read, commands::Args args, int64_t now_ns) {
+void ParkedReads::Park(QueuedRead&& read, commands::Args args, int64_t now_ns) {
   ReadGroup& group = parked_[read.session];
-  read.session->reads_parked = true;
+  read.session->in_flight.reads_parked = true;
   if (read.place == Place::kWanted) place_waiters_.push_back(read.session);
   bytes_ -= group.counted_bytes();
-  group.Add(read, args, now_ns);
+  group.Add(std::move(read), args, now_ns);
   bytes_ += group.counted_bytes();
 }
 
@@ -34,12 +34,12 @@ bool ParkedReads::MayRun(const ReadGroup& parked) const {
   const QueuedRead& first = parked.at(0);
   const Session& session = *first.session;
   if (session.closed()) return true;
-  if (session.job != nullptr && !session.job->done()) return false;
+  if (session.in_flight.job != nullptr && !session.in_flight.job->done()) return false;
   if (first.awaits_time && first.time_ticket > time_answered_) return false;
   // What was queued before they were parked, in this turn, runs into the park first.
-  return session.IsFirst(first.slot) && session.reads_waiting == 0 &&
-         session.reads_queued == parked.size() && session.stream() == nullptr &&
-         (session.output().bytes() <= kMaxReplyBytes / 2 || first.is_deferred());
+  return session.replies.IsFirst(first.slot) && session.in_flight.reads_waiting == 0 &&
+         session.in_flight.reads_queued == parked.size() && session.replies.stream() == nullptr &&
+         (session.replies.output().bytes() <= kMaxReplyBytes / 2 || first.is_deferred());
 }
 
 bool ParkedReads::HasRunnable() const {
@@ -65,11 +65,11 @@ void ParkedReads::Unpark(ReadGroup* unparked, ReadGroup* permitted, int64_t now_
       ++it;
       continue;
     }
-    session->reads_parked = false;
+    session->in_flight.reads_parked = false;
     bytes_ -= group.counted_bytes();
     const bool is_permitted =
-        group.at(0).is_deferred() || (session->job != nullptr && IsLinearizable(group));
-    (is_permitted ? permitted : unparked)->Add(group, now_ns);
+        group.at(0).is_deferred() || (session->in_flight.job != nullptr && IsLinearizable(group));
+    (is_permitted ? permitted : unparked)->Add(std::move(group), now_ns);
     it = parked_.erase(it);
   }
 }

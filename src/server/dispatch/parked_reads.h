@@ -24,12 +24,12 @@ class ParkedReads {
   // not wait for its client, and its reply may go to disk like that of a write.
   static bool HoldsUp(const QueuedRead& read) {
     const Session& session = *read.session;
-    if (session.reads_parked || session.stream() != nullptr) return true;
-    if (!session.IsFirst(read.slot)) return session.reply_bytes() >= kMaxReplyBytes;
-    return session.output().bytes() >= kMaxReplyBytes && !read.is_deferred();
+    if (session.in_flight.reads_parked || session.replies.stream() != nullptr) return true;
+    if (!session.replies.IsFirst(read.slot)) return session.replies.reply_bytes() >= kMaxReplyBytes;
+    return session.replies.output().bytes() >= kMaxReplyBytes && !read.is_deferred();
   }
   // The read stays under way; a later View serves it as well, since it is taken later.
-  void Park(const QueuedRead& read, commands::Args args, int64_t now_ns);
+  void Park(QueuedRead&& read, commands::Args args, int64_t now_ns);
   // Whether others have waited longer for a place among the streams.
   bool want_places() const { return !place_waiters_.empty(); }
 

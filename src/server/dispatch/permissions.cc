@@ -76,35 +76,36 @@ Status NotAuthenticated() { return errors::Custom("NOAUTH Authentication require
 
 // A client whose certificate names no user stays `default`, and may use AUTH.
 void LogInByCertificate(Server* server, Session* session, const Users& users, bool knows_users) {
-  if (UserRef user = users.FindCertified(session->certified_names)) {
+  if (UserRef user = users.FindCertified(session->login.certified_names)) {
     return LogIn(server, session, std::move(user));
   }
   if (!knows_users) return;
-  server->audit().Write("certificate", {session->certified_names[0], session->peer_address},
+  server->audit().Write("certificate",
+                        {session->login.certified_names[0], session->identity.peer_address},
                         "is named by a certificate, but is missing or disabled");
-  session->certified_names.clear();
+  session->login.certified_names.clear();
 }
 
 }  // namespace
 
 void LogIn(Server* server, Session* session, UserRef user) {
-  session->certified_names.clear();
+  session->login.certified_names.clear();
   server->clients().SetUser(session, user->name());
-  session->user = std::move(user);
-  session->users_version = 0;
-  session->cleared = 0;
-  session->came_early = false;
-  session->logged_in_early = !server->knows_users;
-  session->authenticated = true;
+  session->login.user = std::move(user);
+  session->login.users_version = 0;
+  session->login.cleared = 0;
+  session->login.came_early = false;
+  session->login.logged_in_early = !server->knows_users;
+  session->login.authenticated = true;
 }
 
 void LogOut(Server* server, Session* session) {
   server->clients().SetUser(session, commands::kDefaultUser);
-  session->user = nullptr;
-  session->cleared = 0;
-  session->came_early = !server->knows_users;
-  session->logged_in_early = false;
-  session->authenticated = server->users()->AreOpen(server->limits());
+  session->login.user = nullptr;
+  session->login.cleared = 0;
+  session->login.came_early = !server->knows_users;
+  session->login.logged_in_early = false;
+  session->login.authenticated = server->users()->AreOpen(server->limits());
 }
 
 bool MayRun(const commands::User& user, const Command& command, Args args) {
@@ -114,7 +115,7 @@ bool MayRun(const commands::User& user, const Command& command, Args args) {
 Status RefuseAtExec(Server* server, const Session& session, const Transaction::Queued& queued) {
   server->RecordRefusal(session, ReasonOf(queued.verdict), "multi",
                         ObjectOf(queued.verdict, Named(*queued.command), queued.args),
-                        session.user->name());
+                        session.login.user->name());
   const Denial denial = queued.verdict.denial;
   std::string_view why = "no permission to execute the command or subcommand";
   if (denial == Denial::kKey) why = "no permission to touch the specified keys";
@@ -189,7 +190,7 @@ bool Permissions::Hold(const Session& session, const Command& command, Args args
   const bool is_plain_write = spec.handler.write != nullptr && spec.seal == nullptr &&
                               spec.machine_version == 0 && commands::BlockingOf(spec) == nullptr &&
                               !OpenTransactions::IsOpen(session);
-  if (!is_plain_write || !session.authenticated || server_->DiskNearlyFull()) return false;
+  if (!is_plain_write || !session.login.authenticated || server_->DiskNearlyFull()) return false;
   const replica::ReplicaInfo info = server_->replica().Info();
   // A node that joins knows no members yet.
   const bool is_founding = info.applied_index == 0 && !info.cluster->membership.voters.empty();
@@ -205,22 +206,25 @@ const Users& Permissions::Current() {
 
 bool Permissions::TakeUser(Session* session) {
   const Users& users = Current();
-  if (session->user != nullptr && session->users_version == users.version()) return true;
-  session->cleared = 0;
-  UserRef user = session->user == nullptr ? users.Default() : users.Find(session->user->name());
+  if (session->login.user != nullptr && session->login.users_version == users.version())
+    return true;
+  session->login.cleared = 0;
+  UserRef user =
+      session->login.user == nullptr ? users.Default() : users.Find(session->login.user->name());
   // Another one of that name is not the one who has logged in.
-  if (user == nullptr || (session->user != nullptr && session->user->id() != user->id())) {
+  if (user == nullptr ||
+      (session->login.user != nullptr && session->login.user->id() != user->id())) {
     return false;
   }
-  session->user = std::move(user);
-  session->users_version = users.version();
+  session->login.user = std::move(user);
+  session->login.users_version = users.version();
   return true;
 }
 
 Status Permissions::Check(Session* session, const Command& command, Args args) {
   // It carries its own proof, which does not depend on the users.
   if (command.spec->Has(commands::Trait::kLinksShards)) return Status::Ok();
-  if (session->must_be_shard) {
+  if (session->login.must_be_shard) {
     session->close_after_reply = true;
     return errors::Custom(kProtectedModeError);
   }
@@ -233,31 +237,31 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
   }
   // These wait for the cluster's first answer only: without a quorum the operators must get in.
   if (!knows_users && !was_answered_ && NeedsUsers(command, args)) return Status(Code::kBusy);
-  if (!session->certified_names.empty()) {
+  if (!session->login.certified_names.empty()) {
     if (!knows_users && !was_answered_) return Status(Code::kBusy);
     LogInByCertificate(server_, session, Current(), knows_users);
   }
-  if ((knows_users && session->logged_in_early) || !TakeUser(session)) {
+  if ((knows_users && session->login.logged_in_early) || !TakeUser(session)) {
     Close(session);
     return NotAuthenticated();
   }
-  if (knows_users && std::exchange(session->came_early, false)) {
-    session->authenticated = users_->AreOpen(server_->limits());
+  if (knows_users && std::exchange(session->login.came_early, false)) {
+    session->login.authenticated = users_->AreOpen(server_->limits());
   }
-  if (!session->authenticated) {
+  if (!session->login.authenticated) {
     if ((command.spec->flags & commands::kNoAuth) != 0) return Status::Ok();
     if (!users_->AreOpen(server_->limits())) return NotAuthenticated();
-    session->authenticated = true;
+    session->login.authenticated = true;
   }
-  if (session->user->MayDoEverything()) {
-    if (knows_users) session->cleared = users_->version();
+  if (session->login.user->MayDoEverything()) {
+    if (knows_users) session->login.cleared = users_->version();
     return Status::Ok();
   }
-  const Verdict verdict = session->user->Check(Named(command), args);
+  const Verdict verdict = session->login.user->Check(Named(command), args);
   if (verdict.ok() || IsInternalToHttp(*session, command)) return Status::Ok();
   Record(*session, ReasonOf(verdict), OpenTransactions::IsOpen(*session) ? "multi" : "toplevel",
          ObjectOf(verdict, Named(command), args));
-  const std::string why = session->user->Explain(verdict, Named(command), args);
+  const std::string why = session->login.user->Explain(verdict, Named(command), args);
   const bool of_sort = verdict.denial == Denial::kSortBy || verdict.denial == Denial::kSortGet;
   return errors::Custom((of_sort ? "ERR " : "NOPERM ") + why);
 }
@@ -271,12 +275,12 @@ Verdict Permissions::CheckQueued(Session* session, const Command& command, Args 
     const Verdict verdict = CheckQueued(session, *next, inner);
     if (!verdict.ok()) return {verdict.denial, verdict.position + command.spec->inner_at};
   }
-  return session->user->Check(Named(command), args);
+  return session->login.user->Check(Named(command), args);
 }
 
 void Permissions::Record(const Session& session, std::string_view reason, std::string_view context,
                          std::string object) {
-  server_->RecordRefusal(session, reason, context, std::move(object), session.user->name());
+  server_->RecordRefusal(session, reason, context, std::move(object), session.login.user->name());
 }
 
 // --- changes ---------------------------------------------------------------------------------
@@ -291,7 +295,7 @@ size_t Permissions::Handle(const engine::Event& event) {
     for (Session* session : pubsub_->SubscribersWithout(no_channel)) Close(session);
   } else if (event.kind == engine::EventKind::kDenied) {
     const Batches::Target* target = batches_->Find(event.origin);
-    if (target != nullptr && !target->session->closed() && target->session->user != nullptr) {
+    if (target != nullptr && !target->session->closed() && target->session->login.user != nullptr) {
       Record(*target->session, event.message, "lua", std::string(event.key));
     }
   }
@@ -301,14 +305,14 @@ size_t Permissions::Handle(const engine::Event& event) {
 void Permissions::CloseWhoLost() {
   const Users& users = Current();
   CloseAll([&users](const Session& session) {
-    if (session.user == nullptr) return false;
-    const UserRef user = users.Find(session.user->name());
-    return user == nullptr || user->id() != session.user->id();
+    if (session.login.user == nullptr) return false;
+    const UserRef user = users.Find(session.login.user->name());
+    return user == nullptr || user->id() != session.login.user->id();
   });
   const auto may_listen = [&users](const Session& session, ChannelKind kind,
                                    std::string_view channel) {
     const UserRef user =
-        session.user == nullptr ? users.Default() : users.Find(session.user->name());
+        session.login.user == nullptr ? users.Default() : users.Find(session.login.user->name());
     return user != nullptr && user->AllowsChannel(channel, kind == ChannelKind::kPattern);
   };
   for (Session* session : pubsub_->SubscribersWithout(may_listen)) Close(session);
@@ -318,8 +322,9 @@ void Permissions::CloseWhoLost() {
 void Permissions::CloseWhoCameEarly() {
   const bool open = Current().AreOpen(server_->limits());
   CloseAll([open](const Session& session) {
-    const bool listens = session.subscriptions() > 0 || session.monitor || session.tracking;
-    return session.logged_in_early || (session.came_early && listens && !open);
+    const bool listens = session.listening.subscriptions() > 0 || session.listening.monitor ||
+                         session.listening.tracking;
+    return session.login.logged_in_early || (session.login.came_early && listens && !open);
   });
 }
 
@@ -344,7 +349,7 @@ void Permissions::Close(Session* session) {
         nullptr, [session](const Session& client) { return client.id() == session->id(); });
     return;
   }
-  session->close_after_reply = true;
+  session->Dismiss("the connection has lost its user or its channels");
   sessions_->MarkDirty(session);
 }
 

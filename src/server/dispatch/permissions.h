@@ -35,7 +35,7 @@ class Permissions : public EventListener {
               PubSub* pubsub);
 
   bool MayDoEverything(const Session& session) const {
-    return session.cleared == interest_->users_version();
+    return session.login.cleared == interest_->users_version();
   }
   // For the others: Ok, or why the command may not run. That is recorded for ACL LOG. kBusy: offer
   // it again when KnowsUsers.

@@ -76,15 +76,16 @@ void PresenceReporter::OnSubscriptionsChanged(Session* session) {
 }
 
 bool PresenceReporter::ChangeSubscriptions(Session* session, const std::function<void()>& run) {
-  const bool is_pending = session->subscriptions_report > barriers_answered_;
-  const bool follows_log = session->in_log > 0 || is_pending;
+  const bool is_pending = session->listening.subscriptions_report > barriers_answered_;
+  const bool follows_log = session->in_flight.in_log > 0 || is_pending;
   if (follows_log && !MayReport()) return false;
   if (follows_log) batches_->Flush();
   const uint64_t report = barriers_sent_ + 1;
-  const uint64_t gate = session->AddSlot(/*drop=*/false);
+  ReplySlot gate = session->replies.AddSlot(/*drop=*/true);
   // In RESP2, a client would take a push before its first confirmation for a reply.
-  if (!follows_log || (session->protocol == 2 && session->subscriptions() == 0 && !is_pending)) {
-    session->PushesFollow(gate + 1);
+  if (!follows_log ||
+      (session->protocol == 2 && session->listening.subscriptions() == 0 && !is_pending)) {
+    session->replies.PushesFollow(gate.number() + 1);
   }
   bool has_changed = false;
   has_changed_ = &has_changed;
@@ -93,13 +94,13 @@ bool PresenceReporter::ChangeSubscriptions(Session* session, const std::function
   pubsub_->ApplyChangesAt(0);
   has_changed_ = nullptr;
   if (!follows_log && !(has_changed && OthersMustKnow())) {
-    session->Fill(gate, std::string_view());
+    std::move(gate).Skip();
     return true;
   }
   wants_barrier_ = true;
-  held_.AwaitReport(session, gate, report, follows_log);
+  held_.AwaitReport(session, std::move(gate), report, follows_log);
   if (follows_log) {
-    session->subscriptions_report = report;
+    session->listening.subscriptions_report = report;
     ReportSubscribers();
     if (wants_barrier_) Submit({});
   }
@@ -119,11 +120,11 @@ void PresenceReporter::OnReached(uint64_t barrier) {
 }
 
 bool PresenceReporter::CatchUp(Session* session) {
-  if (!active() || session->caught_up_bytes_in == session->bytes_in) return true;
-  session->caught_up_bytes_in = session->bytes_in;
+  if (!active() || session->pipeline.caught_up_bytes_in == session->usage.bytes_in) return true;
+  session->pipeline.caught_up_bytes_in = session->usage.bytes_in;
   if (!HasPeersAndLeader() || server_->replica().MayReadNow()) return true;
   AwaitBarrier(session);
-  session->hold = Session::Hold::kAll;
+  session->pipeline.hold = Hold::kAll;
   return false;
 }
 

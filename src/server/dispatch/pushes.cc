@@ -7,7 +7,8 @@ namespace metastore::server {
 void Pushes::Deliver(Session* session, const Push& push) {
   if (session->protocol == 3) {
     PushTo(session, push.resp3);
-  } else if (session->subscriptions() > 0 || session->monitor || push.is_stream) {
+  } else if (session->listening.subscriptions() > 0 || session->listening.monitor ||
+             push.is_stream) {
     PushTo(session, push.resp2);
   }
 }
@@ -20,8 +21,8 @@ void Pushes::PushMessage(Session* session, const engine::Origin& origin,
 
 void Pushes::Show(const Session& session, int db, const Command& command, commands::Args args,
                   int64_t now_ms) {
-  std::string client = session.peer_address;
-  if (session.by_unix_socket) client = "unix:" + client.substr(0, client.rfind(':'));
+  std::string client = session.identity.peer_address;
+  if (session.identity.by_unix_socket) client = "unix:" + client.substr(0, client.rfind(':'));
   ShowLine(MonitorLine(now_ms, db, client, command, args));
 }
 
@@ -59,12 +60,12 @@ bool Pushes::IsTracked(const engine::Origin& origin) {
 
 void Pushes::PushesFollow(const engine::Origin& origin) {
   const Batches::Target& target = *batches_->Find(origin);
-  target.session->PushesFollow(target.slot);
+  target.session->replies.PushesFollow(target.slot.number());
 }
 
 void Pushes::PushTo(Session* session, const std::shared_ptr<const std::string>& bytes) {
-  if (session->close_after_reply) return;
-  session->Push(bytes);
+  if (session->is_closing()) return;
+  session->replies.Push(bytes);
   sessions_->MarkDirty(session);
 }
 

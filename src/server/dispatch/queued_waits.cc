@@ -32,7 +32,7 @@ bool QueuedWaits::Open(Waiter* waiter) {
   waiter->state = waiting::Joining{id};
   waiter->joined_variation = waiter->variation;
   waiters_[id] = waiter;
-  waiter->session->queued_wait_id = id;
+  waiter->session->signals.queued_wait_id = id;
   return true;
 }
 
@@ -53,7 +53,7 @@ void QueuedWaits::Rest(Waiter* waiter) {
   if (resting_.empty()) shared_keys_ = reporter_->summary().shared_keys;
   // Another thread that has taken the ID is about to cancel the wait.
   if (!status_->contested().OrderFor(waiter->db, waiter->keys) ||
-      waiter->session->queued_wait_id.exchange(0) != id) {
+      waiter->session->signals.queued_wait_id.exchange(0) != id) {
     return Leave(waiter);
   }
   // As in Leave, later batches must be ruled out before the earlier ones are checked.
@@ -61,7 +61,7 @@ void QueuedWaits::Rest(Waiter* waiter) {
   if (!NothingCanBeServed()) {
     CancelResting(id);
     waiter->state = waiting::Leaving{id, last_cancellation_};
-    waiter->session->queued_wait_id = id;
+    waiter->session->signals.queued_wait_id = id;
     return;
   }
   resting_.Add(waiter->shape, {id, waiter->joined_variation, turn_->boot_ns() + kMaxRestNs});
@@ -103,7 +103,7 @@ bool QueuedWaits::Renew(Waiter* waiter) {
   resting_.Remove(id);
   waiter->state = waiting::Queued{id};
   waiters_[id] = waiter;
-  waiter->session->queued_wait_id = id;
+  waiter->session->signals.queued_wait_id = id;
   if (ids_->has_many_renewals()) report_at_ns_ = turn_->boot_ns();
   return true;
 }
@@ -124,7 +124,7 @@ void QueuedWaits::Remove(Waiter* waiter) {
   if (!waiter->Is<waiting::Leaving>()) ids_->Close();
   CHECK_EQ(waiters_.erase(waiter->wait_id()), 1u);
   waiter->state = waiting::Unqueued{};
-  waiter->session->queued_wait_id = 0;
+  waiter->session->signals.queued_wait_id = 0;
 }
 
 void QueuedWaits::Finish(Waiter* waiter, std::string_view reply) {

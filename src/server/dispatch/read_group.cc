@@ -2,15 +2,15 @@
 
 namespace metastore::server {
 
-void ReadGroup::Add(const ReadGroup& other, int64_t now_ns) {
+void ReadGroup::Add(ReadGroup&& other, int64_t now_ns) {
   if (reads_.empty()) start_ns_ = now_ns;
   const size_t bytes = bytes_.size();
   const size_t args = ends_.size();
   bytes_ += other.bytes_;
   transaction_bytes_ += other.transaction_bytes_;
   for (size_t end : other.ends_) ends_.push_back(bytes + end);
-  for (const Entry& entry : other.reads_)
-    reads_.push_back({entry.read, entry.argc, args + entry.first_arg});
+  for (Entry& entry : other.reads_)
+    reads_.push_back({std::move(entry.read), entry.argc, args + entry.first_arg});
 }
 
 void ReadGroup::Clear() {

@@ -17,7 +17,7 @@ namespace metastore::server {
 class ReadGroup {
  public:
   // `now_ns`: the group begins with its first read.
-  void Add(const QueuedRead& read, commands::Args args, int64_t now_ns) {
+  void Add(QueuedRead&& read, commands::Args args, int64_t now_ns) {
     if (reads_.empty()) start_ns_ = now_ns;
     const size_t first_arg = ends_.size();
     for (std::string_view arg : args) {
@@ -26,12 +26,12 @@ class ReadGroup {
     }
     // In place: an Entry that is made first and moved here costs a stall of the processor.
     Entry& entry = reads_.emplace_back();
-    entry.read = read;
+    if (read.transaction() != nullptr) transaction_bytes_ += read.transaction()->bytes();
+    entry.read = std::move(read);
     entry.argc = args.size();
     entry.first_arg = first_arg;
-    if (read.transaction() != nullptr) transaction_bytes_ += read.transaction()->bytes();
   }
-  void Add(const ReadGroup& other, int64_t now_ns);
+  void Add(ReadGroup&& other, int64_t now_ns);
 
   bool empty() const { return reads_.empty(); }
   size_t size() const { return reads_.size(); }

@@ -11,7 +11,6 @@
 #include "replica/roles/apply_backlog.h"
 #include "resp/writer.h"
 #include "server/dispatch/batch_replies.h"
-#include "server/dispatch/late_writes.h"
 #include "server/dispatch/local_reads.h"
 
 namespace metastore::server {
@@ -46,23 +45,23 @@ Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const Tur
       parked_(&streams_),
       seeds_(static_cast<uint64_t>(server->clock().BootNs()) + lane) {}
 
-void Reads::Add(QueuedRead read, commands::Args args) {
+void Reads::Add(QueuedRead&& read, commands::Args args) {
   if (read.trial == 0) {
     read.max_staleness = AcceptedStaleness(*read.session, *read.command->spec, *limits_);
   }
   read.seed = seeds_.Next();
   read.time_ticket = time_requested_ + 1;
-  next_.Add(read, args, turn_->boot_ns());
   may_have_local_ |= read.max_staleness != kLinearizable;
-  ++read.session->reads_queued;
+  ++read.session->in_flight.reads_queued;
   ++reads_;
+  next_.Add(std::move(read), args, turn_->boot_ns());
 }
 
 void Reads::AddDeferred(QueuedRead read, commands::Args args) {
   read.seed = seeds_.Next();
-  deferred_.Add(read, args, turn_->boot_ns());
-  ++read.session->reads_queued;
+  ++read.session->in_flight.reads_queued;
   ++reads_;
+  deferred_.Add(std::move(read), args, turn_->boot_ns());
 }
 
 void Reads::EndOfTurn() {
@@ -108,10 +107,10 @@ void Reads::RunLocalReads() {
   const LocalReadGate gate(*server_);
   const auto decide = [&gate](const QueuedRead& read) {
     const Session& session = *read.session;
-    if (session.reads_waiting > 0) return Verdict::kAskCluster;
+    if (session.in_flight.reads_waiting > 0) return Verdict::kAskCluster;
     const Verdict verdict = gate.Decide(read.max_staleness);
     // A blocked client would try again at once, and a parked script must keep its job.
-    const bool must_wait = IsTry(session, read.slot) || session.reads_parked;
+    const bool must_wait = IsTry(session, read.slot) || session.in_flight.reads_parked;
     return verdict == Verdict::kRefuse && must_wait ? Verdict::kAskCluster : verdict;
   };
   size_t served = 0;
@@ -123,26 +122,26 @@ void Reads::RunLocalReads() {
   std::vector<QueuedRead> refused;
   std::unordered_set<const Session*> held;  // a client's reads keep their order
   for (size_t i = 0; i < all.size(); ++i) {
-    const QueuedRead& read = all.at(i);
+    QueuedRead& read = all.at(i);
     const Verdict verdict = held.contains(read.session) ? Verdict::kAskCluster : decide(read);
     if (verdict == Verdict::kRefuse) {
-      refused.push_back(read);
+      refused.push_back(std::move(read));
       continue;
     }
     if (verdict == Verdict::kAskCluster) held.insert(read.session);
     all.GetArgs(i, &args_);
-    (verdict == Verdict::kServe ? local : next_).Add(read, args_, all.start_ns());
+    (verdict == Verdict::kServe ? local : next_).Add(std::move(read), args_, all.start_ns());
   }
   Recycle(std::move(all));
   // These go first, because a large reply begins only when all earlier ones are complete.
-  for (const QueuedRead& read : refused) RefuseWith(read, kTooStaleError);
+  for (QueuedRead& read : refused) RefuseWith(read, kTooStaleError);
   if (!local.empty()) Run(NewLocalView(*server_), std::move(local));
 }
 
 void Reads::AskForPermission() {
   for (size_t i = 0; i < next_.size(); ++i) {
-    --next_.at(i).session->reads_queued;
-    ++next_.at(i).session->reads_waiting;
+    --next_.at(i).session->in_flight.reads_queued;
+    ++next_.at(i).session->in_flight.reads_waiting;
   }
   waiting_bytes_ += next_.counted_bytes();
   const uint64_t ticket = next_ticket_++;
@@ -155,8 +154,8 @@ ReadGroup Reads::TakeWaiting(std::deque<Waiting>::iterator waiting) {
   waiting_.erase(waiting);
   waiting_bytes_ -= group.counted_bytes();
   for (size_t i = 0; i < group.size(); ++i) {
-    --group.at(i).session->reads_waiting;
-    ++group.at(i).session->reads_queued;
+    --group.at(i).session->in_flight.reads_waiting;
+    ++group.at(i).session->in_flight.reads_queued;
   }
   return group;
 }
@@ -185,16 +184,16 @@ void Reads::Overtake(const replica::ReadPermission& permission) {
   for (auto it = waiting_.begin(); it != waiting_.end() && it->ticket <= permission.ticket;) {
     ReadGroup rest;
     for (size_t i = 0; i < it->group.size(); ++i) {
-      const QueuedRead& read = it->group.at(i);
+      QueuedRead& read = it->group.at(i);
       it->group.GetArgs(i, &args_);
       if (held.contains(read.session) || read.awaits_time || read.trial != 0 ||
           !MayOvertake(permission, *view, *read.command->spec)) {
         held.insert(read.session);
-        rest.Add(read, args_, it->group.start_ns());
+        rest.Add(std::move(read), args_, it->group.start_ns());
       } else {
-        --read.session->reads_waiting;
-        ++read.session->reads_queued;
-        permitted.Add(read, args_, it->group.start_ns());
+        --read.session->in_flight.reads_waiting;
+        ++read.session->in_flight.reads_queued;
+        permitted.Add(std::move(read), args_, it->group.start_ns());
       }
     }
     it->group = std::move(rest);
@@ -239,11 +238,11 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
       ReadAhead(*view, group, &ahead);
       before_ns = server_->clock().BootNs();
     }
-    const QueuedRead& read = group.at(i);
+    QueuedRead& read = group.at(i);
     Session* session = read.session;
     group.GetArgs(i, &args_);
     if (read.trial != 0) [[unlikely]] {
-      ServeTrial(*view, read, &before_ns);
+      ServeTrial(*view, read, group.start_ns(), &before_ns);
       continue;
     }
     if (session->closed()) {
@@ -253,10 +252,12 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
     }
     if (ParkedReads::HoldsUp(read) || (read.is_deferred() && before_ns >= deferred_end_ns)) {
       executor_->jobs().LoadAhead(&group.at(i), args_, parked_.clients());
-      parked_.Park(read, args_, turn_->boot_ns());
+      parked_.Park(std::move(read), args_, turn_->boot_ns());
       continue;
     }
-    if (!Serve(read.is_deferred() ? read.own->view : view, read, &before_ns)) AwaitTime(read);
+    // The read may be moved elsewhere with its View before Serve returns.
+    const std::shared_ptr<const engine::View> own = read.is_deferred() ? read.own->view : nullptr;
+    if (!Serve(own != nullptr ? own : view, read, &before_ns)) AwaitTime(std::move(read));
   }
   executor_->jobs().StartLoads();
   executor_->uses().Flush();
@@ -273,7 +274,8 @@ void Reads::ReadAhead(const engine::View& view, const ReadGroup& group, size_t* 
   for (; *next < end && !ahead_.full(); ++*next) {
     const QueuedRead& read = group.at(*next);
     const Session& session = *read.session;
-    if (session.closed() || ParkedReads::HoldsUp(read) || session.job != nullptr) continue;
+    if (session.closed() || ParkedReads::HoldsUp(read) || session.in_flight.job != nullptr)
+      continue;
     if (executor_->jobs().ExpectsDisk(read)) continue;
     group.GetArgs(*next, &args_);
     ahead_.Add(view, *read.command->spec, read.db, args_);
@@ -286,7 +288,7 @@ void Reads::AwaitTime(QueuedRead read) {
   if (read.awaits_time) return Refuse(read);  // the entry was not committed in time
   read.awaits_time = true;
   time_wanted_ = std::max(time_wanted_, read.time_ticket);
-  parked_.Park(read, args_, turn_->boot_ns());
+  parked_.Park(std::move(read), args_, turn_->boot_ns());
 }
 
 Status Reads::CheckSlots(const engine::SlotStates& states, const QueuedRead& read) const {
@@ -299,7 +301,7 @@ Status Reads::CheckSlots(const engine::SlotStates& states, const QueuedRead& rea
   return Status::Ok();
 }
 
-bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read,
+bool Reads::Serve(const std::shared_ptr<const engine::View>& view, QueuedRead& read,
                   int64_t* clock_ns) {
   Session* session = read.session;
   if (const engine::SlotStates* states = engine::SlotStatesOf(*view)) {
@@ -311,19 +313,19 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
   executor_->Remember(read, *read.command, args_);
   // What a client that waits is replied may have to be dropped again.
   const bool is_try = IsTry(*session, read.slot);
-  const bool direct = session->IsFirst(read.slot) && !is_try;
+  const bool direct = session->replies.IsFirst(read.slot) && !is_try;
   std::string scratch;
-  std::string* out = direct ? session->output().Tail() : &scratch;
+  std::string* out = direct ? session->replies.output().Tail() : &scratch;
   const size_t start = out->size();
   // After one entry the log decides, even if this node's clock is still ahead of it.
   const bool time_is_logged = read.awaits_time && read.time_ticket <= time_logged_;
-  const int64_t job_ns = session->job != nullptr ? session->job->ran_ns() : 0;
+  const int64_t job_ns = session->in_flight.job != nullptr ? session->in_flight.job->ran_ns() : 0;
   const Executor::Outcome outcome = read.place != Place::kNone
                                         ? Executor::Outcome::kLarge
                                         : executor_->Run(*view, read, args_, time_is_logged, out);
   if (outcome == Executor::Outcome::kMetOverdue) return false;
   if (outcome == Executor::Outcome::kNeedsLog) {
-    Batches::Target target = {session, read.slot, read.command, /*argc=*/1};
+    Batches::Target target = {session, std::move(read.slot), read.command, /*argc=*/1};
     target.track = read.track;
     executor_->SubmitTransaction(std::move(target));
     Ended(session);
@@ -335,9 +337,8 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
     return true;
   }
   if (outcome == Executor::Outcome::kInJob) {
-    QueuedRead started = read;
-    if (session->job->is_cold()) ++started.cold_starts;
-    parked_.Park(started, args_, turn_->boot_ns());
+    if (session->in_flight.job->is_cold()) ++read.cold_starts;
+    parked_.Park(std::move(read), args_, turn_->boot_ns());
     // The connection may have held back earlier replies for this one.
     if (session->kind() == SessionKind::kResp) sessions_->MarkDirty(session);
     return true;
@@ -346,29 +347,29 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
   const int64_t ns = *clock_ns - start_ns + job_ns;
   if (is_try) Waits::TryTook(session, ns);
   if (outcome == Executor::Outcome::kLarge) {
-    if (is_try) waits_->End(session, /*reply=*/"");  // there is much for it
-    QueuedRead large = read;
-    large.ran_ns += is_try ? 0 : ns;
-    large.timed |= is_try;
-    ServeLarge(view, large);
+    if (is_try) read.slot = waits_->End(session, /*reply=*/"");  // there is much for it
+    read.ran_ns += is_try ? 0 : ns;
+    read.timed |= is_try;
+    ServeLarge(view, std::move(read));
     return true;
   }
   if (!is_try) executor_->Took(*session, *read.command, args_, ns, out->size() - start);
-  if (is_try && waits_->TryEnded(session, *view, args_, scratch)) {
+  if (is_try && waits_->TryEnded(session, *view, args_, scratch, &read.slot)) {
     Ended(session);
     return true;
   }
   const size_t reply_bytes = out->size() - start;
+  CHECK_GT(reply_bytes, 0u);
   // A script can return any error of its own.
   if ((*out)[start] == '-' && (read.command->spec->categories & commands::kAclScripting) == 0) {
-    session->RefuseWritesAfter(std::string_view(*out).substr(start));
+    session->pipeline.RefuseWritesAfter(std::string_view(*out).substr(start));
   }
   if (direct) {
-    if (session->Drops(read.slot)) out->resize(start);
-    session->output().Appended();
-    session->FirstIsReady();
+    if (session->replies.Drops(read.slot)) out->resize(start);
+    session->replies.output().Appended();
+    std::move(read.slot).EndInPlace();
   } else {
-    session->Fill(read.slot, std::move(scratch));
+    std::move(read.slot).Fill(std::move(scratch));
   }
   sessions_->CountReply(session, reply_bytes);
   executor_->NotifyMisses(*view, read.db, *read.command, args_);
@@ -378,10 +379,10 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, const QueuedR
   return true;
 }
 
-void Reads::ServeTrial(const engine::View& view, const QueuedRead& trial, int64_t* clock_ns) {
+void Reads::ServeTrial(const engine::View& view, QueuedRead& trial, int64_t since_ns,
+                       int64_t* clock_ns) {
   Session* session = trial.session;
   const Command& command = *trial.command;
-  if (batches_->IsOutdated(*session)) return RefuseWith(trial, kWasAwayError);
   // A trial is never parked.
   const engine::SlotStates* states = engine::SlotStatesOf(view);
   const bool runs =
@@ -392,15 +393,16 @@ void Reads::ServeTrial(const engine::View& view, const QueuedRead& trial, int64_
   const int64_t start_ns = std::exchange(*clock_ns, server_->clock().BootNs());
   if (answered) {
     executor_->Count(*session, command, args_, reply, *clock_ns - start_ns);
-    session->Fill(trial.slot, std::move(reply));
+    std::move(trial.slot).Fill(std::move(reply));
     group_commit_->Answered(&session->pace);
     sessions_->MarkDirty(session);
   } else {
     if (runs) server_->idle_writes.RecordFailedTrial(trial.trial);
-    Batches::Target target = {session, trial.slot, &command, static_cast<uint32_t>(args_.size())};
+    Batches::Target target = {session, std::move(trial.slot), &command,
+                              static_cast<uint32_t>(args_.size())};
     target.signature = trial.trial;
-    session->argument_bytes = ArgumentBytes(args_);
-    batches_->Add(args_, std::move(target));
+    session->usage.argument_bytes = ArgumentBytes(args_);
+    batches_->Add(args_, std::move(target), {WaitsFor::kReads, since_ns});
   }
   Ended(session);
 }
@@ -420,22 +422,22 @@ void Reads::ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRe
   Session* session = read.session;
   sessions_->MarkDirty(session);
   if (read.place == Place::kNone) {
-    if (session->Drops(read.slot)) {
+    if (session->replies.Drops(read.slot)) {
       if (!read.timed) executor_->Took(*session, *read.command, args_, read.ran_ns, 0);
-      session->Fill(read.slot, std::string_view());
+      std::move(read.slot).Skip();
       return Ended(session);
     }
     const bool has_place =
-        session->IsFirst(read.slot) && !parked_.want_places() && streams_.TakePlace();
+        session->replies.IsFirst(read.slot) && !parked_.want_places() && streams_.TakePlace();
     read.place = has_place ? Place::kTaken : Place::kWanted;
   }
-  if (read.place == Place::kWanted) return parked_.Park(read, args_, turn_->boot_ns());
-  CHECK(session->IsFirst(read.slot));
+  if (read.place == Place::kWanted) return parked_.Park(std::move(read), args_, turn_->boot_ns());
+  CHECK(session->replies.IsFirst(read.slot));
   for (size_t i = 0; read.transaction() != nullptr && i < read.transaction()->size(); ++i) {
     const Transaction::Queued queued = read.transaction()->at(i);
     executor_->Remember(read, *queued.command, queued.args);
   }
-  streams_.Begin(read, args_, view);
+  streams_.Begin(std::move(read), args_, view);
   Ended(session);
 }
 
@@ -444,27 +446,26 @@ void Reads::Refuse(ReadGroup group) {
   Recycle(std::move(group));
 }
 
-void Reads::Refuse(const QueuedRead& read) {
+void Reads::Refuse(QueuedRead& read) {
   const std::string_view error = read.trial != 0 ? kNotAppliedError : kReadRefusedError;
   RefuseWith(read, replica::WithActualCause(error, replica_->Info()));
 }
 
-void Reads::RefuseWith(const QueuedRead& read, std::string_view why,
-                       replica::BatchOutcome outcome) {
+void Reads::RefuseWith(QueuedRead& read, std::string_view why, replica::BatchOutcome outcome) {
   std::string error;
   resp::Writer(&error, 2).Error(why);
   Session* session = read.session;
   if (read.place == Place::kTaken) streams_.GivePlaceBack();
-  session->job.reset();
+  session->in_flight.job.reset();
   const bool is_try = IsTry(*session, read.slot);
   if (!is_try) stats_->Count(*read.command, 0, error);
   if ((read.command->spec->flags & commands::kExecutes) != 0 && read.transaction() == nullptr) {
     executor_->DropTransaction(session);
   }
-  const bool goes_on = is_try && waits_->TryEnded(session, outcome, error);
+  const bool goes_on = is_try && waits_->TryEnded(session, outcome, error, &read.slot);
   if (!goes_on && !session->closed()) {
-    session->RefuseWritesAfter(error);
-    session->Fill(read.slot, std::string_view(error));
+    session->pipeline.RefuseWritesAfter(error);
+    std::move(read.slot).Fill(std::string_view(error));
     sessions_->MarkDirty(session);
   }
   Ended(session);
@@ -472,8 +473,8 @@ void Reads::RefuseWith(const QueuedRead& read, std::string_view why,
 
 void Reads::Ended(Session* session) {
   --reads_;
-  --session->reads_queued;
-  sessions_->Release(session);
+  --session->in_flight.reads_queued;
+  session->in_flight.has_trial = false;
 }
 
 void Reads::Recycle(ReadGroup group) {

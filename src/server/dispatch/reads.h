@@ -51,7 +51,7 @@ class Reads {
         Batches* batches, const KnownSlots* slots, LoopStats* stats);
 
   // The arguments are copied. The read gets the consistency that its session has chosen.
-  void Add(QueuedRead read, commands::Args args);
+  void Add(QueuedRead&& read, commands::Args args);
   // The same for a read that brings its own View.
   void AddDeferred(QueuedRead read, commands::Args args);
   // Runs the reads of the turn, or asks for permission, and goes on with large replies.
@@ -98,18 +98,17 @@ class Reads {
   Status CheckSlots(const engine::SlotStates& states, const QueuedRead& read) const;
   // Answers the read whose arguments are in args_, and advances *clock_ns from its start to its
   // end. False: it has to await the time, and had no effect.
-  bool Serve(const std::shared_ptr<const engine::View>& view, const QueuedRead& read,
-             int64_t* clock_ns);
+  bool Serve(const std::shared_ptr<const engine::View>& view, QueuedRead& read, int64_t* clock_ns);
   // Answers the write on trial whose arguments are in args_, or moves it to the log.
-  void ServeTrial(const engine::View& view, const QueuedRead& trial, int64_t* clock_ns);
+  void ServeTrial(const engine::View& view, QueuedRead& trial, int64_t since_ns, int64_t* clock_ns);
   void CountStream(const ReplyStream& stream);
   // The same where the reply is known to be a large one: the read becomes a stream, or is parked
   // until there is a place for that.
   void ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read);
   void Refuse(ReadGroup group);
-  void Refuse(const QueuedRead& read);
+  void Refuse(QueuedRead& read);
   // With kNotApplied, a blocked client keeps waiting.
-  void RefuseWith(const QueuedRead& read, std::string_view why,
+  void RefuseWith(QueuedRead& read, std::string_view why,
                   replica::BatchOutcome outcome = replica::BatchOutcome::kNotApplied);
   void AwaitTime(QueuedRead read);
   // Looks up together what the next reads will look for, and moves *next behind them.

@@ -7,17 +7,18 @@
 #include "base/memory_budget.h"
 #include "base/random.h"
 #include "base/unwind.h"
+#include "commands/core/bounded_read.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
 
 namespace metastore::server {
 
-ReplyStream::ReplyStream(const QueuedRead& read, commands::Args args,
+ReplyStream::ReplyStream(QueuedRead&& read, commands::Args args,
                          std::shared_ptr<const engine::View> view,
                          const types::EncodingLimits& encoding, const Clock* clock,
                          FiberStacks* stacks, DiskThreads threads)
     : session_(read.session),
-      read_(read),
+      read_(std::move(read)),
       view_(std::move(view)),
       encoding_(encoding),
       clock_(clock),
@@ -42,7 +43,7 @@ ReplyStream::~ReplyStream() {
 
 bool ReplyStream::MayRun() const {
   if (waits_for_disk()) return false;
-  return !client_full_ || session_->output().bytes() <= kMaxReplyBytes / 2;
+  return !client_full_ || session_->replies.output().bytes() <= kMaxReplyBytes / 2;
 }
 
 void ReplyStream::Run() {
@@ -62,27 +63,28 @@ void ReplyStream::Write() try {
       Take(&chunk_);
       sent_ = false;
       const Transaction::Queued queued = transaction->at(i);
-      WriteReply(*queued.command->spec, {*view_, queued.db, seeds.Next()}, queued.args);
+      WriteReply(*queued.command->spec, queued.db, seeds.Next(), queued.args);
     }
   } else {
-    WriteReply(*read_.command->spec, {*view_, read_.db, read_.seed}, args_);
+    WriteReply(*read_.command->spec, read_.db, read_.seed, args_);
   }
   reply_bytes_ += chunk_.size();
-  session_->output().Append(std::move(chunk_));
+  session_->replies.output().Append(std::move(chunk_));
 } catch (const unwind::ReplyLeft&) {
   chunk_.clear();
 }
 
-void ReplyStream::WriteReply(const commands::CommandSpec& spec, commands::ReadContext context,
+void ReplyStream::WriteReply(const commands::CommandSpec& spec, int db, uint64_t seed,
                              commands::Args args) {
   // Other handlers may fail after they have begun to write.
   resp::Writer writer = (spec.flags & commands::kLargeReply) != 0
                             ? resp::Writer(&chunk_, read_.protocol, this, kStreamChunkBytes)
                             : resp::Writer(&chunk_, read_.protocol);
-  context.set_encoding_limits(&encoding_);
   // The session may get a newer copy of its user while the fiber is paused.
-  const std::shared_ptr<const commands::User> user = session_->user;
-  context.set_user(session_->restricted_user());
+  const std::shared_ptr<const commands::User> user = session_->login.user;
+  commands::ReadContext context =
+      commands::ReadSetup{&encoding_, nullptr, session_->login.restricted_user()}.On(*view_, db,
+                                                                                     seed);
   const Status status = commands::RunBudgetedRead(spec, context, args, writer);
   if (status.ok()) return;
   if (sent_ && commands::IsOverBudget(status)) {
@@ -101,9 +103,9 @@ void ReplyStream::WriteReply(const commands::CommandSpec& spec, commands::ReadCo
 void ReplyStream::Take(std::string* bytes) {
   sent_ = true;
   reply_bytes_ += bytes->size();
-  session_->output().Append(std::move(*bytes));
+  session_->replies.output().Append(std::move(*bytes));
   bytes->clear();
-  client_full_ = session_->output().bytes() >= kMaxReplyBytes;
+  client_full_ = session_->replies.output().bytes() >= kMaxReplyBytes;
   if (client_full_ || clock_->BootNs() >= slice_end_ns_) Pause();
   constexpr size_t kUsualElementBytes = 4 << 10;
   bytes->reserve(kStreamChunkBytes + kUsualElementBytes);

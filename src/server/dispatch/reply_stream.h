@@ -37,7 +37,7 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
  public:
   // The read's slot is the session's front one until the reply is complete. The arguments are
   // copied; the View lives as long as the stream.
-  ReplyStream(const QueuedRead& read, commands::Args args, std::shared_ptr<const engine::View> view,
+  ReplyStream(QueuedRead&& read, commands::Args args, std::shared_ptr<const engine::View> view,
               const types::EncodingLimits& encoding, const Clock* clock, FiberStacks* stacks,
               DiskThreads threads);
   // In the middle of the reply too: what is left of the handler is unwound.
@@ -67,6 +67,7 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
   int64_t ran_ns() const { return ran_ns_; }
   size_t reply_bytes() const { return reply_bytes_; }
   const QueuedRead& read() const { return read_; }
+  ReplySlot TakeSlot() { return std::move(read_.slot); }
   // Since when the client has let it wait.
   int64_t paused_ns() const { return paused_ns_; }
 
@@ -78,12 +79,11 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
   void Take(std::string* bytes) override;
   void Step() override;
   void Write();
-  void WriteReply(const commands::CommandSpec& spec, commands::ReadContext context,
-                  commands::Args args);
+  void WriteReply(const commands::CommandSpec& spec, int db, uint64_t seed, commands::Args args);
   void Pause();
 
   Session* const session_;
-  const QueuedRead read_;
+  QueuedRead read_;
   std::string bytes_;  // of the arguments
   std::vector<std::string_view> args_;
   const std::shared_ptr<const engine::View> view_;

@@ -18,11 +18,11 @@ bool ReplyStreams::TakePlace() {
   return true;
 }
 
-void ReplyStreams::Begin(const QueuedRead& read, commands::Args args,
+void ReplyStreams::Begin(QueuedRead&& read, commands::Args args,
                          const std::shared_ptr<const engine::View>& view) {
-  auto stream =
-      std::make_unique<ReplyStream>(read, args, view, *encoding_, clock_, &stacks_, threads_);
-  read.session->BeginStream(stream.get());
+  auto stream = std::make_unique<ReplyStream>(std::move(read), args, view, *encoding_, clock_,
+                                              &stacks_, threads_);
+  stream->session()->replies.BeginStream(stream.get());
   bytes_ += stream->counted_bytes();
   streams_.push_back(std::move(stream));
 }
@@ -55,7 +55,7 @@ void ReplyStreams::Resume(types::UseRecorder* uses) {
     const int64_t ns = after_ns - std::exchange(before_ns, after_ns);
     stream->AddTime(ns);
     if (stream->done()) {
-      session->FirstIsReady();
+      CHECK_GT(stream->reply_bytes(), 0u);
       End(std::move(stream));
     } else {
       streams_.push_back(std::move(stream));
@@ -64,8 +64,9 @@ void ReplyStreams::Resume(types::UseRecorder* uses) {
 }
 
 void ReplyStreams::End(std::unique_ptr<ReplyStream> stream) {
+  stream->TakeSlot().EndInPlace();
   on_end_(*stream);
-  stream->session()->EndStream();
+  stream->session()->replies.EndStream();
   bytes_ -= stream->counted_bytes();
   if (stream->waits_for_disk()) return abandoned_.push_back(std::move(stream));
   GivePlaceBack();
@@ -77,13 +78,13 @@ bool ReplyStreams::MayResume() const {
 }
 
 bool ReplyStreams::IsStalled(const Session& session) const {
-  const ReplyStream* stream = session.stream();
+  const ReplyStream* stream = session.replies.stream();
   return stream != nullptr && !stream->waits_for_disk() && !stream->MayRun() &&
          clock_->BootNs() - stream->paused_ns() >= kStreamStallNs;
 }
 
 void ReplyStreams::Close(Session* session) {
-  if (session->stream() == nullptr) return;
+  if (session->replies.stream() == nullptr) return;
   const auto found = std::find_if(streams_.begin(), streams_.end(), [session](const auto& stream) {
     return stream->session() == session;
   });

@@ -54,7 +54,7 @@ class ReplyStreams {
 
   // The read has a place, and its reply is the next that its session is due. The stream begins at
   // the end of this turn or in a later one.
-  void Begin(const QueuedRead& read, commands::Args args,
+  void Begin(QueuedRead&& read, commands::Args args,
              const std::shared_ptr<const engine::View>& view);
   // Those whose clients have room go on.
   void Resume(types::UseRecorder* uses);

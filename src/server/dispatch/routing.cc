@@ -24,7 +24,6 @@ namespace metastore::server {
 namespace {
 
 using commands::Args;
-using WaitsFor = Session::WaitsFor;
 namespace errors = commands::errors;
 
 // Whoever sends HTTP may do so as often as it likes.
@@ -58,34 +57,41 @@ uint64_t LoggedBytes(const Session& session, Args args, uint64_t max_bytes) {
 }
 
 // Whether this write shows that its client takes the node for a master. While they know none,
-// libraries send PUBLISH to a replica, and StackExchange.Redis sends scripts there too.
+// libraries send PUBLISH to a replica, and one sends scripts there too.
 bool ShowsChoice(const Session& session, const commands::CommandSpec& spec) {
-  if ((spec.flags & commands::kRunsScript) != 0) return !session.lib_name.starts_with("SE.Redis");
+  if ((spec.flags & commands::kRunsScript) != 0)
+    return !session.identity.Has(Quirk::kSendsScriptsToReplicas);
   return (spec.flags & commands::kPubsub) == 0;
 }
 
 }  // namespace
 
 bool Dispatcher::MayServe(Session* session) {
-  if (session->close_after_reply || !session->HasRoomForReplies() ||
-      session->slot_count() >= kMaxSlots || session->stream() != nullptr ||
-      session->waiter != nullptr || session->hold == Session::Hold::kAll) {
-    session->waits_since_ns = 0;
+  Pipeline& pipeline = session->pipeline;
+  ReplyQueue& replies = session->replies;
+  // These waits are the client's own doing, so they make no write late.
+  if (session->close_after_reply || !replies.HasRoomForReplies() || replies.stream() != nullptr ||
+      session->usage.blocked) {
+    pipeline.waits_since_ns = 0;
     return false;
   }
-  if (session->waits_for == WaitsFor::kNothing) return !session->reads_parked;
-  if (session->reads_parked || MustWait(session)) {
-    if (session->waits_since_ns == 0) session->waits_since_ns = turn_.boot_ns();
+  // Whether a dismissed client's input is answered depends on the outcome of what is in flight.
+  if (session->waiter != nullptr || replies.slot_count() >= kMaxSlots ||
+      pipeline.hold == Hold::kAll || session->in_flight.reads_parked ||
+      (session->is_dismissed() ? replies.has_slots()
+                               : pipeline.waits_for != WaitsFor::kNothing && MustWait(session))) {
+    if (pipeline.waits_since_ns == 0) pipeline.waits_since_ns = turn_.boot_ns();
     return false;
   }
+  if (pipeline.waits_for == WaitsFor::kNothing && pipeline.waits_since_ns == 0) return true;
   late_writes_.OnResume(session);
-  if (session->waits_for == WaitsFor::kPause) server_->blocked_clients.fetch_sub(1);
-  session->waits_for = WaitsFor::kNothing;
+  if (pipeline.waits_for == WaitsFor::kPause) server_->blocked_clients.fetch_sub(1);
+  pipeline.waits_for = WaitsFor::kNothing;
   return true;
 }
 
 bool Dispatcher::MustWait(Session* session) {
-  switch (session->waits_for) {
+  switch (session->pipeline.waits_for) {
     case WaitsFor::kNothing:
       break;
     case WaitsFor::kReads:
@@ -95,15 +101,15 @@ bool Dispatcher::MustWait(Session* session) {
     case WaitsFor::kRoomInLog:
       return LacksRoomInLog(*session);
     case WaitsFor::kSettings:
-      return session->in_log > 0 ||
-             write_gate_.HoldsAfterChange(turn_.wall_ms() - session->last_command_ms,
+      return session->in_flight.in_log > 0 ||
+             write_gate_.HoldsAfterChange(turn_.wall_ms() - session->usage.last_command_ms,
                                           turn_.boot_ns());
     case WaitsFor::kLog:
-      return session->in_log > 0;
+      return session->in_flight.in_log > 0;
     case WaitsFor::kPause:
       return server_->pause_mode() != PauseMode::kNone;
     case WaitsFor::kReplies:
-      return session->has_slots();
+      return session->replies.has_slots();
     case WaitsFor::kSlots:
       return router_.Stalls(*session);
     case WaitsFor::kUsers:
@@ -115,7 +121,7 @@ bool Dispatcher::MustWait(Session* session) {
       return late_writes_.IsResuming();
     case WaitsFor::kIntake:
       BeginTurn();
-      return session->refusal.empty() && late_writes_.Holds(*session) &&
+      return session->pipeline.refusal.empty() && late_writes_.Holds(*session) &&
              !late_writes_.HasTimedOut(*session);
   }
   return false;
@@ -124,39 +130,46 @@ bool Dispatcher::MustWait(Session* session) {
 bool Dispatcher::RefuseLate(Session* session, const Command& command, bool writes) {
   const commands::CommandSpec& spec = *command.spec;
   const bool administers = (spec.flags & commands::kAdmin) != 0 && !session->sync.is_streaming;
-  // As after a restart, a library reconnects and sends again what it still waits for.
-  const auto drop = [&] {
-    session->close_after_reply = true;
-    sessions_.MarkDirty(session);
-    return true;
-  };
+  const Pipeline& pipeline = session->pipeline;
   if (batches_.IsOutdated(*session) && (writes || administers)) {
     if (session->kind() == SessionKind::kHttp) {
       return Reroute(session, command, errors::Custom(kWasAwayError));
     }
-    return drop();
+    // It has never written, or it would be dismissed. Its library sends the rest again.
+    Drop(session);
+    return true;
   }
+  const bool has_left = pipeline.refusal == kClientLeftError;
   // Such a read would only wait for a timeout of its own.
   const bool is_futile = !late_writes_.is_open() && spec.handler.local == nullptr &&
                          !OpenTransactions::IsOpen(*session) &&
                          AcceptedStaleness(*session, spec, limits_) == kLinearizable;
-  if (session->refusal.empty() || (!writes && !is_futile)) return false;
-  // ioredis reads on after it has left a master. It resends only what gets no reply.
-  if (session->refusal == kClientLeftError && !session->lib_name.empty()) return drop();
-  // A worker that has been released connects again, and may write before it waits. redis-py
-  // repeats a pipeline after LOADING, so no earlier write of that may have run.
-  const bool is_worker = commands::BlockingOf(spec) != nullptr
-                             ? session->kind() == SessionKind::kResp && !session->in_write_pipeline
-                             : !session->has_written && session->lib_name.starts_with("redis-py");
+  if (pipeline.refusal.empty() || !(writes || is_futile || (administers && has_left))) return false;
+  if (has_left && session->identity.Has(Quirk::kResendsOnlyUnanswered)) {
+    Drop(session);
+    return true;
+  }
+  // A worker that has been released connects again, and may write before it waits. Libraries
+  // repeat a pipeline after LOADING, so no earlier write of that may have run.
+  const bool is_worker =
+      commands::BlockingOf(spec) != nullptr
+          ? session->kind() == SessionKind::kResp && !session->MayHaveEffect()
+          : !pipeline.has_written && session->identity.Has(Quirk::kRetriesAfterLoading);
   return Reroute(
       session, command,
-      errors::Custom(is_worker && server_->was_cut_off ? kWorkerCutOffError : session->refusal));
+      errors::Custom(is_worker && server_->was_cut_off ? kWorkerCutOffError : pipeline.refusal));
 }
 
 bool Dispatcher::Dispatch(Session* session, Args args) {
   BeginTurn();
   group_commit_.Heard(&session->pace);
   CHECK(!args.empty());
+  if (session->is_dismissed()) [[unlikely]] {
+    session->pipeline.has_effect
+        ? ReplyError(session, errors::Custom(PartialPipelineError(session->pipeline.dismissal)))
+        : Drop(session);
+    return true;
+  }
   Status refusal;
   const Command* command = admission_.Find(session, args, &refusal);
   if (command == nullptr) {
@@ -169,26 +182,26 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
     return true;
   }
   const bool starts_write = StartsWrite(*session, *command->spec);
-  if (!session->refusal.empty() || batches_.IsOutdated(*session)) [[unlikely]] {
+  // The door into the log would refuse a write too, but only after it has been counted and shown.
+  if (!batches_.Refusal(*session).empty()) [[unlikely]] {
     if (RefuseLate(session, *command, starts_write)) return true;
   }
   if (router_.active()) {
     const Status routed = router_.Route(session, *command, args);
     if (!routed.ok()) return Reroute(session, *command, routed);
   }
-  const bool follows_write = session->in_write_pipeline;
   if (starts_write) {
     const uint64_t max_bytes = server_->replica().intake().max_request_bytes;
     if (const uint64_t bytes = LoggedBytes(*session, args, max_bytes); bytes > max_bytes) {
       return Reroute(session, *command, commands::RequestTooLarge(bytes, max_bytes));
     }
     if (late_writes_.Holds(*session)) {
-      session->had_replies = session->bytes_out > 0;
+      session->pipeline.had_replies = session->usage.bytes_out > 0;
       return Postpone(session, WaitsFor::kIntake);
     }
-    session->has_written = session->in_write_pipeline = true;
-    if (session->awaits_promotion && ShowsChoice(*session, *command->spec)) [[unlikely]] {
-      session->awaits_promotion = false;
+    session->pipeline.has_written = session->pipeline.in_write_pipeline = true;
+    if (session->cues.awaits_promotion && ShowsChoice(*session, *command->spec)) [[unlikely]] {
+      session->cues.awaits_promotion = false;
     }
   } else if (late_writes_.IsResuming() && (command->spec->flags & commands::kAdmin) != 0) {
     return Postpone(session, WaitsFor::kResumption);
@@ -196,7 +209,8 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
   const commands::Handler& handler = command->spec->handler;
   const uint32_t flags = command->spec->flags;
   const bool in_multi = OpenTransactions::IsOpen(*session);
-  if ((flags & commands::kAfterReplies) != 0 && handler.write != nullptr && session->has_slots()) {
+  if ((flags & commands::kAfterReplies) != 0 && handler.write != nullptr &&
+      session->replies.has_slots()) {
     return Postpone(session, WaitsFor::kReplies);
   }
   if (in_multi && (flags & commands::kExecutes) != 0) return TakeExec(session, command, args);
@@ -211,7 +225,7 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
       return true;
     }
     // In the log it could run between two writes of one entry, which have one version.
-    if (session->in_log > 0) return Postpone(session, WaitsFor::kLog);
+    if (session->in_flight.in_log > 0) return Postpone(session, WaitsFor::kLog);
   }
   const bool write = handler.write != nullptr;
   if (const PauseMode pause = server_->pause_mode(); pause != PauseMode::kNone) {
@@ -224,7 +238,6 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
   }
   if (const commands::Blocking* blocking = commands::BlockingOf(*command->spec)) {
     if (const std::optional<int64_t> timeout_ms = commands::TimeoutMs(*blocking, args)) {
-      session->waits_behind_write = follows_write;
       return TakeBlocking(session, command, *blocking, *timeout_ms, args);
     }
   }
@@ -246,22 +259,22 @@ bool Dispatcher::Reroute(Session* session, const Command& command, const Status&
 
 // Redis counts such clients among the blocked ones.
 bool Dispatcher::HoldBack(Session* session) {
-  if (session->waits_for != WaitsFor::kPause) server_->blocked_clients.fetch_add(1);
+  if (session->pipeline.waits_for != WaitsFor::kPause) server_->blocked_clients.fetch_add(1);
   return Postpone(session, WaitsFor::kPause);
 }
 
 bool Dispatcher::Taken(Session* session, const Command* command, Args args) {
-  session->waits_for = WaitsFor::kNothing;
+  session->pipeline.waits_for = WaitsFor::kNothing;
   session->home = &sessions_;
-  session->last_command = command;
-  session->last_command_ms = turn_.wall_ms();
-  session->commands.Add(1);
-  session->argument_bytes = ArgumentBytes(args);
+  session->usage.last_command = command;
+  session->usage.last_command_ms = turn_.wall_ms();
+  session->usage.commands.Add(1);
+  session->usage.argument_bytes = ArgumentBytes(args);
   stats_->commands_processed.Add(1);
   if (router_.active()) router_.CountViolation(*session, *command, args);
   SlowLog& large = server_->large_requests();
   const auto most_bytes =
-      static_cast<int64_t>(session->argument_bytes + args.size() * kMaxFramingBytes);
+      static_cast<int64_t>(session->usage.argument_bytes + args.size() * kMaxFramingBytes);
   if (most_bytes >= large.threshold() && (command->spec->flags & commands::kChangesUsers) == 0) {
     large.Took(*session, *command, args, static_cast<int64_t>(RequestBytes(args)));
   }
@@ -270,21 +283,22 @@ bool Dispatcher::Taken(Session* session, const Command* command, Args args) {
   // EXEC shows what was queued.
   if (!queued && command->spec->handler.local == nullptr) Show(*session, *command, args);
   // CLIENT CACHING stays for the command behind the CLIENT commands, and for a whole transaction.
-  if (!session->tracking || queued) return false;
+  if (!session->listening.tracking || queued) return false;
   const Command* outer = command->parent != nullptr ? command->parent : command;
   if (outer->spec->Has(commands::Trait::kKeepsCaching)) return false;
   return tracking_.Takes(session, *command->spec);
 }
 
 bool Dispatcher::TakeLocal(Session* session, const Command* command, Args args) {
-  if ((command->spec->flags & commands::kAfterReplies) != 0 && session->has_slots()) {
+  if ((command->spec->flags & commands::kAfterReplies) != 0 && session->replies.has_slots()) {
     return Postpone(session, WaitsFor::kReplies);
   }
   // MULTI, EXEC and related commands must find what a WATCH before them watches.
-  if (session->awaits_watch && session->has_reads()) return Postpone(session, WaitsFor::kReads);
-  session->awaits_watch = false;
+  if (session->in_flight.awaits_watch && session->has_reads())
+    return Postpone(session, WaitsFor::kReads);
+  session->in_flight.awaits_watch = false;
   if (const uint8_t version = ClusterOptionsVersion(*command, args); version != 0) {
-    if (session->has_slots()) return Postpone(session, WaitsFor::kReplies);
+    if (session->replies.has_slots()) return Postpone(session, WaitsFor::kReplies);
     // The handler refuses, unless the values stay as they are.
     if (versions_.Require(command->full_name, version).code() == Code::kBusy) {
       return Postpone(session, WaitsFor::kUsers);
@@ -316,7 +330,7 @@ void Dispatcher::Show(const Session& session, const Command& command, Args args)
 bool Dispatcher::TakeBlocking(Session* session, const Command* command,
                               const commands::Blocking& blocking, int64_t timeout_ms, Args args) {
   // It is the only one of its session while it waits.
-  if (session->has_slots()) return Postpone(session, WaitsFor::kReplies);
+  if (session->replies.has_slots()) return Postpone(session, WaitsFor::kReplies);
   if (command->spec->handler.write != nullptr && overloaded()) {
     return Postpone(session, WaitsFor::kRoomInLog);
   }
@@ -328,14 +342,14 @@ bool Dispatcher::TakeBlocking(Session* session, const Command* command,
 
 bool Dispatcher::IsWorthATrial(const Session& session, IdleWrites::Signature signature, Args args) {
   // A pipeline is cheaper as one entry, and its later writes must not wait in the input.
-  if (!session.input_is_drained || session.has_slots() || signature == IdleWrites::kNeverIdle ||
-      !server_->idle_writes.IsLikelyIdle(signature)) {
+  if (!session.pipeline.input_is_drained || session.replies.has_slots() ||
+      signature == IdleWrites::kNeverIdle || !server_->idle_writes.IsLikelyIdle(signature)) {
     return false;
   }
   if (late_writes_.IsCatchingUp()) return false;  // it would wait for apply, and then run late
   // A View knows neither maxmemory nor the rules of an older state machine.
-  return !session.tracking && !server_->key_profile().active() && !write_gate_.out_of_memory() &&
-         ArgumentBytes(args) <= kMaxTrialBytes && !overloaded() &&
+  return !session.listening.tracking && !server_->key_profile().active() &&
+         !write_gate_.out_of_memory() && ArgumentBytes(args) <= kMaxTrialBytes && !overloaded() &&
          server_->replica().interest().machine_version() == engine::kMachineVersion;
 }
 
@@ -343,11 +357,13 @@ bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args) 
   const IdleWrites::Signature signature = IdleWrites::SignatureOf(*command, session->db, args);
   if (IsWorthATrial(*session, signature, args)) {
     Taken(session, command, args);
-    QueuedRead trial = {session,     session->AddSlot(), command,
-                        session->db, session->protocol,  false};
+    QueuedRead trial = {session,     session->replies.AddSlot(), command,
+                        session->db, session->protocol,          false};
     trial.trial = signature;
-    reads_.Add(trial, args);
-    session->waits_for = WaitsFor::kReads;
+    reads_.Add(std::move(trial), args);
+    session->in_flight.has_trial = true;
+    session->pipeline.had_replies = session->usage.bytes_out > 0;
+    session->pipeline.waits_for = WaitsFor::kReads;
     return true;
   }
   // The session's earlier reads must not see this write.
@@ -372,27 +388,28 @@ bool Dispatcher::TakeUserChange(Session* session, const Command* command, Args a
   }
   ShardForwarding* const forwards = ShardForwarding::Of(*server_);
   // It must not overtake the session's writes in this shard's log.
-  if (forwards && session->in_log > 0) return Postpone(session, WaitsFor::kLog);
+  if (forwards && session->in_flight.in_log > 0) return Postpone(session, WaitsFor::kLog);
   Taken(session, command, args);
   if (forwards) {
-    batches_.Ask(forwards->ForwardUserChange(sealed.args()),
-                 {session, session->AddSlot(), command, static_cast<uint32_t>(args.size())});
+    batches_.Ask(
+        forwards->ForwardUserChange(sealed.args()),
+        {session, session->replies.AddSlot(), command, static_cast<uint32_t>(args.size())});
   } else {
     AddToBatch(session, command, sealed.args(), /*read=*/false, /*track=*/false);
   }
   // What follows is looked at with the rights that this leaves.
-  session->waits_for = WaitsFor::kLog;
+  session->pipeline.waits_for = WaitsFor::kLog;
   return true;
 }
 
 bool Dispatcher::TakeRead(Session* session, const Command* command, Args args) {
-  if (session->in_log > 0) {
+  if (session->in_flight.in_log > 0) {
     if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
     // Apply knows nothing of CLIENT NO-TOUCH, and must not run a script or a search for long.
     const bool is_deferred = session->no_touch || commands::NeedsUser(*command->spec);
     // Tracking needs the keys at the read's place in the log, but only a script's run reveals them.
     const bool is_tracked_script = (command->spec->categories & commands::kAclScripting) != 0 &&
-                                   session->tracking && tracking_.WouldTake(*session);
+                                   session->listening.tracking && tracking_.WouldTake(*session);
     const bool is_large = (command->spec->flags & commands::kLargeReply) != 0;
     if (is_tracked_script || command->spec->Has(commands::Trait::kSendsSnapshot) ||
         ArgumentBytes(args) > server_->replica().intake().max_request_bytes ||
@@ -412,27 +429,28 @@ bool Dispatcher::TakeRead(Session* session, const Command* command, Args args) {
   if (LacksRoomForRead(*session)) return Postpone(session, WaitsFor::kReads);
   const bool track = Taken(session, command, args);
   AddRead(session, command, args, track);
-  if ((command->spec->flags & commands::kWatches) != 0) session->awaits_watch = true;
+  if ((command->spec->flags & commands::kWatches) != 0) session->in_flight.awaits_watch = true;
   return true;
 }
 
 void Dispatcher::RunLocal(Session* session, const Command* command, Args args) {
-  if (session->reply_mode == ReplyMode::kSkipNext) session->reply_mode = ReplyMode::kSkipThis;
+  if (session->replies.reply_mode == ReplyMode::kSkipNext)
+    session->replies.reply_mode = ReplyMode::kSkipThis;
   LocalContext context = executor_.NewContext(session);
-  const bool direct = !session->has_slots();
+  const bool direct = !session->replies.has_slots();
   std::string scratch;
-  std::string* out = direct ? session->output().Tail() : &scratch;
+  std::string* out = direct ? session->replies.output().Tail() : &scratch;
   const size_t start = out->size();
   executor_.Run(&context, *command, args, out);
   if (context.continues()) {
-    const uint64_t slot = session->AddSlot();
+    const auto slot = std::make_shared<ReplySlot>(session->replies.AddSlot());
     return executor_.Await(&context, *command, args, [this, session, slot](std::string reply) {
-      if (!session->closed()) session->Fill(slot, std::move(reply));
+      std::move(*slot).Fill(std::move(reply));
       sessions_.MarkDirty(session);
     });
   }
   if (const LocalContext::Ask ask = context.TakeAsk()) {
-    Batches::Target target = {session, session->AddSlot(), command,
+    Batches::Target target = {session, session->replies.AddSlot(), command,
                               static_cast<uint32_t>(args.size())};
     target.asked = SlowLog::Redacted(*command, args);
     batches_.Ask(ask, std::move(target));
@@ -440,20 +458,22 @@ void Dispatcher::RunLocal(Session* session, const Command* command, Args args) {
   }
   if (const std::optional<CopiesWait> wait = context.TakeCopiesWait()) {
     // A WAIT that is likely to time out holds up the next commands, as every WAIT does in Redis.
-    if (!waits_.Begin(session, command, args, *wait)) session->waits_for = WaitsFor::kReplies;
+    if (!waits_.Begin(session, command, args, *wait))
+      session->pipeline.waits_for = WaitsFor::kReplies;
     return;
   }
   transactions_.Changed(session);
   // SUBSCRIBE and related commands reply with pushes, which CLIENT REPLY does not silence.
-  const bool drop =
-      (session->reply_mode == ReplyMode::kSkipThis || session->reply_mode == ReplyMode::kOff) &&
-      (command->spec->flags & commands::kPubsub) == 0;
-  if (session->reply_mode == ReplyMode::kSkipThis) session->reply_mode = ReplyMode::kOn;
+  const bool drop = (session->replies.reply_mode == ReplyMode::kSkipThis ||
+                     session->replies.reply_mode == ReplyMode::kOff) &&
+                    (command->spec->flags & commands::kPubsub) == 0;
+  if (session->replies.reply_mode == ReplyMode::kSkipThis)
+    session->replies.reply_mode = ReplyMode::kOn;
   if (drop) out->resize(start);
   if (direct) {
-    session->output().Appended();
+    session->replies.output().Appended();
   } else if (!scratch.empty()) {
-    session->Fill(session->AddSlot(false), std::move(scratch));
+    session->replies.AddSlot(/*drop=*/false).Fill(std::move(scratch));
   }
   sessions_.MarkDirty(session);
 }
@@ -466,7 +486,7 @@ void Dispatcher::Profile(const Command& command, Args args, Batches::Target* tar
 
 void Dispatcher::AddToBatch(Session* session, const Command* command, Args args, bool read,
                             bool track, IdleWrites::Signature signature) {
-  Batches::Target target = {session, session->AddSlot(), command,
+  Batches::Target target = {session, session->replies.AddSlot(), command,
                             static_cast<uint32_t>(args.size()), read};
   Profile(*command, args, &target);
   target.track = track;
@@ -476,7 +496,7 @@ void Dispatcher::AddToBatch(Session* session, const Command* command, Args args,
 
 void Dispatcher::AddPlaceholder(Session* session, const Command* command, Args args,
                                 std::unique_ptr<Transaction> reads, bool track) {
-  Batches::Target target = {session, session->AddSlot(), command,
+  Batches::Target target = {session, session->replies.AddSlot(), command,
                             static_cast<uint32_t>(args.size()), /*read=*/true};
   target.track = track;
   target.reads = std::move(reads);
@@ -484,42 +504,31 @@ void Dispatcher::AddPlaceholder(Session* session, const Command* command, Args a
 }
 
 void Dispatcher::AddRead(Session* session, const Command* command, Args args, bool track) {
-  reads_.Add({session, session->AddSlot(), command, session->db, session->protocol, track}, args);
+  reads_.Add({session, session->replies.AddSlot(), command, session->db, session->protocol, track},
+             args);
 }
 
 void Dispatcher::Try(const Waiter& waiter) {
   std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
   for (const auto& [place, arg] : waiter.other_args) args[place] = arg;
   Session* session = waiter.session;
-  if (session->blocked && !permissions_.MayDoEverything(*session)) {
+  if (session->usage.blocked && !permissions_.MayDoEverything(*session)) {
     const Status allowed = permissions_.Check(session, *waiter.command, args);
     if (!allowed.ok()) return waits_.Refuse(session, allowed);
   }
-  if (batches_.IsOutdated(*session) && waiter.command->spec->handler.write != nullptr) {
-    return waits_.Refuse(session, errors::Custom(kWasAwayError));
-  }
   if (waits_.AnswerIfRead(session)) return;
-  session->argument_bytes = ArgumentBytes(args);
+  session->usage.argument_bytes = ArgumentBytes(args);
   if (waiter.command->spec->handler.write == nullptr) {
-    reads_.Add({session, waiter.slot, waiter.command, waiter.db, session->protocol, waiter.track},
-               args);
+    reads_.Add(
+        {session, waiter.slot.Lend(), waiter.command, waiter.db, session->protocol, waiter.track},
+        args);
   } else if (const auto request = waits_.BeginTry(session, args)) {
-    batches_.AddWait(*request,
-                     {session, waiter.slot, waiter.command, static_cast<uint32_t>(args.size())});
+    batches_.AddWait(*request, {session, waiter.slot.Lend(), waiter.command,
+                                static_cast<uint32_t>(args.size())});
   } else {
-    batches_.Add(args, {session, waiter.slot, waiter.command, static_cast<uint32_t>(args.size())});
+    batches_.Add(args,
+                 {session, waiter.slot.Lend(), waiter.command, static_cast<uint32_t>(args.size())});
   }
-}
-
-void Dispatcher::Answer(Session* session, std::string_view reply) {
-  if (!session->TakeDrop()) {
-    if (session->has_slots()) {
-      session->Fill(session->AddSlot(false), reply);
-    } else {
-      session->output().Append(reply);
-    }
-  }
-  sessions_.MarkDirty(session);
 }
 
 void Dispatcher::RefuseTooLong(Session* session) {
@@ -530,24 +539,23 @@ void Dispatcher::RefuseTooLong(Session* session) {
 
 void Dispatcher::ReplyError(Session* session, const Status& status) {
   BeginTurn();
-  session->last_command_ms = turn_.wall_ms();
+  session->usage.last_command_ms = turn_.wall_ms();
   std::string line;
   resp::Writer writer(&line, session->protocol);
   commands::WriteError(status, writer);
   stats_->CountError(line);
-  session->RefuseWritesAfter(line);
+  session->pipeline.RefuseWritesAfter(line);
   Answer(session, line);
 }
 
 void Dispatcher::TurnAway(Session* session) {
-  session->close_after_reply = true;
-  sessions_.MarkDirty(session);
+  Drop(session);
   if (turn_.boot_ns() < next_http_warning_ns_) return;
   next_http_warning_ns_ = turn_.boot_ns() + kHttpWarningIntervalNs;
   log::warn(
       "client {} {} closed: it sends HTTP to the Redis port, which may be a cross-protocol attack "
       "from a web page",
-      session->id(), session->peer_address);
+      session->id(), session->identity.peer_address);
 }
 
 }  // namespace metastore::server

@@ -47,7 +47,6 @@ std::string_view GuardRefusal(const Transaction& transaction, const Command& com
 }
 
 using commands::Args;
-using WaitsFor = Session::WaitsFor;
 namespace errors = commands::errors;
 
 }  // namespace
@@ -68,7 +67,8 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
     refusal = kTransactionTooLargeError;
   } else if (write_gate_.out_of_memory() && (command->spec->flags & commands::kDenyOom) != 0 &&
              (session->transaction->size() == 0 || !HasGuardAt(*session->transaction, 0)) &&
-             session->in_log == 0 && server_->replica().MayReadNow() && is_out_of_memory()) {
+             session->in_flight.in_log == 0 && server_->replica().MayReadNow() &&
+             is_out_of_memory()) {
     // Only a node that is up to date and need not wait for its disk can tell this early. Otherwise
     // EXEC is refused in apply, where a retry under ONCE gets its first reply instead.
     refusal = engine::kOutOfMemoryError;
@@ -144,12 +144,13 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
   // Such a transaction is pipelined like a single read.
   const bool is_read =
       transaction.OnlyReads() && transaction.bytes() <= kMaxPipelinedTransactionBytes;
-  if (is_read && session->in_log == 0 ? LacksRoomForRead(*session) : session->has_reads()) {
+  if (is_read && session->in_flight.in_log == 0 ? LacksRoomForRead(*session)
+                                                : session->has_reads()) {
     return Postpone(session, WaitsFor::kReads);
   }
   if (writes && AwaitsSpace()) return Postpone(session, WaitsFor::kSpace);
   if (writes && LacksRoomInLog(*session)) return Postpone(session, WaitsFor::kRoomInLog);
-  if (!writes && session->in_log > 0 && !(is_read && MayLogPlaceholder(session))) {
+  if (!writes && session->in_flight.in_log > 0 && !(is_read && MayLogPlaceholder(session))) {
     return Postpone(session, WaitsFor::kLog);
   }
   using enum Races::Verdict;
@@ -174,24 +175,25 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
     pushes_.Show(*session, queued.db, *queued.command, queued.args, turn_.wall_ms());
   }
   Show(*session, *command, args);
-  if (is_read && session->in_log > 0) {
+  if (is_read && session->in_flight.in_log > 0) {
     AddPlaceholder(session, command, args, transactions_.Take(session), track);
     return true;
   }
   if (is_read) {
-    QueuedRead exec = {session, session->AddSlot(), command, session->db, session->protocol, track};
+    QueuedRead exec = {session,     session->replies.AddSlot(), command,
+                       session->db, session->protocol,          track};
     exec.own =
-        std::make_shared<QueuedRead::Own>(QueuedRead::Own{nullptr, transactions_.Take(session)});
+        std::make_unique<QueuedRead::Own>(QueuedRead::Own{nullptr, transactions_.Take(session)});
     reads_.Add(std::move(exec), args);
     return true;
   }
   // What follows may depend on what the transaction's local commands do.
   if (!writes) {
     AddRead(session, command, args, track);
-    session->waits_for = WaitsFor::kReads;
+    session->pipeline.waits_for = WaitsFor::kReads;
     return true;
   }
-  Batches::Target target = {session, session->AddSlot(), command, /*argc=*/1};
+  Batches::Target target = {session, session->replies.AddSlot(), command, /*argc=*/1};
   target.track = track;
   for (size_t i = 0; i < transaction.size() && server_->key_profile().active(); ++i) {
     const Transaction::Queued queued = transaction.at(i);

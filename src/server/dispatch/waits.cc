@@ -15,9 +15,14 @@
 namespace metastore::server {
 namespace {
 
-// A library may repeat a whole pipeline after LOADING or a closed connection.
+// A library may repeat a whole pipeline after LOADING or a closed connection, and a shared
+// connection has other callers.
+bool IsAlone(const Session& session) {
+  return !session.pipeline.has_effect && session.replies.slot_count() == 1;
+}
+
 bool IsStrandedWorker(const Server& server, const Session& session) {
-  return server.was_cut_off && session.kind() == SessionKind::kResp && !session.waits_behind_write;
+  return server.was_cut_off && session.kind() == SessionKind::kResp && IsAlone(session);
 }
 
 }  // namespace
@@ -42,14 +47,14 @@ Waits::Waits(Server* server, const TurnClock* turn, LoopSessions* sessions, Exec
                }),
       shapes_(&server->queued_wait_ids.stored_shapes) {}
 
-Waiter* Waits::NewWaiter(Session* session, uint64_t slot, const Command* command, Args args,
+Waiter* Waits::NewWaiter(Session* session, ReplySlot slot, const Command* command, Args args,
                          int64_t timeout_ms) {
   session->waiter = std::make_unique<Waiter>();
   Waiter* waiter = session->waiter.get();
   waiter->session = session;
   waiter->command = command;
   waiter->db = session->db;
-  waiter->slot = slot;
+  waiter->slot = std::move(slot);
   waiter->args.assign(args.begin(), args.end());
   waiter->number = next_number_++;
   constexpr int64_t kNsPerMs = 1'000'000;
@@ -64,7 +69,7 @@ Waiter* Waits::NewWaiter(Session* session, uint64_t slot, const Command* command
 const Waiter* Waits::Begin(Session* session, const Command* command,
                            const commands::Blocking& blocking, int64_t timeout_ms, Args args,
                            bool track) {
-  Waiter* waiter = NewWaiter(session, session->AddSlot(), command, args, timeout_ms);
+  Waiter* waiter = NewWaiter(session, session->replies.AddSlot(), command, args, timeout_ms);
   waiter->blocking = &blocking;
   waiter->track = track;
   if (queued_.Accepts(*command->spec, args)) {
@@ -81,7 +86,7 @@ const Waiter* Waits::Begin(Session* session, const Command* command,
   constexpr uint64_t kQueueBytes = 256;
   waiter->bytes = ArgumentBytes(args) + args.size() * kStringBytes + waiter->shape.size();
   for (const std::string& key : waiter->keys) waiter->bytes += 2 * key.size() + kQueueBytes;
-  session->standing_bytes.Add(waiter->bytes);
+  session->usage.standing_bytes.Add(waiter->bytes);
   blocked_.Add(waiter);
   claims_.Add(waiter, args, turn_->boot_ns());
   if (!MayRenew(*waiter)) return waiter;
@@ -146,7 +151,7 @@ void Waits::RenewWaitsBefore(uint64_t end) {
 // No try may begin for a client that is gone, or that CLIENT UNBLOCK has released.
 void Waits::TryAfterAll(Waiter* waiter) {
   waiter->state = waiting::Untried{};
-  if (waiter->session->blocked || waiter->end == Waiter::End::kInputEnded) {
+  if (waiter->session->usage.blocked || waiter->end == Waiter::End::kInputEnded) {
     waiter->state = waiting::Unqueued{};
     Block(waiter, {});
     return AwaitNextTry(waiter, /*stale=*/false);
@@ -155,13 +160,13 @@ void Waits::TryAfterAll(Waiter* waiter) {
 }
 
 void Waits::CountAsBlocked(Session* session) {
-  session->blocked = true;
+  session->usage.blocked = true;
   server_->blocked_clients.fetch_add(1);
 }
 
 void Waits::Block(Waiter* waiter, std::string_view reply) {
   Session* session = waiter->session;
-  if (session->blocked) return;
+  if (session->usage.blocked) return;
   // Though a BLMOVE that may not wait, in a transaction, replies the null of a string.
   waiter->timeout_reply = session->protocol == 2 ? "*-1\r\n" : "_\r\n";
   if (waiter->for_lock()) waiter->timeout_reply = reply;
@@ -183,7 +188,8 @@ std::optional<replica::WaitRequest> Waits::BeginTry(Session* session, Args args)
   return shapes_.RequestFor(*waiter, args);
 }
 
-bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view reply) {
+bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view reply,
+                     ReplySlot* slot) {
   Waiter* waiter = session->waiter.get();
   CHECK(waiter->in_flight());
   if (waiter->Is<waiting::Orphaned>()) {
@@ -201,7 +207,8 @@ bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view re
     return true;
   }
   if (joining && outcome == BatchOutcome::kApplied) shapes_.OnTryEnded(*waiter, queued);
-  if (outcome == BatchOutcome::kNotApplied && session->blocked) {
+  const bool may_wait = waiter->end != Waiter::End::kNone || !batches_->IsOutdated(*session);
+  if (outcome == BatchOutcome::kNotApplied && session->usage.blocked && may_wait) {
     // There is no leader for the moment. The client has been waiting before and does not mind.
     AwaitNextTry(waiter, /*stale=*/true);
     return true;
@@ -212,7 +219,7 @@ bool Waits::TryEnded(Session* session, BatchOutcome outcome, std::string_view re
     return true;
   }
   if (outcome != BatchOutcome::kApplied || !(queued || commands::FoundNothing(reply))) {
-    End(session, reply);
+    *slot = End(session, reply);
     return false;
   }
   Block(waiter, reply);
@@ -237,40 +244,53 @@ void Waits::AwaitNextTry(Waiter* waiter, bool stale) {
   }
 }
 
-bool Waits::TryEnded(Session* session, const engine::View& view, Args args,
-                     std::string_view reply) {
+bool Waits::TryEnded(Session* session, const engine::View& view, Args args, std::string_view reply,
+                     ReplySlot* slot) {
   Waiter& waiter = *session->waiter;
-  if (!session->blocked && commands::FoundNothing(reply)) {
+  if (!session->usage.blocked && commands::FoundNothing(reply)) {
     waiter.other_args = commands::ArgsToWaitWith(*waiter.blocking, view, waiter.db, args);
     if (session->kind() == SessionKind::kResp) streams_.Add(&waiter);
   }
-  return TryEnded(session, BatchOutcome::kApplied, reply);
+  return TryEnded(session, BatchOutcome::kApplied, reply, slot);
 }
 
 void Waits::Answer(Session* session, std::string_view reply) {
-  session->RefuseWritesAfter(reply);
+  session->pipeline.RefuseWritesAfter(reply);
   std::string owned(reply);  // it may be the waiter's
   if (IsStrandedWorker(*server_, *session)) [[unlikely]] {
     if (owned.starts_with("-CLUSTERDOWN ")) owned = "-" + std::string(kWorkerCutOffError) + "\r\n";
     // A closed connection says the same, and is what a worker sees when Redis crashes.
-    if (owned.starts_with("-UNKNOWNOUTCOME ")) {
-      owned.clear();
-      session->close_after_reply = true;
-    }
+    if (owned.starts_with("-UNKNOWNOUTCOME ")) return Abandon(session);
   }
-  const uint64_t slot = session->waiter->slot;
   if (session->waiter->for_lock()) LeaveLockQueue(*session->waiter);
-  End(session, owned);
-  session->Fill(slot, std::string_view(owned));
+  End(session, owned).Fill(std::string_view(owned));
   sessions_->MarkDirty(session);
 }
 
+void Waits::Abandon(Session* session) {
+  if (session->waiter->for_lock()) LeaveLockQueue(*session->waiter);
+  session->replies.Abandon(End(session, /*reply=*/""));
+  session->close_after_reply = true;
+  sessions_->MarkDirty(session);
+}
+
+void Waits::EndDismissed(Waiter* waiter) {
+  Session* session = waiter->session;
+  const bool is_alone = IsAlone(*session);
+  if (!is_alone && waiter->Is<CopiesWait>()) return Answer(session, waiter->timeout_reply);
+  if (waiter->end == Waiter::End::kCutOff) return Answer(session, kCutOffError);
+  if (is_alone) return Abandon(session);
+  Answer(session, "-" + PartialPipelineError(session->pipeline.dismissal) + "\r\n");
+}
+
 void Waits::LeaveLockQueue(const Waiter& waiter) {
+  Session* session = waiter.session;
+  // A client that this node sends away may be waiting in the same place through another.
+  if (session->is_dismissed() && !session->signals.kill_requested) return;
   const auto& [command, subcommand] = waiter.blocking->lock->leave;
   const std::string_view args[] = {command, subcommand, waiter.keys[0], waiter.lock_owner()};
-  Session* session = waiter.session;
-  session->argument_bytes = ArgumentBytes(args);
-  batches_->Add(args, {session, session->AddSlot(/*drop=*/true),
+  session->usage.argument_bytes = ArgumentBytes(args);
+  batches_->Add(args, {session, session->replies.AddSlot(/*drop=*/true),
                        waiter.command->parent->FindSubcommand(subcommand), std::size(args)});
 }
 
@@ -288,8 +308,7 @@ void Waits::Stop(Waiter* waiter, Waiter::End end) {
   }
   if (waiter->wait_id() != 0) return queued_.Leave(waiter);
   if (end == Waiter::End::kInputEnded) return;
-  if (end == Waiter::End::kClosing) return Answer(waiter->session, "");
-  if (end == Waiter::End::kCutOff) return Answer(waiter->session, kCutOffError);
+  if (end == Waiter::End::kClosing || end == Waiter::End::kCutOff) return EndDismissed(waiter);
   Answer(waiter->session,
          end == Waiter::End::kError ? kUnblockedError : std::string_view(waiter->timeout_reply));
 }
@@ -308,15 +327,19 @@ void Waits::Refuse(Session* session, const Status& why) {
   Answer(session, line);
 }
 
-void Waits::End(Session* session, std::string_view reply) {
-  const Waiter& waiter = *session->waiter;
+ReplySlot Waits::End(Session* session, std::string_view reply) {
+  Waiter& waiter = *session->waiter;
+  const bool has_run = !reply.empty() && !commands::FoundNothing(reply) &&
+                       (!reply.starts_with('-') || reply.starts_with("-UNKNOWNOUTCOME "));
+  if (has_run && waiter.command->spec->handler.write != nullptr)
+    session->pipeline.has_effect = true;
   const std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
   executor_->Count(*session, *waiter.command, args, reply, waiter.ran_ns);
   CHECK_EQ(waiter.wait_id(), 0u);
   Unlist(session->waiter.get());
-  session->blocked = false;
-  session->standing_bytes.Add(-waiter.bytes);
-  session->waiter.reset();
+  session->usage.blocked = false;
+  session->usage.standing_bytes.Add(-waiter.bytes);
+  return std::move(std::exchange(session->waiter, nullptr)->slot);
 }
 
 void Waits::Unlist(Waiter* waiter) {
@@ -327,7 +350,7 @@ void Waits::Unlist(Waiter* waiter) {
   deadlines_.erase({waiter->deadline_ns, waiter});
   streams_.Remove(*waiter);
   blocked_.Remove(waiter);
-  if (waiter->session->blocked) server_->blocked_clients.fetch_sub(1);
+  if (waiter->session->usage.blocked) server_->blocked_clients.fetch_sub(1);
 }
 
 int64_t Waits::next_deadline_ns() const {
@@ -376,9 +399,8 @@ std::vector<Waiter*> Waits::TakeReady() {
 }
 
 void Waits::Unblock(Session* session) {
-  const auto end = static_cast<Waiter::End>(session->unblock_requested.exchange(0));
-  if (session->waiter == nullptr || end == Waiter::End::kNone) return;
-  Stop(session->waiter.get(), end);
+  const auto end = static_cast<Waiter::End>(session->signals.unblock_requested.exchange(0));
+  if (end != Waiter::End::kNone) Stop(session, end);
 }
 
 void Waits::Close(Session* session) {

@@ -83,14 +83,19 @@ class Waits : public EventListener {
   std::optional<replica::WaitRequest> BeginTry(Session* session, commands::Args args);
   // To be said before what it has come to.
   static void TryTook(Session* session, int64_t ns) { session->waiter->ran_ns += ns; }
-  // What a try has come to. True: the client goes on waiting, or has been answered, or is gone;
-  // false: the wait is over, and the reply is for the client.
-  bool TryEnded(Session* session, replica::BatchOutcome outcome, std::string_view reply);
+  // What a try has come to. True: the client goes on waiting, or has been answered, or is gone.
+  // False: the wait is over, and the caller is to fill *slot with the reply.
+  bool TryEnded(Session* session, replica::BatchOutcome outcome, std::string_view reply,
+                ReplySlot* slot);
   // The same where it was a read with these arguments on that View.
   bool TryEnded(Session* session, const engine::View& view, commands::Args args,
-                std::string_view reply);
-  // The wait is over, and the client gets its reply otherwise. `reply` is for the statistics.
-  void End(Session* session, std::string_view reply);
+                std::string_view reply, ReplySlot* slot);
+  // The only end of a connected client's wait. `reply` is what the caller will put into the slot.
+  ReplySlot End(Session* session, std::string_view reply);
+  // Ends the session's wait, if it has one, as soon as it is certain that it has no effect.
+  void Stop(Session* session, Waiter::End end) {
+    if (session->waiter != nullptr) Stop(session->waiter.get(), end);
+  }
 
   // Answers those whose time is over, or who have what they wait for.
   void EndOfTurn();
@@ -111,7 +116,7 @@ class Waits : public EventListener {
 
  private:
   struct PipelinedWait {
-    uint64_t slot;
+    ReplySlot slot;
     uint64_t logged_slots_end;  // of its session, when it arrived
     const Command* command;
     std::vector<std::string> args;
@@ -119,7 +124,7 @@ class Waits : public EventListener {
     bool has_index = false;
   };
 
-  Waiter* NewWaiter(Session* session, uint64_t slot, const Command* command, commands::Args args,
+  Waiter* NewWaiter(Session* session, ReplySlot slot, const Command* command, commands::Args args,
                     int64_t timeout_ms);
   void AlignTimeout(Waiter* waiter, int64_t timeout_ms);
   bool MayRenew(const Waiter& waiter);
@@ -139,6 +144,9 @@ class Waits : public EventListener {
   void LeaveLockQueue(const Waiter& waiter);
   // Ends the wait as soon as it is certain that the command has no effect.
   void Stop(Waiter* waiter, Waiter::End end);
+  void EndDismissed(Waiter* waiter);
+  // Closes the connection instead of answering.
+  void Abandon(Session* session);
   void WakeClaimers();
   // These are in copies_waits.cc.
   const replica::ReplicaInfo& Cluster();

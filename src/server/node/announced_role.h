@@ -35,17 +35,17 @@ inline AnnouncedRole AnnouncedRoleOf(const replica::ReplicaInfo& info, Server& s
 
 // Call this when a client has asked for nothing but the role, as one does that chooses among the
 // nodes and remembers the answer. A client that writes here already has made its choice. Cluster
-// clients follow the slots instead, except for StackExchange.Redis.
+// clients usually follow the slots instead.
 inline void NoteRoleQuestion(Server& server, Session* session) {
   const replica::ReplicaInfo info = server.replica().Info();
   const Limits limits = server.limits();
   const bool relies_on_role =
       limits.cluster_enabled
-          ? session->lib_name.starts_with("SE.Redis") &&
-                AnnouncedRoleOf(info, server, session->port) == AnnouncedRole::kReplica
-          : !limits.announces_master || !session->has_written;
-  session->awaits_promotion =
-      relies_on_role && info.role != raft::Role::kLeader && session->port == ClientPort::kRedis;
+          ? session->identity.Has(Quirk::kReadsRolesInClusterMode) &&
+                AnnouncedRoleOf(info, server, session->identity.port) == AnnouncedRole::kReplica
+          : !limits.announces_master || !session->pipeline.has_written;
+  session->cues.awaits_promotion = relies_on_role && info.role != raft::Role::kLeader &&
+                                   session->identity.port == ClientPort::kRedis;
 }
 
 inline std::string_view AnnouncedMode(const Limits& limits, ClientPort port) {

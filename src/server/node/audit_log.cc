@@ -58,8 +58,9 @@ bool MayShow(const Command& command, Args args, size_t i) {
 }  // namespace
 
 AuditLog::Actor AuditLog::Actor::Of(const Session& session) {
-  return {session.user ? std::string_view(session.user->name()) : commands::kDefaultUser,
-          session.peer_address};
+  return {
+      session.login.user ? std::string_view(session.login.user->name()) : commands::kDefaultUser,
+      session.identity.peer_address};
 }
 
 void AuditLog::Ran(Actor actor, int db, const Command& command, Args args) {

@@ -14,6 +14,8 @@
 
 namespace metastore::server {
 
+inline constexpr std::string_view kKilledCause = "the connection was killed";
+
 // How a loop is told that something of its sessions needs attention. Any thread may call it.
 struct Push;  // push.h
 

@@ -119,9 +119,9 @@ std::shared_ptr<const Users> Server::users() {
 void Server::RecordRefusal(const Session& session, std::string_view reason,
                            std::string_view context, std::string object, std::string_view user) {
   if (reason == "auth") {
-    audit_.FailedLogin({user, session.peer_address}, users()->Find(user) != nullptr);
+    audit_.FailedLogin({user, session.identity.peer_address}, users()->Find(user) != nullptr);
   } else {
-    audit_.Denied({user, session.peer_address}, reason, object);
+    audit_.Denied({user, session.identity.peer_address}, reason, object);
   }
   AclLogEntry entry;
   entry.reason = reason;

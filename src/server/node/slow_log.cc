@@ -37,7 +37,7 @@ std::unique_ptr<commands::SlowCommand> SlowLog::Redacted(const Command& command,
 void SlowLog::Add(const Session& session, commands::SlowCommand command) {
   MutexLock lock(mutex_);
   entries_.push_front({next_id_++, clock_->WallMs() / 1000, std::move(command),
-                       session.peer_address, session.name});
+                       session.identity.peer_address, session.identity.name});
   if (entries_.size() > length_) entries_.pop_back();
 }
 

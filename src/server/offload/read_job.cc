@@ -11,7 +11,6 @@
 #include "base/random.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/budgeted.h"
-#include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "commands/core/notify.h"
 #include "engine/reads/client_read.h"
@@ -50,12 +49,12 @@ void RunDry(const ReadJob::Input& input, const engine::View& view,
   commands::Scripting scripting(input.find_command);
   scripting.set_limits({commands::kLongScriptSteps, engine::DryRunner::kCommandBytes});
   for (const replica::WatchedKey& key : input.watched) types::Exists(view, key.db, key.key);
+  const commands::ReadSetup setup = {&input.limits.encoding, &scripting, nullptr};
   Random seeds(input.seed);
   for (const ReadJob::Read& read : input.reads) {
     poll();
-    commands::ReadContext context(view, read.db, input.is_transaction ? seeds.Next() : input.seed);
-    context.set_encoding_limits(&input.limits.encoding);
-    context.set_scripting(&scripting);
+    commands::ReadContext context =
+        setup.On(view, read.db, input.is_transaction ? seeds.Next() : input.seed);
     const std::vector<std::string_view> args(read.args.begin(), read.args.end());
     const MemoryBudget budget(engine::DryRunner::kCommandBytes);
     std::string reply;
@@ -177,6 +176,8 @@ void ReadJob::RunReads() {
   uses.Begin(clock_->BootNs());
   engine::Events misses;
   misses.set_interest(&replica_->interest());
+  const commands::ReadSetup setup = {&input_.limits.encoding, scripting ? &*scripting : nullptr,
+                                     input_.user.get()};
   Random seeds(input_.seed);
   commands::TransactionReplies charged;
   for (const Read& read : input_.reads) {
@@ -184,11 +185,8 @@ void ReadJob::RunReads() {
     if (results_->over_budget) break;
     const types::UseRecorder::Scope scope(&uses, input_.counts_uses && !input_.only_loads);
     // The seeds are the I/O thread's, so that a load brings the elements that it will choose.
-    commands::ReadContext context(*input_.view, read.db,
-                                  input_.is_transaction ? seeds.Next() : input_.seed);
-    context.set_encoding_limits(&input_.limits.encoding);
-    if (scripting) context.set_scripting(&*scripting);
-    context.set_user(input_.user.get());
+    commands::ReadContext context =
+        setup.On(*input_.view, read.db, input_.is_transaction ? seeds.Next() : input_.seed);
     const int64_t start_ns = clock_->BootNs();
     if (!RunRead(read, context, &results_->replies) && !input_.only_loads) return results_.reset();
     if (results_->over_budget) break;
@@ -218,20 +216,11 @@ bool ReadJob::RunRead(const Read& read, commands::ReadContext& context, std::str
     return true;
   }
   out->clear();
-  Status status;
-  resp::Writer writer(out, input_.protocol);
-  if ((spec.flags & commands::kLargeReply) == 0) {
-    status = commands::RunBudgetedRead(spec, context, args, writer);
-  } else if (!commands::RunBounded(spec, context, args, input_.protocol, kShortReplyBytes,
-                                   /*in_a_moment=*/true, out, &status)) {
-    found_large_ = true;
-    return false;
-  }
-  if (status.ok()) return true;
-  out->clear();
-  commands::WriteError(status, writer);
+  const std::optional<Status> status =
+      commands::RunIfShort(spec, context, args, input_.protocol, kShortReplyBytes, out);
+  found_large_ |= !status;
   // Jobs that run at once share the memory for reads, which the I/O thread may have to itself.
-  return input_.is_last || !commands::IsOverBudget(status);
+  return status && (input_.is_last || !commands::IsOverBudget(*status));
 }
 
 }  // namespace metastore::server

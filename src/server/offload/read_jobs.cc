@@ -48,8 +48,8 @@ void ReadJobs::StartCold(const QueuedRead& read, commands::Args args, bool count
 }
 
 void ReadJobs::Score(Session* session) {
-  uint8_t& score = session->cold_score;
-  score = session->job->waited() ? std::min<uint8_t>(score + 1, kMaxScore) : score / 2;
+  uint8_t& score = session->in_flight.cold_score;
+  score = session->in_flight.job->waited() ? std::min<uint8_t>(score + 1, kMaxScore) : score / 2;
 }
 
 bool ReadJobs::MaySkipAttempt(const QueuedRead& read) const {
@@ -60,15 +60,15 @@ bool ReadJobs::MaySkipAttempt(const QueuedRead& read) const {
 
 void ReadJobs::LoadAhead(QueuedRead* read, commands::Args args, size_t parked_clients) {
   Session* session = read->session;
-  if (session->job == nullptr || !session->job->is_cold() || read->loaded_ahead ||
-      session->loads_ahead >= kMaxLoadsAhead || IsScriptOrTransaction(*read->command->spec) ||
-      !server_->disk_readers().may_load_ahead()) {
+  if (session->in_flight.job == nullptr || !session->in_flight.job->is_cold() ||
+      read->loaded_ahead || session->in_flight.loads_ahead >= kMaxLoadsAhead ||
+      IsScriptOrTransaction(*read->command->spec) || !server_->disk_readers().may_load_ahead()) {
     return;
   }
   size_t bytes = 0;
   for (const std::string_view arg : args) bytes += arg.size() + sizeof(std::string);
   if (bytes > kMaxLoadAheadArgBytes) return;
-  ++session->loads_ahead;
+  ++session->in_flight.loads_ahead;
   read->loaded_ahead = true;
   // A read that has a thread of its own costs twice the processor time. The more clients keep the
   // disk busy, the more short reads therefore share a thread.
@@ -76,7 +76,7 @@ void ReadJobs::LoadAhead(QueuedRead* read, commands::Args args, size_t parked_cl
   const size_t together = std::min(parked_clients / 2, kMostSharedLoads);
   const bool shares =
       together > 1 && (spec->flags & commands::kFast) != 0 && args.size() <= kMostSharedArgs;
-  if (shares && loads_behind_ == session->job && loads_.reads.size() < together) {
+  if (shares && loads_behind_ == session->in_flight.job && loads_.reads.size() < together) {
     loads_.reads.push_back({spec, read->db, {args.begin(), args.end()}});
     return;
   }
@@ -87,7 +87,7 @@ void ReadJobs::LoadAhead(QueuedRead* read, commands::Args args, size_t parked_cl
   if (shares) {
     StartLoads();
     loads_ = std::move(input);
-    loads_behind_ = session->job;
+    loads_behind_ = session->in_flight.job;
     return;
   }
   const auto job =
@@ -142,7 +142,7 @@ ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) 
   }
   input.protocol = read.protocol;
   input.seed = read.seed;
-  if (session.restricted_user() != nullptr) input.user = session.user;
+  if (session.login.restricted_user() != nullptr) input.user = session.login.user;
   input.limits = *limits_;
   input.find_command = find_command_;
   input.dry_runner = &server_->disk_readers().dry_runner();
@@ -150,11 +150,11 @@ ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) 
 }
 
 void ReadJobs::Start(Session* session, ReadJob::Input input) {
-  session->loads_ahead = 0;
+  session->in_flight.loads_ahead = 0;
   const auto job =
       std::make_shared<ReadJob>(std::move(input), &server_->replica(), &server_->clock());
   // The job is cancelled when its client lets go of it.
-  session->job = {job.get(), [job](ReadJob*) { job->Cancel(); }};
+  session->in_flight.job = {job.get(), [job](ReadJob*) { job->Cancel(); }};
   const auto run = [wanted = std::weak_ptr(job)] {
     if (const std::shared_ptr<ReadJob> kept = wanted.lock()) kept->Run();
   };

@@ -35,13 +35,13 @@ class ReadJobs {
   void StartCold(const QueuedRead& read, commands::Args args, bool counts_uses);
   // Takes the session's finished job, if it has one.
   static std::shared_ptr<ReadJob> Take(Session* session) {
-    if (session->job != nullptr) Score(session);
-    return std::exchange(session->job, nullptr);
+    if (session->in_flight.job != nullptr) Score(session);
+    return std::exchange(session->in_flight.job, nullptr);
   }
   // Whether the client's last reads needed the disk so often that this one should start as a job.
   // An attempt that fails costs a second lookup and an exception.
   bool ExpectsDisk(const QueuedRead& read) const {
-    return read.session->cold_score >= kColdScore && MaySkipAttempt(read);
+    return read.session->in_flight.cold_score >= kColdScore && MaySkipAttempt(read);
   }
   // For a read that is being parked. If a cold read holds it up, its data is loaded meanwhile.
   void LoadAhead(QueuedRead* read, commands::Args args, size_t parked_clients);

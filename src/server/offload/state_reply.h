@@ -36,7 +36,7 @@ inline void ReplyFromState(LocalContext& ctx, resp::Writer& reply,
   if (FromMemory([&] { reply.Raw(encode()); })) return;
   ctx.AnswerLater(AskDiskReader(ctx.server(), encode));
   // The reply must not show the client's later writes.
-  ctx.session().waits_for = Session::WaitsFor::kLog;
+  ctx.session().pipeline.waits_for = WaitsFor::kLog;
 }
 
 // Runs `work` once on a disk reader, and continues the command on its loop with

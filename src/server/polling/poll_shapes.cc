@@ -10,7 +10,8 @@ namespace metastore::server {
 void PollShapes::Add(Waiter* waiter, commands::Args args) {
   constexpr size_t kShapeOverheadBytes = 160;
   const Session& session = *waiter->session;
-  PutFields(&waiter->shape, waiter->db, static_cast<int>(session.protocol), session.user_name);
+  PutFields(&waiter->shape, waiter->db, static_cast<int>(session.protocol),
+            session.identity.user_name);
   waiter->variation = replica::SplitCommand(*waiter->command->spec, args, &waiter->shape);
   if (Shape* shape = Find(*waiter)) {
     shape->repeated = true;
@@ -30,7 +31,7 @@ PollShapes::Shape* PollShapes::Find(const Waiter& waiter) {
 }
 
 replica::WaitRequest PollShapes::RequestFor(const Waiter& waiter, commands::Args args) {
-  replica::WaitRequest request = {waiter.wait_id(), waiter.session->user_name, args};
+  replica::WaitRequest request = {waiter.wait_id(), waiter.session->identity.user_name, args};
   Shape* shape = waiter.shape.size() < kMinStoredShapeBytes ? nullptr : Find(waiter);
   if (shape == nullptr || !shape->repeated || !shape->idle) return request;
   // The loops' batches can overtake each other, so this leaves a margin to the node's limit.

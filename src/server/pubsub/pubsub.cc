@@ -42,7 +42,8 @@ PubSub::~PubSub() {
   for (const auto& [session, client] : clients_) {
     for (size_t kind = 0; kind < kChannelKinds; ++kind) {
       for (const auto& [name, subscription] : client[kind]) {
-        if (!session->by_sentinel_port()) node_->Remove(static_cast<ChannelKind>(kind), name);
+        if (!session->identity.by_sentinel_port())
+          node_->Remove(static_cast<ChannelKind>(kind), name);
       }
     }
     interest_->AddMessages(-1);
@@ -51,9 +52,11 @@ PubSub::~PubSub() {
 
 // What CLIENT LIST shows, and what makes a client a subscriber.
 void PubSub::Publish(Session* session, const Client& client) {
-  session->channels = static_cast<uint32_t>(client[IndexOf(ChannelKind::kPlain)].size());
-  session->patterns = static_cast<uint32_t>(client[IndexOf(ChannelKind::kPattern)].size());
-  session->shard_channels = static_cast<uint32_t>(client[IndexOf(ChannelKind::kShard)].size());
+  session->listening.channels = static_cast<uint32_t>(client[IndexOf(ChannelKind::kPlain)].size());
+  session->listening.patterns =
+      static_cast<uint32_t>(client[IndexOf(ChannelKind::kPattern)].size());
+  session->listening.shard_channels =
+      static_cast<uint32_t>(client[IndexOf(ChannelKind::kShard)].size());
   if (on_change_) on_change_(session);
 }
 
@@ -90,8 +93,8 @@ void PubSub::Subscribe(Session* session, ChannelKind kind, std::string_view name
   Channel* channel = it->second.get();
   const Subscription added = {session, channel, channel->subscriptions.size(), changes_at_};
   channel->subscriptions.push_back(&own.emplace(channel->name, added).first->second);
-  if (!session->by_sentinel_port()) node_->Add(kind, name);
-  session->standing_bytes.Add(name.size() + kSubscriptionBytes);
+  if (!session->identity.by_sentinel_port()) node_->Add(kind, name);
+  session->usage.standing_bytes.Add(name.size() + kSubscriptionBytes);
   Publish(session, client->second);
 }
 
@@ -113,8 +116,8 @@ void PubSub::Unsubscribe(Session* session, ChannelKind kind, std::string_view na
   if (found == own.end()) return;
   // Its key is the name within the channel, which may go.
   auto node = own.extract(found);
-  session->standing_bytes.Add(-(name.size() + kSubscriptionBytes));
-  if (!session->by_sentinel_port()) node_->Remove(kind, name);
+  session->usage.standing_bytes.Add(-(name.size() + kSubscriptionBytes));
+  if (!session->identity.by_sentinel_port()) node_->Remove(kind, name);
   node.mapped().has_ended = true;
   if (changes_at_ == 0) {
     Remove(kind, node.mapped());
@@ -122,7 +125,7 @@ void PubSub::Unsubscribe(Session* session, ChannelKind kind, std::string_view na
     endings_.push_back({changes_at_, kind, std::move(node)});
   }
   Publish(session, client->second);
-  if (session->subscriptions() > 0) return;
+  if (session->listening.subscriptions() > 0) return;
   clients_.erase(client);
   interest_->AddMessages(-1);
 }
@@ -176,7 +179,7 @@ size_t PubSub::DropShardChannels(const std::function<bool(std::string_view chann
     writer.Push(3);
     writer.Bulk("sunsubscribe");
     writer.Bulk(name);
-    writer.Integer(session->shard_channels);
+    writer.Integer(session->listening.shard_channels);
     bytes += Push(session, engine::Origin(), push, push);
   }
   return bytes;
@@ -186,12 +189,12 @@ size_t PubSub::Push(Session* session, const engine::Origin& origin,
                     const std::shared_ptr<const std::string>& resp2,
                     const std::shared_ptr<const std::string>& resp3) {
   // It has missed something: what would come now must not look as if it had not.
-  if (session->cut_off || session->close_after_reply) return 0;
+  if (session->cut_off || session->is_closing()) return 0;
   const std::shared_ptr<const std::string>& bytes = session->protocol == 3 ? resp3 : resp2;
   push_(session, origin, bytes);
   // Here and not when it is sent: a turn may bring any number of messages.
   const uint64_t most = limits_->pubsub_output.hard_bytes;
-  if (most > 0 && session->reply_bytes() > most) session->cut_off = true;
+  if (most > 0 && session->replies.reply_bytes() > most) session->cut_off = true;
   return bytes->size();
 }
 
@@ -201,7 +204,8 @@ size_t PubSub::SendTo(const Channel& channel, const Event& event,
   size_t bytes = 0;
   for (const Subscription* subscription : channel.subscriptions) {
     if (subscription->from_report > reached_report_) continue;
-    if (subscription->session->by_sentinel_port() && event.kind != EventKind::kSentinel) continue;
+    if (subscription->session->identity.by_sentinel_port() && event.kind != EventKind::kSentinel)
+      continue;
     bytes += Push(subscription->session, event.origin, resp2, resp3);
   }
   return bytes;
@@ -233,7 +237,7 @@ size_t PubSub::Handle(const Event& event) {
 void PubSub::CloseAll() {
   for (const auto& [session, client] : clients_) {
     Session* closed = const_cast<Session*>(session);
-    closed->close_after_reply = true;
+    closed->Dismiss("this node has missed messages of the connection's subscriptions");
     mark_dirty_(closed);
   }
 }

@@ -142,7 +142,7 @@ Status Tracking::Enable(Session* session, TrackingOptions options) {
     totals.clients += 1;
     interest_->AddTrackers(1);
   }
-  session->standing_bytes.Add(BytesOf(options.prefixes));
+  session->usage.standing_bytes.Add(BytesOf(options.prefixes));
   for (const std::string& prefix : options.prefixes) {
     const auto [it, is_new] = prefixes_.try_emplace(prefix);
     if (is_new) totals.prefixes += 1;
@@ -152,10 +152,10 @@ Status Tracking::Enable(Session* session, TrackingOptions options) {
                           old->options.prefixes.end());
   std::sort(options.prefixes.begin(), options.prefixes.end());
   old->options = std::move(options);
-  session->tracking = true;
-  session->tracking_bcast = old->options.bcast;
-  session->tracking_broken = false;
-  session->redirect = static_cast<int64_t>(old->options.redirect);
+  session->listening.tracking = true;
+  session->listening.tracking_bcast = old->options.bcast;
+  session->listening.tracking_broken = false;
+  session->listening.redirect = static_cast<int64_t>(old->options.redirect);
   return Status::Ok();
 }
 
@@ -192,15 +192,15 @@ void Tracking::Disable(Session* session) {
   const auto it = clients_.find(session->id());
   if (it == clients_.end()) return;
   LeavePrefixes(it->second);
-  session->standing_bytes.Add(-BytesOf(it->second.options.prefixes));
+  session->usage.standing_bytes.Add(-BytesOf(it->second.options.prefixes));
   clients_.erase(it);
   Listen();
   server_->tracking_totals.clients -= 1;
   interest_->AddTrackers(-1);
-  session->tracking = false;
-  session->tracking_bcast = false;
-  session->tracking_broken = false;
-  session->redirect = -1;
+  session->listening.tracking = false;
+  session->listening.tracking_bcast = false;
+  session->listening.tracking_broken = false;
+  session->listening.redirect = -1;
 }
 
 const TrackingOptions* Tracking::OptionsOf(const Session* session) const {
@@ -323,7 +323,7 @@ size_t Tracking::Send(Client& client, const Push& push, const Origin& origin) {
   std::shared_ptr<const std::string> bytes = push.resp3;
   if (client.options.redirect != 0) {
     if (loop_->SendTo(client.options.redirect, push)) return bytes->size();
-    session->tracking_broken = true;
+    session->listening.tracking_broken = true;
     auto broken = std::make_shared<std::string>();
     resp::Writer writer(broken.get(), 3);
     writer.Push(2);
@@ -334,7 +334,7 @@ size_t Tracking::Send(Client& client, const Push& push, const Origin& origin) {
   if (session->protocol != 3) return 0;
   const bool is_own = loop_->OriginOf(origin) == session;
   if (is_own) loop_->PushesFollow(origin);
-  if (!is_own && session->queued_wait_id != 0) {
+  if (!is_own && session->signals.queued_wait_id != 0) {
     // This may be the effect of its own blocked command, whose reply is a later event.
     after_commit_.emplace_back(session->id(), bytes);
   } else {

@@ -83,8 +83,8 @@ void ClientsSection(const Source& s, Report* out) {
   if (out->is_whole()) return;
   uint64_t max_input = 0, max_output = 0;
   s.server.clients().VisitAll([&](const Session& client) {
-    max_input = std::max(max_input, client.query_capacity.get());
-    max_output = std::max(max_output, client.output_memory.get());
+    max_input = std::max(max_input, client.usage.query_capacity.get());
+    max_output = std::max(max_output, client.usage.output_memory.get());
   });
   out->Field("client_recent_max_input_buffer", max_input);
   out->Field("client_recent_max_output_buffer", max_output);

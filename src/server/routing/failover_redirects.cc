@@ -37,7 +37,7 @@ void FailoverRedirects::Refresh() {
   before_failure_ = std::move(before);
   if (std::ranges::count(view_.nodes, false, &NodeView::replica) < 2) return;
   for (auto& [session, client] : clients_) {
-    if (client.library == Library::kFred) client.session->must_reconnect = true;
+    if (client.cue == Cue::kNewConnection) client.session->cues.must_reconnect = true;
   }
 }
 
@@ -48,17 +48,16 @@ void FailoverRedirects::EndOfTurn() {
 void FailoverRedirects::Recognize(Session* session, const Command& command) {
   Client& client = clients_[session];
   client.handshake += " " + command.full_name;
-  // The cluster client of redis-rs subscribes only in RESP3, which is not the library's default.
-  // A pool of plain connections can start in the same way, so older deployments are left alone.
-  if (session->lib_name.starts_with("redis-rs") &&
-      (client.handshake.ends_with("setinfo readonly") ||
-       (client.handshake.ends_with("setinfo ping") && session->protocol == 3 &&
-        server_->config().settings()->defaults != "0.5"))) {
-    client.library = Library::kRedisRs;
-  } else if (client.handshake.ends_with("client|id info cluster|info")) {
-    client.library = Library::kFred;
+  const auto has = [&](Quirk quirk) { return session->identity.Has(quirk, client.handshake); };
+  // Only RESP3 can have subscriptions there. The guess is weak, so older deployments are left
+  // alone.
+  if (has(Quirk::kAwaitsRedirect) || (has(Quirk::kMayAwaitRedirect) && session->protocol == 3 &&
+                                      server_->config().settings()->defaults != "0.5")) {
+    client.cue = Cue::kRedirect;
+  } else if (has(Quirk::kAwaitsNewConnection)) {
+    client.cue = Cue::kNewConnection;
   } else {
-    if (command.spec->handler.local == nullptr || session->commands + 1 >= kMaxHandshake) {
+    if (command.spec->handler.local == nullptr || session->usage.commands + 1 >= kMaxHandshake) {
       clients_.erase(session);
     }
     return;
@@ -72,14 +71,13 @@ void FailoverRedirects::Recognize(Session* session, const Command& command) {
 Status FailoverRedirects::CheckClient(Session* session, const Command& command,
                                       commands::Args args) {
   const auto found = clients_.find(session);
-  if (found == clients_.end() ? session->commands == 0
-                              : found->second.library == Library::kUnknown) {
+  if (found == clients_.end() ? session->usage.commands == 0 : found->second.cue == Cue::kUnknown) {
     if (command.spec->handler.local != nullptr || found != clients_.end()) {
       Recognize(session, command);
     }
     return Status::Ok();
   }
-  if (found == clients_.end() || found->second.library != Library::kRedisRs) return Status::Ok();
+  if (found == clients_.end() || found->second.cue != Cue::kRedirect) return Status::Ok();
   Client& client = found->second;
   const routing::Demand demand = slots_->DemandOf(*session, command, args);
   const NodeView* owner = OwnerOf(view_, demand.slot());
@@ -101,11 +99,12 @@ Status FailoverRedirects::CheckClient(Session* session, const Command& command,
     return Status::Ok();
   }
   // The library repeats a whole pipeline after a redirect, so none of it may run.
-  if (session->has_slots() || session->in_write_pipeline) return Status::Ok();
-  session->RefuseWritesAfter("-TRYAGAIN ");
+  if (session->replies.has_slots() || session->pipeline.in_write_pipeline) return Status::Ok();
+  session->pipeline.RefuseWritesAfter("-TRYAGAIN ");
   client.epoch = view_.epoch;
   client.strayed_ns = 0;
-  const uint16_t port = session->by_tls && owner->tls_port != 0 ? owner->tls_port : owner->port;
+  const uint16_t port =
+      session->identity.by_tls && owner->tls_port != 0 ? owner->tls_port : owner->port;
   return commands::errors::Custom("MOVED " + std::to_string(demand.slot()) + " " + owner->host +
                                   ":" + std::to_string(port));
 }

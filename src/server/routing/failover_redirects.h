@@ -4,8 +4,8 @@
 //   redis-rs  sends the failed node's commands to any other, until it gets MOVED.
 //   fred      waits for a new connection, which `cluster-slots even` never makes it open.
 //
-// A plain client would fail on either cue, so both are recognized by their handshakes. Owning loop
-// only.
+// A plain client would fail on either cue, so both are recognized by their handshakes
+// (server/session/quirks.h). Owning loop only.
 #pragma once
 
 #include <cstdint>
@@ -29,7 +29,7 @@ class FailoverRedirects {
 
   // For each command that is offered. The error is a redirect.
   Status Check(Session* session, const Command& command, commands::Args args) {
-    if (session->commands >= kMaxHandshake && clients_.empty()) return Status::Ok();
+    if (session->usage.commands >= kMaxHandshake && clients_.empty()) return Status::Ok();
     return CheckClient(session, command, args);
   }
   void EndOfTurn();
@@ -38,10 +38,10 @@ class FailoverRedirects {
  private:
   static constexpr uint64_t kMaxHandshake = 6;  // commands
 
-  enum class Library : uint8_t { kUnknown, kRedisRs, kFred };
+  enum class Cue : uint8_t { kUnknown, kRedirect, kNewConnection };
   struct Client {
     Session* session = nullptr;
-    Library library = Library::kUnknown;
+    Cue cue = Cue::kUnknown;
     std::string handshake;   // the names of its commands, until the library is known
     uint64_t epoch = 0;      // of the last slots that it can be assumed to know
     int64_t strayed_ns = 0;  // when it first used another node's key without a redirect

@@ -5,7 +5,6 @@
 
 #include "base/check.h"
 #include "machine/routing/gate.h"
-#include "server/dispatch/late_writes.h"
 
 namespace metastore::server {
 namespace {
@@ -19,10 +18,11 @@ bool IsAbandonedTry(const Batches::Target& target) {
 
 }  // namespace
 
-void HeldCommands::Add(Batches::Target&& target, std::string_view item, int64_t deadline_ns) {
+void HeldCommands::Add(Batches::Target&& target, std::string_view item, int64_t since_ns,
+                       int64_t deadline_ns) {
   Queue& queue = by_session_[target.session];
-  const uint64_t slot = target.slot;
-  queue.emplace(slot, Held{std::move(target), std::string(item), deadline_ns});
+  const uint64_t slot = target.slot.number();
+  queue.emplace(slot, Held{std::move(target), std::string(item), since_ns, deadline_ns});
   fenced_ = true;
 }
 
@@ -52,16 +52,13 @@ void HeldCommands::Release(Queue* queue, int64_t now_ns) {
     std::string_view encoded = held.item;
     CHECK_OK(TakeItem(&encoded, &item));
     const Session& session = *held.target.session;
-    if (held.first_since_ns == 0) held.first_since_ns = now_ns;
-    const bool has_left =
-        now_ns - held.first_since_ns > kLongWaitNs &&
-        (session.closed() || (session.has_hung_up != nullptr && session.has_hung_up(session.fd)));
-    const bool abandoned = has_left || IsAbandonedTry(held.target) ||
-                           batches_->IsOutdated(session) || !session.refusal.empty();
+    const Delay delay = {WaitsFor::kSlots, held.since_ns};
+    const bool abandoned =
+        IsAbandonedTry(held.target) || !batches_->Refusal(session, delay).empty();
     if (!abandoned && !MustWait(held.target, item)) {
-      batches_->AddAgain(item, held.item.size(), std::move(held.target));
+      batches_->AddAgain(item, held.item.size(), std::move(held.target), delay);
     } else if (abandoned || now_ns >= held.deadline_ns) {
-      give_up_(held.target, routing::kHeldTooLongError);
+      batches_->GiveUp(std::move(held.target), routing::kHeldTooLongError);
     } else {
       deadline_ns_ = std::min(deadline_ns_, held.deadline_ns);
       return;

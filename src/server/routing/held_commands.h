@@ -7,7 +7,6 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <map>
 #include <string>
 #include <string_view>
@@ -21,18 +20,15 @@ namespace metastore::server {
 
 class HeldCommands {
  public:
-  // Answers a command that has not run and will not.
-  using GiveUp = std::function<void(const Batches::Target& target, std::string_view error)>;
-
   // The pointers outlive the object.
-  HeldCommands(const KnownSlots* slots, Batches* batches, GiveUp give_up)
-      : slots_(slots), batches_(batches), give_up_(std::move(give_up)) {}
+  HeldCommands(const KnownSlots* slots, Batches* batches) : slots_(slots), batches_(batches) {}
 
-  void Add(Batches::Target&& target, std::string_view item, int64_t deadline_ns);
+  // `since_ns` is when it entered the log, which can be long ago on a node that lags.
+  void Add(Batches::Target&& target, std::string_view item, int64_t since_ns, int64_t deadline_ns);
   bool empty() const { return by_session_.empty(); }
   // Whether the session's next command has to wait. `writes`: it would enter the log in any case.
   bool Blocks(const Session& session, bool writes) const {
-    return fenced_ ? writes || session.in_log > 0 : by_session_.contains(&session);
+    return fenced_ ? writes || session.in_flight.in_log > 0 : by_session_.contains(&session);
   }
 
   // Returns whether Blocks may have changed.
@@ -43,8 +39,8 @@ class HeldCommands {
   struct Held {
     Batches::Target target;
     std::string item;
+    int64_t since_ns = 0;
     int64_t deadline_ns = 0;
-    int64_t first_since_ns = 0;  // in its queue
   };
   using Queue = std::map<uint64_t, Held>;  // by reply slot, which is the order of arrival
 
@@ -53,7 +49,6 @@ class HeldCommands {
 
   const KnownSlots* const slots_;
   Batches* const batches_;
-  const GiveUp give_up_;
   std::unordered_map<const Session*, Queue> by_session_;
   bool fenced_ = false;
   uint64_t judged_version_ = 0;  // of KnownSlots

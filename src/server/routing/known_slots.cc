@@ -62,7 +62,7 @@ Status KnownSlots::Redirect(const Session& session, int slot) const {
   const replica::TopologyNode* node = owner == nullptr ? nullptr : NodeToAsk(owner->topology);
   if (node == nullptr) return commands::errors::Custom(routing::kNotServedError);
   return commands::errors::Custom(
-      fmt::format("MOVED {} {}:{}", slot, node->host, node->PortFor(session.by_tls)));
+      fmt::format("MOVED {} {}:{}", slot, node->host, node->PortFor(session.identity.by_tls)));
 }
 
 Status KnownSlots::CheckRead(const engine::SlotStates& states, const Session& session,

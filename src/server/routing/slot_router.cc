@@ -55,7 +55,7 @@ Status CheckMessaging(Server& server, const Command& command) {
 // anyway, so a plain client only gets another error.
 Status SendAway(Server& server, Session* session, const routing::Demand& demand) {
   if (!demand.writes() || demand.slot() < 0 || session->kind() != SessionKind::kResp ||
-      session->has_slots() || session->in_write_pipeline ||
+      session->replies.has_slots() || session->pipeline.in_write_pipeline ||
       server.config().settings()->defaults == "0.5") {
     return Status::Ok();
   }
@@ -66,16 +66,15 @@ Status SendAway(Server& server, Session* session, const routing::Demand& demand)
   if (others.empty()) return Status::Ok();
   // It takes turns, because one of them may have failed since.
   const replica::TopologyNode& other = others[server.uptime_s() % others.size()];
-  session->RefuseWritesAfter("-TRYAGAIN ");
+  session->pipeline.RefuseWritesAfter("-TRYAGAIN ");
   return commands::errors::Custom("MOVED " + std::to_string(demand.slot()) + " " + other.host +
-                                  ":" + std::to_string(other.PortFor(session->by_tls)));
+                                  ":" + std::to_string(other.PortFor(session->identity.by_tls)));
 }
 
 }  // namespace
 
 SlotRouter::SlotRouter(Server* server, const Limits* limits, const TurnClock* turn,
-                       Batches* batches, PubSub* pubsub, std::function<uint64_t()> request_read,
-                       HeldCommands::GiveUp give_up)
+                       Batches* batches, PubSub* pubsub, std::function<uint64_t()> request_read)
     : server_(server),
       limits_(limits),
       turn_(turn),
@@ -84,7 +83,7 @@ SlotRouter::SlotRouter(Server* server, const Limits* limits, const TurnClock* tu
       violations_(server->replica().interest().Shared<commands::StrictViolations>()),
       slots_(server->replica().interest()),
       catch_up_(&server->replica(), std::move(request_read)),
-      held_(&slots_, batches, std::move(give_up)) {}
+      held_(&slots_, batches) {}
 
 Status SlotRouter::Route(Session* session, const Command& command, Args args) {
   Status status = Decide(session, command, args);
@@ -142,8 +141,8 @@ Status SlotRouter::Decide(Session* session, const Command& command, Args args) {
 
 // One request covers the whole pipeline that the session had received when it joined.
 bool SlotRouter::HasCaughtUp(Session* session) {
-  const uint64_t bytes_in = session->bytes_in;
-  if (bytes_in != 0 && session->caught_up_bytes_in == bytes_in) return true;
+  const uint64_t bytes_in = session->usage.bytes_in;
+  if (bytes_in != 0 && session->pipeline.caught_up_bytes_in == bytes_in) return true;
   if (server_->replica().MayReadNow()) return true;
   Stall& stall = stalled_[session];
   if (stall.catch_up == 0) {
@@ -151,7 +150,7 @@ bool SlotRouter::HasCaughtUp(Session* session) {
     stall.bytes_in = bytes_in;
   }
   if (!catch_up_.IsOver(stall.catch_up)) return false;
-  session->caught_up_bytes_in = stall.bytes_in;
+  session->pipeline.caught_up_bytes_in = stall.bytes_in;
   return true;
 }
 
@@ -179,8 +178,8 @@ void SlotRouter::CountViolation(const Session& session, const Command& command, 
   }
 }
 
-void SlotRouter::Hold(Batches::Target&& target, std::string_view item) {
-  held_.Add(std::move(target), item, TimeoutFromNow());
+void SlotRouter::Hold(Batches::Target&& target, std::string_view item, int64_t since_ns) {
+  held_.Add(std::move(target), item, since_ns, TimeoutFromNow());
 }
 
 void SlotRouter::Close(const Session& session) {

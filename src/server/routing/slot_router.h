@@ -26,7 +26,7 @@ class SlotRouter : public EventListener {
  public:
   // The pointers outlive the object.
   SlotRouter(Server* server, const Limits* limits, const TurnClock* turn, Batches* batches,
-             PubSub* pubsub, std::function<uint64_t()> request_read, HeldCommands::GiveUp give_up);
+             PubSub* pubsub, std::function<uint64_t()> request_read);
 
   const KnownSlots& slots() const { return slots_; }
   // False for a node without `cluster-enabled` that has never seen `cluster-strict`.
@@ -38,7 +38,7 @@ class SlotRouter : public EventListener {
   // For each command that is taken.
   void CountViolation(const Session& session, const Command& command, commands::Args args);
   // For a command that apply has held. `item` is its reply.
-  void Hold(Batches::Target&& target, std::string_view item);
+  void Hold(Batches::Target&& target, std::string_view item, int64_t since_ns);
   void Close(const Session& session);
 
   void Refresh();

@@ -4,7 +4,6 @@
 
 #include <functional>
 #include <memory>
-#include <unordered_map>
 #include <vector>
 
 #include "server/session/session.h"
@@ -23,29 +22,26 @@ class LoopSessions {
   // this moves the session's output to disk if the turn's replies leave no room for it.
   void CountReply(Session* session, size_t bytes) {
     reply_bytes_ += bytes;
-    if (session->output().resident_bytes() < kMinSpilledBytes || !spill_file_for) [[likely]] {
+    if (session->replies.output().resident_bytes() < kMinSpilledBytes || !spill_file_for)
+        [[likely]] {
       return;
     }
-    if (SpillFile* file = spill_file_for(reply_bytes_)) session->output().Spill(file);
+    if (SpillFile* file = spill_file_for(reply_bytes_)) session->replies.output().Spill(file);
   }
   std::function<SpillFile*(size_t bytes)> spill_file_for;  // see LaneSink::SpillFileFor
-  // Those that were marked since the last call, each once, without closed ones.
+  // Those that were marked since the last call, each once, without closed ones. It also frees the
+  // closed sessions that have no command in flight any more.
   void TakeDirty(std::vector<Session*>* sessions);
 
-  // The client is gone. The session is kept for as long as somebody may still come to it.
-  void Close(std::unique_ptr<Session> session);
-  // To be said when a command of the session is not under way any more. If it was the last one of a
-  // closed session, that is no more.
-  void Release(Session* session) {
-    if (session->closed() && !session->dirty && !session->has_commands()) closed_.erase(session);
-  }
+  // Keeps a closed session while its commands and their slots may still refer to it.
+  void Keep(std::unique_ptr<Session> closed) { closed_.push_back(std::move(closed)); }
 
  private:
   static constexpr size_t kMinSpilledBytes = 16 << 10;
 
   size_t reply_bytes_ = 0;  // since TakeDirty
   std::vector<Session*> dirty_;
-  std::unordered_map<Session*, std::unique_ptr<Session>> closed_;
+  std::vector<std::unique_ptr<Session>> closed_;
 };
 
 }  // namespace metastore::server

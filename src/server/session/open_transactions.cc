@@ -17,9 +17,10 @@ void OpenTransactions::Watch(Session* session, std::vector<replica::WatchedKey> 
 
 void OpenTransactions::Changed(Session* session) {
   const Transaction* transaction = session->transaction.get();
-  session->transaction_bytes = transaction == nullptr ? 0 : transaction->bytes();
-  session->watched_keys = transaction == nullptr ? 0 : transaction->watched().size();
-  session->queued_commands = IsOpen(*session) ? static_cast<int64_t>(transaction->size()) : -1;
+  session->usage.transaction_bytes = transaction == nullptr ? 0 : transaction->bytes();
+  session->usage.watched_keys = transaction == nullptr ? 0 : transaction->watched().size();
+  session->usage.queued_commands =
+      IsOpen(*session) ? static_cast<int64_t>(transaction->size()) : -1;
 }
 
 std::unique_ptr<Transaction> OpenTransactions::Take(Session* session) {

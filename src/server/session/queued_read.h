@@ -6,6 +6,7 @@
 
 #include "config/staleness.h"
 #include "engine/core/view.h"
+#include "server/session/reply_queue.h"
 #include "server/session/transaction.h"
 
 namespace metastore::server {
@@ -26,7 +27,7 @@ struct QueuedRead {
   }
 
   Session* session;
-  uint64_t slot;
+  ReplySlot slot;
   const Command* command;
   int db;
   int protocol;
@@ -44,7 +45,7 @@ struct QueuedRead {
   int64_t ran_ns = 0;         // before its reply turned out to be large
   bool timed = false;         // a blocking read is timed when its wait ends
   uint32_t trial = 0;         // the signature of a write on trial (server/polling/idle_writes.h)
-  std::shared_ptr<const Own> own = nullptr;  // a read is copied when it is parked
+  std::unique_ptr<const Own> own = nullptr;
 };
 
 }  // namespace metastore::server

@@ -21,6 +21,7 @@
 #include "commands/blocking.h"
 #include "commands/core/command_table.h"
 #include "server/session/copies.h"
+#include "server/session/reply_queue.h"
 
 namespace metastore::server {
 
@@ -61,7 +62,7 @@ using State = std::variant<Trying, Watching, Untried, Unqueued, Joining, Queued,
 
 struct Waiter {
   // With kInputEnded there is no reply: the connection is closed.
-  // With kClosing, the connection is closed without a reply.
+  // kCutOff and kClosing are for a client that is dismissed (Waits::EndDismissed).
   enum class End : uint8_t { kNone, kTimeout, kError, kCutOff, kClosing, kInputEnded };
 
   template <class... States>
@@ -86,7 +87,7 @@ struct Waiter {
   const Command* command = nullptr;
   const commands::Blocking* blocking = nullptr;  // null for WAIT, which has no keys and no tries
   int db = 0;
-  uint64_t slot = 0;
+  ReplySlot slot;
   std::vector<std::string> args;             // as the client sent them
   std::map<size_t, std::string> other_args;  // for later tries, by position
   std::vector<std::string> keys;

@@ -232,7 +232,7 @@ TEST_F(AclTest, SubscribersThatLoseAChannelAreClosed) {
 TEST_F(AclTest, RequirepassIsOneMorePasswordOfDefaultOnItsNode) {
   SetPassword("node");
   Client client = NewClient();
-  client.session()->authenticated = false;
+  client.session()->login.authenticated = false;
   EXPECT_EQ(client.Run("GET k"), "-NOAUTH Authentication required.\r\n");
   EXPECT_EQ(client.Run("AUTH other"),
             "-WRONGPASS invalid username-password pair or user is disabled.\r\n");
@@ -251,7 +251,7 @@ TEST_F(AclTest, BeforeANodeKnowsItsUsersNothingRunsInTheCluster) {
   replica_.may_read_now = false;
   replica_.at_once = false;
   Client client = NewClient();
-  client.session()->came_early = true;
+  client.session()->login.came_early = true;
   EXPECT_EQ(client.Run("PING"), "+PONG\r\n");
   EXPECT_FALSE(client.Send("SET k v"));
   EXPECT_FALSE(client.Send("SET k v"));
@@ -281,7 +281,7 @@ TEST_F(AclTest, WhoCameBeforeTheNodeKnewItsUsersIsLookedAtAgain) {
   replica_.may_read_now = false;
   replica_.at_once = false;
   Client quiet = NewClient(), listener = NewClient(1), app = NewClient();
-  for (Client* client : {&quiet, &listener, &app}) client->session()->came_early = true;
+  for (Client* client : {&quiet, &listener, &app}) client->session()->login.came_early = true;
   EXPECT_FALSE(app.Send("GET k"));
   replica_.Permit(false);
   EXPECT_EQ(app.Run("AUTH app old"), "+OK\r\n") << "operators must get in";

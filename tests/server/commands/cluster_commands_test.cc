@@ -252,7 +252,7 @@ class ClusterDispatchTest : public testing::Test, public replica::LaneSink {
     EXPECT_TRUE(dispatcher_->Dispatch(session_.get(), args));
     dispatcher_->EndOfTurn();
     replica_.ApplyAll();
-    return session_->output().TakeAll();
+    return session_->replies.output().TakeAll();
   }
 
   test::FakeClock clock_;

@@ -10,7 +10,7 @@ class ConnectionCommandsTest : public HandlerTest {
     Limits limits = server_.limits();
     limits.requirepass = password;
     server_.SetLimits(limits);
-    session_->authenticated = false;
+    session_->login.authenticated = false;
   }
 };
 
@@ -25,7 +25,7 @@ TEST_F(ConnectionCommandsTest, HelloAnswersInTheProtocolItChooses) {
   EXPECT_EQ(Raw({"HELLO"}).substr(0, 5), "*14\r\n");
   EXPECT_EQ(Raw({"HELLO", "3", "SETNAME", "me"}).substr(0, 4), "%7\r\n");
   EXPECT_EQ(session_->protocol, 3);
-  EXPECT_EQ(session_->name, "me");
+  EXPECT_EQ(session_->identity.name, "me");
   EXPECT_EQ(Raw({"HELLO"}).substr(0, 4), "%7\r\n");
 }
 
@@ -43,9 +43,9 @@ TEST_F(ConnectionCommandsTest, HelloAuthenticates) {
   EXPECT_EQ(Run({"HELLO", "3"}).text.substr(0, 18), "NOAUTH HELLO must ");
   EXPECT_EQ(Run({"HELLO", "3", "AUTH", "default", "wrong"}),
             Error("WRONGPASS invalid username-password pair or user is disabled."));
-  EXPECT_FALSE(session_->authenticated);
+  EXPECT_FALSE(session_->login.authenticated);
   EXPECT_EQ(Run({"HELLO", "3", "AUTH", "default", "secret"}).type, resp::Type::kMap);
-  EXPECT_TRUE(session_->authenticated);
+  EXPECT_TRUE(session_->login.authenticated);
 }
 
 TEST_F(ConnectionCommandsTest, AuthKnowsOneUserAndItsPassword) {
@@ -59,9 +59,9 @@ TEST_F(ConnectionCommandsTest, AuthKnowsOneUserAndItsPassword) {
   EXPECT_EQ(Run({"AUTH", "root", "secret"}),
             Error("WRONGPASS invalid username-password pair or user is disabled."));
   EXPECT_EQ(Run({"AUTH", "a", "b", "c"}), Error("ERR syntax error"));
-  EXPECT_FALSE(session_->authenticated);
+  EXPECT_FALSE(session_->login.authenticated);
   EXPECT_EQ(Run({"AUTH", "secret"}), Ok());
-  EXPECT_TRUE(session_->authenticated);
+  EXPECT_TRUE(session_->login.authenticated);
 }
 
 TEST_F(ConnectionCommandsTest, SelectTakesTheSixteenDatabases) {
@@ -94,12 +94,12 @@ TEST_F(ConnectionCommandsTest, ResetMakesTheConnectionNew) {
   EXPECT_EQ(Run({"RESET"}), resp::Value::SimpleString("RESET"));
   EXPECT_EQ(session_->db, 0);
   EXPECT_EQ(session_->protocol, 2);
-  EXPECT_EQ(session_->name, "");
+  EXPECT_EQ(session_->identity.name, "");
   EXPECT_FALSE(session_->no_touch);
   RequirePassword("secret");
-  session_->authenticated = true;
+  session_->login.authenticated = true;
   Run({"RESET"});
-  EXPECT_FALSE(session_->authenticated);
+  EXPECT_FALSE(session_->login.authenticated);
 }
 
 TEST_F(ConnectionCommandsTest, QuitRepliesThenCloses) {
@@ -109,10 +109,10 @@ TEST_F(ConnectionCommandsTest, QuitRepliesThenCloses) {
 
 TEST_F(ConnectionCommandsTest, ClientReplyOffAndSkipSayNothing) {
   EXPECT_EQ(Raw({"CLIENT", "REPLY", "SKIP"}), "");
-  EXPECT_EQ(session_->reply_mode, ReplyMode::kSkipNext);
+  EXPECT_EQ(session_->replies.reply_mode, ReplyMode::kSkipNext);
   EXPECT_EQ(Raw({"CLIENT", "REPLY", "OFF"}), "");
   EXPECT_EQ(Raw({"CLIENT", "REPLY", "SKIP"}), "");
-  EXPECT_EQ(session_->reply_mode, ReplyMode::kOff);
+  EXPECT_EQ(session_->replies.reply_mode, ReplyMode::kOff);
   EXPECT_EQ(Run({"CLIENT", "REPLY", "ON"}), Ok());
   EXPECT_EQ(Run({"CLIENT", "REPLY", "x"}), Error("ERR syntax error"));
 }
@@ -150,10 +150,10 @@ TEST_F(ConnectionCommandsTest, ClientListFilters) {
 TEST_F(ConnectionCommandsTest, ClientKillByAddressKillsOne) {
   auto other = NewSession();
   EXPECT_EQ(Run({"CLIENT", "KILL", "1.2.3.4:5"}), Error("ERR No such client"));
-  EXPECT_EQ(Run({"CLIENT", "KILL", other->peer_address}), Ok());
-  EXPECT_TRUE(other->kill_requested);
+  EXPECT_EQ(Run({"CLIENT", "KILL", other->identity.peer_address}), Ok());
+  EXPECT_TRUE(other->signals.kill_requested);
   EXPECT_FALSE(session_->close_after_reply);
-  EXPECT_EQ(Run({"CLIENT", "KILL", session_->peer_address}), Ok());
+  EXPECT_EQ(Run({"CLIENT", "KILL", session_->identity.peer_address}), Ok());
   EXPECT_TRUE(session_->close_after_reply);
 }
 
@@ -163,8 +163,8 @@ TEST_F(ConnectionCommandsTest, ClientKillCountsWhatItsFiltersMatch) {
   EXPECT_EQ(Run({"CLIENT", "KILL", "ID", "99"}), Int(0));
   EXPECT_EQ(Run({"CLIENT", "KILL", "ID", std::to_string(a->id()), "ADDR", "1.2.3.4:5"}), Int(0));
   EXPECT_EQ(Run({"CLIENT", "KILL", "ID", std::to_string(a->id())}), Int(1));
-  EXPECT_TRUE(a->kill_requested);
-  EXPECT_FALSE(b->kill_requested);
+  EXPECT_TRUE(a->signals.kill_requested);
+  EXPECT_FALSE(b->signals.kill_requested);
   EXPECT_EQ(Run({"CLIENT", "KILL", "TYPE", "pubsub"}), Int(0));
   EXPECT_EQ(Run({"CLIENT", "KILL", "USER", "default"}), Int(2));
   EXPECT_FALSE(session_->close_after_reply);

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "tests/server/open_session.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/fake_replica.h"
 #include "tests/support/local_commands.h"
@@ -39,12 +40,7 @@ class DispatcherTest : public testing::Test, public replica::LaneSink {
     EXPECT_TRUE(dispatcher_->Handle(*events, &next));
   }
 
-  std::unique_ptr<Session> NewSession() {
-    auto session =
-        std::make_unique<Session>(server_->clients().NextId(), SessionKind::kResp, clock_.WallMs());
-    server_->clients().Add(session.get(), nullptr);
-    return session;
-  }
+  OpenSession NewSession() { return OpenSession(&dispatcher_); }
 
   // As a connection does: false when the command was not taken.
   bool Send(const std::unique_ptr<Session>& session, std::initializer_list<std::string> args) {
@@ -57,7 +53,7 @@ class DispatcherTest : public testing::Test, public replica::LaneSink {
     return taken;
   }
   static std::string Replies(const std::unique_ptr<Session>& session) {
-    return session->output().TakeAll();
+    return session->replies.output().TakeAll();
   }
   uint64_t Calls(std::string_view name) {
     return server_->Stats().commands[TestCommands().Find(name)->index].calls;
@@ -220,7 +216,7 @@ TEST_F(DispatcherTest, ReadsOfAClientThatDoesNotReadItsRepliesAreParked) {
   while (dispatcher_->outstanding() > 0) {
     ASSERT_LT(++turns, kReads + 1);
     dispatcher_->EndOfTurn();
-    EXPECT_LT(session->reply_bytes(), kMaxReplyBytes + kValueBytes + 100);
+    EXPECT_LT(session->replies.reply_bytes(), kMaxReplyBytes + kValueBytes + 100);
     if (dispatcher_->outstanding() > 0) {
       EXPECT_FALSE(dispatcher_->HasRunnableReads());
       EXPECT_FALSE(dispatcher_->MayServe(session.get()));
@@ -244,7 +240,7 @@ TEST_F(DispatcherTest, ReadsThatWillBeParkedAreNotReadAhead) {
   // The last one is among the third lot, which is looked at when the client has its fill.
   constexpr uint64_t kLot = commands::ReadAhead::kCommands;
   ASSERT_TRUE(Send(full, {"GET", "k"}));
-  std::unique_ptr<Session> others[] = {NewSession(), NewSession()};
+  OpenSession others[] = {NewSession(), NewSession()};
   for (const auto& other : others) {
     for (uint64_t i = 0; i < kLot; ++i) ASSERT_TRUE(Send(other, {"GET", std::to_string(i)}));
   }
@@ -286,7 +282,7 @@ TEST_F(DispatcherTest, AWriteWaitsForEarlierReadsThatNeedARoundTrip) {
 }
 
 TEST_F(DispatcherTest, OneViewServesAllReadsOfATurn) {
-  std::vector<std::unique_ptr<Session>> sessions;
+  std::vector<OpenSession> sessions;
   for (int i = 0; i < 20; ++i) {
     sessions.push_back(NewSession());
     ASSERT_TRUE(Send(sessions.back(), {"GET", "k"}));
@@ -365,7 +361,7 @@ TEST_F(DispatcherTest, NothingEntersTheLogWhileTooManyBytesAreUnderWay) {
   EXPECT_TRUE(Send(other, {"PING"}));
   EXPECT_TRUE(Send(other, {"GET", "k"}));
   dispatcher_->EndOfTurn();
-  EXPECT_EQ(other->output().TakeAll(), "+PONG\r\n$-1\r\n");
+  EXPECT_EQ(other->replies.output().TakeAll(), "+PONG\r\n$-1\r\n");
   EXPECT_FALSE(Send(other, {"SET", "k", "v"}));
   EXPECT_FALSE(dispatcher_->MayServe(&*other));
   replica_.ApplyAll();
@@ -392,9 +388,9 @@ TEST_F(DispatcherTest, AClientWithManyUnsentBytesIsNotServedUntilHalfIsGone) {
   auto session = NewSession();
   ASSERT_TRUE(Send(session, {"FILL", std::to_string(kMaxReplyBytes)}));
   EXPECT_FALSE(Send(session, {"PING"}));
-  session->output().Consume(kMaxReplyBytes / 4);
+  session->replies.output().Consume(kMaxReplyBytes / 4);
   EXPECT_FALSE(Send(session, {"PING"}));
-  session->output().Consume(kMaxReplyBytes / 4 + 1000);
+  session->replies.output().Consume(kMaxReplyBytes / 4 + 1000);
   EXPECT_TRUE(Send(session, {"PING"}));
 }
 
@@ -630,7 +626,7 @@ TEST_F(DispatcherTest, TheTimeOfATurnIsReadWhenItBegins) {
 TEST_F(DispatcherTest, RandomPipelinesReplyAsASerialStoreWould) {
   Random random(test::Seed());
   struct Client {
-    std::unique_ptr<Session> session;
+    OpenSession session;
     std::string key, wanted, got;
     int64_t value = 0;
     int64_t pending = 0;

@@ -8,6 +8,7 @@
 #include "base/memory_budget.h"
 #include "commands/core/errors.h"
 #include "server/dispatch/dispatcher.h"
+#include "tests/server/open_session.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/fake_replica.h"
 #include "tests/support/local_commands.h"
@@ -56,12 +57,7 @@ class LargeReplyTest : public testing::Test, public replica::LaneSink {
   void Deliver(replica::BatchReply reply) override { dispatcher_->Handle(std::move(reply)); }
   void Deliver(replica::ReadPermission permission) override { dispatcher_->Handle(permission); }
 
-  std::unique_ptr<Session> NewSession() {
-    auto session =
-        std::make_unique<Session>(server_->clients().NextId(), SessionKind::kResp, clock_.WallMs());
-    server_->clients().Add(session.get(), nullptr);
-    return session;
-  }
+  OpenSession NewSession() { return OpenSession(&dispatcher_); }
   bool Send(const std::unique_ptr<Session>& session, const Words& args) {
     if (!dispatcher_->MayServe(session.get())) return false;
     Words owned = args;
@@ -71,14 +67,14 @@ class LargeReplyTest : public testing::Test, public replica::LaneSink {
     return taken;
   }
   static std::string Replies(const std::unique_ptr<Session>& session) {
-    return session->output().TakeAll();
+    return session->replies.output().TakeAll();
   }
   // Turns until nothing is under way, with a client that takes all it gets.
   std::string ReadAll(const std::unique_ptr<Session>& session) {
     std::string received;
     do {
       dispatcher_->EndOfTurn();
-      EXPECT_LT(session->output().bytes(), kBound);
+      EXPECT_LT(session->replies.output().bytes(), kBound);
       received += Replies(session);
     } while (dispatcher_->HasRunnableReads());
     return received;
@@ -164,7 +160,7 @@ TEST_F(LargeReplyTest, ASlowClientGetsTheReplyInItsOwnTimeAndOthersDoNotWait) {
   size_t made = 0;
   while (received.size() < whole.size()) {
     dispatcher_->EndOfTurn();
-    const size_t bytes = slow->reply_bytes();
+    const size_t bytes = slow->replies.reply_bytes();
     ASSERT_LT(bytes, kBound);
     made = std::max(made, bytes);
     if (bytes > kMaxReplyBytes / 2 && dispatcher_->outstanding() > 0) {
@@ -175,7 +171,7 @@ TEST_F(LargeReplyTest, ASlowClientGetsTheReplyInItsOwnTimeAndOthersDoNotWait) {
     std::string piece = Replies(slow);
     const size_t taken = std::min<size_t>(piece.size(), 10'000);
     received += piece.substr(0, taken);
-    slow->output().Append(std::string_view(piece).substr(taken));
+    slow->replies.output().Append(std::string_view(piece).substr(taken));
     ASSERT_TRUE(Send(other, {"GET", "k"}));
     dispatcher_->EndOfTurn();
     ASSERT_EQ(Replies(other), "$-1\r\n");
@@ -200,7 +196,7 @@ TEST_F(LargeReplyTest, RepliesAroundALargeOneKeepTheOrderOfTheirCommands) {
   for (int turn = 0; turn < 1000 && received.size() < wanted.size(); ++turn) {
     while (next < commands.size() && Send(session, commands[next])) ++next;
     dispatcher_->EndOfTurn();
-    EXPECT_LT(session->output().bytes(), kBound);
+    EXPECT_LT(session->replies.output().bytes(), kBound);
     received += Replies(session);
   }
   EXPECT_EQ(received, wanted);
@@ -219,7 +215,7 @@ TEST_F(LargeReplyTest, ItFollowsTheSessionsWritesIntoTheLogAndIsStillStreamed) {
   std::string received;
   for (int turn = 0; turn < 1000 && received.size() < wanted.size(); ++turn) {
     dispatcher_->EndOfTurn();
-    EXPECT_LT(session->output().bytes(), kBound);
+    EXPECT_LT(session->replies.output().bytes(), kBound);
     received += Replies(session);
   }
   EXPECT_TRUE(received == wanted);
@@ -299,6 +295,8 @@ TEST_F(LargeReplyTest, StreamsEndWithTheirDispatcher) {
   ASSERT_TRUE(Send(session, kLarge));
   dispatcher_->EndOfTurn();
   EXPECT_EQ(LargeReads::running, 1);
+  const std::unique_ptr<Session> closed(session.release());
+  closed->Close();
   dispatcher_.reset();
   EXPECT_EQ(LargeReads::running, 0);
 }
@@ -337,7 +335,7 @@ TEST_F(LargeReplyTest, AWalkThatTakesLongIsCutIntoSlicesHoweverFastItsClient) {
 
 TEST_F(LargeReplyTest, ManyStreamsShareATurnAndAllGoOn) {
   LargeReads::at_element = [this] { clock_.boot_ns += 10'000; };
-  std::vector<std::unique_ptr<Session>> sessions;
+  std::vector<OpenSession> sessions;
   std::vector<std::string> received(20);
   for (size_t i = 0; i < received.size(); ++i) {
     sessions.push_back(NewSession());
@@ -356,7 +354,7 @@ TEST_F(LargeReplyTest, ManyStreamsShareATurnAndAllGoOn) {
 
 TEST_F(LargeReplyTest, StreamsBeyondTheirPlacesWaitTheirTurn) {
   MakeWithPlaces(2);
-  std::vector<std::unique_ptr<Session>> sessions;
+  std::vector<OpenSession> sessions;
   for (int i = 0; i < 5; ++i) {
     sessions.push_back(NewSession());
     ASSERT_TRUE(Send(sessions.back(), kLarge));
@@ -374,10 +372,10 @@ TEST_F(LargeReplyTest, StreamsBeyondTheirPlacesWaitTheirTurn) {
   ASSERT_TRUE(Send(other, kLarge));
   std::string first = ReadAll(sessions[0]);
   EXPECT_EQ(first, Whole(kLarge));
-  EXPECT_EQ(sessions[4]->output().bytes() + other->output().bytes(), 0u);
-  EXPECT_GT(sessions[3]->output().bytes(), 0u);
+  EXPECT_EQ(sessions[4]->replies.output().bytes() + other->replies.output().bytes(), 0u);
+  EXPECT_GT(sessions[3]->replies.output().bytes(), 0u);
   EXPECT_EQ(ReadAll(sessions[3]), Whole(kLarge));
-  EXPECT_EQ(other->output().bytes(), 0u);
+  EXPECT_EQ(other->replies.output().bytes(), 0u);
   EXPECT_EQ(ReadAll(sessions[4]), Whole(kLarge));
   EXPECT_EQ(ReadAll(sessions[1]), Whole(kLarge));
   EXPECT_EQ(ReadAll(other), Whole(kLarge));
@@ -415,11 +413,11 @@ TEST_F(LargeReplyTest, AClientThatTakesNextToNothingIsToBeClosed) {
   dispatcher_->EndOfTurn();
   clock_.Advance(kStreamStallNs / 1'000'000 - 1);
   EXPECT_FALSE(dispatcher_->Stalled(*session));
-  session->output().Consume(1000);
+  session->replies.output().Consume(1000);
   clock_.Advance(1);
   EXPECT_TRUE(dispatcher_->Stalled(*session));
   // Enough at last: the time counts from the next pause.
-  session->output().Consume(kMaxReplyBytes / 2 + kStreamChunkBytes + kElementBytes);
+  session->replies.output().Consume(kMaxReplyBytes / 2 + kStreamChunkBytes + kElementBytes);
   EXPECT_FALSE(dispatcher_->Stalled(*session));
   dispatcher_->EndOfTurn();
   EXPECT_FALSE(dispatcher_->Stalled(*session));
@@ -501,7 +499,7 @@ TEST_F(LargeReplyTest, RandomPipelinesReplyAsASerialStoreWould) {
   Random random(test::Seed());
   MakeWithPlaces(2);
   struct Client {
-    std::unique_ptr<Session> session;
+    OpenSession session;
     std::string key, wanted, got;
     int64_t value = 0;
   };
@@ -517,7 +515,7 @@ TEST_F(LargeReplyTest, RandomPipelinesReplyAsASerialStoreWould) {
     std::string piece = Replies(client->session);
     bytes = std::min(bytes, piece.size());
     client->got += piece.substr(0, bytes);
-    client->session->output().Append(std::string_view(piece).substr(bytes));
+    client->session->replies.output().Append(std::string_view(piece).substr(bytes));
     ASSERT_EQ(client->wanted.compare(0, client->got.size(), client->got), 0);
     client->wanted.erase(0, client->got.size());
     client->got.clear();
@@ -565,7 +563,7 @@ TEST_F(LargeReplyTest, RandomPipelinesReplyAsASerialStoreWould) {
         renew(&client);
         break;
     }
-    ASSERT_LT(client.session->output().bytes(), kBound);
+    ASSERT_LT(client.session->replies.output().bytes(), kBound);
   }
   replica_.may_read_now = true;
   for (int turn = 0; turn < 2000 && dispatcher_->outstanding() > 0; ++turn) {

@@ -36,7 +36,7 @@ class LocalReadsTest : public testing::Test, public replica::LaneSink {
   }
   std::string EndTurn() {
     dispatcher_.EndOfTurn();
-    return session_.output().TakeAll();
+    return session_.replies.output().TakeAll();
   }
   void Answer(int64_t asked_ms_ago, bool granted) {
     replica_.freshness().OnAnswer(clock_.BootNs() - asked_ms_ago * kMsNs, granted);
@@ -81,10 +81,10 @@ TEST_F(LocalReadsTest, ALocalReadOvertakesOnlyTheReadsOfOtherClients) {
   EXPECT_EQ(EndTurn(), kNull);
   Get(&other_, kAnyStaleness);
   EndTurn();
-  EXPECT_EQ(other_.reads_waiting, 3u);
+  EXPECT_EQ(other_.in_flight.reads_waiting, 3u);
   replica_.Permit(true);
   replica_.Permit(true);
-  EXPECT_EQ(other_.output().TakeAll(), "$-1\r\n$-1\r\n$-1\r\n");
+  EXPECT_EQ(other_.replies.output().TakeAll(), "$-1\r\n$-1\r\n$-1\r\n");
 }
 
 TEST(FreshnessTest, StalenessCountsFromTheQuestionAndRoundsUp) {

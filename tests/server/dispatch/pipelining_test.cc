@@ -66,7 +66,7 @@ class PipeliningTest : public LoopTest {
     Cost cost;
     replies_.clear();
     auto next = lines.begin();
-    for (int turn = 0; next != lines.end() || client.session()->has_slots(); ++turn) {
+    for (int turn = 0; next != lines.end() || client.session()->replies.has_slots(); ++turn) {
       if (turn == kMaxTurns) {
         ADD_FAILURE() << "the pipeline is stuck";
         break;
@@ -214,7 +214,8 @@ TEST_F(PipeliningTest, ApplyBuildsABoundedPartOfTheRepliesToABatchOfReads) {
   for (int i = 0; i < kPairs; ++i) ASSERT_TRUE(client.Send("GET k"));
   EndOfTurn();
   replica_.ApplyAll();
-  EXPECT_LT(client.session()->reply_bytes(), replica::kMaxLoggedRepliesBytes + 2 * kValueBytes);
+  EXPECT_LT(client.session()->replies.reply_bytes(),
+            replica::kMaxLoggedRepliesBytes + 2 * kValueBytes);
   Pipeline(client, {});
   EXPECT_GT(replies_.size(), kPairs * kValueBytes);
 }

@@ -12,9 +12,9 @@ using Words = std::vector<std::string>;
 
 class ReadGroupTest : public testing::Test {
  protected:
-  void Add(ReadGroup* group, Words words, uint64_t slot, int64_t now_ns = 0) {
+  void Add(ReadGroup* group, Words words, uint64_t seed, int64_t now_ns = 0) {
     const std::vector<std::string_view> args(words.begin(), words.end());
-    group->Add({&session_, slot, nullptr, 0, 2, false}, args, now_ns);
+    group->Add({&session_, ReplySlot(), nullptr, 0, 2, false, kLinearizable, seed}, args, now_ns);
     for (std::string& word : words) word.assign(word.size(), '!');  // the input goes on
   }
   static Words ArgsOf(const ReadGroup& group, size_t i) {
@@ -31,14 +31,14 @@ TEST_F(ReadGroupTest, EachReadHasItsArgumentsAlsoInAnotherGroup) {
   Add(&group, {"GET", "a"}, 1);
   Add(&parked, {"MGET", "", "long key", ""}, 2);
   Add(&parked, {"DBSIZE"}, 3);
-  group.Add(parked, 0);
+  group.Add(std::move(parked), 0);
   Add(&group, {"GET", ""}, 4);
   ASSERT_EQ(group.size(), 4u);
   EXPECT_EQ(ArgsOf(group, 0), Words({"GET", "a"}));
   EXPECT_EQ(ArgsOf(group, 1), Words({"MGET", "", "long key", ""}));
   EXPECT_EQ(ArgsOf(group, 2), Words({"DBSIZE"}));
   EXPECT_EQ(ArgsOf(group, 3), Words({"GET", ""}));
-  for (size_t i = 0; i < group.size(); ++i) EXPECT_EQ(group.at(i).slot, i + 1);
+  for (size_t i = 0; i < group.size(); ++i) EXPECT_EQ(group.at(i).seed, i + 1);
 }
 
 TEST_F(ReadGroupTest, ItCountsItsReadsAndBeginsWithTheFirst) {

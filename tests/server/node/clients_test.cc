@@ -17,9 +17,9 @@ class Wakes : public LoopWaker {
 
 TEST(ClientsTest, TheLineOfAClientHasRedissFields) {
   Session session(7, SessionKind::kResp, 1000);
-  session.peer_address = "127.0.0.1:5";
-  session.local_address = "127.0.0.1:6";
-  session.fd = 9;
+  session.identity.peer_address = "127.0.0.1:5";
+  session.identity.local_address = "127.0.0.1:6";
+  session.identity.fd = 9;
   QueuedWaitIds wait_ids;
   ClientRegistry registry(&wait_ids);
   registry.Add(&session, nullptr);
@@ -27,7 +27,7 @@ TEST(ClientsTest, TheLineOfAClientHasRedissFields) {
   registry.SetLibName(&session, "lib");
   registry.SetLibVersion(&session, "1.2");
   session.db = 3;
-  session.last_command_ms = 4000;
+  session.usage.last_command_ms = 4000;
   std::string line = FormatClient(session, 6500);
   EXPECT_EQ(line.substr(0, line.find(" qbuf=")),
             "id=7 addr=127.0.0.1:5 laddr=127.0.0.1:6 fd=9 name=worker age=5 idle=2 flags=N db=3 "
@@ -49,10 +49,10 @@ TEST(ClientsTest, KillWakesTheLoopsOfTheChosenAndClosesTheCallerAfterItsReply) {
       registry.Kill(&self, [&third](const Session& client) { return client.id() != third.id(); });
   EXPECT_EQ(killed, 2u);
   EXPECT_EQ(wakes.ids, std::vector<uint64_t>{other.id()});
-  EXPECT_TRUE(other.kill_requested);
+  EXPECT_TRUE(other.signals.kill_requested);
   EXPECT_TRUE(self.close_after_reply);
-  EXPECT_FALSE(self.kill_requested);
-  EXPECT_FALSE(third.kill_requested);
+  EXPECT_FALSE(self.signals.kill_requested);
+  EXPECT_FALSE(third.signals.kill_requested);
   registry.Remove(&other);
   std::vector<uint64_t> left;
   registry.VisitAll([&left](const Session& client) { left.push_back(client.id()); });
@@ -67,8 +67,8 @@ TEST(ClientsTest, AWaitIsCancelledBeforeItsLoopReactsToAKillAnUnblockOrARemoval)
       removed(3, SessionKind::kResp, 0), spared(4, SessionKind::kResp, 0);
   for (Session* session : {&killed, &unblocked, &removed, &spared}) {
     registry.Add(session, nullptr);
-    session->blocked = true;
-    session->queued_wait_id = wait_ids.Open();
+    session->usage.blocked = true;
+    session->signals.queued_wait_id = wait_ids.Open();
   }
   registry.Kill(nullptr, [&](const Session& client) { return &client == &killed; });
   EXPECT_TRUE(registry.Unblock(unblocked.id(), /*with_error=*/false));

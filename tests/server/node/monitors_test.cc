@@ -8,7 +8,7 @@ namespace {
 class MonitorsTest : public LoopTest {
  protected:
   MonitorsTest() : LoopTest(2) {
-    client_.session()->peer_address = "127.0.0.1:4711";
+    client_.session()->identity.peer_address = "127.0.0.1:4711";
     clock_.wall_ms = 1'700'000'000'042;
     EndOfTurn();
   }
@@ -38,8 +38,8 @@ TEST_F(MonitorsTest, AMonitorSeesWhatTheNodeTakes) {
 }
 
 TEST_F(MonitorsTest, AClientOfAUnixSocketIsShownAsInRedis) {
-  client_.session()->by_unix_socket = true;
-  client_.session()->peer_address = "/run/s:0";
+  client_.session()->identity.by_unix_socket = true;
+  client_.session()->identity.peer_address = "/run/s:0";
   Client monitor = NewClient();
   monitor.Run("MONITOR");
   client_.Run("PING");

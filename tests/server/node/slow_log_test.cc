@@ -17,7 +17,7 @@ class SlowLogTest : public HandlerTest {
   }
   Value Entry(int64_t id, int64_t us, std::vector<Value> args) {
     return Value::Array({Int(id), Int(1'000'000'000), Int(us), Value::Array(std::move(args)),
-                         Bulk(session_->peer_address), Bulk(session_->name)});
+                         Bulk(session_->identity.peer_address), Bulk(session_->identity.name)});
   }
 };
 

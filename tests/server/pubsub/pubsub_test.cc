@@ -180,7 +180,7 @@ TEST_F(PubSubTest, ASlowSubscriberIsCutAtItsLimitAndTheOthersAreNot) {
   }
   for (int i = 0; i < 3; ++i) publisher_.Run({"PUBLISH", "a", message});
   EXPECT_TRUE(slow.session()->cut_off);
-  EXPECT_LT(slow.session()->reply_bytes(), 10000 + 3100u) << "it went on to grow";
+  EXPECT_LT(slow.session()->replies.reply_bytes(), 10000 + 3100u) << "it went on to grow";
   EXPECT_FALSE(quick.session()->cut_off);
   EXPECT_EQ(quick.Received().size(), 3 * std::string("*3\r\n$7\r\nmessage\r\n$1\r\na\r\n$3000\r\n"
                                                      "\r\n")

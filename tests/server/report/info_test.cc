@@ -41,7 +41,7 @@ TEST_F(InfoTest, TheDefaultLeavesOutWhatRedisLeavesOut) {
 TEST_F(InfoTest, LoadingFailoverAndBuffersAreReported) {
   replica_.info.loading = true;
   replica_.info.transferring_leadership = true;
-  session_->output_memory = 4096;
+  session_->usage.output_memory = 4096;
   for (const char* line : {"loading:1", "master_failover_state:failover-in-progress",
                            "client_recent_max_output_buffer:4096"}) {
     EXPECT_TRUE(Has(Info({}), line)) << line;

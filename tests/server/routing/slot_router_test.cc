@@ -298,7 +298,7 @@ TEST_F(SlotRouterTest, ANodeCatchesUpOnceBeforeItRedirects) {
 
 TEST_F(SlotRouterTest, WithoutAQuorumANodeRedirectsFromWhatItKnows) {
   Client client = NewClient();
-  client.session()->by_tls = true;
+  client.session()->identity.by_tls = true;
   Freeze();
   Release();
   replica_.may_read_now = false;

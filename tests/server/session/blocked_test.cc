@@ -42,14 +42,14 @@ TEST_F(BlockedTest, APopThatFindsSomethingDoesNotWait) {
 TEST_F(BlockedTest, AnElementComesToTheClientThatWaits) {
   Client client = NewClient(), other = NewClient();
   EXPECT_EQ(Run(client, "BLPOP k 0"), "");
-  EXPECT_TRUE(client.session()->blocked);
+  EXPECT_TRUE(client.session()->usage.blocked);
   EXPECT_EQ(server_.Stats().blocking_keys, 1u);
   EXPECT_FALSE(client.Send("PING")) << "the connection timed out more while it waits";
   EXPECT_EQ(Run(other, "SET unrelated v"), "+OK\r\n");
   EXPECT_EQ(client.Received(), "");
   EXPECT_EQ(Run(other, "RPUSH k a"), ":1\r\n");
   EXPECT_EQ(client.Received(), "*2\r\n$1\r\nk\r\n$1\r\na\r\n");
-  EXPECT_FALSE(client.session()->blocked);
+  EXPECT_FALSE(client.session()->usage.blocked);
   EXPECT_EQ(server_.Stats().blocking_keys, 0u);
   EXPECT_EQ(Run(client, "PING"), "+PONG\r\n");
   EXPECT_EQ(Run(other, "EXISTS k"), ":0\r\n");
@@ -343,7 +343,7 @@ TEST_F(BlockedTest, ATryThatMayHaveBroughtSomethingIsAnError) {
   EndOfTurn();
   replica_.Refuse(0, BatchOutcome::kUnknown);
   EXPECT_EQ(client.Received(), "-" + std::string(kUnknownOutcomeError) + "\r\n");
-  EXPECT_FALSE(client.session()->blocked);
+  EXPECT_FALSE(client.session()->usage.blocked);
 }
 
 TEST_F(BlockedTest, WithoutALeaderTheFirstTryIsAnError) {

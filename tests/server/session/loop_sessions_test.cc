@@ -25,7 +25,8 @@ TEST(LoopSessionsTest, ASessionWithOutputIsTakenOnceAndNeverWhenItIsClosed) {
   sessions.MarkDirty(first.get());
   sessions.MarkDirty(second.get());
   sessions.MarkDirty(first.get());
-  sessions.Close(std::move(second));
+  second->Close();
+  sessions.Keep(std::move(second));
   EXPECT_EQ(TakeDirty(&sessions), std::vector<Session*>{first.get()});
   EXPECT_TRUE(TakeDirty(&sessions).empty());
   sessions.MarkDirty(first.get());
@@ -33,20 +34,21 @@ TEST(LoopSessionsTest, ASessionWithOutputIsTakenOnceAndNeverWhenItIsClosed) {
 }
 
 // The sanitizers see what is touched too late, and what is left.
-TEST(LoopSessionsTest, AClosedSessionLivesUntilItsLastCommandIsReleased) {
+TEST(LoopSessionsTest, AClosedSessionLivesUntilItsLastCommandHasEnded) {
   LoopSessions sessions;
   auto owned = NewSession();
   Session* session = owned.get();
-  session->in_log = 1;
-  session->reads_waiting = 1;
-  sessions.Close(std::move(owned));
+  session->in_flight.in_log = 1;
+  session->in_flight.reads_waiting = 1;
+  session->Close();
+  sessions.Keep(std::move(owned));
   sessions.MarkDirty(session);
   EXPECT_TRUE(TakeDirty(&sessions).empty());
-  --session->in_log;
-  sessions.Release(session);
+  --session->in_flight.in_log;
+  EXPECT_TRUE(TakeDirty(&sessions).empty());
   EXPECT_TRUE(session->closed());
-  --session->reads_waiting;
-  sessions.Release(session);
+  --session->in_flight.reads_waiting;
+  EXPECT_TRUE(TakeDirty(&sessions).empty());
 }
 
 }  // namespace

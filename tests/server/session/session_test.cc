@@ -17,42 +17,56 @@ TEST(SessionTest, SlotsFilledInAnyOrderLeaveInTheOrderOfRequests) {
   Random random = Seeded();
   Session session(1, SessionKind::kResp, 0);
   std::string wanted, got;
-  std::deque<std::pair<uint64_t, std::string>> open;
+  std::deque<std::pair<ReplySlot, std::string>> open;
   for (int step = 0; step < 20000; ++step) {
     if (open.size() < 300 && random.OneIn(2)) {
       bool drop = random.OneIn(5);
-      std::string reply(random.Uniform(40), static_cast<char>('a' + step % 26));
-      open.emplace_back(session.AddSlot(drop), reply);
+      std::string reply(1 + random.Uniform(40), static_cast<char>('a' + step % 26));
+      open.emplace_back(session.replies.AddSlot(drop), reply);
       if (!drop) wanted += reply;
     } else if (!open.empty()) {
       auto at = open.begin() + static_cast<ptrdiff_t>(random.Uniform(open.size()));
       if (random.OneIn(2)) {
-        session.Fill(at->first, std::string_view(at->second));
+        std::move(at->first).Fill(std::string_view(at->second));
       } else {
-        session.Fill(at->first, std::move(at->second));
+        std::move(at->first).Fill(std::move(at->second));
       }
       open.erase(at);
     }
-    if (random.OneIn(10)) got += session.output().TakeAll();
+    if (random.OneIn(10)) got += session.replies.output().TakeAll();
   }
-  for (auto& [slot, reply] : open) session.Fill(slot, std::move(reply));
-  EXPECT_EQ(session.reply_bytes(), session.output().bytes());
-  got += session.output().TakeAll();
+  for (auto& [slot, reply] : open) std::move(slot).Fill(std::move(reply));
+  EXPECT_EQ(session.replies.reply_bytes(), session.replies.output().bytes());
+  got += session.replies.output().TakeAll();
   EXPECT_EQ(got, wanted);
-  EXPECT_FALSE(session.has_slots());
+  EXPECT_FALSE(session.replies.has_slots());
 }
 
 TEST(SessionTest, PushesBehindAReplyAreSentAlsoWhereThatIsNot) {
   Session session(1, SessionKind::kResp, 0);
-  const uint64_t kept = session.AddSlot(false);
-  const uint64_t dropped = session.AddSlot(true);
-  session.PushesFollow(kept);
-  session.Push(std::make_shared<const std::string>(">push 1 "));
-  session.PushesFollow(dropped);
-  session.Push(std::make_shared<const std::string>(">push 2 "));
-  session.Fill(dropped, std::string_view("no"));
-  session.Fill(kept, std::string_view("+OK "));
-  EXPECT_EQ(session.output().TakeAll(), "+OK >push 1 >push 2 ");
+  ReplySlot kept = session.replies.AddSlot(false);
+  ReplySlot dropped = session.replies.AddSlot(true);
+  session.replies.PushesFollow(kept.number());
+  session.replies.Push(std::make_shared<const std::string>(">push 1 "));
+  session.replies.PushesFollow(dropped.number());
+  session.replies.Push(std::make_shared<const std::string>(">push 2 "));
+  std::move(dropped).Fill(std::string_view("no"));
+  std::move(kept).Fill(std::string_view("+OK "));
+  EXPECT_EQ(session.replies.output().TakeAll(), "+OK >push 1 >push 2 ");
+}
+
+TEST(ReplySlotDeathTest, ACommandThatIsNotAnsweredExactlyOnceStopsTheProcess) {
+  GTEST_FLAG_SET(death_test_style, "threadsafe");
+  static_assert(!std::is_copy_constructible_v<ReplySlot>);
+  const std::string_view ok = "+OK\r\n";
+  ReplyQueue replies;
+  EXPECT_DEATH(std::ignore = replies.AddSlot().number(), "ended without a reply");
+  EXPECT_DEATH(replies.AddSlot().Skip(), "empty reply");
+  ReplySlot first = replies.AddSlot();
+  ReplySlot second = replies.AddSlot();
+  EXPECT_DEATH(first.Lend().Fill(ok), "answered twice");
+  EXPECT_DEATH(replies.Abandon(std::move(first)), "due after an abandoned one");
+  replies.Close();  // which excuses both
 }
 
 TEST(OutputBufferTest, GathersAndConsumesWhatWasAppendedHoweverItIsCut) {

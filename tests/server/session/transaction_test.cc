@@ -62,8 +62,8 @@ class TransactionTest : public testing::Test, public replica::LaneSink {
     return taken;
   }
   static std::string Replies(Session* session) {
-    session->refusal = {};  // as a connection does that has no further input
-    return session->output().TakeAll();
+    session->pipeline.refusal = {};  // as a connection does that has no further input
+    return session->replies.output().TakeAll();
   }
   // Each command alone in its turn, answered before the next.
   std::string Run(Session* session, const std::string& line) {
@@ -263,7 +263,7 @@ TEST_F(TransactionTest, AWatchEndsWithUnwatchAndDiscard) {
     Run(session, "WATCH k");
     Run(other, "SET k v");
     Pipeline(session, end);
-    EXPECT_EQ(session->watched_keys, 0u);
+    EXPECT_EQ(session->usage.watched_keys, 0u);
     EXPECT_EQ(Pipeline(session, {"MULTI", "SET k w", "EXEC"}), "+OK\r\n+QUEUED\r\n*1\r\n+OK\r\n");
   }
 }

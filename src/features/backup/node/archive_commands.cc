@@ -55,7 +55,7 @@ Status LastSave(server::LocalContext& ctx, commands::Args, resp::Writer& reply) 
 
 // The arguments name no key, but the reply holds all of them.
 Status CheckMayReadAllKeys(server::LocalContext& ctx, commands::Args args) {
-  const commands::User* user = ctx.session().restricted_user();
+  const commands::User* user = ctx.session().login.restricted_user();
   if (user == nullptr) return Status::Ok();
   const CommandSpec* container = server::FindCommandSpec("archive");
   const commands::NamedCommand command{commands::FindSubcommand(container, args), container};

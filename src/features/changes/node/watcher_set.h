@@ -90,7 +90,7 @@ class WatcherSet : public net::HttpExtension {
   void Maintain() {
     CheckAccess();
     ForEach([this, now_ms = NowMs()](Watcher* watcher) {
-      if (watcher->client->kill_requested) {
+      if (watcher->client->signals.kill_requested) {
         return End(watcher, "service_unavailable", "closed by CLIENT KILL");
       }
       if (now_ms - watcher->sent_ms < kWatchHeartbeatMs || watcher->connection->IsBackedUp())

@@ -38,7 +38,7 @@ struct Source {
 Source Look(LocalContext& ctx) {
   Source source;
   source.info = ctx.replica().Info();
-  source.view = ViewForClients(ctx.server(), source.info, ctx.session().by_tls);
+  source.view = ViewForClients(ctx.server(), source.info, ctx.session().identity.by_tls);
   return source;
 }
 

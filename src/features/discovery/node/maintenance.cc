@@ -38,9 +38,9 @@ Status MaintNotifications(server::LocalContext& ctx, commands::Args args, resp::
   if (on && ctx.replica().interest().machine_version() < kVersion) {
     return server::NeedsUpgrade("client|maint_notifications", kVersion);
   }
-  using enum Session::Notice;
-  session.notice = EqualsIgnoreCase(type, "none") ? kWithoutAddress : kWithAddress;
-  if (!on || session.by_sentinel_port()) session.notice = kNone;
+  using enum server::Notice;
+  session.cues.notice = EqualsIgnoreCase(type, "none") ? kWithoutAddress : kWithAddress;
+  if (!on || session.identity.by_sentinel_port()) session.cues.notice = kNone;
   reply.Ok();
   return Status::Ok();
 }

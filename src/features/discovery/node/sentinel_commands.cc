@@ -39,7 +39,7 @@ struct Source {
 Source Look(LocalContext& ctx) {
   Source source;
   source.info = ctx.replica().Info();
-  source.view = ViewCluster(source.info, SlotsMode::kLeader, ctx.session().by_tls);
+  source.view = ViewCluster(source.info, SlotsMode::kLeader, ctx.session().identity.by_tls);
   source.election_timeout_ms = ctx.config().settings()->election_timeout_ms;
   source.uptime_ms = ctx.now_ms() - ctx.server().start_wall_ms();
   source.leads = source.info.leader != raft::kNoNode;
@@ -176,7 +176,7 @@ Status Sentinels(LocalContext& ctx, Args args, Writer& reply) {
   const Source source = Look(ctx);
   if (!HasMaster(source)) return NoMaster();
   std::vector<NodeView> others = ReplicasOf(source.view, source.info.id);
-  if (ctx.session().by_sentinel_port()) {
+  if (ctx.session().identity.by_sentinel_port()) {
     // This client may accept only an address that identifies as a Sentinel.
     for (NodeView& node : others) node.port = ctx.replica().interest().sentinels().PortOf(node.id);
     std::erase_if(others, [](const NodeView& node) { return node.port == 0; });
@@ -201,10 +201,9 @@ Status GetMasterAddress(LocalContext& ctx, Args args, Writer& reply) {
   RememberName(ctx, args[2]);
   const replica::ReplicaInfo info = ctx.replica().Info();
   const std::optional<ClientAddress> address =
-      AddressOf(info, info.cluster->topology.leader, ctx.session().by_tls);
+      AddressOf(info, info.cluster->topology.leader, ctx.session().identity.by_tls);
   const bool is_out_of_touch = IsOutOfTouch(ctx, info);
-  // redis-rb 4 moves on only after null. Unlike the Java clients, it sends lower case.
-  if (is_out_of_touch && args[0] != "sentinel") {
+  if (is_out_of_touch && !ctx.session().identity.Has(server::Quirk::kNeedsNullMaster, args[0])) {
     return errors::Custom("IDONTKNOW this node is cut off or catching up; ask another node");
   }
   if (!address || is_out_of_touch) {

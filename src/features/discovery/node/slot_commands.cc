@@ -266,7 +266,7 @@ Status ClusterSlotStats(server::LocalContext& ctx, Args args, Writer& reply) {
   ctx.AnswerLater([survey](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
     replica.SubmitWhenCurrent(lane, ticket, [survey] { return survey->Step(); });
   });
-  ctx.session().waits_for = server::Session::WaitsFor::kLog;
+  ctx.session().pipeline.waits_for = server::WaitsFor::kLog;
   return Status::Ok();
 }
 

@@ -28,7 +28,7 @@ Status RunOutbound(server::LocalContext& ctx, ImportService::Queue queue,
     service->Run(queue, command, lane, ticket);
   });
   // Pipelined commands must see the effect.
-  ctx.session().waits_for = server::Session::WaitsFor::kLog;
+  ctx.session().pipeline.waits_for = server::WaitsFor::kLog;
   return Status::Ok();
 }
 

@@ -54,7 +54,8 @@ Loader LoaderOf(const server::SyncOptions& sync) {
 std::string NameOf(const server::Session& session) {
   std::string name = session.announced_host;
   if (!session.sync.listening_port) return name;
-  if (name.empty()) name = session.peer_address.substr(0, session.peer_address.rfind(':'));
+  if (name.empty())
+    name = session.identity.peer_address.substr(0, session.identity.peer_address.rfind(':'));
   return fmt::format("{}:{}", name, *session.sync.listening_port);
 }
 
@@ -68,8 +69,8 @@ class StandbyService::Sender {
       : service_(*service),
         link_(*link),
         sync_(session.sync),
-        user_(session.user_name),
-        pushed_bytes_(session.bytes_out + session.reply_bytes()) {}
+        user_(session.identity.user_name),
+        pushed_bytes_(session.usage.bytes_out + session.replies.reply_bytes()) {}
 
   Status Run(const std::optional<StandbySource::Position>& from) {
     if (server::IsCutOff(service_.server_)) {
@@ -203,7 +204,7 @@ class StandbyService::Sender {
     for (uint64_t last = 0;; std::this_thread::sleep_for(kPollInterval / 2)) {
       uint64_t out = 0;
       const auto look = [&out](server::Session* session, server::LoopWaker* /*loop*/) {
-        out = session->bytes_out;
+        out = session->usage.bytes_out;
       };
       if (!service_.server_.clients().Visit(link_.session_id, look) || service_.log_.stopping()) {
         return Gone();
@@ -266,7 +267,7 @@ Status StandbyService::Serve(server::Session& session,
   }
   const auto link = links_.emplace(links_.end());
   link->session_id = session.id();
-  link->address = session.peer_address;
+  link->address = session.identity.peer_address;
   link->name = NameOf(session);
   session.sync.is_streaming = true;
   const auto sender = std::make_shared<Sender>(this, &*link, session);

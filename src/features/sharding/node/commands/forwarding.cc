@@ -98,7 +98,7 @@ Status ForwardingToShard0::SetOnAllShards(server::LocalContext& ctx, commands::A
     return set(later, std::vector<std::string_view>(own.begin(), own.end()), {}, out);
   };
   ctx.AnswerLater(AskShards(ctx.server(), change), set_own);
-  ctx.session().waits_for = server::Session::WaitsFor::kSettings;
+  ctx.session().pipeline.waits_for = server::WaitsFor::kSettings;
   return Status::Ok();
 }
 

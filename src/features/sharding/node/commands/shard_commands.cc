@@ -62,9 +62,10 @@ Status RunForBulk(server::LocalContext& ctx, std::function<Result<std::string>(P
 
 Status ShardStatusCommand(server::LocalContext& ctx, Args /*args*/, resp::Writer& reply) {
   const std::shared_ptr<const engine::View> view = ctx.NewView();
-  server::ReplyFromState(ctx, reply, [view, by_tls = ctx.session().by_tls](resp::Writer& out) {
-    out.Bulk(Report::Of(*view).ToJson(by_tls));
-  });
+  server::ReplyFromState(ctx, reply,
+                         [view, by_tls = ctx.session().identity.by_tls](resp::Writer& out) {
+                           out.Bulk(Report::Of(*view).ToJson(by_tls));
+                         });
   return Status::Ok();
 }
 
@@ -182,20 +183,20 @@ Status ShardLink(server::LocalContext& ctx, Args args, resp::Writer& reply) {
   }
   const int64_t now_ms = ctx.server().clock().BootNs() / 1'000'000;
   if (now_ms > deadline_ms) return {Code::kReply, "CLUSTERDOWN the write arrived too late"};
-  ctx.session().is_shard = true;
+  ctx.session().login.is_shard = true;
   ctx.session().no_evict = true;
   if (args.size() == 3) {
     reply.BulkInteger(now_ms);
     return Status::Ok();
   }
   // A forwarded HTTP write needs room in the log, so its message must not take that room.
-  if (!AsLogMessage(args[3])) ctx.session().argument_bytes = 0;
+  if (!AsLogMessage(args[3])) ctx.session().usage.argument_bytes = 0;
   // The request is made before the handler's arguments go away.
   ctx.AnswerLater(
       [service, message = args[3]](replica::Replica&, replica::Lane lane, uint64_t ticket) {
         service->Receive(message, lane, ticket);
       });
-  ctx.session().waits_for = server::Session::WaitsFor::kRoomInLog;
+  ctx.session().pipeline.waits_for = server::WaitsFor::kRoomInLog;
   return Status::Ok();
 }
 

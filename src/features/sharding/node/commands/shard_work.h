@@ -34,7 +34,7 @@ inline Status RunShardWork(server::LocalContext& ctx, ShardWork work) {
   ctx.AnswerLater([service, encoded](replica::Replica&, replica::Lane lane, uint64_t ticket) {
     service->Run(encoded, lane, ticket);
   });
-  ctx.session().waits_for = server::Session::WaitsFor::kLog;
+  ctx.session().pipeline.waits_for = server::WaitsFor::kLog;
   return Status::Ok();
 }
 
