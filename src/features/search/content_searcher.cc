@@ -1,8 +1,9 @@
 // Answers a query with words or vectors. Never in apply.
 //
 // A document that has a slot in the node's Snapshot is found through that. All others are read and
-// evaluated exactly: the newest, those that do not fit into memory, those whose hash fields have
-// expired, and those that a build has not reached. Distances always come from the stored vectors.
+// evaluated exactly: the newest, those that have changed after the View, those that do not fit into
+// memory, those whose hash fields have expired, and those that a build has not reached. Distances
+// always come from the stored vectors.
 //
 // The slots that may match are a bitmap, which only shrinks: by the words of the query, by its tags
 // and numbers where that is cheaper than testing them later, and by its vectors. Each slot that is
@@ -78,8 +79,8 @@ class ContentSearcher : public QueryRun {
     // The bitmaps that a query without nesting has at once.
     MemoryBudget::Hold(7 * snapshot_->live.bits.bytes());
     live_ = snapshot_->live;
-    snapshot_->DropMissing(trees_.sequence(), pace_, &live_);
-    slotted_ = live_.count;
+    unslotted_ = snapshot_->DropMissing(trees_.sequence(), pace_, &live_);
+    MemoryBudget::Hold(unslotted_.capacity() * sizeof(RankRange));
     unread_ = live_.bits.None();
     snapshot_->ForEachPart([this](const Snapshot::Part& part, size_t first) {
       if (part.words || query_.patterns.empty()) return;
@@ -150,7 +151,7 @@ class ContentSearcher : public QueryRun {
 
   std::optional<uint32_t> SlotOf(const Document& document) const {
     const std::optional<uint32_t> slot = snapshot_->FindSlot(document.sequence());
-    return slot && unread_[*slot] ? std::nullopt : slot;
+    return slot && live_.bits[*slot] ? slot : std::nullopt;
   }
 
   void ExamineChanged(std::string_view key, Document document) {
@@ -189,9 +190,12 @@ class ContentSearcher : public QueryRun {
       const std::string key = KeyOf(snapshot_->slot(slot).sequence);
       ExamineStored(key, Stored(key));
     });
-    for (auto row = trees_.sequence().At(slotted_); row.Valid(); row.Next()) {
-      const std::string_view key = SequenceRow::At(row).key;
-      ExamineStored(key, Stored(key));
+    for (const RankRange rows : unslotted_) {
+      auto row = trees_.sequence().At(rows.first);
+      for (uint64_t left = rows.size(); left > 0; --left, row.Next()) {
+        const std::string_view key = SequenceRow::At(row).key;
+        ExamineStored(key, Stored(key));
+      }
     }
   }
 
@@ -456,7 +460,7 @@ class ContentSearcher : public QueryRun {
   }
 
   const Query& query_ = request_.query;
-  const std::shared_ptr<const Snapshot> snapshot_ = FindSnapshot(view_, index_);
+  const std::shared_ptr<const Snapshot> snapshot_ = FindSnapshot(index_);
   const Pace pace_ = [this](uint64_t steps) { Count(steps); };
   const Language language_{index_.definition};
   const double index_score_ = std::strtod(index_.definition.score.c_str(), nullptr);
@@ -469,9 +473,9 @@ class ContentSearcher : public QueryRun {
       HasRowLeaves() || !query_.probes.empty() || (!orders_by_score_ && request_.count > 0);
   PatternScan scan_{index_.definition, language_, query_.patterns, pace_};
   uint64_t uncounted_ = 0;
-  LiveSlots live_;        // without `unread_`
-  Bitmap unread_;         // the slots whose words the query needs and the snapshot lacks
-  uint64_t slotted_ = 0;  // the documents of both
+  LiveSlots live_;  // without `unread_`
+  Bitmap unread_;   // the slots whose words the query needs and the snapshot lacks
+  std::vector<RankRange> unslotted_;        // the rows of the sequence tree that have neither
   std::vector<std::vector<WordHit>> hits_;  // by pattern
   bool is_narrowed_ = !HasRowLeaves();      // all allowed slots pass the tags and numbers
   std::optional<PostingTable> table_;

@@ -167,7 +167,7 @@ void WriteInfo(const engine::View& view, const Index& index, resp::Writer& reply
   if (definition.idle_s > 0) map.Count("temporary", definition.idle_s);
   // These differ between nodes, so apply must not see them.
   if (definition.has_content() && !view.in_apply()) {
-    const std::shared_ptr<const Snapshot> snapshot = FindSnapshot(view, index);
+    const std::shared_ptr<const Snapshot> snapshot = FindSnapshot(index);
     const types::Tree sequence = trees.sequence();
     map.Count("memory_bytes", snapshot->bytes());
     map.Count("memory_lag", sequence.size() - sequence.Rank(SequenceKey(snapshot->watermark())) +

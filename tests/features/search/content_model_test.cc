@@ -345,7 +345,7 @@ class ContentModel {
       keys.resize(std::min(keys.size(), k));
     }
     nonempty_answers_ += keys.empty() ? 0 : 1;
-    const auto snapshot = FindSnapshot(*moment.view, *FindIndex(*moment.view, "i"));
+    const auto snapshot = FindSnapshot(*FindIndex(*moment.view, "i"));
     answers_with_slots_ += snapshot->live.count > 0 ? 1 : 0;
     Command command = {"FT.SEARCH", "i", query.text};
     Append(&command, maker.Options());

@@ -15,6 +15,7 @@
 #include "features/search/vector/codes.h"
 #include "tests/features/search/follow.h"
 #include "tests/features/search/node.h"
+#include "tests/support/counting_view.h"
 #include "tests/support/seed.h"
 
 namespace metastore::search {
@@ -111,7 +112,7 @@ class RecallTest : public testing::Test {
   void Follow() { FollowToTheEnd(&node_, &*follower_, &now_ms_); }
   std::shared_ptr<const Snapshot> snapshot() {
     const std::unique_ptr<engine::View> view = node_.NewView();
-    return FindSnapshot(*view, *FindIndex(*view, "i"));
+    return FindSnapshot(*FindIndex(*view, "i"));
   }
 
   std::string RandomVector() {
@@ -190,6 +191,36 @@ TEST_F(RecallTest, TheGraphFindsTheNeighboursUnderFiltersAndAfterChurn) {
   Write(0, kVectors / 8);
   Follow();
   ExpectRecall("after all vectors were replaced");
+}
+
+TEST_F(RecallTest, AnOldViewReadsOnlyTheDocumentsThatHaveChangedSince) {
+  constexpr int kStored = 2000;
+  Write(0, kStored);
+  Follow();
+  const std::unique_ptr<engine::View> old = node_.NewView();
+  const Command query = {"FT.SEARCH",
+                         "i",
+                         "*=>[KNN 10 @exact $p AS d]",
+                         "PARAMS",
+                         "2",
+                         "p",
+                         RandomVector(),
+                         "RETURN",
+                         "1",
+                         "d",
+                         "DIALECT",
+                         "2"};
+  test::CountingView counted(*old);
+  const std::string expected = Show(node_.Read(counted, query));
+  const uint64_t usual_reads = counted.Reads();
+  for (int round = 0; round < 10; ++round) {
+    Write(round * 100, round * 100 + 2);
+    Write(kStored + round, kStored + round + 1);
+    now_ms_ += 60'000;
+    Follow();
+  }
+  EXPECT_EQ(Show(node_.Read(counted, query)), expected);
+  EXPECT_LT(counted.Reads(), usual_reads + kStored / 4);
 }
 
 class EuclideanRecallTest : public RecallTest {

@@ -15,14 +15,10 @@ namespace {
 constexpr int64_t kCheckpointWaitMs = 60'000;
 constexpr int64_t kSaveIntervalMs = 600'000;
 constexpr uint64_t kMinUnsaved = 1024;
-// How long a snapshot stays after its successor has appeared, and how long if memory is short.
-constexpr int64_t kKeptMs = 2000;
-constexpr int64_t kBrieflyKeptMs = 200;
 // A merge or removal needs up to this much memory beside the snapshot.
 constexpr uint64_t kMaxCopiedBytes = 16 << 20;
 
-// The snapshots that queries can choose from. A query's View may be a moment older than the newest,
-// so some earlier ones stay for a while.
+// The newest snapshot of each index, for queries.
 class Shelf {
  public:
   static Shelf& Get() {
@@ -30,35 +26,16 @@ class Shelf {
     return shelf;
   }
 
-  std::shared_ptr<const Snapshot> Find(uint64_t id, uint64_t applied) {
+  std::shared_ptr<const Snapshot> Find(uint64_t id) {
     const MutexLock lock(mutex_);
     const auto found = kept_.find(id);
-    if (found == kept_.end()) return nullptr;
-    for (auto each = found->second.rbegin(); each != found->second.rend(); ++each) {
-      if (each->snapshot->applied <= applied) return each->snapshot;
-    }
-    return nullptr;
+    return found == kept_.end() ? nullptr : found->second;
   }
 
-  void Add(uint64_t id, const Snapshot& snapshot, int64_t now_ms) {
-    Kept added = {std::make_shared<const Snapshot>(snapshot), now_ms};
+  void Put(uint64_t id, const Snapshot& snapshot) {
+    auto copy = std::make_shared<const Snapshot>(snapshot);  // frees the old one outside the lock
     const MutexLock lock(mutex_);
-    kept_[id].push_back(std::move(added));
-  }
-
-  // The older a snapshot, the longer it must have been the newest in order to stay.
-  void Thin(int64_t now_ms, int64_t kept_ms) {
-    std::vector<Kept> dropped;  // freed outside the lock
-    const MutexLock lock(mutex_);
-    for (auto& [id, list] : kept_) {
-      for (size_t i = list.size() - 1; i-- > 0;) {
-        const int64_t age_ms = now_ms - list[i + 1].since_ms;
-        if (age_ms < kept_ms && (i == 0 || list[i + 1].since_ms - list[i - 1].since_ms > age_ms))
-          continue;
-        dropped.push_back(std::move(list[i]));
-        list.erase(list.begin() + static_cast<ptrdiff_t>(i));
-      }
-    }
+    kept_[id].swap(copy);
   }
 
   void Remove(uint64_t id) {
@@ -68,19 +45,14 @@ class Shelf {
   }
 
  private:
-  struct Kept {
-    std::shared_ptr<const Snapshot> snapshot;
-    int64_t since_ms;
-  };
-
   Mutex mutex_;
-  std::map<uint64_t, std::vector<Kept>> kept_ GUARDED_BY(mutex_);
+  std::map<uint64_t, std::shared_ptr<const Snapshot>> kept_ GUARDED_BY(mutex_);
 };
 
 }  // namespace
 
-std::shared_ptr<const Snapshot> FindSnapshot(const engine::View& view, const Index& index) {
-  std::shared_ptr<const Snapshot> snapshot = Shelf::Get().Find(index.first_id, AppliedIndex(view));
+std::shared_ptr<const Snapshot> FindSnapshot(const Index& index) {
+  std::shared_ptr<const Snapshot> snapshot = Shelf::Get().Find(index.first_id);
   return snapshot ? snapshot : std::make_shared<const Snapshot>(EmptySnapshot(index.definition));
 }
 
@@ -154,7 +126,7 @@ bool Follower::IsReady(const engine::View& view, int64_t now_ms, Followed* follo
     if (!has_reached || !AdoptCheckpoint(sequence, &followed->current)) {
       followed->current = EmptySnapshot(followed->index.definition);
     }
-    Shelf::Get().Add(followed->index.first_id, followed->current, now_ms);
+    Shelf::Get().Put(followed->index.first_id, followed->current);
   }
   if (followed->current.slots.size() > 0 || followed->lag >= options_.min_documents) return true;
   followed->lag = 0;
@@ -192,7 +164,6 @@ bool Follower::Step(const engine::View& view, Followed* followed) {
 }
 
 bool Follower::Advance(const engine::View& view, int64_t now_ms) {
-  Shelf::Get().Thin(now_ms, is_short_ ? kBrieflyKeptMs : kKeptMs);
   const uint64_t applied = AppliedIndex(view);
   if (applied == listed_at_ && !is_busy_ && !totals_.waits) return false;
   if (applied != listed_at_) ListIndexes(view, now_ms);
@@ -202,7 +173,7 @@ bool Follower::Advance(const engine::View& view, int64_t now_ms) {
   for (auto& [id, followed] : followed_) {
     followed.is_full = false;
     if (IsReady(view, now_ms, &followed) && Step(view, &followed)) {
-      Shelf::Get().Add(id, followed.current, now_ms);
+      Shelf::Get().Put(id, followed.current);
       is_busy_ = true;
     }
     totals_.bytes += followed.current.bytes();

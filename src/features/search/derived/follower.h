@@ -14,8 +14,8 @@
 
 namespace metastore::search {
 
-// Any thread. The newest snapshot that can serve the View, which must not be in apply; never null.
-std::shared_ptr<const Snapshot> FindSnapshot(const engine::View& view, const Index& index);
+// Any thread, but not in apply. The newest snapshot of the index; never null.
+std::shared_ptr<const Snapshot> FindSnapshot(const Index& index);
 
 class Follower {
  public:

@@ -5,7 +5,8 @@
 namespace metastore::search {
 namespace {
 
-// Finds the missing rows by bisection. A range that has as many rows as live slots has lost none.
+// Finds the differences by bisection. Up to the tree's last row, either every live slot has a row
+// or every row has a live slot, so a range that has as many of each has no difference.
 struct Bisection {
   void Run(size_t first, size_t end, RankRange rows, uint64_t expected) const {
     if (rows.size() == expected) return;
@@ -24,8 +25,14 @@ struct Bisection {
     types::TreeCursor row(tree);
     for (size_t i = first; i < end; ++i) {
       if (!live->bits[i]) continue;
+      const uint64_t sequence = snapshot.slot(i).sequence;
       if (rows.size() > 0) row.MoveTo(rows.first);
-      if (rows.size() > 0 && ReadBig64(row.key().data()) == snapshot.slot(i).sequence) {
+      if (rows.size() > 0 && ReadBig64(row.key().data()) < sequence) {
+        const uint64_t rank = tree.Rank(SequenceKey(sequence));
+        AddUnslotted({std::exchange(rows.first, rank), rank});
+        if (rows.size() > 0) row.MoveTo(rows.first);
+      }
+      if (rows.size() > 0 && ReadBig64(row.key().data()) == sequence) {
         ++rows.first;
         continue;
       }
@@ -33,12 +40,18 @@ struct Bisection {
       --live->count;
       live->length -= snapshot.slot(i).length;
     }
+    AddUnslotted(rows);
+  }
+
+  void AddUnslotted(RankRange rows) const {
+    if (rows.size() > 0) unslotted->push_back(rows);
   }
 
   const Snapshot& snapshot;
   const types::Tree& tree;
   const Pace& pace;
   LiveSlots* live;
+  std::vector<RankRange>* unslotted;
 };
 
 }  // namespace
@@ -49,10 +62,9 @@ uint64_t AppliedIndex(const engine::View& view) {
   return engine::DecodeApplied(value).value_or(engine::Applied()).index;
 }
 
-std::optional<uint32_t> Snapshot::FindSlot(uint64_t sequence) const {
-  if (sequence >= watermark()) return std::nullopt;
+uint32_t Snapshot::LowerBound(uint64_t sequence) const {
   uint32_t low = 0;
-  for (auto high = static_cast<uint32_t>(slots.size() - 1); low < high;) {
+  for (auto high = static_cast<uint32_t>(slots.size()); low < high;) {
     const uint32_t middle = low + (high - low) / 2;
     if (slot(middle).sequence < sequence) {
       low = middle + 1;
@@ -60,7 +72,13 @@ std::optional<uint32_t> Snapshot::FindSlot(uint64_t sequence) const {
       high = middle;
     }
   }
-  return slot(low).sequence == sequence ? std::optional(low) : std::nullopt;
+  return low;
+}
+
+std::optional<uint32_t> Snapshot::FindSlot(uint64_t sequence) const {
+  if (sequence >= watermark()) return std::nullopt;
+  const uint32_t found = LowerBound(sequence);
+  return slot(found).sequence == sequence ? std::optional(found) : std::nullopt;
 }
 
 uint64_t Snapshot::bytes() const {
@@ -85,10 +103,19 @@ uint64_t Snapshot::CountUnlinked() const {
   return unlinked;
 }
 
-void Snapshot::DropMissing(const types::Tree& sequence, const Pace& pace,
-                           LiveSlots* of_view) const {
-  const RankRange rows = {0, sequence.Rank(SequenceKey(watermark()))};
-  Bisection{*this, sequence, pace, of_view}.Run(0, slots.size(), rows, of_view->count);
+std::vector<RankRange> Snapshot::DropMissing(const types::Tree& sequence, const Pace& pace,
+                                             LiveSlots* of_view) const {
+  std::vector<RankRange> unslotted;
+  const Bisection bisection = {*this, sequence, pace, of_view, &unslotted};
+  const uint64_t below = sequence.Rank(SequenceKey(watermark()));
+  size_t end = slots.size();
+  if (below == sequence.size()) {
+    end = below == 0 ? 0 : LowerBound(ReadBig64(sequence.At(below - 1).key().data()) + 1);
+    if (end < slots.size()) bisection.Compare(end, slots.size(), {below, below});
+  }
+  bisection.Run(0, end, {0, below}, of_view->count);
+  bisection.AddUnslotted({below, sequence.size()});
+  return unslotted;
 }
 
 }  // namespace metastore::search

@@ -2,9 +2,9 @@
 // backup or digest, and a query that lacks it reads the documents instead.
 //
 // Each version of a document gets the next slot, in the order of the index's sequence tree. Dead
-// slots are removed from time to time (reclaimer.h). A snapshot serves any View that is at least as
-// new as its own: the rows below the watermark can only have become fewer, and those above it are
-// left to the query.
+// slots are removed from time to time (reclaimer.h). A snapshot serves any View. A newer one has
+// rows above the watermark, and an older one has rows whose slots have died since. The query reads
+// the documents of both.
 //
 // A copy is cheap, and other threads may read it while the original advances.
 #pragma once
@@ -51,6 +51,8 @@ struct Snapshot {
   // The sequence numbers from here on have no slot.
   uint64_t watermark() const { return slots.size() == 0 ? 0 : slot(slots.size() - 1).sequence + 1; }
   std::optional<uint32_t> FindSlot(uint64_t sequence) const;
+  // The first slot with that sequence number or a higher one, or else the number of slots.
+  uint32_t LowerBound(uint64_t sequence) const;
   uint64_t bytes() const;
   // The live slots whose words are not in memory.
   uint64_t CountUnread() const;
@@ -63,8 +65,10 @@ struct Snapshot {
   // The vectors that the graphs have yet to get.
   uint64_t CountUnlinked() const;
 
-  // Removes the slots that the tree no longer has from `of_view`, which began as a copy of `live`.
-  void DropMissing(const types::Tree& sequence, const Pace& pace, LiveSlots* of_view) const;
+  // Removes the slots that the tree lacks from `of_view`, which began as a copy of `live`. Returns
+  // the rows of the tree that have no live slot, in order.
+  std::vector<RankRange> DropMissing(const types::Tree& sequence, const Pace& pace,
+                                     LiveSlots* of_view) const;
 
   uint64_t applied = 0;
   uint64_t wanted_bytes = 0;  // if the next document did not fit, before the next attempt
