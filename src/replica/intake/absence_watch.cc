@@ -83,7 +83,8 @@ void AbsenceWatch::WatchOwnDisk(const Links& links, int64_t now_ns) {
     const Fitness fitness = links.at(id).fitness.value_or(Fitness());
     return fitness.applied_index > applied && 2 * fitness.delays_ns[kSyncs] < driver_->SyncingNs();
   };
-  if (!was_paused_ && raft::IsQuorum(node.membership(), goes_on)) disk_hangs_ = true;
+  if (was_paused_ || !raft::IsQuorum(node.membership(), goes_on)) return;
+  if (!std::exchange(disk_hangs_, true)) hang_began_ns_ = now_ns - driver_->SyncingNs();
 }
 
 // Any node lags now and then. Only a lag that goes back to an absence or to the start counts.
@@ -108,7 +109,9 @@ void AbsenceWatch::WatchCatchUp(const Links& links, int64_t now_ns) {
 void AbsenceWatch::NoticeEndOfHang(int64_t now_ns) {
   if (!disk_hangs_ || IsSyncOverdue()) return;
   disk_hangs_ = false;
-  Count(driver_->node().id(), now_ns);
+  // A sync that the defaults support delays a write by no more than the bound for late writes.
+  if (driver_->pace().synced_ns() - hang_began_ns_ >= kHungSyncNs)
+    Count(driver_->node().id(), now_ns);
 }
 
 void AbsenceWatch::OnHungRead(int64_t now_ns) {
@@ -130,6 +133,7 @@ void AbsenceWatch::OnRoleChange(int64_t now_ns) {
 }
 
 void AbsenceWatch::OnTurn(int64_t now_ns) {
+  NoticeEndOfHang(now_ns);
   const raft::Node& node = driver_->node();
   const bool has_committed = std::exchange(committed_, node.commit_index()) != node.commit_index();
   if (has_committed && node.leader() == node.id() && !was_paused_) served_ns_ = now_ns;

@@ -82,6 +82,7 @@ class AbsenceWatch {
   bool was_paused_ = false;    // just before the last assessment
   bool is_cut_off_ = false;
   bool disk_hangs_ = false;  // while the others go on
+  int64_t hang_began_ns_ = 0;
 };
 
 }  // namespace metastore::replica
