@@ -99,7 +99,9 @@ REPLICA_SEEDS ?= $(SEEDS)
 MUTANT_SEEDS ?= 100000
 ## sim: Runs the simulators for SEEDS (100000) seeds from FIRST, and then with each planted fault.
 sim: unit-deps
-	+@$(AGAIN) $(BUILD)/tests/raft_test $(BUILD)/tests/replica_test $(BUILD)/tests/liveness_test
+	+@$(AGAIN) $(BUILD)/tests/raft_test $(BUILD)/tests/replica_test $(BUILD)/tests/liveness_test \
+	  $(BUILD)/tests/crossing_test
+	VARIANTS=16 $(BUILD)/tests/crossing_test --gtest_brief=1
 	SEEDS=$(SEEDS) FIRST=$(FIRST) $(BUILD)/tests/liveness_test --gtest_brief=1
 	SEEDS=$(SEEDS) FIRST=$(FIRST) $(BUILD)/tests/raft_test --gtest_brief=1 --gtest_filter='RaftSimulatorTest.Invariants*'
 	SEEDS=$(REPLICA_SEEDS) FIRST=$(FIRST) $(BUILD)/tests/replica_test --gtest_brief=1 --gtest_filter='*Simulation*'

@@ -3,7 +3,7 @@
 TEST_DIRS := $(sort $(foreach f,$(call files_in,tests/*,*_test.cc),$(word 2,$(subst /, ,$(f:tests/features/%=tests/%)))))
 UNIT_TESTS := $(filter-out cluster,$(TEST_DIRS))
 # These run for about a minute or more each. The longest comes first.
-LONG_TESTS := replica raft types search command_walk engine net
+LONG_TESTS := replica raft types search command_walk crossing engine net
 QUICK_TESTS := $(filter-out $(LONG_TESTS),$(UNIT_TESTS))
 
 # What tests share may use any tier: of a library the linker takes only what a test needs.

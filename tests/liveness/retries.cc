@@ -6,7 +6,7 @@
 #include <sstream>
 
 #include "base/log.h"
-#include "tests/liveness/timed_node.h"
+#include "tests/support/timed_node.h"
 
 namespace metastore::replica::timed {
 namespace {

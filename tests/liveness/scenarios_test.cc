@@ -8,8 +8,8 @@
 
 #include "base/log.h"
 #include "replica/may_stop.h"
-#include "tests/liveness/timed_node.h"
 #include "tests/liveness/witnesses.h"
+#include "tests/support/timed_node.h"
 
 namespace metastore::replica::timed {
 namespace {

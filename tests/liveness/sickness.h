@@ -5,7 +5,7 @@
 #include <set>
 #include <string>
 
-#include "tests/liveness/timed_node.h"
+#include "tests/support/timed_node.h"
 
 namespace metastore::replica::timed {
 

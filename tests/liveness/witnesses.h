@@ -6,7 +6,7 @@
 #include <map>
 #include <set>
 
-#include "tests/liveness/timed_node.h"
+#include "tests/support/timed_node.h"
 
 namespace metastore::replica::timed {
 

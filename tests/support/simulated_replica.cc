@@ -41,9 +41,11 @@ std::string SimulatedDisk::Check(int64_t* keys) const {
   return test::DamageOf(testing_support::MemoryView(engine.Share(), /*now_ms=*/0), keys);
 }
 
-SimulatedReplica::SimulatedReplica(raft::NodeId id, SimulatedDisk* disk, CommandFinder find_command)
+SimulatedReplica::SimulatedReplica(raft::NodeId id, SimulatedDisk* disk, CommandFinder find_command,
+                                   Replica* front)
     : id_(id),
       disk_(disk),
+      front_(front),
       state_machine_(&disk->engine, id, disk->Session(), find_command),
       find_command_(find_command) {}
 
@@ -65,6 +67,10 @@ void SimulatedReplica::RecoverLog() {
 
 void SimulatedReplica::Start(RaftRoleOptions options) {
   state_machine_.feature<eviction::Eviction>().ShareWith(interest_);
+  if (front_ != nullptr) {
+    state_machine_.set_interest(&interest_);
+    state_machine_.set_lanes([this](Lane /*lane*/) { return role_->replies().lanes().front(); });
+  }
   state_machine_.AdoptMembership(disk_->membership);
   shown_ = state_machine_.applied().index;
   raft::Config& raft = options.driver.raft;
@@ -171,6 +177,10 @@ void SimulatedReplica::InstallSnapshot() {
   state_machine_.Reload();
   shown_ = snapshot.index;
   OnStateReplaced();
+  if (front_ != nullptr) {
+    disk_->engine.txn().events().PublishUsers();
+    front_->Tell(state_machine_.TakeReplacement());
+  }
   ReportState();
   role_->OnInstalled(snapshot, state_machine_.own_seq(), *disk_->engine.NewView(0));
   ServeGranted();
@@ -205,15 +215,20 @@ void SimulatedReplica::ApplyEntries(size_t count) {
     to_apply_.pop_front();
     if (state_machine_.must_commit()) break;
   }
-  // Replies leave before their effects are visible, as in the server.
+  // Replies leave before their effects are visible, as in the server, but after their events.
+  if (front_ != nullptr) Show();
   for (LaneReply& reply : replies) role_->replies().Deliver(reply.lane, std::move(reply.reply));
+  if (front_ != nullptr) state_machine_.OnRepliesDelivered();
 }
 
 void SimulatedReplica::Show() {
   if (shown_ == state_machine_.applied().index) return;
   state_machine_.Commit();
-  state_machine_.TakeEvents();
+  engine::Events& gathered = disk_->engine.txn().events();
+  if (front_ != nullptr && gathered.touches_users()) gathered.PublishUsers();
+  const std::shared_ptr<const engine::CommitEvents> events = state_machine_.TakeEvents();
   shown_ = state_machine_.applied().index;
+  if (front_ != nullptr) front_->Tell(events);
   OnShown();
   driver().OnApplied(state_machine_.applied(), state_machine_.own_seq());
   ReportState();

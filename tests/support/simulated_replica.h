@@ -94,7 +94,12 @@ class SimulatedReplica : protected RaftHost,
  public:
   static constexpr Lane kClientLane = 0;
 
-  SimulatedReplica(raft::NodeId id, SimulatedDisk* disk, CommandFinder find_command);
+  // With `front`, a real I/O loop serves clients. It shares the Intake and the Interest of that
+  // object, and gets the events of apply.
+  SimulatedReplica(raft::NodeId id, SimulatedDisk* disk, CommandFinder find_command,
+                   Replica* front = nullptr);
+
+  const StateMachine& state_machine() const { return state_machine_; }
 
   Intake& intake() { return intake_; }
   RaftRole& role() { return *role_; }
@@ -160,7 +165,9 @@ class SimulatedReplica : protected RaftHost,
   int64_t apply_cpu_ns_ = 0;
   const raft::NodeId id_;
   SimulatedDisk* const disk_;
-  engine::Interest interest_;
+  Replica* const front_;
+  engine::Interest own_interest_;
+  engine::Interest& interest_ = front_ != nullptr ? front_->interest() : own_interest_;
   eviction::NodeState& eviction_ = interest_.Shared<eviction::NodeState>();
   // Searches never start over, so a floor that is too high leaves keys behind for the judge.
   jobs::Scheduler scheduler_{
@@ -173,7 +180,8 @@ class SimulatedReplica : protected RaftHost,
                          .rewind_interval_ns = INT64_MAX}),
       [this](size_t job, jobs::Step step) { StartStep(job, std::move(step)); }};
   StateMachine state_machine_;
-  Intake intake_;
+  Intake own_intake_;
+  Intake& intake_ = front_ != nullptr ? front_->intake() : own_intake_;
   std::optional<RaftRole> role_;
 
  private:

@@ -1,5 +1,5 @@
-// The parts of the liveness simulator that take time: an event queue, links that behave like the
-// peer connections, and a replica whose disk, apply and scripts are slow.
+// A cluster in simulated time: an event queue, links that behave like the peer connections, and a
+// replica whose disk, apply and scripts are slow.
 #pragma once
 
 #include <array>
@@ -75,6 +75,8 @@ struct Machine {
   int64_t script_ns = 0;
   int64_t period_ns = 0;  // if set, it runs only at the start of each such period
   int64_t disk_hangs_until_ns = 0;
+  int64_t apply_lags_until_ns = 0;  // an entry that begins before then computes until then
+  Replica* front = nullptr;         // see SimulatedReplica
   std::optional<std::vector<std::function<void()>>> missed;  // the events of a pause
   std::unique_ptr<Node> run;
 };
@@ -132,6 +134,7 @@ class Node final : public SimulatedReplica {
   Node(World* world, raft::NodeId id);
 
   raft::NodeId id() const { return id_; }
+  using SimulatedReplica::AskToRead;
   using SimulatedReplica::SubmitBatch;
   void Read(uint64_t ticket);
   // From the visible state; empty if the key is missing.
@@ -149,7 +152,7 @@ class Node final : public SimulatedReplica {
  private:
   int64_t BootNs() const override { return world_->time.now_ns(); }
   int64_t WallMs() const override { return 1'700'000'000'000 + BootNs() / kMs; }
-  bool HasListeners() const override { return false; }
+  bool HasListeners() const override { return front_ != nullptr; }
   void Deliver(BatchReply reply) override { world_->OnAnswer(id_, reply.ticket, &reply, false); }
   void Deliver(ReadPermission permission) override {
     world_->OnAnswer(id_, permission.ticket, nullptr, !permission.granted);

@@ -1,4 +1,4 @@
-#include "tests/liveness/timed_node.h"
+#include "tests/support/timed_node.h"
 
 #include <algorithm>
 
@@ -169,7 +169,8 @@ void World::Pause(raft::NodeId id, int64_t for_ns) {
 }
 
 Node::Node(World* world, raft::NodeId id)
-    : SimulatedReplica(id, &world->machine(id).disk, server::FindCommandSpec),
+    : SimulatedReplica(id, &world->machine(id).disk, server::FindCommandSpec,
+                       world->machine(id).front),
       world_(world),
       machine_(world->machine(id)),
       scripts_({.wake = [] {},
@@ -392,6 +393,7 @@ void Node::ContinueApply() {
   if (to_apply_.empty()) return;
   const raft::Entry& entry = to_apply_.front();
   int64_t took_ns = static_cast<int64_t>(entry.Size()) * machine_.apply_ns_per_byte;
+  took_ns = std::max(took_ns, machine_.apply_lags_until_ns - BootNs());
   in_script_ = entry.Data().find(kLongScript) != std::string_view::npos;
   if (in_script_) {
     took_ns += machine_.script_ns;
