@@ -13,13 +13,18 @@ class ByType {
   // The first call for a type constructs the object. Only later calls may run concurrently.
   template <class T>
   T& Get() const {
-    if (kSlot<T> >= objects_.size()) objects_.resize(kSlot<T> + 1);
-    std::shared_ptr<void>& object = objects_[kSlot<T>];
-    if (object == nullptr) object = std::make_shared<T>();
-    return *static_cast<T*>(object.get());
+    if (kSlot<T> >= objects_.size() || objects_[kSlot<T>] == nullptr) Make<T>();
+    return *static_cast<T*>(objects_[kSlot<T>].get());
   }
 
  private:
+  // Kept out of line, so that Get is small enough to be inlined.
+  template <class T>
+  [[gnu::noinline]] void Make() const {
+    if (kSlot<T> >= objects_.size()) objects_.resize(kSlot<T> + 1);
+    objects_[kSlot<T>] = std::make_shared<T>();
+  }
+
   // Slots are assigned before main begins, so a static initializer must not call Get.
   static inline size_t slots_ = 0;
   template <class T>

@@ -54,12 +54,10 @@ bool RunBounded(const CommandSpec& spec, ReadContext& context, Args args, int pr
 }
 
 // Replaces what a failed read has written from `start` on with its error.
-Status EndReply(Status status, size_t start, int protocol, std::string* out) {
-  if (status.ok()) return status;
+void ReplaceWithError(const Status& status, size_t start, int protocol, std::string* out) {
   out->resize(start);
   resp::Writer writer(out, protocol);
   WriteError(status, writer);
-  return status;
 }
 
 }  // namespace
@@ -67,15 +65,16 @@ Status EndReply(Status status, size_t start, int protocol, std::string* out) {
 std::optional<Status> RunIfShort(const CommandSpec& spec, ReadContext& context, Args args,
                                  int protocol, size_t limit_bytes, std::string* out) {
   const size_t start = out->size();
+  Status status;
   if ((spec.flags & kLargeReply) == 0) {
     resp::Writer writer(out, protocol);
-    return EndReply(RunBudgetedRead(spec, context, args, writer), start, protocol, out);
-  }
-  Status status;
-  if (!RunBounded(spec, context, args, protocol, limit_bytes, /*in_a_moment=*/true, out, &status)) {
+    status = RunBudgetedRead(spec, context, args, writer);
+  } else if (!RunBounded(spec, context, args, protocol, limit_bytes, /*in_a_moment=*/true, out,
+                         &status)) {
     return std::nullopt;
   }
-  return EndReply(std::move(status), start, protocol, out);
+  if (!status.ok()) ReplaceWithError(status, start, protocol, out);
+  return status;
 }
 
 Status RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
@@ -98,7 +97,8 @@ Status RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int pr
     status = errors::Custom(
         "ERR the reply is too large: the limit inside a transaction or script is 64 MB");
   }
-  return EndReply(std::move(status), start, protocol, out);
+  if (!status.ok()) ReplaceWithError(status, start, protocol, out);
+  return status;
 }
 
 bool TransactionReplies::GrowTo(size_t bytes) {

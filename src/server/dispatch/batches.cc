@@ -177,20 +177,23 @@ void Batches::Ask(const std::function<void(replica::Replica&, replica::Lane, uin
   ask(*replica_, lane_, ticket);
 }
 
-bool Batches::Open(uint64_t bytes, Target* target, Delay delay) {
+inline bool Batches::Open(uint64_t bytes, Target* target, Delay delay) {
   if (target != nullptr && !target->read) {
     if (const std::string_view error = Refusal(*target->session, delay); !error.empty()) {
       refuse_(std::move(*target), error);
       return false;
     }
   }
-  if (builder_.count() > 0 && builder_.bytes() + bytes > kMaxBatchBytes) Close();
-  if (builder_.count() > 0) return true;
+  if (builder_.count() == 0 || builder_.bytes() + bytes > kMaxBatchBytes) BeginBatch();
+  return true;
+}
+
+void Batches::BeginBatch() {
+  if (builder_.count() > 0) Close();
   open_.start_ns = turn_->boot_ns();
-  if (spare_targets_.empty()) return true;
+  if (spare_targets_.empty()) return;
   open_.targets = std::move(spare_targets_.back());
   spare_targets_.pop_back();
-  return true;
 }
 
 void Batches::Added(uint64_t bytes, Target&& target) {

@@ -170,6 +170,7 @@ class Batches {
   Batch* FindBatch(const engine::Origin& origin);
   // Before an item of so many bytes is added, and after it. False: the target has been refused.
   [[nodiscard]] bool Open(uint64_t bytes, Target* target, Delay delay = {});
+  void BeginBatch();
   void Added(uint64_t bytes, Target&& target);
   void Count(uint64_t bytes, Target&& target, Batch* batch);
   bool IsWorthASync(uint32_t items) const;

@@ -20,7 +20,7 @@ ReplyQueue* ReplySlot::Consume() {
 }
 
 template <class Bytes>
-void ReplyQueue::Fill(uint64_t number, Bytes&& reply) {
+inline void ReplyQueue::Fill(uint64_t number, Bytes&& reply) {
   Slot& slot = At(number);
   CHECK_MSG(slot.drop || !reply.empty(), "a command has an empty reply");
   slot.ready = true;
@@ -62,21 +62,12 @@ void ReplySlot::EndInPlace() && {
   queue->FirstIsReady();
 }
 
-ReplySlot ReplyQueue::AddSlot(bool drop) {
-  if (closed_) return {this, first_slot_++};
-  CHECK(drop || !has_abandoned_);
-  if (slot_count_ == slots_.size()) {
-    std::vector<Slot> larger(slots_.empty() ? kFirstSlots : slots_.size() * 2);
-    for (size_t i = 0; i < slot_count_; ++i) {
-      larger[(first_slot_ + i) & (larger.size() - 1)] = std::move(At(first_slot_ + i));
-    }
-    slots_.swap(larger);
+void ReplyQueue::Grow() {
+  std::vector<Slot> larger(slots_.empty() ? kFirstSlots : slots_.size() * 2);
+  for (size_t i = 0; i < slot_count_; ++i) {
+    larger[(first_slot_ + i) & (larger.size() - 1)] = std::move(At(first_slot_ + i));
   }
-  const uint64_t number = first_slot_ + slot_count_++;
-  Slot& slot = At(number);
-  slot.ready = false;
-  slot.drop = drop;
-  return {this, number};
+  slots_.swap(larger);
 }
 
 void ReplyQueue::Abandon(ReplySlot slot) {

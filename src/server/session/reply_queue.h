@@ -97,7 +97,16 @@ class ReplyQueue {
   }
 
   // Adds a slot at the back. With `drop`, its reply is not sent.
-  ReplySlot AddSlot(bool drop);
+  ReplySlot AddSlot(bool drop) {
+    if (closed_) return {this, first_slot_++};
+    CHECK(drop || !has_abandoned_);
+    if (slot_count_ == slots_.size()) Grow();
+    const uint64_t number = first_slot_ + slot_count_++;
+    Slot& slot = At(number);
+    slot.ready = false;
+    slot.drop = drop;
+    return {this, number};
+  }
   // The same for the command that is being taken, whose reply CLIENT REPLY may drop.
   ReplySlot AddSlot() {
     const bool drop = reply_mode != ReplyMode::kOn;
@@ -144,6 +153,7 @@ class ReplyQueue {
     bool drop = false;
   };
   Slot& At(uint64_t number) { return slots_[number & (slots_.size() - 1)]; }
+  void Grow();
   template <class Bytes>
   void Fill(uint64_t number, Bytes&& reply);
   void MoveRestToOutput(Slot* slot);
