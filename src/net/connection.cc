@@ -373,16 +373,14 @@ bool Connection::HasUnreadInput() const {
   return !input_.empty() || !backlog_.empty() || BytesInSocket() > 0;
 }
 
-void Connection::ReviewPipeline(int64_t now_ms) {
+bool Connection::IsPipelineAnswered(int64_t now_ms) const {
   if (session_->replies.has_slots() || !input_.empty() || !backlog_.empty() ||
       session_->is_dismissed())
-    return;
+    return false;
   // Asking the kernel after every short request would cost too much.
   const bool may_go_on = session_->usage.bytes_in - pipeline_began_at_ >= kSplitPipelineBytes ||
                          now_ms - session_->usage.last_command_ms >= kPipelineGapMs;
-  if (may_go_on && BytesInSocket() > 0) return;
-  session_->pipeline.has_effect = false;
-  pipeline_began_at_ = session_->usage.bytes_in;
+  return !may_go_on || BytesInSocket() == 0;
 }
 
 void Connection::ReviewDismissal() {
@@ -614,11 +612,15 @@ void Connection::Flush(std::string_view read_back) {
   const int64_t now_ms = loop_->dispatcher().now_ms();
   // Before the errors leave, because the client may answer them with a new attempt.
   if (!session_->pipeline.refusal.empty()) ReviewRefusal(/*socket_was_emptied=*/false);
-  if (session_->pipeline.has_effect) ReviewPipeline(now_ms);
+  const bool ends_pipeline = session_->pipeline.has_effect && IsPipelineAnswered(now_ms);
   const bool held = session_->pipeline.hold != server::Hold::kNone;
   if (unread_bytes() > 0 && !held &&
       !Send(set_aside_.empty() ? &session_->replies.output() : &set_aside_, read_back)) {
     return;
+  }
+  if (ends_pipeline && unread_bytes() == 0) {
+    session_->pipeline.has_effect = false;
+    pipeline_began_at_ = session_->usage.bytes_in;
   }
   CountUnsent();
   if (unsent_ >= kMinSpillBytes && loop_->TooMuchUnsent()) Spill();

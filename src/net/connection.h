@@ -131,8 +131,8 @@ class Connection {
   // Ends Pipeline::refusal once the input that it covers has been answered.
   void ReviewRefusal(bool socket_was_emptied);
   bool HasUnreadInput() const;
-  // Ends Pipeline::has_effect when the last replies of a pipeline are about to leave.
-  void ReviewPipeline(int64_t now_ms);
+  // Whether the output holds the last replies of a pipeline. Ask before they leave.
+  bool IsPipelineAnswered(int64_t now_ms) const;
   // Stops reading from a dismissed client once its input is answered.
   void ReviewDismissal();
   bool WaitsForReader() const;

@@ -21,6 +21,7 @@ SCENARIOS = Path("tests/server/scenarios")
 
 def find_binaries(name: str) -> list[str]:
     """Each folder of tests/ or tests/features is one binary (mk/test_build.mk)."""
+    name = name.partition("/")[0]  # a parameter may follow
     binaries = {"server_test"} if (SCENARIOS / f"{name}.txt").exists() else set()
     for path in Path("tests").rglob("*_test.cc"):
         text = path.read_text()

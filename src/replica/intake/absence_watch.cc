@@ -84,7 +84,10 @@ void AbsenceWatch::WatchOwnDisk(const Links& links, int64_t now_ns) {
     return fitness.applied_index > applied && 2 * fitness.delays_ns[kSyncs] < driver_->SyncingNs();
   };
   if (was_paused_ || !raft::IsQuorum(node.membership(), goes_on)) return;
-  if (!std::exchange(disk_hangs_, true)) hang_began_ns_ = now_ns - driver_->SyncingNs();
+  if (std::exchange(disk_hangs_, true)) return;
+  // A pipeline can wait for one slow sync after another, so those count as one hang.
+  const int64_t began_ns = now_ns - driver_->SyncingNs();
+  if (hang_ended_ns_ == 0 || began_ns - hang_ended_ns_ > stall_ns_) hang_began_ns_ = began_ns;
 }
 
 // Any node lags now and then. Only a lag that goes back to an absence or to the start counts.
@@ -109,9 +112,8 @@ void AbsenceWatch::WatchCatchUp(const Links& links, int64_t now_ns) {
 void AbsenceWatch::NoticeEndOfHang(int64_t now_ns) {
   if (!disk_hangs_ || IsSyncOverdue()) return;
   disk_hangs_ = false;
-  // A sync that the defaults support delays a write by no more than the bound for late writes.
-  if (driver_->pace().synced_ns() - hang_began_ns_ >= kHungSyncNs)
-    Count(driver_->node().id(), now_ns);
+  hang_ended_ns_ = driver_->pace().synced_ns();
+  if (hang_ended_ns_ - hang_began_ns_ >= kHungSyncNs) Count(driver_->node().id(), now_ns);
 }
 
 void AbsenceWatch::OnHungRead(int64_t now_ns) {

@@ -83,6 +83,7 @@ class AbsenceWatch {
   bool is_cut_off_ = false;
   bool disk_hangs_ = false;  // while the others go on
   int64_t hang_began_ns_ = 0;
+  int64_t hang_ended_ns_ = 0;
 };
 
 }  // namespace metastore::replica

@@ -466,7 +466,7 @@ void Dispatcher::RunLocal(Session* session, const Command* command, Args args) {
   // SUBSCRIBE and related commands reply with pushes, which CLIENT REPLY does not silence.
   const bool drop = (session->replies.reply_mode == ReplyMode::kSkipThis ||
                      session->replies.reply_mode == ReplyMode::kOff) &&
-                    (command->spec->flags & commands::kPubsub) == 0;
+                    (command->parent != nullptr || (command->spec->flags & commands::kPubsub) == 0);
   if (session->replies.reply_mode == ReplyMode::kSkipThis)
     session->replies.reply_mode = ReplyMode::kOn;
   if (drop) out->resize(start);
