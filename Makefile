@@ -15,7 +15,7 @@ AGAIN := $(MAKE) --no-print-directory
 .DEFAULT_GOAL := all
 .PHONY: clean
 
-include mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk mk/help.mk
+include mk/cache.mk mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk mk/help.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/demanding.mk mk/bench.mk mk/lint.mk
 include mk/clients.mk mk/migrate.mk mk/first_day.mk mk/model.mk mk/instructions.mk
 include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk mk/backup.mk mk/transfer.mk
@@ -25,3 +25,5 @@ clean:
 	rm -rf build dist metaStore
 
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)
+# Last, because it may stop $(shell) from running commands.
+include mk/progress.mk

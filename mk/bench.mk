@@ -133,5 +133,5 @@ $(BUILD)/bench/micro: $(BUILD)/bench/micro.o $(LIBS)
 	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) -lbenchmark $(or $(ROCKSDB_$(CONFIG)),$(ROCKSDB)) $(LDLIBS)
 $(BUILD)/bench/%.o: bench/%.cc
 	@mkdir -p $(@D)
-	@echo "CXX $(CONFIG) $<"
+	$(call progress,$<)
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) -MMD -MP -c -o $@ $<

@@ -43,7 +43,7 @@ $(foreach l,$(FOLDERS),$(eval $(call library,$(BUILD)/lib$(l),$(call objects_of,
 
 $(BUILD)/%.o: src/%.cc $(PRECOMPILED) | $(PROTO_HEADERS)
 	@mkdir -p $(@D)
-	@echo "CXX $(CONFIG) $<"
+	$(call progress,$<)
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(PROFILE_FLAGS) -MMD -MP -c -o $@ $<
 
 # The files of the status page and the API description become string literals.
@@ -56,9 +56,10 @@ $(PROTO_HEADERS): | $(PAGE_INCLUDES)
 
 $(BUILD)/%.pb.cc $(BUILD)/%.pb.h: src/%.proto | $(BUILD)/packages.ok
 	@mkdir -p $(@D)
-	protoc -Isrc --cpp_out=$(BUILD) $<
+	@protoc -Isrc --cpp_out=$(BUILD) $<
 # Generated code is not ours to lint.
 $(BUILD)/%.pb.o: $(BUILD)/%.pb.cc
+	$(call progress,src/$*.proto)
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) -w -MMD -MP -c -o $@ $<
 .PRECIOUS: $(BUILD)/%.pb.cc $(BUILD)/%.pb.h
 $(PROTO_HEADERS): | $(BUILD)/packages.ok

@@ -10,6 +10,9 @@ docs-test: $(BUILD)/reference
 	@for file in $(GENERATED); do \
 	  $< $$file | diff -u $$file - || { echo "$$file is out of date: run make docs"; exit 1; }; done
 
-$(BUILD)/reference: tools/reference.cc $(LIBS)
+$(BUILD)/reference.o: tools/reference.cc | $(PROTO_HEADERS)
+	$(call progress,$<)
+	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) -MMD -MP -c -o $@ $<
+$(BUILD)/reference: $(BUILD)/reference.o $(LIBS)
 	@echo "LINK $@"
-	@$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(LDFLAGS) -o $@ $(LINK_INPUTS) $(ROCKSDB) $(LDLIBS)
+	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) $(ROCKSDB) $(LDLIBS)

@@ -46,6 +46,28 @@ if [ -n "$$missing" ]; then \
 fi
 endef
 
+# The oldest versions that are tested, which are those of Debian 12.
+OLDEST_LIBRARIES := rocksdb=7.8 lua5.1-c++=5.1.5 libevent=2.1.12 spdlog=1.10 fmt=9.1 protobuf=3.21 \
+	libxxhash=0.8.1 libssl=3.0 libisal=2.30 liblzf=3.6 mpfr=4.2 sleef=3.5.1 CLI11=2.1 RapidJSON=1.1 \
+	libutf8proc=2.6 jemalloc=5.3
+OLDEST_COMPILER = $(if $(findstring clang,$(shell $(CXX) --version 2>/dev/null)),14,12)
+
+# Fails with a line for each that is older. A library that states no version passes.
+define check_versions
+old=$$(found=$$($(CXX) -dumpversion); [ "$${found%%[!0-9]*}" -ge $(OLDEST_COMPILER) ] || \
+    echo "  $(firstword $(CXX)) is $$found, and must be $(OLDEST_COMPILER) or newer"; \
+  for entry in $(filter $(addsuffix =%,rocksdb $(LIBRARIES) $(LIBRARIES_$(CONFIG))),$(OLDEST_LIBRARIES)); do \
+    library=$${entry%=*}; oldest=$${entry#*=}; found=$$($(PKG_CONFIG) --modversion $$library); \
+    [ -z "$$found" ] || $(PKG_CONFIG) --atleast-version=$$oldest $$library || \
+      echo "  $$library is $$found, and must be $$oldest or newer"; done); \
+if [ -n "$$old" ]; then \
+  printf '%s\n' "Cannot build metaStore; too old:" "$$old" \
+    "Debian 12 has these versions, and so does the container image (docs/operating/installing.md)." \
+    "CHECK_VERSIONS=0 tries to build anyway." >&2; exit 1; \
+fi
+endef
+
 $(BUILD)/packages.ok: mk/libraries.mk
 	@$(check_libraries)
+	@$(if $(filter 0,$(CHECK_VERSIONS)),,$(check_versions))
 	@mkdir -p $(@D) && touch $@

@@ -1,5 +1,5 @@
 # Formatting and static checks. `make lint` covers the files that tools/new_files.py prints, and
-# checks a C++ file again only when it or one of its headers has changed.
+# checks a C++ file again only when it or one of its headers has changed, in any clone.
 
 .PHONY: format lint lint-all run-lint lint-format lint-python lint-compile
 SOURCES := $(foreach p,*.cc *.h,$(call files_in,src/*,$(p)) $(call files_in,tests/*,$(p)) $(wildcard bench/$(p)))
@@ -39,11 +39,10 @@ lint-python:
 # Reports findings in the files $(1), and runs $(2) if there are any.
 define tidy
 @mkdir -p $(@D)
-@echo "TIDY $(1)"
-+@clang-tidy-14 --quiet $(TIDY_FLAGS) $< \
+$(call progress,clang-tidy $(call name_of_files,$(1)))
++@python3 tools/cached_tidy.py "$(cache_dir)/tidy" $@ $< --quiet $(TIDY_FLAGS) \
   --header-filter='$(subst $(SPACE),|,$(filter $(1) $(1:.cc=.h),$(NEW_CXX)))' \
   -- $(LINT_FLAGS) -Werror=thread-safety >$@.log 2>&1 || { $(2); }
-@clang++-14 $(LINT_FLAGS) -xc++ -w -MM -MP -MT $@ -MF $@.d $<
 @touch $@
 endef
 $(LINT)/%.h.tidy: TIDY_FLAGS := --extra-arg-before=-xc++-header

@@ -16,7 +16,7 @@ $(LUA_SOURCE)/src/lua.h:
 
 $(BUILD)/lua/%.o: $(LUA_SOURCE)/src/lua.h | $(BUILD)/packages.ok
 	@mkdir -p $(@D)
-	@echo "CXX $(CONFIG) lua/$*.c"
+	$(call progress,lua/$*.c)
 	@$(CCACHE) $(CXX) $(CPPFLAGS) -std=c++20 -O2 -w -ffp-contract=off -fsigned-char \
 	  -DLUA_USER_H='"script/lua_numbers.h"' -MMD -MP -c -o $@ -x c++ $(<D)/$*.c
 

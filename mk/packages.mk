@@ -9,7 +9,7 @@ BUILD_PACKAGES := g++ make pkgconf python3 librocksdb-dev libgflags-dev libsnapp
 UNIT_PACKAGES := libgtest-dev libgmock-dev libhiredis-dev mold redis-tools python3-redis curl
 TEST_PACKAGES := $(UNIT_PACKAGES) redis-server python3-rq python3-celery ruby-sidekiq openssl strace procps \
 	golang-go golang-gopkg-redis.v5-dev python3-jsonschema git debhelper patchelf spin valgrind \
-	php-cli php-redis php-predis ruby-redis
+	php-cli php-redis php-predis ruby-redis ccache
 BENCH_PACKAGES := libbenchmark-dev python3-matplotlib python3-numpy
 LINT_PACKAGES := clang-14 clang-format-14 clang-tidy-14 libclang-rt-14-dev flake8 mypy
 SUDO := $(shell [ "$$(id -u)" = 0 ] || echo sudo)
@@ -22,8 +22,8 @@ define install_packages
 	  | grep -v ' installed$$' | sed -n 's/^dpkg-query: no packages found matching //p; s/ .*//p' | sort -u); \
 	if [ -n "$$missing" ]; then \
 	  echo "installing: $$missing"; \
-	  $(SUDO) apt-get update -q && \
-	  $(SUDO) env DEBIAN_FRONTEND=noninteractive apt-get install -q -y --no-install-recommends $$missing; \
+	  $(SUDO) tools/apt_get.sh update -q && \
+	  $(SUDO) tools/apt_get.sh install -q -y --no-install-recommends $$missing; \
 	fi
 endef
 .PHONY: deps unit-deps test-deps bench-deps lint-deps

@@ -68,7 +68,7 @@ PGO_PARTS = $(foreach file,$(PGO_FILES),$@.$(notdir $(file)).o)
 # As in mk/unity.mk, the files of a unit that does not compile are compiled one by one.
 define pgo_compile
 @mkdir -p $(@D)
-@echo "CXX $(1) $(PGO_FILES)"
+$(call progress,$(call name_of_files,$(PGO_FILES)) ($(1)))
 @if $(call pgo_object,$(1),$@,$<) -MMD -MP 2>$@.log; then cat $@.log >&2; else \
   echo "compiling these files one by one; see $@.log" && \
   $(foreach file,$(PGO_FILES),$(call pgo_object,$(1),$@.$(notdir $(file)).o,$(file)) &&) \

@@ -36,8 +36,8 @@ HEADERS_cold := $(HEADERS_hot)
 HEADERS_test := $(HEADERS_hot) gtest/gtest.h
 HEADERS_simulation := $(HEADERS_test)
 
-# ccache does not cache what uses a precompiled header, and clang has a format of its own.
-ifeq ($(CCACHE)$(filter clang%,$(CXX)),)
+# clang has a format of its own.
+ifeq ($(filter clang%,$(CXX)),)
 PRECOMPILED := $(BUILD)/common/hot.h.gch $(BUILD)/common/cold.h.gch
 TEST_PRECOMPILED := $(BUILD)/common/test.h.gch $(BUILD)/common/simulation.h.gch
 # Precompiled code does not count as a system header, and g++ 12 sees overflows in std::string.
@@ -49,5 +49,10 @@ endif
 
 $(PROFILES:%=$(BUILD)/common/%.h): $(BUILD)/common/%.h: mk/precompiled.mk | $(BUILD)/packages.ok
 	@mkdir -p $(@D) && printf '#include <%s>\n' $(HEADERS_$*) > $@
+# g++ never writes the same precompiled header twice, so ccache identifies it by the .sum file: a hash
+# of its preprocessed text. ccache also distrusts a header that was written in the present second.
+PRECOMPILE_FLAGS = $(CPPFLAGS) $(CXXFLAGS) $(FLAGS_$(CONFIG)_$*) -x c++-header
 $(PROFILES:%=$(BUILD)/common/%.h.gch): $(BUILD)/common/%.h.gch: $(BUILD)/common/%.h
-	@$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(FLAGS_$(CONFIG)_$*) -MMD -MP -x c++-header -o $@ $<
+	$(call progress,precompiled header $*.h)
+	@$(CXX) $(PRECOMPILE_FLAGS) -E -dD -fno-working-directory $< | sha256sum > $@.sum
+	@CCACHE_EXTRAFILES=$@.sum $(CCACHE) $(CXX) $(PRECOMPILE_FLAGS) -MMD -MP -c -o $@ $< $(if $(CCACHE),&& sleep 1)

@@ -22,12 +22,13 @@ $(foreach d,$(TEST_DIRS),$(eval $(call test_binary,$(d))))
 PRELOADS := $(patsubst tests/preload/%.cc,$(BUILD)/tests/%.so,$(wildcard tests/preload/*.cc))
 $(PRELOADS): $(BUILD)/tests/%.so: tests/preload/%.cc
 	@mkdir -p $(@D)
-	@$(CXX) -std=c++20 -O2 -shared -fPIC -o $@ $<
+	$(call progress,$<)
+	@$(CCACHE) $(CXX) -std=c++20 -O2 -fPIC -c -o $@.o $< && $(CXX) -shared -o $@ $@.o
 .PHONY: preloads
 preloads: $(PRELOADS)
 $(BUILD)/tests/cluster_test: | $(PRELOADS)
 
 $(BUILD)/tests/%.o: tests/%.cc $(TEST_PRECOMPILED) | $(PROTO_HEADERS)
 	@mkdir -p $(@D)
-	@echo "CXX $(CONFIG) $<"
+	$(call progress,$<)
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(PROFILE_FLAGS) -MMD -MP -c -o $@ $<

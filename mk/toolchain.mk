@@ -33,9 +33,6 @@ CXXFLAGS_fuzz := -O1 -g1 -fsanitize=address,undefined,fuzzer-no-link -fno-saniti
 ifeq ($(CONFIG),fuzz)
 CXX := clang++-14
 endif
-# CCACHE=ccache speeds up rebuilds across branches. It is off by default because it disables the
-# precompiled headers, which makes a first build slower.
-CCACHE ?=
 # Test binaries are linked with mold where it is installed. So is the server, but only for debugging.
 TEST_LDFLAGS := $(if $(shell command -v mold 2>/dev/null),-fuse-ld=mold)
 

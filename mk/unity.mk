@@ -25,7 +25,7 @@ endif
 UNIT_CXXFLAGS := $(if $(findstring clang,$(shell $(CXX) --version 2>/dev/null)),,\
 	-Wno-subobject-linkage --param=inline-unit-growth=120)
 define compile_unit
-@echo "CXX $(CONFIG) $(FILES_$@)"
+$(call progress,$(call name_of_files,$(FILES_$@)))
 @$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(UNIT_CXXFLAGS) $(PROFILE_FLAGS) -MMD -MP -c -o $@ $< 2>$@.log || { \
   echo "compiling these files one by one; see $@.log" && \
   $(AGAIN) $(call own_objects,$(FILES_$@)) && \

@@ -1,6 +1,6 @@
 # Compatibility with the releases. RELEASE_<commit> may name an existing binary of one.
 
-.PHONY: upgrade-test upgrade-fixtures
+.PHONY: upgrade-test upgrade-fixtures previous-release-test
 RELEASE_6639289 ?= build/released-6639289/metaStore
 RELEASE_1ced316 ?= build/released-1ced316/metaStore
 RELEASE_d54eab06 ?= build/released-d54eab06/metaStore
@@ -11,13 +11,27 @@ RELEASES = $(RELEASED_METASTORE) $(RELEASE_1ced316) $(RELEASE_d54eab06) $(RELEAS
   $(RELEASE_595e4d67) $(RELEASE_a72d7106)
 # The binary that a single run upgrades from.
 export RELEASED_METASTORE ?= $(RELEASE_6639289)
+PREVIOUS_RELEASE := a72d7106
 
+# A release is built once for each compiler, set of libraries and set of flags (mk/cache.mk).
+TOOLCHAIN_HASH = $(firstword $(shell { $(CXX) --version; $(CXX) -dumpmachine; \
+  $(PKG_CONFIG) --modversion rocksdb $(LIBRARIES); \
+  echo $(USER_CPPFLAGS) $(USER_CXXFLAGS) $(USER_LDFLAGS) $(USER_LDLIBS) $(ROCKSDB_LINK); } | cksum))
+build/released-%/metaStore: CACHED = $(cache_dir)/releases/$*-$(TOOLCHAIN_HASH)
 build/released-%/metaStore:
-	@git cat-file -e $* || { echo "Commit $* is not in this clone." \
-	  "Run 'git fetch --unshallow', or set RELEASE_$* to its binary." >&2; exit 1; }
 	@mkdir -p $(@D)
-	git archive $* | tar -x -C $(@D)
-	+@$(AGAIN) -C $(@D) CONFIG=release CCACHE=$(CCACHE)
+	@[ -x "$(CACHED)" ] || git cat-file -e $* || { echo "Commit $* is not in this clone." \
+	  "Run 'git fetch --unshallow', or set RELEASE_$* to its binary." >&2; exit 1; }
+	@[ -x "$(CACHED)" ] || git archive $* | tar -x -C $(@D)
+	+@[ -x "$(CACHED)" ] || $(AGAIN) -C $(@D) CONFIG=release CCACHE=
+	@[ -x "$(CACHED)" ] || { install -D $@ "$(CACHED).$$$$" && mv "$(CACHED).$$$$" "$(CACHED)"; }
+	@cp -f "$(CACHED)" $@.new && mv -f $@.new $@
+
+## previous-release-test: Runs the previous release's own client-facing tests against this server.
+##   ONLY selects some, such as compat or late_writes_test.
+previous-release-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore preloads references
+	$(PYTHON_TEST) -m runner.previous_release --tests-at-once $(TESTS_AT_ONCE) $(PREVIOUS_RELEASE) $(ONLY)
 
 ## upgrade-test: Builds every release, and upgrades three nodes from each under load.
 upgrade-test: test-deps

@@ -20,4 +20,9 @@ jobs:
       - run: apt-get update && apt-get install -y --no-install-recommends bzip2 ca-certificates git make npm
       - uses: actions/checkout@v4
       - uses: mamba-org/setup-micromamba@v2
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/metastore
+          key: build-${{ github.sha }}
+          restore-keys: build-
       - run: .ci/run

@@ -54,8 +54,8 @@ class RulesTest(ScratchTest):
 
     def test_no_folder_is_compiled_a_third_time(self):
         plan = self.plan("pgo", "PGO_FOLDERS=resp")
-        self.assertNotIn("CXX release src/resp/", plan)
-        self.assertIn("CXX release src/wal/", plan)
+        self.assertNotRegex(plan, r'\] src/resp(/\S+)?"')
+        self.assertIn('] src/wal"', plan)
 
     def test_the_plain_build_is_used_with_a_reason(self):
         cross = self.program("echo sparc-linux-gnu")
