@@ -7,7 +7,7 @@ help:
 	@echo "make cluster        start three nodes on this machine; make stop-cluster stops them"
 	@echo "make test           run the unit tests and a three-node smoke test; ONLY=name runs one test"
 	@echo "make test-all       also run the tests with real processes and clients"
-	@echo "make release-check  run every check of a release that has not yet passed (MINUTES=30)"
+	@echo "make release-check  run the checks of a release; make nightly runs all the others"
 	@echo "make format         apply clang-format"
 	@echo "make lint           run clang-format, clang-tidy, flake8 and mypy"
 	@echo "make bench          measure the figures of docs/bench/results.md (ARGS=--help)"

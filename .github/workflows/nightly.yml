@@ -9,7 +9,22 @@ permissions:
   contents: read
 
 jobs:
-  release-check:
+  list:
+    runs-on: ubuntu-latest
+    outputs:
+      steps: ${{ steps.list.outputs.steps }}
+    steps:
+      - uses: actions/checkout@v4
+      - id: list
+        run: echo "steps=$(PYTHONPATH=tools python3 -m runner.release --list)" >> "$GITHUB_OUTPUT"
+
+  check:
+    name: ${{ matrix.step }}
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ${{ fromJSON(needs.list.outputs.steps) }}
     runs-on: ubuntu-latest
     timeout-minutes: 360
     container:
@@ -28,9 +43,15 @@ jobs:
           go-version: "1.26"
           cache: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: make release-check
+      # Only the workflow for changes saves the cache; one for each step would exceed the quota.
+      - uses: actions/cache/restore@v4
+        with:
+          path: ~/.cache/metastore
+          key: build-${{ github.sha }}
+          restore-keys: build-
+      - run: make nightly ONLY=${{ matrix.step }}
       - if: always()
         uses: actions/upload-artifact@v4
         with:
-          name: logs
+          name: logs-${{ matrix.step }}
           path: build/release-check
