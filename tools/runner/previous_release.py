@@ -56,7 +56,9 @@ def extract(commit: str, tree: Path) -> None:
     (tree / "build").mkdir(parents=True)
     subprocess.run(["tar", "-x", "-C", tree], check=True,
                    input=subprocess.check_output(["git", "archive", commit]))
-    (tree / "build/peers").symlink_to(Path("build/peers").resolve())
+    # The tests look there for Redis and Valkey, and for the libraries that they preload.
+    for folder in ("build/peers", "build/release"):
+        (tree / folder).symlink_to(Path(folder).resolve())
 
 
 def jobs_of(tree: Path) -> Iterable[Job]:
