@@ -125,7 +125,7 @@ def sources():
         "Unread replies in memory": [auto("output_memory_bytes")[1]],
         "Unread replies on disk": [],
         "Concurrent streamed": of("server/dispatch/reply_streams.h", "kMaxStreams"),
-        "Reading a streamed": [const("server/session/session.h", "kMaxReplyBytes") / 2,
+        "Reading a streamed": [const("server/session/reply_queue.h", "kMaxReplyBytes") / 2,
                                const("server/dispatch/reply_streams.h", "kStreamStallNs")],
         "TLS handshake": [const("net/tls.h", "kHandshakeTimeoutMs"),
                           const("net/http_connection.h", "kHttpHandshakeTimeoutMs")],
