@@ -75,7 +75,13 @@ void* Map(extent_hooks_t* /*hooks*/, void* at, size_t bytes, size_t alignment, b
   if (hooks.dalloc == Unmap && !*commit && bytes > kOversizeBytes) return nullptr;
   if (*commit) Take(bytes);
   bool writable = true;
-  void* start = system_hooks->alloc(system_hooks, at, bytes, alignment, zero, &writable, arena);
+  // jemalloc assumes that whatever precedes the middle of a mapping belongs to the same arena, and
+  // merges it. A new mapping in the hole that Unmap has left must therefore end before the hole
+  // does.
+  const size_t gap = hooks.dalloc == Unmap ? alignment : 0;
+  void* start =
+      system_hooks->alloc(system_hooks, at, bytes + gap, alignment, zero, &writable, arena);
+  if (start != nullptr && gap > 0) ::munmap(static_cast<char*>(start) + bytes, gap);
   if (start == nullptr && *commit) Return(bytes);
   return start;
 }
