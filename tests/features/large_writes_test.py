@@ -65,6 +65,15 @@ class QueueTest(ServersCase):
         self.assertEqual(run(leader, "STRLEN", "report"), len(value))
         self.assert_within_total(leader)
 
+    def test_large_writes_through_all_nodes_leave_each_within_its_memory(self):
+        nodes = small_nodes.start(self.servers, 3, extra=PATIENT)
+        value = b"r" * 64_000_000
+        calls = [self.connect(node) for node in nodes * 2]
+        with concurrent.futures.ThreadPoolExecutor(len(calls)) as pool:
+            self.assertTrue(all(pool.map(lambda call: call.set("report", value), calls * 2)))
+        for node in nodes:
+            self.assert_within_total(node)
+
     def test_large_scripts_get_their_verdicts_without_a_timeout(self):
         # The clients give up long before any wait that depends on this timeout ends.
         options = ("--request-timeout", "3600000", "--election-timeout", "3000")

@@ -4,6 +4,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
 #include <optional>
@@ -11,6 +12,7 @@
 #include <variant>
 
 #include "base/log.h"
+#include "base/queue_bytes.h"
 #include "net/peer/peer_auth.h"
 #include "net/peer/resolver.h"
 
@@ -30,6 +32,10 @@ constexpr size_t kReadBytes = 256 << 10;
 // This much of a large frame counts as a sign of life. Heartbeats that are swallowed by a damaged
 // length amount to less.
 constexpr size_t kProgressBytes = 32 << 10;
+// Forwarded batches of this size are received one at a time, because they are applied one at a
+// time. A slow link holds up the others only for the given time.
+constexpr size_t kLargeForwardBytes = 128 << 20;
+constexpr int64_t kLargeForwardNs = 2'000'000'000;
 // Strangers may not make this node keep more than a Hello.
 constexpr size_t kMaxHelloBytes = 4096;
 // Port scanners and health checks can come many times a second.
@@ -61,6 +67,8 @@ struct PeerListener::Connection {
   int silent_checks = 0;
   size_t silent_bytes = 0;     // received during these
   int64_t frame_began_ns = 0;  // of the one that is arriving
+  int64_t large_since_ns = 0;  // when it became its turn to send a large batch
+  bool awaits_turn = false;
   PeerSocket socket;
   int64_t accepted_ns = 0;
   raft::NodeId peer = 0;  // 0 until its Hello was accepted
@@ -187,6 +195,13 @@ void PeerListener::EndTurn() {
   if (loop_->checks_links) {
     for (std::unique_ptr<Connection>& connection : connections_) Check(connection.get());
   }
+  for (std::unique_ptr<Connection>& connection : connections_) {
+    if (!connection->awaits_turn || !connection->socket.is_open()) continue;
+    OnArrival(*connection);
+    if (TakeTurn(connection.get()) && accept_forwards_) {
+      event_add(connection->socket.read_event, nullptr);
+    }
+  }
   if (accept_at_ns_ != 0 && loop_->now_ns >= accept_at_ns_) {
     accept_at_ns_ = 0;
     event_add(accept_event_, nullptr);
@@ -257,10 +272,19 @@ void PeerListener::TakeFrames(Connection* from) {
     Result<Frame> frame = replica::wire::TakeFrame(&rest, &wanted);
     if (!frame.ok()) {
       const bool too_long = from->peer == 0 && wanted > kMaxHelloBytes;
+      // The limit has fallen since the entry was made. A snapshot replaces the entry in the end.
+      if (!too_long && wanted > server::MemoryLimit() / 40 * 19) {
+        return Reject(
+            from,
+            fmt::format(
+                "this node cannot hold two copies of an entry of {} MB; raise its memory limit",
+                wanted >> 20));
+      }
       if (frame.code() == Code::kNotFound && !too_long) break;
       return Reject(from, too_long ? "no Hello" : frame.ToString());
     }
-    from->frame_began_ns = 0;
+    from->frame_began_ns = from->large_since_ns = 0;
+    wanted = 0;
     if (from->peer == 0) {
       TakeFirst(from, *frame);
       continue;
@@ -277,6 +301,11 @@ void PeerListener::TakeFrames(Connection* from) {
   // Bytes are moved to the front only when most of the buffer is behind us, or a long frame needs
   // the room, which it gets at once.
   from->consumed = input.size() - rest.size();
+  if (from->channel == Channel::kForward && from->socket.is_open() &&
+      wanted >= QueueBytes(kLargeForwardBytes) && from->large_since_ns == 0 && !TakeTurn(from)) {
+    event_del(from->socket.read_event);
+    wanted = 0;
+  }
   if (rest.empty()) {
     input.clear();
     from->consumed = 0;
@@ -289,6 +318,17 @@ void PeerListener::TakeFrames(Connection* from) {
     // The read that completes the frame may also bring the start of the next one.
     input.reserve(wanted + kReadBytes);
   }
+}
+
+bool PeerListener::TakeTurn(Connection* from) {
+  if (from->frame_began_ns == 0) from->frame_began_ns = loop_->now_ns;
+  from->awaits_turn = std::ranges::any_of(connections_, [&](const auto& other) {
+    if (other->awaits_turn) return other->frame_began_ns < from->frame_began_ns;
+    return other->large_since_ns != 0 &&
+           (!accept_forwards_ || loop_->now_ns - other->large_since_ns < kLargeForwardNs);
+  });
+  if (!from->awaits_turn) from->large_since_ns = loop_->now_ns;
+  return !from->awaits_turn;
 }
 
 void PeerListener::Reject(Connection* from, const std::string& reason) {
@@ -410,7 +450,7 @@ void PeerListener::TakeHello(Connection* from, const peer::Hello& hello) {
 }
 
 bool PeerListener::Waits(const Connection& connection) const {
-  return connection.channel == Channel::kForward && !accept_forwards_;
+  return connection.channel == Channel::kForward && (!accept_forwards_ || connection.awaits_turn);
 }
 
 void PeerListener::AcceptForwards(bool accept) {
@@ -418,7 +458,8 @@ void PeerListener::AcceptForwards(bool accept) {
   accept_forwards_ = accept;
   for (std::unique_ptr<Connection>& connection : connections_) {
     if (!connection->socket.is_open() || connection->channel != Channel::kForward) continue;
-    if (accept) {
+    if (!Waits(*connection)) {
+      if (connection->large_since_ns != 0) connection->large_since_ns = loop_->now_ns;
       OnArrival(*connection);
       event_add(connection->socket.read_event, nullptr);
       // Whole frames may lie in the buffer, for which no event would come.

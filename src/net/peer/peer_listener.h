@@ -56,6 +56,8 @@ class PeerListener {
   // Sends a ping, or closes a connection that delivers nothing valid.
   void Check(Connection* connection);
   void TakeHello(Connection* from, const peer::Hello& hello);
+  // Whether the connection may go on with its large forwarded batch.
+  bool TakeTurn(Connection* from);
   // Of what is no frame, or none that a stranger may send.
   void Reject(Connection* from, const std::string& reason);
   // It forwards, and no forwards are accepted: its frames stay where they are.

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/last_words.h"
 #include "base/log.h"
+#include "base/memory_budget.h"
 #include "base/parse.h"
 #include "base/unwind.h"
 #include "engine/core/system_keys.h"
@@ -406,7 +407,8 @@ void ApplyRole::FinishTurn() {
   if (abandoned_) return;
   const raft::Position now = state_machine_.applied();
   if (now.index != shown_.load(std::memory_order_relaxed)) {
-    const bool may_hide = !HasNews();
+    // A reply lets the next large request in, which must not meet the copies that a commit makes.
+    const bool may_hide = !HasNews() && !MemoryBudget::HasLargeWrite();
     const size_t max_bytes = own_thread_.IsHere() ? kMaxTurnBytes : kMaxHiddenBytes;
     // On a slow disk, a request to show might have to wait for the reads of a later entry.
     const bool hides = may_hide && !must_show_ && grants_.empty() && !prefetcher_.active() &&
