@@ -1,6 +1,6 @@
 # Demanding but legitimate clients (tests/demanding).
 
-.PHONY: acceptance-test progress-test full-caches-test
+.PHONY: acceptance-test progress-test full-caches-test crowds-test
 ## acceptance-test: Takes a million keys and 50,000 BullMQ jobs through a script kill and a crash.
 acceptance-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore
@@ -16,3 +16,9 @@ progress-test: test-deps
 full-caches-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/demanding/full_caches.py $(ARGS)
+
+## crowds-test: Crosses operations, sizes and crowds of clients on a node of 512 MB. CELLS selects
+##   cells by a regular expression.
+crowds-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore
+	CELLS='$(or $(CELLS),.)' $(PYTHON_TEST) tests/features/crowds_test.py

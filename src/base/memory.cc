@@ -5,6 +5,8 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
+#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
 #include <fstream>
@@ -12,6 +14,8 @@
 #include <optional>
 #include <string>
 #include <utility>
+
+#include "base/queue_bytes.h"
 
 // jemalloc's control function, where it is linked in.
 extern "C" __attribute__((weak)) int mallctl(const char* name, void* old_value, size_t* old_size,
@@ -57,10 +61,17 @@ std::optional<uint64_t> SumOfFields(const std::string& path, std::string_view fi
   return sum;
 }
 
-// Visits each group of the process, and each around it, that has a limit.
-void VisitLimits(const std::string& groups, const std::string& mounted,
+// Visits each group of the process, and each around it, that has a limit. False: a file could not
+// be opened for lack of descriptors or memory.
+bool VisitLimits(const std::string& groups, const std::string& mounted,
                  const std::function<void(const std::string& directory, uint64_t bytes)>& visit) {
-  std::ifstream lines(groups);
+  bool is_complete = true;
+  const auto open = [&](const std::string& path) {
+    std::ifstream file(path);
+    if (!file && (errno == EMFILE || errno == ENFILE || errno == ENOMEM)) is_complete = false;
+    return file;
+  };
+  std::ifstream lines = open(groups);
   // number:controllers:path, where version 2 has no controllers.
   for (std::string line; std::getline(lines, line);) {
     const size_t controllers = line.find(':') + 1;
@@ -68,17 +79,25 @@ void VisitLimits(const std::string& groups, const std::string& mounted,
     if (path == line.npos) continue;
     const std::string_view named(&line[controllers], path - 1 - controllers);
     if (!named.empty() && named != "memory") continue;
-    const std::string file = named.empty() ? "/memory.max" : "/memory.limit_in_bytes";
     const std::string top = named.empty() ? mounted : mounted + "/memory";
     std::string group = line.substr(path);
     while (true) {
-      uint64_t bytes;
-      // "max" is no number.
-      if (std::ifstream(top + group + file) >> bytes) visit(top + group, bytes);
+      // Above memory.high, the kernel slows the process almost to a halt.
+      for (const char* file : {"/memory.max", "/memory.high", "/memory.limit_in_bytes"}) {
+        uint64_t bytes;
+        // "max" is no number.
+        if (open(top + group + file) >> bytes) visit(top + group, bytes);
+      }
       if (group.empty()) break;
       group.resize(group.rfind('/'));
     }
   }
+  return is_complete;
+}
+
+std::atomic<uint64_t>& KnownLimit() {
+  static std::atomic<uint64_t> bytes = ReadMemoryLimit();
+  return bytes;
 }
 
 }  // namespace
@@ -116,22 +135,25 @@ MemoryInfo ReadMemoryInfo() {
     const uint64_t active = ReadJemalloc("stats.active");
     if (allocated != 0) info.allocated_bytes = allocated;
     if (active != 0) info.active_bytes = active;
-    // 4096 is MALLCTL_ARENAS_ALL.
-    info.free_bytes = ReadJemalloc("stats.arenas.4096.pdirty") * page;
+    // 4096 is MALLCTL_ARENAS_ALL. On arm64, jemalloc's pages can be larger than the kernel's.
+    info.free_bytes = ReadJemalloc("stats.arenas.4096.pdirty") * ReadJemalloc("arenas.page");
   }
   return info;
 }
 
-uint64_t MemoryLimit() {
-  static const uint64_t limit = std::min({MachineMemory(), UsableUnderRlimits(),
-                                          LimitOfGroups("/proc/self/cgroup", "/sys/fs/cgroup")});
-  return limit;
+uint64_t ReadMemoryLimit() {
+  return std::min({MachineMemory(), UsableUnderRlimits(),
+                   LimitOfGroups("/proc/self/cgroup", "/sys/fs/cgroup")});
 }
+
+uint64_t MemoryLimit() { return KnownLimit(); }
+
+void SetMemoryLimit(uint64_t bytes) { KnownLimit() = bytes; }
 
 uint64_t LimitOfGroups(const std::string& groups, const std::string& mounted) {
   uint64_t least = UINT64_MAX;
-  VisitLimits(groups, mounted, [&](auto&, uint64_t bytes) { least = std::min(least, bytes); });
-  return least;
+  const auto lower = [&](auto&, uint64_t bytes) { least = std::min(least, bytes); };
+  return VisitLimits(groups, mounted, lower) ? least : 0;
 }
 
 uint64_t KernelRoom(uint64_t memory_bytes) {
@@ -141,9 +163,12 @@ uint64_t KernelRoom(uint64_t memory_bytes) {
 int64_t SpareMemory(const std::string& groups, const std::string& mounted,
                     const std::string& meminfo) {
   const uint64_t machine = MachineMemory();
+  const auto room = [](uint64_t bytes) {
+    return KernelRoom(std::min<uint64_t>(bytes, NodeMemoryBytes()));
+  };
   // The kernel has already set some memory aside in this figure.
   const uint64_t available = SumOfFields(meminfo, "MemAvailable:").value_or(machine >> 10) << 10;
-  auto spare = static_cast<int64_t>(available - KernelRoom(machine) / 2);
+  auto spare = static_cast<int64_t>(available - room(machine) / 2);
   // Thread stacks may take more addresses than UsableUnderRlimits has left for them.
   uint64_t all_pages = 0, data_pages = 0, other = 0;
   std::ifstream("/proc/self/statm") >> all_pages >> other >> other >> other >> other >> data_pages;
@@ -160,7 +185,7 @@ int64_t SpareMemory(const std::string& groups, const std::string& mounted,
     if (const auto older = SumOfFields(directory + "/memory.stat", "total_rss", "total_shmem")) {
       used = older;
     }
-    spare = std::min(spare, static_cast<int64_t>(bytes - KernelRoom(bytes) - used.value_or(0)));
+    spare = std::min(spare, static_cast<int64_t>(bytes - room(bytes) - used.value_or(0)));
   });
   return spare;
 }

@@ -22,15 +22,18 @@ uint64_t MachineMemory();
 // Whether `ulimit -v` or `ulimit -d` is set.
 bool HasAddressLimit();
 // What the process may use: the machine's memory, or less where its control groups (cgroups, of
-// either version) or its rlimits allow less. As it was at the first call.
+// either version) or its rlimits allow less. 0: it cannot be read now.
+uint64_t ReadMemoryLimit();
+// The same, as it was at the first call or as it was last set.
 uint64_t MemoryLimit();
+void SetMemoryLimit(uint64_t bytes);
 // The least limit of the groups that the file /proc/self/cgroup names, and of those around them,
-// below the directory where they are mounted; UINT64_MAX: none.
+// below the directory where they are mounted; UINT64_MAX: none; 0: unknown.
 uint64_t LimitOfGroups(const std::string& groups, const std::string& mounted);
 // What the caches leave free of this much memory, for the kernel's page cache and for sudden needs.
 uint64_t KernelRoom(uint64_t memory_bytes);
 // What all programs on the machine, and in the groups of this process, can still take and leave the
-// kernel its room. Negative if memory is short.
+// kernel the room that a node of this size needs. Negative if memory is short.
 int64_t SpareMemory(const std::string& groups = "/proc/self/cgroup",
                     const std::string& mounted = "/sys/fs/cgroup",
                     const std::string& meminfo = "/proc/meminfo");

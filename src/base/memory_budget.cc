@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <atomic>
 
+#include "base/read_turn.h"
 #include "base/unwind.h"
 
 namespace metastore {
@@ -111,19 +112,32 @@ void MemoryBudget::GrowOrThrow(uint64_t bytes, uint64_t stored_bytes) {
   if (pooled_) return;
   granted_bytes_ = wanted + std::min(kLargeBytes, limit_bytes_ - wanted);
   if (granted_bytes_ > large_write_bytes) large_write_bytes = granted_bytes_;
-  if (RoomMaker()) RoomMaker()(granted_bytes_ - used, /*is_write=*/true);
+  if (RoomMaker()) RoomMaker()(granted_bytes_ - used, wanted);
 }
 
-bool MemoryBudget::DrawFromPool(uint64_t bytes) {
-  const uint64_t pool = PresentPoolBytes();
+void MemoryBudget::DrawAhead(uint64_t bytes) {
+  const ReadTurn* const turn = ReadTurn::current();
+  if (!pooled_ || turn == nullptr || bytes <= left()) return;
+  DrawFromPool(bytes - left(), /*may_pause=*/true);
+  if (!turn->is_refused()) return;
+  wanted_bytes_ = bytes;
+  throw unwind::MemoryExceeded();
+}
+
+bool MemoryBudget::DrawFromPool(uint64_t bytes, bool may_pause) {
+  ReadTurn* const turn = ReadTurn::current();
+  // The other half is for the read that has the turn, and for those on the I/O threads.
+  const uint64_t shared = std::min<uint64_t>(read_pool_bytes, most_read_bytes / 2);
   uint64_t drawn = drawn_bytes;
   do {
+    if (turn != nullptr && drawn + ReadTurn::KeptBytes() + bytes > shared) {
+      if (!turn->Admit(may_pause)) return false;
+      drawn = drawn_bytes;
+    }
+    const uint64_t pool = PresentPoolBytes();
     if (bytes > pool - std::min(pool, drawn)) return false;
   } while (!drawn_bytes.compare_exchange_weak(drawn, drawn + bytes));
   limit_bytes_ = granted_bytes_ += bytes;
-  if ((drawn + bytes) / kLargeBytes > drawn / kLargeBytes && RoomMaker()) {
-    RoomMaker()(bytes + kLargeBytes, /*is_write=*/false);
-  }
   return true;
 }
 

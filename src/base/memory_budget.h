@@ -13,6 +13,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -95,6 +96,13 @@ class MemoryBudget {
       current_->GrowOrThrow(bytes, 0);
     }
   }
+  // Before a stored value is loaded, so that a read can wait for the memory (base/read_turn.h). It
+  // charges nothing, and does not affect writes.
+  static void Expect(uint64_t value_bytes) {
+    if (value_bytes > kReadStepBytes / kReplyCopies && current_ != nullptr) [[unlikely]] {
+      current_->DrawAhead(kReplyCopies * value_bytes);
+    }
+  }
   // For memory that is kept until the command or the innermost Temporaries ends.
   static void Hold(uint64_t bytes) {
     Require(bytes);
@@ -161,10 +169,12 @@ class MemoryBudget {
   static uint64_t MostReadBytes();
   // Whether running reads hold memory that a large write now needs.
   static bool ReadsHoldTooMuch();
-  // Called on the command's thread before a large command takes `bytes` more. It must not throw.
-  // Set it while no command runs.
-  using MakeRoom = std::function<void(uint64_t bytes, bool is_write)>;
+  // Called on the command's thread before a large write takes `bytes` more, which makes
+  // `total_bytes`. It may wait, and poll the WorkWatch. Set it while no command runs.
+  using MakeRoom = std::function<void(uint64_t bytes, uint64_t total_bytes)>;
   static void SetMakeRoom(MakeRoom make_room);
+  // The memory limit that a committed write waits for in MakeRoom, or 0.
+  static constinit inline std::atomic<uint64_t> awaited_limit_bytes = 0;
   static bool HasLargeWrite();
   static bool HasLargeCommand();
   // The writes so far are committed.
@@ -191,7 +201,8 @@ class MemoryBudget {
   // Returns the most that a recent write with this hash was charged, or 0.
   uint64_t Remember(uint64_t hash, uint64_t bytes);
   void GrowOrThrow(uint64_t bytes, uint64_t stored_bytes);
-  bool DrawFromPool(uint64_t bytes);
+  void DrawAhead(uint64_t bytes);
+  bool DrawFromPool(uint64_t bytes, bool may_pause = false);
   void ReturnToPool() const;
 
   static constinit inline thread_local MemoryBudget* current_ = nullptr;

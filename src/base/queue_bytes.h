@@ -10,7 +10,7 @@
 
 namespace metastore {
 
-// The server lowers it at start if `node-memory` is set.
+// The server keeps it at `node-memory`, or at the limit that is in force.
 inline std::atomic<uint64_t>& NodeMemoryBytes() {
   static std::atomic<uint64_t> bytes{server::MemoryLimit()};
   return bytes;

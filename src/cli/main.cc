@@ -134,6 +134,18 @@ void SetMemoryBudgets(const server::Settings& settings) {
   if (!warning.empty()) log::warn("{}", warning);
 }
 
+// Kubernetes and `docker update` resize a running container.
+void FollowMemoryLimit(server::Server& server) {
+  const uint64_t before = server::MemoryLimit();
+  const uint64_t now = server::ReadMemoryLimit();
+  // The memory of a virtual machine can change all the time by a few pages.
+  if (now == 0 || std::max(now, before) - std::min(now, before) < before / 100) return;
+  log::info("the memory limit has changed from {} to {} MB", before >> 20, now >> 20);
+  server.config().Resize(now, std::bind_front(server::PutOptionsInForce, std::ref(server)));
+  const std::string warning = server::MemoryTotalWarning(*server.config().settings());
+  if (!warning.empty()) log::warn("{}", warning);
+}
+
 replica::DriverOptions MakeDriverOptions(const server::Settings& settings, raft::NodeId id,
                                          uint64_t incarnation) {
   std::random_device random;
@@ -574,6 +586,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
   for (const auto& service : services) service->Start();
   replica->peer_calls()->Start(std::bind_front(server::AnswerPeerCall, &server));
   const Ticker budget_watch("budget", std::chrono::seconds(1), [&] {
+    FollowMemoryLimit(server);
     memory_watch.OfferCommandMemory(server.client_memory);
     const engine::EngineStats stats = node->engine->Stats();
     server::StrainHistory::OfProcess().Add(
@@ -604,6 +617,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
   if (exits) GiveNotice(*node, &server);
   replica->HandOver();
   loops.Stop(kStopGraceMs);
+  memory_watch.EndWaits();
   for (const auto& service : services) service->Stop();
   replica->Stop();
   if (!exits) RestartProcess();

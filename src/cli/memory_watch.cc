@@ -8,9 +8,11 @@
 #include <utility>
 
 #include "base/heap_gate.h"
+#include "base/last_words.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
+#include "base/queue_bytes.h"
 #include "config/memory_total.h"
 
 namespace metastore {
@@ -19,6 +21,7 @@ namespace {
 using server::Settings;
 
 constexpr std::chrono::milliseconds kCheckInterval{100};
+constexpr std::chrono::milliseconds kLimitPollInterval{500};
 // Memtables and buffers come and go, so the caches take back their memory only slowly.
 constexpr std::chrono::duration<double> kPeakHalfLife{2};
 constexpr uint64_t kLargeHeapBytes = 96 << 20;
@@ -41,14 +44,16 @@ uint64_t LiveBytes(const server::MemoryInfo& memory) {
   return Less(std::max(memory.resident_bytes, heap + kProgramBytes), memory.free_bytes);
 }
 
+uint64_t PresentLimit() {
+  const uint64_t bytes = server::ReadMemoryLimit();
+  return bytes == 0 ? server::MemoryLimit() : bytes;
+}
+
 }  // namespace
 
 MemoryWatch::MemoryWatch(const server::Config* config, engine::Engine* engine,
                          replica::Replica* replica)
-    : config_(config),
-      engine_(engine),
-      replica_(replica),
-      memory_bytes_(server::NodeMemory(*config->settings())) {
+    : config_(config), engine_(engine), replica_(replica) {
   FitCaches(*config->settings());
   engine->ResizeCaches(server::CacheSizesOf(*config->settings()));
   keeper_ = std::thread([this] { Keep(); });
@@ -71,10 +76,11 @@ void MemoryWatch::Keep() {
     FitCaches(*config_->settings());
   }
   heap_gate::BecomeKeeper();
-  const uint64_t fill_level = server::FillLevel(memory_bytes_);
-  const auto step = static_cast<int64_t>(server::KernelRoom(memory_bytes_) / 6);
   while (!is_stopping_) {
     heap_gate::AwaitRound(kCheckInterval);
+    const uint64_t memory_bytes = NodeMemoryBytes();
+    const uint64_t fill_level = server::FillLevel(memory_bytes);
+    const auto step = static_cast<int64_t>(server::KernelRoom(memory_bytes) / 6);
     FitCaches(*config_->settings());
     const auto headroom = [&](const server::MemoryInfo& memory) {
       const uint64_t used = LiveBytes(memory) + memory.free_bytes;
@@ -82,12 +88,12 @@ void MemoryWatch::Keep() {
     };
     int64_t heap_bytes = heap_gate::HeapBytes();
     server::MemoryInfo memory = server::ReadMemoryInfo();
-    const bool has_much_free = memory.free_bytes > memory_bytes_ / 8;
+    const bool has_much_free = memory.free_bytes > memory_bytes / 8;
     const bool purges = headroom(memory) < step / 2 || spare_bytes_ < 0 ||
-                        (has_much_free && memory.resident_bytes > memory_bytes_ / 2);
+                        (has_much_free && memory.resident_bytes > memory_bytes / 2);
     // The kernel would otherwise fill the purged parts of huge pages again.
     server::AllowHugePages(memory.active_bytes >= kLargeHeapBytes && !purges &&
-                           memory.resident_bytes < memory_bytes_ - memory_bytes_ / 4 &&
+                           memory.resident_bytes < memory_bytes - memory_bytes / 4 &&
                            !MemoryBudget::HasLargeCommand());
     if (purges) {
       server::PurgeMemory();
@@ -104,14 +110,16 @@ void MemoryWatch::FitCaches(const Settings& settings) {
   engine::CacheRoom room = {
       .is_block_fixed = !server::IsAuto(settings, &Settings::block_cache_bytes),
       .is_record_fixed = !server::IsAuto(settings, &Settings::record_cache_bytes),
-      .is_page_fixed = !server::IsAuto(settings, &Settings::page_cache_bytes)};
+      .is_page_fixed = !server::IsAuto(settings, &Settings::page_cache_bytes),
+      .write_buffer_bytes = static_cast<size_t>(settings.write_buffer_bytes)};
+  const uint64_t memory_bytes = server::NodeMemory(settings);
   const engine::CacheSizes held = engine_->CachedBytes();
   const uint64_t fixed = (room.is_block_fixed ? held.block_bytes : 0) +
                          (room.is_record_fixed ? held.record_bytes : 0) +
                          (room.is_page_fixed ? held.page_bytes : 0);
   const server::MemoryInfo memory = server::ReadMemoryInfo();
   const uint64_t others =
-      heap_gate::IsInstalled() ? Less(LiveBytes(memory), Sum(held)) : memory_bytes_ / 2;
+      heap_gate::IsInstalled() ? Less(LiveBytes(memory), Sum(held)) : memory_bytes / 2;
 
   const auto now = std::chrono::steady_clock::now();
   const double faded = others_bytes_ * std::exp2(-(now - last_round_) / kPeakHalfLife);
@@ -124,23 +132,53 @@ void MemoryWatch::FitCaches(const Settings& settings) {
       static_cast<int64_t>(Sum(held) + memory.free_bytes) + spare_bytes_;
   // For the sake of the hottest entries, a large command may use a part of the kernel's room.
   const uint64_t peak = std::llround(others_bytes_);
-  const uint64_t hottest = std::min(memory_bytes_ / 16, Less(memory_bytes_ / 8 * 7, peak));
-  room.bytes = std::min({std::max(Less(server::FillLevel(memory_bytes_), peak), hottest),
+  const uint64_t hottest = std::min(memory_bytes / 16, Less(memory_bytes / 8 * 7, peak));
+  room.bytes = std::min({std::max(Less(server::FillLevel(memory_bytes), peak), hottest),
                          fixed + server::CacheShare(settings),
                          std::max<uint64_t>(fixed, std::max<int64_t>(0, with_neighbours))});
   engine_->FitCaches(room);
 }
 
-void MemoryWatch::MakeRoom(uint64_t bytes, bool is_write) {
-  if (!is_write) return;
+uint64_t MemoryWatch::BytesBesideCaches() const {
+  return Less(LiveBytes(server::ReadMemoryInfo()), Sum(engine_->CachedBytes()));
+}
+
+void MemoryWatch::MakeRoom(uint64_t bytes, uint64_t total_bytes) {
   had_large_write_ = true;
-  const uint64_t others = Less(LiveBytes(server::ReadMemoryInfo()), Sum(engine_->CachedBytes()));
+  // The limit may have fallen within the last second.
+  const uint64_t memory = std::min<uint64_t>(NodeMemoryBytes(), PresentLimit());
   // A follower may receive the next large write meanwhile, and holds that twice.
-  if (others + bytes + memory_bytes_ / 4 <= server::FillLevel(memory_bytes_)) return;
+  if (BytesBesideCaches() + bytes + memory / 4 <= server::FillLevel(memory)) return;
   // The memtable may still hold the previous large write. The worker reports a failure.
   static_cast<void>(engine_->Flush().ok());
   for (int i = 0; i < kMaxWaitsForReads && MemoryBudget::ReadsHoldTooMuch(); ++i) {
     std::this_thread::sleep_for(kCheckInterval);
+  }
+  AwaitLimit(bytes, total_bytes);
+}
+
+void MemoryWatch::AwaitLimit(uint64_t bytes, uint64_t total_bytes) {
+  struct Report {
+    ~Report() { MemoryBudget::awaited_limit_bytes = 0; }
+  } const report;
+  while (true) {
+    const uint64_t limit = PresentLimit();
+    const bool was_offered = limit >= server::MemoryLimit() &&
+                             total_bytes <= server::OfferedCommandBytes(*config_->settings());
+    const uint64_t needed = (BytesBesideCaches() + bytes) / 9 * 10;
+    if (was_offered || needed <= limit) return;
+    if (MemoryBudget::awaited_limit_bytes.exchange(needed) == 0) {
+      log::error(
+          "a committed command needs at least {} MB, but this process may use only {} MB; "
+          "it waits until you raise the memory limit",
+          needed >> 20, limit >> 20);
+    }
+    if (ends_waits_) EndProcess(0, "stopped while a committed command was waiting for memory");
+    std::this_thread::sleep_for(kLimitPollInterval);
+    try {
+      WorkWatch::Poll();                    // for SCRIPT KILL, script-timeout and snapshots
+    } catch (const unwind::Interrupted&) {  // NOLINT(bugprone-empty-catch): it must not cross Lua.
+    }
   }
 }
 

@@ -5,6 +5,9 @@
 // command-memory, the node offers its peers a smaller budget, so that a large command is refused
 // instead of killing all replicas.
 //
+// An entry keeps the budget that it was given. If the node's limit has fallen since, apply waits
+// for more memory, because the kernel would otherwise kill the node at every replay.
+//
 // It also allows huge pages while the heap is large and memory is not short. They save misses of
 // the processor's TLB, but would multiply the resident size of a small node.
 #pragma once
@@ -33,17 +36,20 @@ class MemoryWatch {
   // Call it once a second, on one thread and after the replica has started. It may wait for
   // RocksDB.
   void OfferCommandMemory(uint64_t client_bytes);
+  // The node stops. If apply waits for memory, the process exits.
+  void EndWaits() { ends_waits_ = true; }
 
  private:
   void Keep();
   void FitCaches(const server::Settings& settings);
   // See MemoryBudget::MakeRoom.
-  void MakeRoom(uint64_t bytes, bool is_write);
+  void MakeRoom(uint64_t bytes, uint64_t total_bytes);
+  uint64_t BytesBesideCaches() const;
+  void AwaitLimit(uint64_t bytes, uint64_t total_bytes);
 
   const server::Config* const config_;
   engine::Engine* const engine_;
   replica::Replica* const replica_;
-  const uint64_t memory_bytes_;
 
   // Of the keeper thread: the recent peak of all that is not a cache.
   double others_bytes_ = 0;
@@ -59,6 +65,7 @@ class MemoryWatch {
   std::atomic<bool> had_large_write_ = false;
 
   std::atomic<bool> is_stopping_ = false;
+  std::atomic<bool> ends_waits_ = false;
   std::thread keeper_;
 };
 

@@ -5,6 +5,7 @@
 #include <system_error>
 
 #include "base/glob.h"
+#include "base/memory.h"
 #include "base/parse.h"
 #include "config/config_file.h"
 #include "config/environment.h"
@@ -195,6 +196,27 @@ Status Config::Set(std::span<const std::pair<std::string_view, std::string_view>
   written_ = std::move(written);
   settings_ = std::make_shared<const Settings>(std::move(*settings));
   return Status::Ok();
+}
+
+void Config::Resize(uint64_t memory_bytes,
+                    const std::function<void(const Settings&, const Settings&)>& publish) {
+  const MutexLock lock(mutex_);
+  SetMemoryLimit(memory_bytes);
+  const auto sizes = written_.relative_sizes;
+  const auto compute = [&](std::string_view name, int64_t least) {
+    const OptionSpec& option = *FindOption(name);
+    auto& bytes = option.In<int64_t>(written_);
+    if (!SetValue(option, sizes.at(name), &written_).ok()) bytes = option.allowed.min;
+    if (bytes != 0) bytes = std::max(bytes, least);
+  };
+  // The others are shares of it.
+  if (sizes.contains("node-memory")) compute("node-memory", kMinNodeMemoryBytes);
+  for (const auto& [name, text] : sizes) {
+    if (name != "node-memory") compute(name, 0);
+  }
+  const auto before =
+      std::exchange(settings_, std::make_shared<const Settings>(*Complete(written_)));
+  publish(*before, *settings_);
 }
 
 int64_t Config::CutOffTimeoutMs() const {

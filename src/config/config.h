@@ -61,6 +61,11 @@ class Config {
   Status Set(std::span<const std::pair<std::string_view, std::string_view>> pairs,
              const std::function<Status(const Settings& before, const Settings& now)>& publish);
 
+  // The process may now use this much memory. Computes the relative sizes again, and calls
+  // `publish` as Set does.
+  void Resize(uint64_t memory_bytes,
+              const std::function<void(const Settings& before, const Settings& now)>& publish);
+
   // CONFIG REWRITE: the present values into the file. The error is Redis's line.
   // `shared` has the cluster-wide ones, which this class does not follow.
   Status Rewrite(const engine::ClusterSettings* shared = nullptr);

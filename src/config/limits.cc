@@ -33,6 +33,7 @@ Limits LimitsOf(const Settings& settings) {
   limits.client_query_buffer_bytes = static_cast<uint64_t>(settings.client_query_buffer_bytes);
   limits.client_memory_bytes = static_cast<uint64_t>(settings.client_memory_bytes);
   limits.large_request_memory_bytes = LargeRequestBytes(settings);
+  limits.is_client_memory_auto = IsAuto(settings, &Settings::client_memory_bytes);
   limits.output = settings.client_output_buffer_limit.normal;
   limits.pubsub_output = settings.client_output_buffer_limit.pubsub;
   limits.tracking_table_max_keys = static_cast<uint64_t>(settings.tracking_table_max_keys);

@@ -30,6 +30,7 @@ struct Limits {
   uint64_t client_memory_bytes = uint64_t{1} << 30;
   // What the one client whose turn it is may hold beside that (net/input_turns.h).
   uint64_t large_request_memory_bytes = uint64_t{1} << 30;
+  bool is_client_memory_auto = false;
 
   // client-output-buffer-limit, of clients that are subscribed to something and of the others.
   OutputLimit output;

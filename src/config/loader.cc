@@ -272,24 +272,18 @@ Status Loader::Include(const std::string& pattern) {
 }
 
 Status Loader::Set(const OptionSpec& option, std::string_view text) {
-  RETURN_IF_ERROR(SetValue(option, text, &loaded_.settings));
-  if (option.type == OptionType::kMemory || option.type == OptionType::kMemoryOrShare) {
-    sizes_[&option] = text;
-  }
-  return Status::Ok();
+  Status set = SetValue(option, text, &loaded_.settings);
+  if (!set.ok()) loaded_.settings.relative_sizes.erase(option.name);  // It is reported only once.
+  return set;
 }
 
 void Loader::AssumeNodeMemory(int64_t bytes) {
   Settings& settings = loaded_.settings;
   const int64_t own = std::exchange(settings.node_memory_bytes, bytes);
-  for (const OptionSpec& option : Options()) {
-    const auto given = sizes_.find(&option);
-    const std::string_view text = given == sizes_.end() ? option.default_value : given->second;
-    const bool follows = given != sizes_.end() || text == "auto";
-    if (!follows || option.name == "node-memory") continue;
-    if (option.type != OptionType::kMemory && option.type != OptionType::kMemoryOrShare) continue;
-    if (const Status set = SetValue(option, text, &settings); !set.ok()) {
-      AddError(places_[option.name], fmt::format("'{}': {}", option.name, set.message()));
+  for (const auto& [name, text] : std::map(settings.relative_sizes)) {
+    if (name == "node-memory") continue;
+    if (const Status set = SetValue(*FindOption(name), text, &settings); !set.ok()) {
+      AddError(places_[name], fmt::format("'{}': {}", name, set.message()));
     }
   }
   settings.node_memory_bytes = own;

@@ -97,7 +97,6 @@ class Loader {
   size_t error_count_ = 0;
   std::map<std::string_view, std::string> places_;  // where each option was last set
   std::set<const OptionSpec*> from_default_variables_;
-  std::map<const OptionSpec*, std::string> sizes_;  // as written, because node-memory may follow
   std::set<std::string> ignored_;
   std::vector<std::string> open_files_;
   size_t files_read_ = 0;

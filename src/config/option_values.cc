@@ -244,7 +244,12 @@ Status SetValue(const OptionSpec& option, std::string_view text, Settings* setti
     return Bad(fmt::format("argument must not exceed {} bytes", engine::kMaxClusterSettingBytes));
   }
   const uint64_t memory = option.name == "node-memory" ? MemoryLimit() : NodeMemory(*settings);
-  if ((option.type == kMemory || option.type == kMemoryOrShare) && EqualsIgnoreCase(text, "auto")) {
+  const bool is_size = option.type == kMemory || option.type == kMemoryOrShare;
+  settings->relative_sizes.erase(option.name);
+  if (is_size && (text.ends_with('%') || EqualsIgnoreCase(text, "auto"))) {
+    settings->relative_sizes.emplace(option.name, text);
+  }
+  if (is_size && EqualsIgnoreCase(text, "auto")) {
     if (option.auto_bytes != nullptr)
       return SetNumber(option, static_cast<int64_t>(option.auto_bytes(memory)), settings);
     const auto* const member = std::get_if<int64_t Settings::*>(&option.member);

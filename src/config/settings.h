@@ -3,7 +3,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/status.h"
@@ -33,6 +35,8 @@ struct Settings : engine::ClusterSettings {
     return of_features.Get<Values>();
   }
   ValuesByType of_features;
+  // The sizes that were given as `auto` or a percentage, as written, by the name of their option.
+  std::map<std::string_view, std::string> relative_sizes;
 
   std::string defaults;  // see RecommendedValue in options.h
 

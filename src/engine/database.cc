@@ -75,7 +75,8 @@ rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
   FlushGuard::Configure(&options);
   // The apply role alone writes.
   options.allow_concurrent_memtable_write = false;
-  options.db_write_buffer_size = given.write_buffer_bytes;
+  options.write_buffer_manager =
+      std::make_shared<rocksdb::WriteBufferManager>(given.write_buffer_bytes);
   // One flush, and at least two compactions. RocksDB starts the second only when it is behind.
   // During a long compaction, it merges the new files of level 0, which would stall writes.
   options.max_background_jobs = 1 + std::max(2, given.background_threads);
@@ -88,7 +89,7 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
                                            const DatabaseOptions& given, Family family,
                                            const std::atomic<bool>* partitions) {
   rocksdb::ColumnFamilyOptions options(wide);
-  // db_write_buffer_size decides when to flush; this only sizes one family's memtable filter.
+  // The WriteBufferManager decides when to flush; this only sizes one family's memtable filter.
   options.write_buffer_size = given.write_buffer_bytes;
   // If empty memtables took half of the buffer, each write during a flush would start another.
   options.arena_block_size = std::min<size_t>(given.write_buffer_bytes / 32, 1 << 20);
@@ -176,6 +177,7 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
                              FamilyOptions(wide, given, family, &database->partitions_));
   }
   database->files_ = std::make_shared<FullDiskFiles>(wide.env->GetFileSystem(), path);
+  database->write_buffer_ = wide.write_buffer_manager;
   database->env_ = NewWatchedEnv(database->files_);
   wide.env = database->env_.get();
   std::vector<rocksdb::ColumnFamilyHandle*> handles;

@@ -108,6 +108,8 @@ class Database {
   const std::string& path() const { return path_; }
   rocksdb::DB* db() const { return db_.get(); }
 
+  void ResizeWriteBuffer(size_t bytes) const { write_buffer_->SetBufferSize(bytes); }
+
  private:
   Database(std::string path, const DatabaseOptions& options)
       : path_(std::move(path)),
@@ -123,6 +125,7 @@ class Database {
   const int max_tries_with_room_;
   std::shared_ptr<FullDiskFiles> files_;  // shared with env_
   std::unique_ptr<rocksdb::Env> env_;
+  std::shared_ptr<rocksdb::WriteBufferManager> write_buffer_;  // shared with db_
   std::unique_ptr<rocksdb::DB> db_;
   std::array<rocksdb::ColumnFamilyHandle*, kFamilyCount> families_{};
   mutable RecordCache records_;

@@ -431,6 +431,11 @@ class EngineImpl final : public Engine {
 
   void FitCaches(const CacheRoom& room) override {
     const std::lock_guard<std::mutex> lock(resize_mutex_);
+    if (room.write_buffer_bytes != 0) {
+      // Memtables keep the layout that they were given at start, which fits only this range.
+      const size_t first = database_options_.write_buffer_bytes;
+      database()->ResizeWriteBuffer(std::clamp(room.write_buffer_bytes, first / 4, first));
+    }
     const CacheSizes held = CachedBytes();
     const CacheSizes earned = earnings_.Take(*database(), *database_options_.statistics);
     // A lookup that misses the filters and indexes reads a block of them in each level.

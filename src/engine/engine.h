@@ -43,6 +43,7 @@ struct CacheRoom {
   bool is_block_fixed = false;
   bool is_record_fixed = false;
   bool is_page_fixed = false;
+  size_t write_buffer_bytes = 0;  // replaces that of the EngineOptions, unless it is 0
 };
 
 struct EngineStats {

@@ -43,7 +43,6 @@ constexpr uint64_t kLongPipelineBytes = 64 << 10;
 // How long a dismissed client may keep sending, and how long a killed client stays at most.
 constexpr int64_t kMaxDismissalMs = 5000;
 constexpr int64_t kMaxKillMs = 1000;
-constexpr int kMaxPieces = 64;
 // While memory is short, a client needs its turn to hold more of a request than this.
 constexpr size_t kSmallRequestBytes = 4 << 10;
 // It keeps the turn as long as it sends this much in each period. While it is exempt from a limit
@@ -97,7 +96,9 @@ void InputBuffer::Consume(size_t n) {
   if (begin_ < end_) return;
   std::free(data_);
   data_ = nullptr;
-  begin_ = end_ = capacity_ = 0;
+  begin_ = end_ = capacity_ = seen_bytes_ = 0;
+  spilled_.reset();
+  spills_ = 0;
 }
 
 void InputBuffer::Shrink() {
@@ -108,6 +109,31 @@ void InputBuffer::Shrink() {
   std::free(std::exchange(data_, kept));
   capacity_ = end_ = size();
   begin_ = 0;
+}
+
+bool InputBuffer::SpillIfPaused(SpillFile* file, int64_t now_ms) {
+  if (std::exchange(seen_bytes_, size()) != size()) seen_ms_ = now_ms;
+  // The pause doubles, so that a distant or trickling client is not copied again and again.
+  const bool has_paused = now_ms - seen_ms_ >= (kSlowTurnMs / 2) << spills_;
+  if (!has_paused || file == nullptr || is_spilled() || size() < kSmallRequestBytes) return false;
+  spilled_ = file->Write(view());
+  if (!is_spilled()) return false;
+  ++spills_;
+  std::free(std::exchange(data_, nullptr));
+  end_ -= std::exchange(begin_, 0);
+  capacity_ = 0;
+  return true;
+}
+
+bool InputBuffer::Restore() {
+  const std::shared_ptr<const SpilledBytes> spilled = std::move(spilled_);
+  if (spilled == nullptr) return true;
+  end_ = 0;
+  char* const to = Reserve(spilled->size());
+  Filled(spilled->size());
+  if (spilled->Read(0, {to, size()})) return true;
+  log::warn("a client was closed: its request could not be read back from disk");
+  return false;
 }
 
 // --- Connection ------------------------------------------------------------------------------
@@ -207,6 +233,7 @@ void Connection::Receive() {
     return Stall();
   }
   bool own_buffer = !input_.empty();
+  if (own_buffer && !input_.Restore()) return Close();
   char* to = loop_->receive_buffer();
   size_t room = kReceiveBytes;
   if (own_buffer) {
@@ -252,7 +279,8 @@ void Connection::Receive() {
 // The next read may double the buffer, and other loops may do the same at that moment.
 bool Connection::IsMemoryShort(uint64_t quarters) const {
   constexpr uint64_t kBuffersGrowingAtOnce = 8;
-  return loop_->IsMemoryShort(quarters, kBuffersGrowingAtOnce * input_.capacity());
+  return loop_->IsMemoryShort(quarters,
+                              kBuffersGrowingAtOnce * std::max(input_.capacity(), input_.size()));
 }
 
 bool Connection::TakeTurn() {
@@ -304,6 +332,16 @@ void Connection::ReviewTurn(int64_t now_ms) {
   }
   const bool is_exempt = HasTurn() && loop_->IsMemoryNearlyFull();
   if (now_ms - progress_ms_ >= (is_exempt ? kExemptTurnPeriodMs : kTurnPeriodMs)) LeaveTurns();
+}
+
+void Connection::ReviewRequest() {
+  // With a limit that the operator has chosen, the client is closed when that is reached.
+  const bool may_spill = !stalled_ && !input_.empty() && session_->login.authenticated &&
+                         loop_->dispatcher().limits().is_client_memory_auto && BytesInSocket() == 0;
+  if (may_spill && input_.SpillIfPaused(loop_->spill_file(), loop_->dispatcher().now_ms())) {
+    LeaveTurns();
+  }
+  if (may_spill || in_turns_) Publish();
 }
 
 void Connection::LeaveTurns() {
@@ -529,7 +567,8 @@ void Connection::Stall() {
 void Connection::Resume() {
   if (closed() || !stalled_) return;
   stalled_ = false;
-  input_.Consume(Parse(input_.view()));
+  if (!backlog_.empty() && !input_.Restore()) return Close();
+  if (!input_.is_spilled()) input_.Consume(Parse(input_.view()));
   if (!stalled_ && !backlog_.empty()) {
     // One part in a turn, as if it came from the socket.
     input_.Refill(&backlog_);
@@ -545,59 +584,20 @@ void Connection::Resume() {
   CloseIfDone();
 }
 
-void Connection::ReadBack(const server::OutputBuffer& output) {
-  reading_back_ = std::make_shared<Connection*>(this);
-  // The bounds are those of Send, because TLS must be offered an unfinished record again in full.
-  loop_->server().disk_readers().Run([loop = loop_, weak = std::weak_ptr(reading_back_),
-                                      read = output.FrontReader(kMaxPieces, kReceiveBytes)] {
-    loop->Post([weak, bytes = read()] {
-      if (const auto connection = weak.lock()) (*connection)->OnReadBack(bytes);
-    });
-  });
-}
-
-void Connection::OnReadBack(std::string_view bytes) {
-  reading_back_.reset();
-  if (closed()) return;
-  if (!bytes.empty()) return Flush(bytes);
-  log::warn("client {} {} closed: its replies could not be read back from disk", session_->id(),
-            session_->identity.peer_address);
-  Close();
-}
-
-bool Connection::Send(server::OutputBuffer* output, std::string_view read_back) {
-  if (reading_back_ != nullptr) return true;
-  struct iovec pieces[kMaxPieces];
-  pieces[0] = {const_cast<char*>(read_back.data()), read_back.size()};
-  const std::span<char> scratch(loop_->receive_buffer(), kReceiveBytes);
-  const int count = read_back.empty() ? output->Gather(pieces, kMaxPieces, scratch) : 1;
-  if (count < 0) {
-    ReadBack(*output);
-    return true;
-  }
-  const ssize_t n = net::Send(fd_, tls_.get(), pieces, count);
-  if (n < 0 && !ShouldRetry()) Close();
-  if (n <= 0) return !closed();
-  output->Consume(static_cast<size_t>(n));
-  loop_->stats().CountSent(static_cast<uint64_t>(n));
-  session_->usage.bytes_out.Add(static_cast<uint64_t>(n));
-  busy_ms_ = loop_->dispatcher().now_ms();
-  input_full_since_ms_ = -1;
-  return true;
-}
-
 void Connection::CountUnsent() {
-  const size_t bytes = set_aside_.resident_bytes() + session_->replies.output().resident_bytes() +
-                       session_->replies.resident_slot_bytes();
-  loop_->AddUnsent(std::exchange(unsent_, bytes), bytes);
+  unsent_ = set_aside_.resident_bytes() + session_->replies.output().resident_bytes() +
+            session_->replies.resident_slot_bytes();
+  const size_t unshared = unsent_ - set_aside_.shared_bytes() - session_->replies.shared_bytes();
+  loop_->AddUnsent(std::exchange(unshared_, unshared), unshared);
 }
 
 bool Connection::Spill() {
-  // Messages keep coming whether or not a client reads, so a file would only delay its end.
-  if (loop_->spill_file() == nullptr || session_->listening.subscriptions() > 0 ||
-      session_->listening.monitor) {
-    return false;
-  }
+  // Messages keep coming whether or not a client reads, so without a limit they would fill the
+  // disk.
+  const bool is_unlimited = session_->listening.subscriptions() > 0
+                                ? loop_->dispatcher().limits().pubsub_output.hard_bytes == 0
+                                : static_cast<bool>(session_->listening.monitor);
+  if (loop_->spill_file() == nullptr || is_unlimited) return false;
   CountUnsent();
   const size_t before = unsent_;
   set_aside_.Spill(loop_->spill_file());
@@ -607,16 +607,22 @@ bool Connection::Spill() {
   return unsent_ < before;
 }
 
-void Connection::Flush(std::string_view read_back) {
+void Connection::Flush() {
   if (closed()) return;
   const int64_t now_ms = loop_->dispatcher().now_ms();
   // Before the errors leave, because the client may answer them with a new attempt.
   if (!session_->pipeline.refusal.empty()) ReviewRefusal(/*socket_was_emptied=*/false);
   const bool ends_pipeline = session_->pipeline.has_effect && IsPipelineAnswered(now_ms);
   const bool held = session_->pipeline.hold != server::Hold::kNone;
-  if (unread_bytes() > 0 && !held &&
-      !Send(set_aside_.empty() ? &session_->replies.output() : &set_aside_, read_back)) {
-    return;
+  if (unread_bytes() > 0 && !held) {
+    const ssize_t sent = sender_.Send(
+        fd_, tls_.get(), set_aside_.empty() ? &session_->replies.output() : &set_aside_);
+    if (sent < 0) return Close();
+    if (sent > 0) {
+      session_->usage.bytes_out.Add(static_cast<uint64_t>(sent));
+      busy_ms_ = now_ms;
+      input_full_since_ms_ = -1;
+    }
   }
   if (ends_pipeline && unread_bytes() == 0) {
     session_->pipeline.has_effect = false;
@@ -624,7 +630,7 @@ void Connection::Flush(std::string_view read_back) {
   }
   CountUnsent();
   if (unsent_ >= kMinSpillBytes && loop_->TooMuchUnsent()) Spill();
-  SetWriting(unread_bytes() > 0 && !held && reading_back_ == nullptr);
+  SetWriting(unread_bytes() > 0 && !held && !sender_.waits_for_disk());
   Publish();
   if (OverOutputLimits(now_ms)) return CloseForOutput("it exceeds client-output-buffer-limit");
   CloseIfDone();
@@ -719,7 +725,6 @@ void Connection::Sweep(int64_t now_ms) {
     if (closed()) return;
   }
   if (session_->cues.must_reconnect && IsIdle()) return Dismiss("a member has failed");
-  if (in_turns_) Publish();
   if (RunsScript(*session_)) {
     // A client that has stopped sending may still read, so its script runs until others need the
     // thread.
@@ -748,15 +753,14 @@ void Connection::Sweep(int64_t now_ms) {
   int64_t timeout_s = loop_->dispatcher().limits().timeout_s;
   // Whoever waits for a reply, for messages or for what MONITOR shows has nothing to say.
   if (session_->replies.has_slots() || session_->listening.subscriptions() > 0 ||
-      session_->listening.monitor || session_->sync.is_streaming || reading_back_ != nullptr ||
+      session_->listening.monitor || session_->sync.is_streaming || sender_.waits_for_disk() ||
       awaits_turn_ || session_->pipeline.waits_for == server::WaitsFor::kIntake) {
     busy_ms_ = now_ms;
   }
   const int64_t silent_since_ms = std::max<int64_t>(session_->usage.last_command_ms, busy_ms_);
   if (timeout_s > 0 && now_ms - silent_since_ms > timeout_s * 1000) return Close();
   if (loop_->dispatcher().Stalled(*session_)) {
-    return CloseForOutput("it read almost none of a large reply for " +
-                          std::to_string(server::kStreamStallNs / 1'000'000'000) + " s");
+    return CloseForOutput("it read almost none of a large reply that does not fit on disk");
   }
   if (OverOutputLimits(now_ms)) CloseForOutput("it exceeds client-output-buffer-limit");
 }
@@ -769,17 +773,19 @@ void Connection::Publish() {
   session_->usage.query_bytes = input_.size() + backlog_.bytes();
   session_->usage.query_capacity = input_.capacity() + backlog_.memory() + parser_.memory();
   session_->usage.output_bytes = unread_bytes();
-  session_->usage.output_memory = set_aside_.memory() + session_->replies.output().memory() +
-                                  session_->replies.resident_slot_bytes();
+  session_->usage.output_memory =
+      set_aside_.memory() + session_->replies.output().memory() + set_aside_.shared_bytes() +
+      session_->replies.output().shared_bytes() + session_->replies.resident_slot_bytes();
   session_->usage.outstanding_count = session_->replies.slot_count();
-  const uint64_t memory = session_->memory();
+  const uint64_t memory =
+      session_->memory() - set_aside_.shared_bytes() - session_->replies.shared_bytes();
   loop_->AddMemory(memory_, memory);
   memory_ = memory;
   if (!HasTurn()) return;
   const bool fits = session_->usage.query_bytes + session_->usage.transaction_bytes +
                         session_->usage.standing_bytes <=
                     loop_->dispatcher().limits().large_request_memory_bytes;
-  loop_->input_turns().exempt_bytes = fits ? memory - session_->usage.output_memory : 0;
+  loop_->input_turns().exempt_bytes = fits ? session_->memory() - session_->usage.output_memory : 0;
 }
 
 void Connection::Close() {
@@ -787,8 +793,9 @@ void Connection::Close() {
   SetReading(false);
   SetWriting(false);
   LeaveTurns();
-  loop_->AddUnsent(unsent_, 0);
-  unsent_ = 0;
+  loop_->AddUnsent(unshared_, 0);
+  unsent_ = unshared_ = 0;
+  set_aside_.Clear();
   loop_->AddMemory(memory_, 0);
   memory_ = 0;
   if (lingers_since_ms_ >= 0) loop_->server().lingering_sockets.fetch_sub(1);

@@ -20,6 +20,7 @@
 #include <memory>
 #include <string_view>
 
+#include "net/output_sender.h"
 #include "net/tls.h"
 #include "resp/parser.h"
 #include "server/session/session.h"
@@ -55,7 +56,18 @@ class InputBuffer {
   // Frees the capacity that is not in use.
   void Shrink();
 
+  // Moves the bytes to disk if they are many and none has come for a while. Call it regularly.
+  bool SpillIfPaused(SpillFile* file, int64_t now_ms);
+  // Until Restore, only the size may be asked for, or all bytes consumed.
+  bool is_spilled() const { return spilled_ != nullptr; }
+  // It may wait for the disk. False after a disk error.
+  [[nodiscard]] bool Restore();
+
  private:
+  std::shared_ptr<const SpilledBytes> spilled_;
+  size_t seen_bytes_ = 0;  // by SpillIfPaused, since seen_ms_
+  int64_t seen_ms_ = 0;
+  int spills_ = 0;
   char* data_ = nullptr;
   size_t begin_ = 0;
   size_t end_ = 0;
@@ -73,7 +85,7 @@ class Connection {
   // Registers the events. Once.
   void Start();
   // Sends what it can; the loop calls it at the end of a turn in which replies came.
-  void Flush() { Flush({}); }
+  void Flush();
   // Whether commands that were left, or further bytes, can be taken now.
   bool MayServe();
   // For a stalled connection, after each turn: reads on if the stall will not end by itself.
@@ -93,6 +105,8 @@ class Connection {
   void Dismiss(std::string_view cause, server::Waiter::End end = server::Waiter::End::kClosing);
   // For CLIENT KILL: closes at once, unless the client would then repeat a write.
   void Kill();
+  // Each tick while requests queue: a client that has paused inside one gives up its place.
+  void ReviewRequest();
   // Once a second: idle and output limits.
   void Sweep(int64_t now_ms);
   // The node is cut off. Ends a client that is blocked, subscribed or tracking keys, or any client
@@ -142,13 +156,6 @@ class Connection {
   bool IsBacklogFull() const;
   void CloseForInput(std::string_view reason);
   void CloseForOutput(std::string_view reason);
-  // Unless `read_back` is empty, it is a copy of the first unread bytes.
-  void Flush(std::string_view read_back);
-  // Sends from the front of the buffer. Returns false if the connection was closed.
-  bool Send(server::OutputBuffer* output, std::string_view read_back);
-  // Has a disk reader fetch the front of the buffer. Nothing is sent until that is done.
-  void ReadBack(const server::OutputBuffer& output);
-  void OnReadBack(std::string_view bytes);
   void CountUnsent();
   size_t unread_bytes() const { return set_aside_.bytes() + session_->replies.output().bytes(); }
   // Parses and dispatches from the front; returns the bytes consumed.
@@ -169,8 +176,7 @@ class Connection {
   InputBuffer input_;
   server::OutputBuffer backlog_;    // input that follows input_; empty unless stalled_
   server::OutputBuffer set_aside_;  // replies that precede the session's output
-  // Set during ReadBack, whose result finds the connection through a weak pointer.
-  std::shared_ptr<Connection*> reading_back_;
+  OutputSender sender_{loop_, [this] { Flush(); }};
   struct event read_event_;
   struct event write_event_;
   bool reading_ = false;
@@ -191,6 +197,7 @@ class Connection {
   int64_t lingers_since_ms_ = -1;     // everything is sent, and the client is about to close
   int64_t input_full_since_ms_ = -1;  // and the client has read nothing
   size_t unsent_ = 0;                 // after the last Flush
+  size_t unshared_ = 0;               // the part of that which the loop counts for this client
   uint64_t memory_ = 0;               // the session's, as the loop counts it
   int64_t over_soft_since_ms_ = -1;
   int64_t busy_ms_ = 0;  // when it was last sent something, or seen to wait for it

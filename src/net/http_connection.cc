@@ -22,7 +22,6 @@ bool IsEventSource(const HttpRequest& request) {
          request.accept->starts_with(kEventStreamType) && SplitTarget(request.target).is_keys_api();
 }
 
-constexpr size_t kIdleWatchBufferBytes = 4 << 10;
 constexpr size_t kWaitingRequestBytes = 4 << 10;
 
 bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
@@ -108,6 +107,11 @@ void HttpConnection::Receive() {
   }
   // Removing the event only when it fires saves two system calls on most requests.
   if (state_ != State::kReceiving || !input_.empty()) return SetReading(false);
+  if (body_.is_spilled()) {
+    http_->AddBuffered(body_.size() - std::min(body_.size(), reserved_bytes_));
+    reserved_bytes_ -= std::min(body_.size(), reserved_bytes_);
+    if (!body_.Restore()) return Close();
+  }
   // Little is read of a request that may have to wait.
   const size_t least = tls_ == nullptr ? kWaitingRequestBytes : TlsStream::kLeastRoom;
   const bool is_limited = http_->IsMemoryShort() && (body_.empty() || reserved_bytes_ > 0);
@@ -153,7 +157,7 @@ size_t HttpConnection::Parse(std::string_view bytes) {
         if (tls_ != nullptr && tls_->ended() && backlog_.empty()) {
           Close();
         } else if (std::exchange(owes_continue_, false)) {
-          out_head_ += "HTTP/1.1 100 Continue\r\n\r\n";
+          output_.Append(std::string_view("HTTP/1.1 100 Continue\r\n\r\n"));
           Flush();
         }
         return bytes.size();
@@ -226,7 +230,8 @@ void HttpConnection::Resume() {
 
 bool HttpConnection::ReserveBody(size_t most_bytes) {
   // Between two chunks, nothing is announced.
-  const size_t bytes = std::max<uint64_t>(parser_.remaining_bytes(), kWaitingRequestBytes);
+  const size_t bytes = std::max<uint64_t>(parser_.remaining_bytes(), kWaitingRequestBytes) +
+                       (body_.is_spilled() ? body_.size() : 0);
   if (bytes > most_bytes) return false;
   http_->AddBuffered(reserved_bytes_ = bytes);
   return true;
@@ -269,17 +274,19 @@ void HttpConnection::BeginEvents(HttpResponse head, WatchRequest watch) {
   keep_alive_ = false;
   head.AddHeader("Connection", "close");
   if (!request().is_http_1_0) head.AddHeader("Transfer-Encoding", "chunked");
-  head.AppendHead(loop_->server().clock().WallMs(), &out_head_);
+  AppendHead(head);
   SetReading(true);
   http_->AddWatcher(id_, this, std::move(watch), NewWatchClient(loop_->server(), fd_, peer_));
 }
 
+void HttpConnection::AppendHead(const HttpResponse& response) {
+  response.AppendHead(loop_->server().clock().WallMs(), output_.Tail());
+  output_.Appended();
+}
+
 void HttpConnection::AppendChunk(std::string_view bytes) {
-  if (request().is_http_1_0) {
-    out_head_ += bytes;
-  } else {
-    out_head_.append(fmt::format("{:x}\r\n", bytes.size())).append(bytes).append("\r\n");
-  }
+  if (request().is_http_1_0) return output_.Append(bytes);
+  output_.Append(fmt::format("{:x}\r\n{}\r\n", bytes.size(), bytes));
 }
 
 void HttpConnection::SendEvents(std::string_view events) {
@@ -324,46 +331,41 @@ void HttpConnection::Respond(HttpResponse response) {
     response.AddHeader("Connection", keep_alive_ ? "keep-alive" : "close");
   }
   if (parser_.saw_redis_command()) {
-    out_head_ += WrongPortError(loop_->server(), tls_ != nullptr);
+    output_.Append(WrongPortError(loop_->server(), tls_ != nullptr));
     return Flush();
   }
   if (response.status >= 400 && SplitTarget(request().target).is_keys_api()) {
     response.ConvertErrorToJson();
   }
-  response.AppendHead(loop_->server().clock().WallMs(), &out_head_);
+  AppendHead(response);
   if (request().method != "HEAD") {
-    out_body_ = std::move(response.body);
-    out_body_offset_ = response.body_offset;
+    output_.Append(std::move(response.body.erase(0, response.body_offset)));
   }
   Flush();
 }
 
 void HttpConnection::Flush() {
-  iovec pieces[] = {{out_head_.data(), out_head_.size()},
-                    {out_body_.data() + out_body_offset_, out_body_.size() - out_body_offset_}};
-  const int first = out_head_.empty() ? 1 : 0;
-  const ssize_t n = Send(fd_, tls_.get(), pieces + first, 2 - first);
-  if (n < 0 && !ShouldRetry()) return Close();
-  if (n > 0) {
-    const auto sent = static_cast<size_t>(n);
-    out_body_offset_ += sent - std::min(sent, out_head_.size());
-    out_head_.erase(0, sent);
-    loop_->stats().CountSent(sent);
-    progress_ms_ = http_->NowMs();
-  }
-  SetUnsent(out_head_.size() + out_body_.size() - out_body_offset_);
-  SetWriting(unsent_ > 0);
-  if (unsent_ > 0 && state_ == State::kSending) SetReading(true);
-  if (unsent_ == 0 && state_ == State::kSending) EndResponse();
-  if (unsent_ == 0 && state_ == State::kWatching) {
-    if (out_head_.capacity() > kIdleWatchBufferBytes) out_head_.shrink_to_fit();
-    http_->OnWatcherDrained(id_);
-  }
+  if (state_ == State::kClosed) return;
+  const ssize_t sent = sender_.Send(fd_, tls_.get(), &output_);
+  if (sent < 0) return Close();
+  if (sent > 0) progress_ms_ = http_->NowMs();
+  SetUnsent(output_.resident_bytes());
+  if (unsent_ > 0 && loop_->TooMuchUnsent()) Spill();
+  SetWriting(!output_.empty() && !sender_.waits_for_disk());
+  if (!output_.empty() && state_ == State::kSending) SetReading(true);
+  if (output_.empty() && state_ == State::kSending) EndResponse();
+  if (output_.empty() && state_ == State::kWatching) http_->OnWatcherDrained(id_);
+}
+
+bool HttpConnection::Spill() {
+  const size_t before = unsent_;
+  if (before == 0 || loop_->spill_file() == nullptr) return false;
+  output_.Spill(loop_->spill_file());
+  SetUnsent(output_.resident_bytes());
+  return unsent_ < before;
 }
 
 void HttpConnection::EndResponse() {
-  std::string().swap(out_body_);
-  out_body_offset_ = 0;
   SetReading(true);
   if (!keep_alive_) {
     if (!has_unread_request_) return Close();
@@ -386,6 +388,11 @@ void HttpConnection::CheckTimeouts() {
     return FollowExchange();
   }
   if (paused() || state_ == State::kAdmitting) return;
+  if (state_ == State::kReceiving && http_->IsMemoryShort() && !body().empty() && input_.empty() &&
+      backlog_.empty() && !HasUnreadInput() &&
+      body_.SpillIfPaused(loop_->spill_file(), http_->NowMs())) {
+    http_->RemoveBuffered(body_.size() + std::exchange(reserved_bytes_, 0));
+  }
   if (state_ == State::kSending && !input_ended_ && !reading_) {
     // The backlog was full. Flush reads on, and shows whether a slow client has made room.
     Flush();
@@ -428,14 +435,14 @@ void HttpConnection::Close() {
   SetUnsent(0);
   loop_->http_backlog_bytes() -= backlog_.bytes();
   backlog_.Clear();
-  std::string().swap(out_body_);
+  output_.Clear();
   tls_.reset();
   ::close(fd_);
   http_->OnClosed(id_);
 }
 
 void HttpConnection::DropBody() {
-  http_->RemoveBuffered(body_.size() + std::exchange(reserved_bytes_, 0));
+  http_->RemoveBuffered(body().size() + std::exchange(reserved_bytes_, 0));
   body_.Consume(body_.size());
 }
 

@@ -48,6 +48,8 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   // Ends the current request.
   void Respond(HttpResponse response);
   void CheckTimeouts();
+  // Moves the unsent response to disk. Returns whether that has freed memory.
+  bool Spill();
   // Whether the client has been silent for so long that its place may go to a new one.
   bool MayYield(int64_t now_ms) const;
   // Whether the silence is this node's, which is about to read from the socket.
@@ -59,10 +61,13 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   int fd() const override { return fd_; }
   const HttpPeer& peer() const override { return peer_; }
   const HttpRequest& request() const override { return parser_.request(); }
-  std::string_view body() const override { return body_.empty() ? "" : body_.view(); }
+  std::string_view body() const override {
+    return body_.empty() || body_.is_spilled() ? "" : body_.view();
+  }
   size_t unsent() const { return unsent_; }
   int64_t progress_ms() const { return progress_ms_; }
   bool serving() const { return state_ == State::kServing; }
+  bool has_body() const { return !body_.empty(); }  // also on disk
   bool paused() const { return state_ == State::kPaused; }
   // Counts the rest of the body as buffered, unless it exceeds `most_bytes`. The connection is then
   // not paused until that has arrived.
@@ -72,7 +77,7 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
 
   void SendEvents(std::string_view events) override;
   void EndEvents(std::string_view last_event) override;
-  bool IsBackedUp() const override { return unsent_ > 0; }
+  bool IsBackedUp() const override { return !output_.empty(); }
   server::UserRef Authorize(const WatchRequest& watch) override;
 
  private:
@@ -101,6 +106,7 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   void FollowExchange();
   void CountResponse(int status);
   void BeginEvents(HttpResponse head, WatchRequest watch);
+  void AppendHead(const HttpResponse& response);
   void AppendChunk(std::string_view bytes);
   void Flush();
   void EndResponse();
@@ -136,10 +142,9 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   bool has_unread_request_ = false;
   std::unique_ptr<HttpExchange> exchange_;
 
-  std::string out_head_;
-  std::string out_body_;
-  size_t out_body_offset_ = 0;
-  size_t unsent_ = 0;
+  server::OutputBuffer output_;
+  OutputSender sender_{loop_, [this] { Flush(); }};
+  size_t unsent_ = 0;  // in memory
   bool keep_alive_ = true;
 };
 

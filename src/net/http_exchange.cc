@@ -70,8 +70,10 @@ HttpExchange::HttpExchange(IoLoop* loop, HttpServer* http, HttpCaller* caller)
 
 HttpExchange::~HttpExchange() { CloseSession(); }
 
-void HttpExchange::StartDiskRead(std::function<void()> read) {
-  disk_read_.Start(loop_->dispatcher().disk_threads(), std::move(read));
+void HttpExchange::StartDiskRead(std::function<void()> read, bool is_large) {
+  using enum server::DiskTask::Pool;
+  disk_read_.Start(loop_->dispatcher().disk_threads(), std::move(read),
+                   is_large ? kLargeReads : kReads);
 }
 
 template <class Read>
@@ -516,8 +518,14 @@ void HttpExchange::OnValueWithHeaders(std::string reply) {
     HttpResponse with_headers;
   };
   const std::shared_ptr<engine::View> view = NewView();
+  // A large value is read again rather than kept while its headers wait for the disk.
+  const bool is_large = reply.size() > server::kShortReplyBytes;
+  bool is_current = !is_large;
+  if (is_large)
+    server::FromMemory([&] { is_current = stamp_before_get_ == KeyStamp::Of(*view, key_); });
+  if (!is_current) std::string().swap(reply);
   auto find = [view, key = key_, ids = EventIdsOf(KeySlot(key_)),
-               before = reply.starts_with('-') ? KeyStamp() : stamp_before_get_] {
+               before = reply.starts_with('$') ? stamp_before_get_ : KeyStamp()] {
     Found found;
     const engine::SlotStates* const states = engine::SlotStatesOf(*view);
     found.is_elsewhere = states != nullptr && !IsReadable(states->OfKey(key));
@@ -530,7 +538,7 @@ void HttpExchange::OnValueWithHeaders(std::string reply) {
     AddKeyHeaders(*view, key, ids, &found.with_headers);
     return found;
   };
-  ReadState(std::move(find), [this, reply = std::move(reply)](Found found) mutable {
+  auto respond = [this, reply = std::move(reply)](Found found) mutable {
     if (found.is_elsewhere) return LeaveShard(KeySlot(key_));
     if (found.is_document && !Require({"json.get", key_})) return;
     if (found.newer_reply) reply = std::move(*found.newer_reply);
@@ -539,7 +547,8 @@ void HttpExchange::OnValueWithHeaders(std::string reply) {
     OnValue(std::move(reply), found.is_document);
     response_->headers += found.with_headers.headers;
     AddStalenessHeader(&*response_);
-  });
+  };
+  ReadState(std::move(find), std::move(respond), is_large);
 }
 
 void HttpExchange::OnValue(std::string reply, bool is_document) {

@@ -99,10 +99,10 @@ class HttpExchange {
   // Passes the result of `read` to `then`. If `read` would wait for the disk, it starts again on a
   // disk reader, so it must own what it uses, and Advance calls `then` later.
   template <class Read, class Then>
-  void ReadState(Read read, Then then);
+  void ReadState(Read read, Then then, bool is_large = false);
   template <class Read>
   void FinishWithState(Read read);
-  void StartDiskRead(std::function<void()> read);
+  void StartDiskRead(std::function<void()> read, bool is_large);
   void AddStalenessHeader(HttpResponse* response) const;
   void List();
   void OnListed(KeyPage page);
@@ -161,12 +161,12 @@ class HttpExchange {
 };
 
 template <class Read, class Then>
-void HttpExchange::ReadState(Read read, Then then) {
+void HttpExchange::ReadState(Read read, Then then, bool is_large) {
   using Value = decltype(read());
   if (Value value{}; server::FromMemory([&] { value = read(); })) return then(std::move(value));
   const auto value = std::make_shared<Value>();
   after_read_ = [value, then = std::move(then)]() mutable { then(std::move(*value)); };
-  StartDiskRead([value, read = std::move(read)] { *value = read(); });
+  StartDiskRead([value, read = std::move(read)] { *value = read(); }, is_large);
 }
 
 }  // namespace metastore::net

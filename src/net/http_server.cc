@@ -210,7 +210,7 @@ size_t HttpServer::MaxBufferedBytes() const {
 }
 
 bool HttpServer::MayReceive(const HttpConnection& connection) const {
-  return !IsMemoryShort() || connection.body().empty() || LargestBody() == &connection;
+  return !IsMemoryShort() || !connection.has_body() || LargestBody() == &connection;
 }
 
 // Half of what is left, so that slow clients leave memory for smaller bodies.
@@ -233,7 +233,7 @@ void HttpServer::ResumeReading() {
   bool others_wait = false;
   size_t reservable = connections_.empty() ? 0 : ReservableBytes();
   for (const auto& [id, connection] : connections_) {
-    if (buffered_bytes_ <= MaxBufferedBytes() / 2) connection->Unpause();
+    if (!IsMemoryShort()) connection->Unpause();
     if (connection->paused() && connection->ReserveBody(reservable)) {
       connection->Unpause();
       reservable = ReservableBytes();
@@ -249,6 +249,10 @@ void HttpServer::ResumeReading() {
       "an HTTP client closed: its body stalled after {} bytes for {} s while other requests waited",
       largest->body().size(), kHttpStallMs / 1000);
   largest->Close();
+}
+
+bool HttpServer::Spill() {
+  return std::ranges::count_if(AllConnections(), &HttpConnection::Spill) > 0;
 }
 
 size_t HttpServer::MostUnsent() const {

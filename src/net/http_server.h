@@ -49,6 +49,8 @@ class HttpServer {
   void EmptyQueues();
   // Whether Retry has work to do without a further event.
   bool HasRunnable() const;
+  // Moves unsent responses to disk. Returns whether that has freed memory.
+  bool Spill();
   size_t MostUnsent() const;  // of one connection
   // Closes the connection with the most unsent bytes if they are more than `bytes`.
   bool CloseWorstReader(size_t bytes);

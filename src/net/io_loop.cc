@@ -356,9 +356,17 @@ IoLoop::LargestClient IoLoop::FindLargestClient(
   return largest;
 }
 
+void IoLoop::CountShared() {
+  const uint64_t before = std::exchange(shared_bytes_, dispatcher_.shared_bytes());
+  if (before == shared_bytes_) return;
+  AddUnsent(before, shared_bytes_);
+  AddMemory(before, shared_bytes_);
+}
+
 void IoLoop::LimitUnsent() {
   const uint64_t limit = 2 * dispatcher_.limits().output_memory_bytes;
-  while (unsent_.total() > limit && unsent_.own() > 0) {
+  for (CountShared(); unsent_.total() > limit && unsent_.own() > 0; CountShared()) {
+    if (http_ != nullptr && http_->Spill()) continue;
     if (http_ != nullptr) unread_->most_http_bytes = http_->MostUnsent();
     const LargestClient largest = FindLargestClient(
         [](const server::Session& client) -> uint64_t { return client.usage.output_memory; });
@@ -401,7 +409,7 @@ void IoLoop::LimitMemory() {
   const auto is_over = [&] {
     return memory_.total() > limits.client_memory_bytes + input_turns_->exempt_bytes;
   };
-  while (is_over()) {
+  for (CountShared(); is_over(); CountShared()) {
     const LargestClient largest = FindLargestClient([&](const server::Session& client) {
       const bool is_exempt = client.id() == input_turns_->first() && input_turns_->exempt_bytes > 0;
       return client.no_evict || is_exempt ? 0 : client.memory();
@@ -419,6 +427,7 @@ void IoLoop::LimitMemory() {
 }
 
 void IoLoop::SendReplies() {
+  CountShared();
   dispatcher_.TakeDirty(&dirty_);
   for (server::Session* session : dirty_) {
     if (session->kind() == server::SessionKind::kHttp) {
@@ -528,6 +537,9 @@ void IoLoop::OnTick(evutil_socket_t, short, void* self) {
 void IoLoop::Tick() {
   int64_t now_ns = server_->clock().BootNs();
   if (guide_.HasNews()) guide_.Tell(AllConnections());
+  if (input_turns_->first() != 0) {
+    for (Connection* connection : AllConnections()) connection->ReviewRequest();
+  }
   if (now_ns - last_sweep_ns_ < kSweepNs) return;
   last_sweep_ns_ = now_ns;
   stats_->MeasureRates(now_ns);

@@ -162,6 +162,8 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   // idle, it does so at its next tick.
   LargestClient FindLargestClient(
       const std::function<uint64_t(const server::Session&)>& size_of) const;
+  // Brings the messages that clients share up to date in both totals.
+  void CountShared() REQUIRES(role_);
   // Keeps unread replies within twice output-memory.
   void LimitUnsent() REQUIRES(role_);
   // What maxmemory-clients says.
@@ -221,6 +223,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   // Replies taken from the mailbox in this turn, which unsent_ does not include yet.
   size_t taken_reply_bytes_ GUARDED_BY(role_) = 0;
   uint64_t tracking_bytes_ GUARDED_BY(role_) = 0;  // the part of memory_ that tracked keys have
+  uint64_t shared_bytes_ GUARDED_BY(role_) = 0;
   size_t http_backlog_bytes_ = 0;
   std::atomic<size_t> output_memory_bytes_;  // the option, for the apply role
   int64_t last_sweep_ns_ GUARDED_BY(role_) = 0;

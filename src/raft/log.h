@@ -28,6 +28,8 @@ class Log {
   // Entries up to here are on disk. It can fall when the tail is replaced.
   Index persisted_index() const { return persisted_index_; }
   size_t cached_bytes() const { return cached_bytes_; }
+  // The cache shrinks with the next entry.
+  void set_cache_limit_bytes(size_t bytes) { cache_limit_bytes_ = bytes; }
 
   bool Has(Index index) const { return index >= start_.index && index <= last_index_; }
   // Has(index).
@@ -76,7 +78,7 @@ class Log {
   void Evict();
 
   const LogReader* reader_;
-  const size_t cache_limit_bytes_;
+  size_t cache_limit_bytes_;
   Position start_;
   Index last_index_;
   Index persisted_index_;

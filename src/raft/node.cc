@@ -327,6 +327,11 @@ Result<Position> Node::ProposeConfChange(const Membership& target) {
 }
 
 void Node::SetGrace(int ticks) { impl_->SetGrace(ticks); }
+void Node::Resize(size_t cache_bytes, size_t max_unapplied_bytes) {
+  impl_->log_.set_cache_limit_bytes(cache_bytes);
+  impl_->config_.max_unapplied_bytes = max_unapplied_bytes;
+}
+
 void Node::SetRound(int ticks) { impl_->round_ticks_ = ticks; }
 void Node::OnDisconnected(NodeId peer) { impl_->OnDisconnected(peer); }
 void Node::ReadIndex(uint64_t context) { impl_->ReadIndex(context); }

@@ -154,6 +154,8 @@ class Node {
   // What a round trip and a sync take together at present. An election that is in progress, a new
   // leader and a transfer of leadership get that much more time for each of their steps.
   void SetRound(int ticks);
+  // Changes these two limits of the Config.
+  void Resize(size_t cache_bytes, size_t max_unapplied_bytes);
 
   // A message from a peer. Messages of unknown senders or of the past are dropped.
   void Step(Message message);

@@ -129,7 +129,7 @@ struct Node::Impl {
   void OnMembershipCommitted();
   void StepDownIfRemoved();
 
-  const Config config_;
+  Config config_;
   const NodeId id_;
   Random random_;
   MembershipHistory memberships_;  // filled while log_ is scanned

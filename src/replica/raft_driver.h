@@ -225,6 +225,10 @@ class RaftDriver {
   void set_command_memory_bytes(uint64_t bytes, uint64_t lasting_bytes) {
     stamper_.set_own_command_memory_bytes(bytes, lasting_bytes);
   }
+  void Resize(size_t cache_bytes, size_t max_unapplied_bytes, size_t forwarded_bytes) {
+    node_.Resize(cache_bytes, max_unapplied_bytes);
+    options_.limits.forwarded_bytes = forwarded_bytes;
+  }
   // Exactly one AnswerChange with (origin, ticket) comes of it, within the request timeout. The
   // origin is this node or a peer that took this one for the leader.
   void ChangeMembership(raft::NodeId origin, uint64_t ticket, MembershipChange change) {
@@ -315,7 +319,7 @@ class RaftDriver {
   void GrantConfirmedReads();
   void AnswerExpired(const std::vector<ExpiredBatch>& expired, bool lost);
 
-  const DriverOptions options_;
+  DriverOptions options_;
   script::Limits script_limits_ = options_.script_limits;
   const raft::LogReader* const log_;
   DriverOutputs* const out_;

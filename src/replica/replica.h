@@ -138,6 +138,7 @@ struct OptionChanges {
   std::optional<uint64_t> command_memory_bytes = {};  // that this node offers
   // With the above: what it would offer without its clients, as after a restart. 0: the same.
   uint64_t lasting_command_memory_bytes = 0;
+  std::optional<size_t> log_cache_bytes = {};  // set whenever the node's memory has changed
   std::optional<engine::CacheSizes> caches = {};
   std::optional<size_t> prefetch_cache_bytes = {};  // the part of the block cache to count on
   std::optional<uint64_t> snapshot_bytes_per_second = {};

@@ -8,6 +8,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/queue_bytes.h"
 #include "base/strand.h"
 #include "disk/damage.h"
 #include "engine/reads/hung_reads.h"
@@ -215,6 +216,11 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
         const uint64_t lasting_bytes = changes.lasting_command_memory_bytes;
         driver().set_command_memory_bytes(*changes.command_memory_bytes, lasting_bytes);
         role_.reports().SetCommandMemoryBytes(*changes.command_memory_bytes, lasting_bytes);
+      }
+      if (changes.log_cache_bytes) {
+        driver().Resize(*changes.log_cache_bytes,
+                        QueueBytes(options_.driver.raft.max_unapplied_bytes),
+                        QueueBytes(options_.driver.limits.forwarded_bytes));
       }
       if (changes.snapshot_bytes_per_second) sender_.SetRate(*changes.snapshot_bytes_per_second);
     });

@@ -56,6 +56,7 @@ void ReadRows(const View& view, const SpreadString& string, uint64_t offset, uin
               std::string* out) {
   out->clear();
   if (count == 0) return;
+  MemoryBudget::Expect(count);
   MemoryBudget::Require(2 * count);  // most callers copy it
   if (string.single_row() && count == string.length) {
     if (!view.Get(Family::kData, RowKey(string.id, 0), out)) out->assign(count, '\0');

@@ -20,6 +20,8 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/last_words.h"
+#include "base/memory.h"
 #include "base/mutex.h"
 #include "disk/damage.h"
 #include "disk/file.h"
@@ -499,6 +501,10 @@ Result<std::vector<Entry>> LogStoreImpl::Read(Index from, Index to, size_t max_b
     const Segment& segment = *segments[place.segment - segments.front()->number];
     if (!reader || reader->segment() != place.segment) {
       reader.emplace(segment.fd, segment.path, segment.number);
+    }
+    if (place.size > server::MemoryLimit() / 4 * 3) {
+      EndProcess(1, "the log holds an entry of " + std::to_string(place.size >> 20) +
+                        " MB, which does not fit in this process's memory; raise its limit");
     }
     std::string data(place.size, '\0');
     Status status = reader->Read(place.at, data.size(), data.data());

@@ -6,6 +6,7 @@
 #include <fstream>
 
 #include "base/cores.h"
+#include "base/queue_bytes.h"
 #include "tests/support/scratch.h"
 
 namespace metastore::server {
@@ -35,6 +36,22 @@ TEST_F(MemoryLimitTest, OfVersion2TheLeastOnTheWayUpCounts) {
   // In a container the file may name a path of the host's.
   Write("memory.max", "7000");
   EXPECT_EQ(Limit("0::/elsewhere/b"), 7000u);
+}
+
+TEST_F(MemoryLimitTest, TheLevelAtWhichTheKernelThrottlesIsALimit) {
+  Write("a/memory.max", "5000");
+  Write("a/memory.high", "3000");
+  EXPECT_EQ(Limit("0::/a"), 3000u);
+  Write("a/memory.high", "max");
+  EXPECT_EQ(Limit("0::/a"), 5000u);
+}
+
+TEST_F(MemoryLimitTest, ASmallNodeLeavesALargeHostOnlyItsOwnShareFree) {
+  Write("meminfo", "MemAvailable: 204800 kB");
+  const uint64_t before = NodeMemoryBytes().exchange(512 << 20);
+  EXPECT_EQ(SpareMemory(directory_ / "none", directory_.path(), directory_ / "meminfo"), (200 - 48)
+                                                                                             << 20);
+  NodeMemoryBytes() = before;
 }
 
 TEST_F(MemoryLimitTest, OfVersion1TheMemoryControllerHasIt) {

@@ -12,6 +12,7 @@ from support import small_nodes
 from support.cases import ServersCase
 from support.clients import connect, info, run
 from support.nodes import preload_library
+from support.resp import dictionary
 from support.small_nodes import MB
 from support.waiting import leader_of, until
 from support.web import page
@@ -119,6 +120,14 @@ class CachesTest(Case):
 
 
 class SharedMachineTest(Case):
+    def test_free_memory_is_counted_in_the_pages_of_the_allocator(self):
+        self.servers.stop(self.start())  # skips the test under a sanitizer
+        with mock.patch.dict(os.environ, LD_PRELOAD=str(preload_library("large_pages"))):
+            (node,) = self.servers.metastore(name="arm64")
+        self.write(node, WRITE_STRINGS, range(60))
+        run(node, "CONFIG", "SET", "record-cache", 0)
+        until(lambda: dictionary(run(node, "MEMORY", "STATS"))[b"allocator.free"] > 30 * MB)
+
     def test_the_caches_take_a_quarter_of_a_large_machine(self):
         (node,) = small_nodes.start(self.servers, megabytes=4096)
         most = int(run(node, "CONFIG", "GET", "record-cache")[1])
@@ -156,8 +165,10 @@ class AddressLimitTest(Case):
 
     def test_the_largest_commands_do_not_exhaust_the_addresses(self):
         nodes = self.start_under("-d", 1024, 3)
-        for node in nodes:
-            self.assertEqual(run(node, "SET", "report", bytes(60_000_000)), b"OK")
+        # Zeros would not be stored. Rows and whole requests come from different arenas of the
+        # allocator, and must be able to take each other's addresses.
+        for node in nodes * 2:
+            self.assertEqual(run(node, "SET", "report", b"r" * 60_000_000), b"OK")
         rewrite = "return redis.call('SET', 'final', redis.call('GET', 'report') .. 'end')"
         self.assertEqual(run(nodes[0], "EVAL", rewrite, 0), b"OK")
         for node in nodes:

@@ -1,5 +1,6 @@
 // For LD_PRELOAD: reports as much physical memory as MACHINE_MEMORY_MB says, so that a node sizes
-// itself as it would in a container. The file in MACHINE_MEMINFO, if any, replaces /proc/meminfo.
+// itself as it would in a container. The file in MACHINE_MEMINFO, if any, replaces /proc/meminfo,
+// and the one in MACHINE_LIMIT the limit of every cgroup.
 #include <dlfcn.h>
 #include <unistd.h>
 
@@ -21,6 +22,8 @@ extern "C" Value sysconf(int name) noexcept {
 // NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name): the library's are reserved
 extern "C" FILE* fopen64(const char* path, const char* mode) {
   static const auto next = reinterpret_cast<decltype(&fopen64)>(dlsym(RTLD_NEXT, "fopen64"));
+  const char* const limit = std::getenv("MACHINE_LIMIT");
+  if (limit != nullptr && std::strstr(path, "/memory.max") != nullptr) return next(limit, mode);
   const char* const other = std::getenv("MACHINE_MEMINFO");
   return next(other != nullptr && std::strcmp(path, "/proc/meminfo") == 0 ? other : path, mode);
 }

@@ -28,7 +28,7 @@ STOP_TIMEOUT_S = 60  # a step may have jobs of its own to stop
 # With one of these, a step would check less or something else, and still be recorded as passed.
 NARROWING = ("CONFIG", "PREBUILT", "METASTORE", "PGO", "STEPS", "LOADS", "GTEST_FILTER", "SEED",
              "SEEDS", "SHARDS", "ROUTE", "FUZZERS", "DEBIAN13_GOALS", "AGEING_ELEMENTS",
-             "AGEING_OPERATIONS", "DAMAGES", "TORTURE_FAULT")
+             "AGEING_OPERATIONS", "DAMAGES", "TORTURE_FAULT", "CELLS", "MOST_MB", "OPTIONS")
 
 
 def missing_needs(step: Step) -> list[str]:

@@ -89,6 +89,7 @@ def nightly_steps(seconds: int) -> list[Step]:
         target("pgo-test"),
         target("full-caches-test", "root"),
         target("sick-members-test", "root"),
+        target("crowds-test", "root"),
         target("package-test", "root", COMMITTED),
         target("platform-test", "root", COMMITTED, may_skip=True),
         target("first-day-test", "root"),

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/memory_budget.h"
 #include "base/queue_bytes.h"
 
 namespace metastore::replica {
@@ -173,19 +174,24 @@ void RaftRole::WatchApply() {
       status.applied_index >= status.commit_index || options_.driver.raft.lacks_state ||
       (pace.progress_ns() >= last_apply_watch_ns_ && host_->AwaitsVerdict());
   last_apply_watch_ns_ = now_ns_;
-  const int64_t stalled_ns = apply_stall_.Sample(now_ns_, host_->ApplyCpuNs(), advances);
+  // Checking the memory limit again and again is no progress.
+  const int64_t cpu_ns = MemoryBudget::awaited_limit_bytes == 0 ? host_->ApplyCpuNs() : 0;
+  const int64_t stalled_ns = apply_stall_.Sample(now_ns_, cpu_ns, advances);
   const int64_t patience_ns = pace.TimeoutNs();
   // Later than the driver, which may know that a write was not applied.
   if (stalled_ns >= patience_ns) replies_.TimeOut(now_ns_ - patience_ns - kApplyWatchIntervalNs);
   if (stalled_ns < std::max(patience_ns, kLeastStuckAlarmNs)) return apply_alarm_.reset();
   const bool is_new = !apply_alarm_;
-  apply_alarm_ = Alarm{
-      "apply_stuck",
-      fmt::format("This node has been unable to apply the committed entry {} for {} s. {}",
-                  status.applied_index + 1, stalled_ns / 1'000'000'000,
-                  host_->AwaitsVerdict()
-                      ? "It needs a verdict from the cluster; check that a majority can write."
-                      : "Check that its disk responds and has free space.")};
+  std::string remedy = host_->AwaitsVerdict()
+                           ? "It needs a verdict from the cluster; check that a majority can write."
+                           : "Check that its disk responds and has free space.";
+  if (const uint64_t bytes = MemoryBudget::awaited_limit_bytes) {
+    remedy = fmt::format("It lacks memory; raise its limit to {} MB or more.", bytes >> 20);
+  }
+  apply_alarm_ =
+      Alarm{"apply_stuck",
+            fmt::format("This node has been unable to apply the committed entry {} for {} s. {}",
+                        status.applied_index + 1, stalled_ns / 1'000'000'000, remedy)};
   if (is_new) log::error("{}", apply_alarm_->message);
 }
 

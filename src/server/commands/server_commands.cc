@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/parse.h"
+#include "base/queue_bytes.h"
 #include "base/version.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
@@ -91,10 +92,12 @@ replica::OptionChanges ReplicaChanges(const Settings& before, const Settings& no
                                                    .slow_ns = limits.slow_ns,
                                                    .large_reply_bytes = limits.large_reply_bytes};
   changes.script_limits = limits.script;
-  if (before.command_memory_bytes != now.command_memory_bytes) {
+  const bool is_resized = NodeMemory(now) != NodeMemoryBytes();
+  if (is_resized) changes.log_cache_bytes = static_cast<size_t>(now.log_cache_bytes);
+  if (is_resized || before.command_memory_bytes != now.command_memory_bytes) {
     changes.command_memory_bytes = OfferedCommandBytes(now);
   }
-  if (now.block_cache_bytes != before.block_cache_bytes ||
+  if (is_resized || now.block_cache_bytes != before.block_cache_bytes ||
       now.record_cache_bytes != before.record_cache_bytes ||
       now.page_cache_bytes != before.page_cache_bytes) {
     changes.caches = CacheSizesOf(now);
@@ -644,10 +647,11 @@ constexpr CommandSpec kTable[] = {
 
 void PutOptionsInForce(Server& server, const Settings& before, const Settings& now) {
   const Limits limits = LimitsOf(now);
+  const replica::OptionChanges changes = ReplicaChanges(before, now, limits);
+  if (changes.command_memory_bytes) SetCommandMemory(now);
   server.SetLimits(limits);
   if (before.log_level != now.log_level) CHECK_OK(log::SetLevel(now.log_level));
-  if (before.command_memory_bytes != now.command_memory_bytes) SetCommandMemory(now);
-  server.replica().ChangeOptions(ReplicaChanges(before, now, limits));
+  server.replica().ChangeOptions(changes);
 }
 
 std::span<const CommandSpec> ServerCommands() { return kTable; }

@@ -87,7 +87,7 @@ void Dispatcher::TakeLimits() {
   const size_t loops = static_cast<size_t>(std::max(1, server_->loops()));
   guaranteed_bytes_ = limits_.max_inflight_bytes / 4 / loops;
   executor_.TakeLimits();
-  reads_.streams().SetPlaces(limits_.output_memory_bytes);
+  reads_.streams().SetLimits(limits_);
 }
 
 bool Dispatcher::IsOverLimit(SharedTotal* bytes, uint64_t own) const {

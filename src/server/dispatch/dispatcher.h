@@ -133,6 +133,7 @@ class Dispatcher {
 
   // What another loop has for this client.
   void Deliver(Session* session, const Push& push) { pushes_.Deliver(session, push); }
+  uint64_t shared_bytes() const { return pushes_.shared_bytes(); }
 
   // Sessions whose output may have grown since the last call. The caller clears nothing: a session
   // is in the list once. Closed ones are left out.

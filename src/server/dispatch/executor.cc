@@ -167,6 +167,7 @@ Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args
   if (const std::shared_ptr<ReadJob> job = ReadJobs::Take(read.session)) {
     results = job->TakeResults();
     complete = !job->needs_stream();
+    read.lacked_memory |= job->lacked_memory();
     // A client must not begin to wait on a View that is older than the events of this loop.
     if (results && IsTry(*read.session, read.slot) && commands::FoundNothing(results->replies)) {
       results.reset();
@@ -183,6 +184,7 @@ Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args
   } else if (results) {
     if (results->met_overdue && !time_is_logged) return Outcome::kMetOverdue;
     EndTrace(read, *results);
+    if (out->empty() && results->replies.size() > out->capacity()) out->swap(results->replies);
     out->append(results->replies);
   } else if (complete) {
     // Every other read ends in a job at the latest.

@@ -1,5 +1,7 @@
 #include "server/dispatch/parked_reads.h"
 
+#include <algorithm>
+
 #include "server/offload/read_job.h"
 
 namespace metastore::server {
@@ -39,7 +41,7 @@ bool ParkedReads::MayRun(const ReadGroup& parked) const {
   // What was queued before they were parked, in this turn, runs into the park first.
   return session.replies.IsFirst(first.slot) && session.in_flight.reads_waiting == 0 &&
          session.in_flight.reads_queued == parked.size() && session.replies.stream() == nullptr &&
-         (session.replies.output().bytes() <= kMaxReplyBytes / 2 || first.is_deferred());
+         (session.replies.output().bytes() <= kMaxReplyBytes / 2 || !WaitsForClient(first));
 }
 
 bool ParkedReads::HasRunnable() const {
@@ -58,6 +60,7 @@ void ParkedReads::Unpark(ReadGroup* unparked, ReadGroup* permitted, int64_t now_
     group.at(0).place = Place::kTaken;
     return true;
   });
+  std::vector<ReadGroup> ready;
   for (auto it = parked_.begin(); it != parked_.end();) {
     auto& [session, group] = *it;
     const bool lacks_place = group.at(0).place == Place::kWanted && !session->closed();
@@ -67,10 +70,16 @@ void ParkedReads::Unpark(ReadGroup* unparked, ReadGroup* permitted, int64_t now_
     }
     session->in_flight.reads_parked = false;
     bytes_ -= group.counted_bytes();
-    const bool is_permitted =
-        group.at(0).is_deferred() || (session->in_flight.job != nullptr && IsLinearizable(group));
-    (is_permitted ? permitted : unparked)->Add(std::move(group), now_ns);
+    ready.push_back(std::move(group));
     it = parked_.erase(it);
+  }
+  std::ranges::stable_sort(ready, {}, [](const ReadGroup& group) { return group.at(0).postponed; });
+  for (ReadGroup& group : ready) {
+    const QueuedRead& first = group.at(0);
+    const bool had_permission =
+        first.session->in_flight.job != nullptr || (first.postponed != 0 && !first.awaits_time);
+    const bool is_permitted = first.is_deferred() || (had_permission && IsLinearizable(group));
+    (is_permitted ? permitted : unparked)->Add(std::move(group), now_ns);
   }
 }
 

@@ -20,13 +20,17 @@ class ParkedReads {
   // `streams` outlives the object.
   explicit ParkedReads(ReplyStreams* streams) : streams_(streams) {}
 
-  // Whether the read is to be parked in place of running. A deferred read holds a View, so it does
-  // not wait for its client, and its reply may go to disk like that of a write.
+  // Whether the read is to be parked in place of running.
   static bool HoldsUp(const QueuedRead& read) {
     const Session& session = *read.session;
     if (session.in_flight.reads_parked || session.replies.stream() != nullptr) return true;
     if (!session.replies.IsFirst(read.slot)) return session.replies.reply_bytes() >= kMaxReplyBytes;
-    return session.replies.output().bytes() >= kMaxReplyBytes && !read.is_deferred();
+    return session.replies.output().bytes() >= kMaxReplyBytes && WaitsForClient(read);
+  }
+  // A deferred read holds a View, and a job its reply. Such a reply may go to disk instead, like
+  // that of a write.
+  static bool WaitsForClient(const QueuedRead& read) {
+    return !read.is_deferred() && read.session->in_flight.job == nullptr;
   }
   // The read stays under way; a later View serves it as well, since it is taken later.
   void Park(QueuedRead&& read, commands::Args args, int64_t now_ns);
@@ -40,7 +44,8 @@ class ParkedReads {
   // Whether some may run now.
   bool HasRunnable() const;
   // Moves to *group the reads of clients that have room again, and of those that are gone. Those
-  // that are deferred, or waited for a job, and need no new permission go to *permitted instead.
+  // that are deferred or postponed, or waited for a job, and need no new permission go to
+  // *permitted instead.
   void Unpark(ReadGroup* group, ReadGroup* permitted, int64_t now_ns);
 
   size_t clients() const { return parked_.size(); }

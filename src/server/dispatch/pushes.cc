@@ -65,8 +65,14 @@ void Pushes::PushesFollow(const engine::Origin& origin) {
 
 void Pushes::PushTo(Session* session, const std::shared_ptr<const std::string>& bytes) {
   if (session->is_closing()) return;
-  session->replies.Push(bytes);
   sessions_->MarkDirty(session);
+  if (bytes->size() < OutputBuffer::kShareBytes) return session->replies.Push(*bytes);
+  std::weak_ptr<SharedBytes>& last = last_shared_[session->protocol == 3 ? 1 : 0];
+  std::shared_ptr<SharedBytes> shared = last.lock();
+  if (shared == nullptr || shared->bytes != bytes) {
+    last = shared = std::make_shared<SharedBytes>(bytes, shared_bytes_);
+  }
+  session->replies.Push(*bytes, std::move(shared));
 }
 
 bool Pushes::SendTo(uint64_t session_id, const Push& push) {

@@ -37,6 +37,9 @@ class Pushes : public Tracking::Loop, public EventListener {
   // Shows the calls of the scripts that this loop has submitted.
   size_t Handle(const engine::Event& event) override;
 
+  // The memory of the messages that clients of this loop share.
+  uint64_t shared_bytes() const { return *shared_bytes_; }
+
   Session* OriginOf(const engine::Origin& origin) override;
   bool IsTracked(const engine::Origin& origin) override;
   void PushesFollow(const engine::Origin& origin) override;
@@ -49,6 +52,10 @@ class Pushes : public Tracking::Loop, public EventListener {
   Server* const server_;
   Batches* const batches_;
   LoopSessions* const sessions_;
+  // A session, and with it a message, may outlive this object.
+  const std::shared_ptr<uint64_t> shared_bytes_ = std::make_shared<uint64_t>(0);
+  // The last message in RESP2 and in RESP3. All receivers of a message get it in a row.
+  std::weak_ptr<SharedBytes> last_shared_[2];
 };
 
 }  // namespace metastore::server

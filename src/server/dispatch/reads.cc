@@ -21,6 +21,10 @@ using Place = QueuedRead::Place;
 // What spare groups may keep of their memory.
 constexpr size_t kSpareGroups = 8;
 constexpr size_t kKeptGroupBytes = 256 << 10;
+// A group that takes longer than this, plus a little for each read, leaves its other reads to later
+// turns, so that a crowd that reads large values does not hold up the loop's other clients.
+constexpr int64_t kMaxGroupNs = 20'000'000;
+constexpr int64_t kOrdinaryReadNs = 200'000;
 
 }  // namespace
 
@@ -65,7 +69,7 @@ void Reads::AddDeferred(QueuedRead read, commands::Args args) {
 }
 
 void Reads::EndOfTurn() {
-  if (reads_ == 0) return streams_.Resume(&executor_->uses());
+  if (reads_ == 0) return streams_.Resume(&executor_->uses(), parked_.want_places());
   // They precede the other reads of their sessions.
   if (!deferred_.empty()) Run(/*view=*/nullptr, std::exchange(deferred_, {}));
   const size_t added = next_.size();
@@ -90,7 +94,7 @@ void Reads::EndOfTurn() {
   if (time_wanted_ > time_requested_ && parked_.time_answered() == time_requested_) {
     replica_->LogTime(lane_, ++time_requested_);
   }
-  streams_.Resume(&executor_->uses());
+  streams_.Resume(&executor_->uses(), parked_.want_places());
 }
 
 ReadGroup Reads::TakeNext() {
@@ -230,11 +234,12 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
   int64_t before_ns = server_->clock().BootNs();
   executor_->uses().Begin(before_ns);
   const int64_t deferred_end_ns = before_ns + kStreamTurnNs;  // other clients get their turn then
+  int64_t end_ns = before_ns + kMaxGroupNs;
   size_t ahead = 0;
   const bool several = group.size() > 1 && view != nullptr;
   if (several) ReadAhead(*view, group, &ahead);
   for (size_t i = 0; i < group.size(); ++i) {
-    if (several && i % commands::ReadAhead::kCommands == 0) {
+    if (several && i % commands::ReadAhead::kCommands == 0 && before_ns < end_ns) {
       ReadAhead(*view, group, &ahead);
       before_ns = server_->clock().BootNs();
     }
@@ -255,6 +260,13 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
       parked_.Park(std::move(read), args_, turn_->boot_ns());
       continue;
     }
+    if (before_ns >= end_ns && i > 0 && read.place == Place::kNone &&
+        session->in_flight.job == nullptr) {
+      if (read.postponed == 0) read.postponed = ++postponed_;
+      parked_.Park(std::move(read), args_, turn_->boot_ns());
+      continue;
+    }
+    end_ns += kOrdinaryReadNs;
     // The read may be moved elsewhere with its View before Serve returns.
     const std::shared_ptr<const engine::View> own = read.is_deferred() ? read.own->view : nullptr;
     if (!Serve(own != nullptr ? own : view, read, &before_ns)) AwaitTime(std::move(read));

@@ -143,8 +143,9 @@ class Reads {
   ReplyStreams streams_;
   ParkedReads parked_;
   DiskTask overtake_load_;
-  size_t reads_ = 0;  // in all of these but streams_
-  Random seeds_;      // one for each read
+  uint32_t postponed_ = 0;  // see QueuedRead::postponed
+  size_t reads_ = 0;        // in all of these but streams_
+  Random seeds_;            // one for each read
 
   std::vector<ReadGroup> spare_groups_;
   std::vector<std::string_view> args_;

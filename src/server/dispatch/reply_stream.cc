@@ -35,6 +35,7 @@ ReplyStream::ReplyStream(QueuedRead&& read, commands::Args args,
 
 ReplyStream::~ReplyStream() {
   if (!fiber_.started() || fiber_.done()) return;
+  turn_.Cancel();
   disk_.Finish();
   left_ = true;
   fiber_.Resume();
@@ -43,15 +44,45 @@ ReplyStream::~ReplyStream() {
 
 bool ReplyStream::MayRun() const {
   if (waits_for_disk()) return false;
-  return !client_full_ || session_->replies.output().bytes() <= kMaxReplyBytes / 2;
+  return !client_full_ || PendingBytes() <= kMaxReplyBytes / 2;
+}
+
+size_t ReplyStream::PendingBytes() const {
+  const OutputBuffer& output = session_->replies.output();
+  return output.bytes() < max_ahead_bytes_ ? output.resident_bytes() : output.bytes();
+}
+
+void ReplyStream::RunAhead(SpillFile* file, size_t max_bytes) {
+  has_tried_disk_ = true;
+  if (file == nullptr) return;
+  max_ahead_bytes_ = max_bytes;
+  session_->replies.output().Spill(file);
+}
+
+void ReplyStream::WatchClient(int64_t now_ns) {
+  const size_t unread = session_->replies.output().bytes();
+  if (unread + kMaxReplyBytes / 2 > unread_bytes_) return;
+  unread_bytes_ = unread;
+  paused_ns_ = now_ns;
+  has_tried_disk_ = false;
+}
+
+bool ReplyStream::AwaitTurn(bool may_pause) {
+  if (!may_pause) return true;
+  disk_.Start(
+      threads_, [this] { turn_.Await(); }, DiskTask::Pool::kLargeReads);
+  Pause();
+  return true;
 }
 
 void ReplyStream::Run() {
   slice_end_ns_ = clock_->BootNs() + kStreamSliceNs;
-  client_full_ = false;
+  client_full_ = has_tried_disk_ = false;
+  const ReadTurn::Scope taking_turns(&turn_);
   const engine::DiskWait::Scope scope(this);
   fiber_.Resume();
   paused_ns_ = clock_->BootNs();
+  unread_bytes_ = session_->replies.output().bytes();
 }
 
 // The fiber's function.
@@ -105,7 +136,7 @@ void ReplyStream::Take(std::string* bytes) {
   reply_bytes_ += bytes->size();
   session_->replies.output().Append(std::move(*bytes));
   bytes->clear();
-  client_full_ = session_->replies.output().bytes() >= kMaxReplyBytes;
+  client_full_ = PendingBytes() >= kMaxReplyBytes;
   if (client_full_ || clock_->BootNs() >= slice_end_ns_) Pause();
   constexpr size_t kUsualElementBytes = 4 << 10;
   bytes->reserve(kStreamChunkBytes + kUsualElementBytes);

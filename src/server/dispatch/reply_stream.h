@@ -15,6 +15,7 @@
 
 #include "base/clock.h"
 #include "base/fiber.h"
+#include "base/read_turn.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/command_table.h"
 #include "commands/core/context.h"
@@ -59,6 +60,15 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
   // Goes on until the client has kMaxReplyBytes to receive or the slice is over. The bytes are in
   // the session's output then.
   void Run();
+  // For a stream that waits for its client. From now on, up to `max_bytes` of the output wait on
+  // disk instead, as far as the file takes them.
+  void RunAhead(SpillFile* file, size_t max_bytes);
+  // Whether it holds memory that other reads may be waiting for, or has been told to RunAhead.
+  bool is_urgent() const { return max_ahead_bytes_ > 0 || turn_.is_taken(); }
+  // Whether RunAhead was called since the stream or its client last made progress.
+  bool has_tried_disk() const { return has_tried_disk_; }
+  // Notes how far the client has read.
+  void WatchClient(int64_t now_ns);
   bool done() const { return fiber_.done(); }
   // Destroying the stream meanwhile blocks.
   bool waits_for_disk() const { return disk_.running(); }
@@ -81,6 +91,9 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
   void Write();
   void WriteReply(const commands::CommandSpec& spec, int db, uint64_t seed, commands::Args args);
   void Pause();
+  bool AwaitTurn(bool may_pause);
+  // The part of the output that the stream waits for.
+  size_t PendingBytes() const;
 
   Session* const session_;
   QueuedRead read_;
@@ -98,6 +111,10 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
   int64_t ran_ns_ = read_.ran_ns;
   size_t reply_bytes_ = 0;
   bool client_full_ = false;  // it paused because of its client
+  bool has_tried_disk_ = false;
+  size_t max_ahead_bytes_ = 0;
+  size_t unread_bytes_ = 0;  // at paused_ns_
+  ReadTurn turn_{[this](bool may_pause) { return AwaitTurn(may_pause); }};
   const DiskThreads threads_;
   DiskTask
       disk_;  // uses the fiber's stack, so the fiber is neither resumed nor destroyed meanwhile

@@ -4,12 +4,24 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/queue_bytes.h"
 #include "commands/core/command_table.h"
 
 namespace metastore::server {
 
-void ReplyStreams::SetPlaces(uint64_t output_memory_bytes) {
-  max_places_ = std::min<size_t>(kMaxStreams, output_memory_bytes / 2 / kStreamBytes);
+void ReplyStreams::SetLimits(const Limits& limits) {
+  max_places_ = std::min<size_t>(kMaxStreams, limits.output_memory_bytes / 2 / kStreamBytes);
+  // About the largest reply that a Redis of this size could hold beside the data.
+  max_ahead_bytes_ = NodeMemoryBytes() / 2;
+  for (const uint64_t limit : {limits.output.hard_bytes, limits.output.soft_bytes}) {
+    if (limit != 0) max_ahead_bytes_ = std::min<size_t>(max_ahead_bytes_, limit / 2);
+  }
+}
+
+bool ReplyStreams::ShouldRunAhead(const ReplyStream& stream) const {
+  if (stream.waits_for_disk() || stream.MayRun() || stream.has_tried_disk()) return false;
+  return sessions_->spill_file_for && (others_wait_ || stream.is_urgent() ||
+                                       clock_->BootNs() - stream.paused_ns() >= kStreamStallNs / 2);
 }
 
 bool ReplyStreams::TakePlace() {
@@ -27,7 +39,8 @@ void ReplyStreams::Begin(QueuedRead&& read, commands::Args args,
   streams_.push_back(std::move(stream));
 }
 
-void ReplyStreams::Resume(types::UseRecorder* uses) {
+void ReplyStreams::Resume(types::UseRecorder* uses, bool others_wait) {
+  others_wait_ = others_wait;
   if (!abandoned_.empty()) {
     places_.Set(places_.own() - std::erase_if(abandoned_, [](const auto& stream) {
                   return !stream->waits_for_disk();
@@ -39,6 +52,11 @@ void ReplyStreams::Resume(types::UseRecorder* uses) {
   for (size_t n = streams_.size(); n > 0 && before_ns < end_ns; --n) {
     std::unique_ptr<ReplyStream> stream = std::move(streams_.front());
     streams_.pop_front();
+    stream->WatchClient(before_ns);
+    if (ShouldRunAhead(*stream)) {
+      stream->RunAhead(sessions_->spill_file_for(SIZE_MAX / 2), max_ahead_bytes_);
+      sessions_->MarkDirty(stream->session());
+    }
     if (!stream->MayRun()) {
       streams_.push_back(std::move(stream));
       continue;
@@ -73,14 +91,17 @@ void ReplyStreams::End(std::unique_ptr<ReplyStream> stream) {
 }
 
 bool ReplyStreams::MayResume() const {
-  return std::any_of(streams_.begin(), streams_.end(),
-                     [](const auto& stream) { return stream->MayRun(); });
+  return std::any_of(streams_.begin(), streams_.end(), [this](const auto& stream) {
+    return stream->MayRun() || ShouldRunAhead(*stream);
+  });
 }
 
 bool ReplyStreams::IsStalled(const Session& session) const {
   const ReplyStream* stream = session.replies.stream();
-  return stream != nullptr && !stream->waits_for_disk() && !stream->MayRun() &&
-         clock_->BootNs() - stream->paused_ns() >= kStreamStallNs;
+  if (stream == nullptr || stream->waits_for_disk() || stream->MayRun()) return false;
+  const bool is_in_the_way = others_wait_ && stream->has_tried_disk();
+  return !ShouldRunAhead(*stream) && clock_->BootNs() - stream->paused_ns() >=
+                                         (is_in_the_way ? kContendedStallNs : kStreamStallNs);
 }
 
 void ReplyStreams::Close(Session* session) {

@@ -1,6 +1,7 @@
 // ReplyStreams: the large replies that an io loop's clients are being sent. They go on turn by turn
 // as their clients take them, and share the loop's time. Each has a place, of which there are few,
-// since it holds memory and a View. Owning loop only.
+// since it holds memory and a View. While others wait for a place, no stream waits for its client:
+// it writes its reply to disk, and ends. Owning loop only.
 #pragma once
 
 #include <cstddef>
@@ -14,6 +15,7 @@
 #include "base/fiber.h"
 #include "base/shared_total.h"
 #include "commands/core/command_spec.h"
+#include "config/limits.h"
 #include "engine/core/view.h"
 #include "resp/writer.h"
 #include "server/dispatch/reply_stream.h"
@@ -28,8 +30,11 @@ inline constexpr size_t kMaxStreams = 256;
 inline constexpr size_t kStreamBytes = kMaxReplyBytes + resp::kCountedBytes;
 // All streams of a loop together work so long in one turn.
 inline constexpr int64_t kStreamTurnNs = 4'000'000;
-// A stream pins a View, so its client must take half of kMaxReplyBytes within this time.
+// A stream pins a View, so its client must take half of kMaxReplyBytes within this time. After
+// half of it the reply goes to disk, so the limit applies only if it does not fit there.
 inline constexpr int64_t kStreamStallNs = 60'000'000'000;
+// The same limit while others wait for the stream's place.
+inline constexpr int64_t kContendedStallNs = 5'000'000'000;
 
 class ReplyStreams {
  public:
@@ -45,7 +50,7 @@ class ReplyStreams {
         on_end_(std::move(on_end)),
         places_(node_places, /*step=*/1) {}
 
-  void SetPlaces(uint64_t output_memory_bytes);
+  void SetLimits(const Limits& limits);
   // The places belong to the node, but every loop may have one.
   bool has_place() const { return places_.own() == 0 || places_.total() < max_places_; }
   // A place, if there is one: for a stream, or for a read that will become one.
@@ -57,7 +62,7 @@ class ReplyStreams {
   void Begin(QueuedRead&& read, commands::Args args,
              const std::shared_ptr<const engine::View>& view);
   // Those whose clients have room go on.
-  void Resume(types::UseRecorder* uses);
+  void Resume(types::UseRecorder* uses, bool others_wait);
   bool MayResume() const;
   // The session's client has taken next to nothing for kStreamStallNs: it is to be closed.
   bool IsStalled(const Session& session) const;
@@ -70,6 +75,7 @@ class ReplyStreams {
  private:
   // The reply is complete, or the client gone.
   void End(std::unique_ptr<ReplyStream> stream);
+  bool ShouldRunAhead(const ReplyStream& stream) const;
 
   const Clock* const clock_;
   const types::EncodingLimits* const encoding_;
@@ -83,6 +89,8 @@ class ReplyStreams {
   uint64_t bytes_ = 0;
   SharedTotal places_;  // taken
   size_t max_places_ = 1;
+  size_t max_ahead_bytes_ = 0;
+  bool others_wait_ = false;
 };
 
 }  // namespace metastore::server

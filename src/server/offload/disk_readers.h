@@ -16,13 +16,15 @@ namespace metastore::server {
 // Further reads wait in order. Each client has at most one that it needs.
 inline constexpr size_t kMaxDiskReaders = 256;
 inline constexpr size_t kMaxScriptThreads = 16;
+// Reads that wait for memory have threads of their own, so that they hold up no small read.
+inline constexpr size_t kMaxLargeReaders = 8;
 
 class DiskReaders {
  public:
-  void Run(std::function<void()> read) {
+  void Run(std::function<void()> read, bool is_large = false) {
     ++pending_;
     ++total_;
-    pool_.Run([this, read = std::move(read)] {
+    (is_large ? large_ : pool_).Run([this, read = std::move(read)] {
       read();
       if (--pending_ == 0) pending_.notify_all();
     });
@@ -48,6 +50,7 @@ class DiskReaders {
   std::atomic<uint64_t> total_ = 0;
   engine::DryRunner dry_runner_;
   TaskPool pool_{"disk-read", kMaxDiskReaders};
+  TaskPool large_{"disk-read", kMaxLargeReaders};
   TaskPool scripts_{"script", kMaxScriptThreads, /*niceness=*/15};
 };
 

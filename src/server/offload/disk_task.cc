@@ -8,7 +8,7 @@
 
 namespace metastore::server {
 
-void DiskTask::Start(const DiskThreads& threads, std::function<void()> work, bool runs_script) {
+void DiskTask::Start(const DiskThreads& threads, std::function<void()> work, Pool pool) {
   CHECK(!running());
   running_ = std::make_shared<std::atomic<bool>>(true);
   auto task = [work = std::move(work), wanted = std::weak_ptr(running_), bell = threads.bell] {
@@ -19,8 +19,8 @@ void DiskTask::Start(const DiskThreads& threads, std::function<void()> work, boo
     running->notify_one();
     bell->Ring();
   };
-  if (runs_script) return threads.readers->scripts().Run(std::move(task));
-  threads.readers->Run(std::move(task));
+  if (pool == Pool::kScripts) return threads.readers->scripts().Run(std::move(task));
+  threads.readers->Run(std::move(task), pool == Pool::kLargeReads);
 }
 
 void DiskTask::Load(const DiskThreads& threads, std::function<void(const engine::View&)> load) {

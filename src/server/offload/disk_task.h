@@ -77,8 +77,10 @@ struct DiskThreads {
 // Runs one function at a time on another thread, and then starts an iteration of the loop.
 class DiskTask {
  public:
+  enum class Pool : uint8_t { kReads, kLargeReads, kScripts };  // of DiskReaders
+
   // If this object is destroyed first, `work` either does not start or continues unobserved.
-  void Start(const DiskThreads& threads, std::function<void()> work, bool runs_script = false);
+  void Start(const DiskThreads& threads, std::function<void()> work, Pool pool = Pool::kReads);
   bool running() const { return running_ != nullptr && running_->load(); }
   // Blocks while running() is true.
   void Finish() const {

@@ -134,6 +134,7 @@ void ReadJob::Run() {
   std::optional<engine::ClientRead> client_read;
   if (!input_.only_loads || (input_.reads.size() > 1 && !input_.is_transaction))
     client_read.emplace();
+  const ReadTurn::Scope taking_turns(&turn_);
   Prefetcher prefetcher(this);
   const engine::SlowReadListener::Scope listening(&prefetcher);
   // Without results, the loop tries again on a newer View, and redirects the client.
@@ -144,6 +145,8 @@ void ReadJob::Run() {
   }
   // A script that was killed or has timed out must not start again.
   if (input_.only_loads && !(watch_ && watch_->has_stopped_one())) results_.reset();
+  if (lacked_memory()) results_.reset();
+  if (results_) turn_.Keep(results_->replies.size());
   waited_ = input_.has_missed || engine::SlowReads::OfThread().count != slow_reads;
   ran_ns_ = clock_->BootNs() - start_ns;
   if (watch_) watch_->Leave();

@@ -13,6 +13,7 @@
 
 #include "acl/user.h"
 #include "base/clock.h"
+#include "base/read_turn.h"
 #include "commands/scripting.h"
 #include "config/limits.h"
 #include "engine/core/events.h"
@@ -64,6 +65,7 @@ class ReadJob {
     bool only_loads = false;  // the data is brought into the caches, and the results are dropped
     bool is_last = false;     // exceeding command-memory is an error, and no reason to start again
     bool has_missed = false;  // an attempt has found that it needs the disk
+    bool awaits_memory = false;  // otherwise it gives up if it lacks memory, unless it is a script
     std::shared_ptr<const engine::View> view;  // a deferred read keeps its own
     std::vector<Read> reads;
     std::vector<replica::WatchedKey> watched;
@@ -94,9 +96,11 @@ class ReadJob {
   bool is_cold() const { return !input_.slow_script; }
   void Cancel() {
     if (watch_) watch_->Cancel();
+    turn_.Cancel();
   }
   // After Run. Without results, the I/O thread must stream the reply or run the read again.
   bool needs_stream() const { return found_large_ && !input_.only_loads; }
+  bool lacked_memory() const { return turn_.is_refused(); }
   bool waited() const { return waited_; }  // for the disk
   int64_t ran_ns() const { return ran_ns_; }
   std::optional<ReadResults> TakeResults() { return std::move(results_); }
@@ -114,6 +118,7 @@ class ReadJob {
   const Clock* const clock_;
   const bool runs_script_;
   std::optional<replica::ReadScripts::Watch> watch_;
+  ReadTurn turn_{[this](bool) { return (input_.awaits_memory || runs_script_) && turn_.Await(); }};
   std::optional<ReadResults> results_;
   bool found_large_ = false;
   bool waited_ = false;

@@ -43,6 +43,7 @@ void ReadJobs::StartCold(const QueuedRead& read, commands::Args args, bool count
   input.is_last = read.cold_starts + 1 >= kMaxColdStarts;
   input.only_loads = !input.is_last && NeedsLoopView(read, *limits_);
   input.counts_uses = counts_uses;
+  input.awaits_memory = read.lacked_memory;
   input.has_missed = !ExpectsDisk(read);
   Start(read.session, std::move(input));
 }
@@ -150,6 +151,8 @@ ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) 
 }
 
 void ReadJobs::Start(Session* session, ReadJob::Input input) {
+  using enum DiskTask::Pool;
+  const DiskTask::Pool pool = input.awaits_memory ? kLargeReads : kReads;
   session->in_flight.loads_ahead = 0;
   const auto job =
       std::make_shared<ReadJob>(std::move(input), &server_->replica(), &server_->clock());
@@ -158,7 +161,7 @@ void ReadJobs::Start(Session* session, ReadJob::Input input) {
   const auto run = [wanted = std::weak_ptr(job)] {
     if (const std::shared_ptr<ReadJob> kept = wanted.lock()) kept->Run();
   };
-  job->task.Start(threads_, run, job->runs_script());
+  job->task.Start(threads_, run, job->runs_script() ? kScripts : pool);
 }
 
 }  // namespace metastore::server

@@ -16,6 +16,7 @@ void OutputBuffer::Push(Chunk chunk) {
   if (!chunks_.empty()) sealed_memory_ += chunks_.back().memory();
   bytes_ += chunk.size();
   if (chunk.spilled != nullptr) spilled_bytes_ += chunk.size();
+  if (chunk.shared != nullptr) shared_bytes_ += chunk.size();
   chunks_.push_back(std::move(chunk));
 }
 
@@ -48,9 +49,8 @@ void OutputBuffer::Append(std::string&& bytes) {
   }
 }
 
-void OutputBuffer::Append(const std::shared_ptr<const std::string>& bytes) {
-  if (bytes->size() < kShareBytes) return Append(std::string_view(*bytes));
-  Push({.shared = bytes});
+void OutputBuffer::Append(std::shared_ptr<SharedBytes> bytes) {
+  Push({.shared = std::move(bytes)});
 }
 
 void OutputBuffer::Append(std::shared_ptr<const SpilledBytes> bytes) {
@@ -74,11 +74,14 @@ void OutputBuffer::Spill(SpillFile* file) {
     next_to_spill_ = i;
     Chunk& chunk = chunks_[i];
     if (chunk.spilled != nullptr || chunk.size() == 0) continue;
-    const size_t skip = i == first_ ? first_sent_ : 0;
-    chunk.spilled = file->Write(std::string_view(chunk.bytes()).substr(skip));
-    if (chunk.spilled == nullptr) return;
-    if (i == first_) first_sent_ = 0;
-    spilled_bytes_ += chunk.size();
+    std::shared_ptr<const SpilledBytes>& copy =
+        chunk.is_own() ? chunk.spilled : chunk.shared->spilled;
+    if (copy == nullptr) copy = file->Write(chunk.bytes());
+    if (copy == nullptr) return;
+    chunk.spilled = copy;
+    const size_t unsent = chunk.size() - (i == first_ ? first_sent_ : 0);
+    spilled_bytes_ += unsent;
+    if (chunk.shared != nullptr) shared_bytes_ -= unsent;
     const size_t memory = chunk.memory();
     std::string().swap(chunk.own);
     chunk.shared.reset();
@@ -146,6 +149,7 @@ void OutputBuffer::Consume(size_t n) {
     Chunk& front = chunks_[first_];
     const size_t left = front.size() - first_sent_;
     if (front.spilled != nullptr) spilled_bytes_ -= std::min(n, left);
+    if (front.shared != nullptr) shared_bytes_ -= std::min(n, left);
     if (n < left) {
       first_sent_ += n;
       return;
@@ -167,7 +171,8 @@ void OutputBuffer::Consume(size_t n) {
 }
 
 void OutputBuffer::Clear() {
-  bytes_ = first_ = first_sent_ = sealed_memory_ = spilled_bytes_ = next_to_spill_ = 0;
+  bytes_ = first_ = first_sent_ = sealed_memory_ = spilled_bytes_ = shared_bytes_ = 0;
+  next_to_spill_ = 0;
   if (chunks_.size() == 1 && chunks_[0].is_own() && chunks_[0].own.capacity() <= kKeptBytes) {
     chunks_[0].own.clear();
     return;

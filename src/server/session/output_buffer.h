@@ -17,6 +17,22 @@
 
 namespace metastore::server {
 
+// A message that several clients of one loop are sent. It is held, counted and spilled once.
+struct SharedBytes {
+  // `total` includes the message for as long as this object lives.
+  SharedBytes(std::shared_ptr<const std::string> message, std::shared_ptr<uint64_t> total)
+      : bytes(std::move(message)), total_bytes(std::move(total)) {
+    *total_bytes += bytes->size();
+  }
+  ~SharedBytes() { *total_bytes -= bytes->size(); }
+  SharedBytes(const SharedBytes&) = delete;
+  SharedBytes& operator=(const SharedBytes&) = delete;
+
+  const std::shared_ptr<const std::string> bytes;
+  const std::shared_ptr<uint64_t> total_bytes;
+  std::shared_ptr<const SpilledBytes> spilled;  // once a client has moved it to disk
+};
+
 class OutputBuffer {
  public:
   // A reply of at least this size becomes a chunk of its own instead of being copied.
@@ -32,7 +48,9 @@ class OutputBuffer {
   size_t bytes() const { return bytes_; }
   // Those of them that are not on disk.
   size_t resident_bytes() const { return bytes_ - spilled_bytes_; }
-  // Memory held, sent parts of chunks included.
+  // Those of the resident ones that SharedBytes count.
+  size_t shared_bytes() const { return shared_bytes_; }
+  // Memory held, without SharedBytes; sent parts of chunks included.
   size_t memory() const;
 
   // The string that the next reply may be appended to directly, then Appended() must be called.
@@ -41,8 +59,7 @@ class OutputBuffer {
 
   void Append(std::string_view bytes);
   void Append(std::string&& bytes);
-  // Bytes that many clients are sent are kept once.
-  void Append(const std::shared_ptr<const std::string>& bytes);
+  void Append(std::shared_ptr<SharedBytes> bytes);
   void Append(std::shared_ptr<const SpilledBytes> bytes);
   // Takes all chunks of `other`. Unless this buffer is empty, none of them may be partly sent.
   void Splice(OutputBuffer* other);
@@ -68,13 +85,13 @@ class OutputBuffer {
   // At most one member is in use.
   struct Chunk {
     std::string own = {};
-    std::shared_ptr<const std::string> shared = {};
+    std::shared_ptr<SharedBytes> shared = {};
     std::shared_ptr<const SpilledBytes> spilled = {};
 
     bool is_own() const { return shared == nullptr && spilled == nullptr; }
-    const std::string& bytes() const { return shared != nullptr ? *shared : own; }
+    const std::string& bytes() const { return shared != nullptr ? *shared->bytes : own; }
     size_t size() const { return spilled != nullptr ? spilled->size() : bytes().size(); }
-    size_t memory() const { return shared != nullptr ? shared->size() : own.capacity(); }
+    size_t memory() const { return own.capacity(); }
   };
 
   void Push(Chunk chunk);
@@ -86,6 +103,7 @@ class OutputBuffer {
   size_t tail_start_ = 0;
   size_t sealed_memory_ = 0;  // of the chunks from first_ on, except the last, which may grow
   size_t spilled_bytes_ = 0;  // the part of bytes_ that is on disk
+  size_t shared_bytes_ = 0;
   size_t next_to_spill_ = 0;  // chunks before it are sent, empty or on disk
 };
 

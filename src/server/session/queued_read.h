@@ -40,11 +40,13 @@ struct QueuedRead {
   uint64_t time_ticket = 0;
   // It met a key that is due but not yet expired in the log, and runs again after that request.
   bool awaits_time = false;
-  uint8_t cold_starts = 0;    // how often it would have waited for the disk
-  bool loaded_ahead = false;  // see ReadJobs::LoadAhead
-  int64_t ran_ns = 0;         // before its reply turned out to be large
-  bool timed = false;         // a blocking read is timed when its wait ends
-  uint32_t trial = 0;         // the signature of a write on trial (server/polling/idle_writes.h)
+  uint8_t cold_starts = 0;     // how often it would have waited for the disk
+  bool loaded_ahead = false;   // see ReadJobs::LoadAhead
+  bool lacked_memory = false;  // a job of it has given up for that reason
+  uint32_t postponed = 0;      // its place among the reads that were left for a later turn
+  int64_t ran_ns = 0;          // before its reply turned out to be large
+  bool timed = false;          // a blocking read is timed when its wait ends
+  uint32_t trial = 0;          // the signature of a write on trial (server/polling/idle_writes.h)
   std::unique_ptr<const Own> own = nullptr;
 };
 

@@ -78,13 +78,18 @@ void ReplyQueue::Abandon(ReplySlot slot) {
   std::move(slot).Skip();
 }
 
-void ReplyQueue::Push(const std::shared_ptr<const std::string>& bytes) {
-  if (pushes_from_ <= first_slot_ || slot_count_ == 0) return output_.Append(bytes);
-  CHECK_LE(pushes_from_, first_slot_ + slot_count_);
-  std::unique_ptr<OutputBuffer>& rest = At(pushes_from_ - 1).rest;
-  if (rest == nullptr) rest = std::make_unique<OutputBuffer>();
-  rest->Append(bytes);
-  slot_bytes_ += bytes->size();
+void ReplyQueue::Push(std::string_view bytes, std::shared_ptr<SharedBytes> shared) {
+  OutputBuffer* target = &output_;
+  if (pushes_from_ > first_slot_ && slot_count_ != 0) {
+    CHECK_LE(pushes_from_, first_slot_ + slot_count_);
+    std::unique_ptr<OutputBuffer>& rest = At(pushes_from_ - 1).rest;
+    if (rest == nullptr) rest = std::make_unique<OutputBuffer>();
+    target = rest.get();
+    slot_bytes_ += bytes.size();
+    if (shared != nullptr) shared_slot_bytes_ += bytes.size();
+  }
+  if (shared == nullptr) return target->Append(bytes);
+  target->Append(std::move(shared));
 }
 
 void ReplyQueue::ReleasePushes() {
@@ -97,6 +102,7 @@ void ReplyQueue::MoveRestToOutput(Slot* slot) {
   const std::unique_ptr<OutputBuffer> rest = std::move(slot->rest);
   slot_bytes_ -= rest->bytes();
   spilled_slot_bytes_ -= rest->bytes() - rest->resident_bytes();
+  shared_slot_bytes_ -= rest->shared_bytes();
   output_.Splice(rest.get());
 }
 
@@ -117,7 +123,7 @@ void ReplyQueue::Close() {
   output_.Clear();
   std::vector<Slot>().swap(slots_);
   first_slot_ += std::exchange(slot_count_, 0);
-  slot_bytes_ = spilled_slot_bytes_ = 0;
+  slot_bytes_ = spilled_slot_bytes_ = shared_slot_bytes_ = 0;
 }
 
 }  // namespace metastore::server

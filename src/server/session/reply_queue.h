@@ -88,6 +88,8 @@ class ReplyQueue {
   size_t reply_bytes() const { return slot_bytes_ + output_.bytes(); }
   // Those of the former that are in memory.
   size_t resident_slot_bytes() const { return slot_bytes_ - spilled_slot_bytes_; }
+  // Those of all replies that SharedBytes count.
+  size_t shared_bytes() const { return shared_slot_bytes_ + output_.shared_bytes(); }
   // False from kMaxReplyBytes on, until half of them are gone.
   bool HasRoomForReplies() {
     const size_t bytes = reply_bytes();
@@ -125,8 +127,8 @@ class ReplyQueue {
   bool IsFirst(const ReplySlot& slot) const { return slot.number() == first_slot_; }
   bool Drops(const ReplySlot& slot) { return At(slot.number()).drop; }
 
-  // What the client is sent unasked, between replies.
-  void Push(const std::shared_ptr<const std::string>& bytes);
+  // What the client is sent unasked, between replies. Without `shared`, the bytes are copied.
+  void Push(std::string_view bytes, std::shared_ptr<SharedBytes> shared = nullptr);
   // The command of that slot has taken effect, so no later push may precede its reply.
   void PushesFollow(uint64_t slot) { pushes_from_ = std::max(pushes_from_, slot + 1); }
   // Takes that back for the first slot, whose command turns out to block.
@@ -170,6 +172,7 @@ class ReplyQueue {
   size_t slot_count_ = 0;
   size_t slot_bytes_ = 0;
   size_t spilled_slot_bytes_ = 0;
+  size_t shared_slot_bytes_ = 0;
   uint64_t pushes_from_ = 0;  // the first slot that pushes may precede
 };
 

@@ -5,6 +5,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/memory_budget.h"
 #include "base/unwind.h"
 
 namespace metastore::types {
@@ -77,6 +78,10 @@ void Tree::ReadTail(const ExternalValue& external, std::string* tail) const {
 
 void Tree::ReadExternal(std::string_view reference, std::string* value) const {
   const ExternalValue external = ExternalValue::Decode(reference);
+  // Dozens of threads load what dry runs have missed, and no budget covers them.
+  constexpr uint64_t kMaxPrefetchedBytes = 256 << 10;
+  if (external.size > kMaxPrefetchedBytes && DryRun::active()) throw unwind::DataMissing();
+  MemoryBudget::Expect(external.size);
   if (!external.head.empty()) value->reserve(external.size);
   ReadTail(external, value);
   value->insert(0, external.head);

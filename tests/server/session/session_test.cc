@@ -47,9 +47,9 @@ TEST(SessionTest, PushesBehindAReplyAreSentAlsoWhereThatIsNot) {
   ReplySlot kept = session.replies.AddSlot(false);
   ReplySlot dropped = session.replies.AddSlot(true);
   session.replies.PushesFollow(kept.number());
-  session.replies.Push(std::make_shared<const std::string>(">push 1 "));
+  session.replies.Push(">push 1 ");
   session.replies.PushesFollow(dropped.number());
-  session.replies.Push(std::make_shared<const std::string>(">push 2 "));
+  session.replies.Push(">push 2 ");
   std::move(dropped).Fill(std::string_view("no"));
   std::move(kept).Fill(std::string_view("+OK "));
   EXPECT_EQ(session.replies.output().TakeAll(), "+OK >push 1 >push 2 ");
