@@ -397,7 +397,8 @@ constexpr RowMaker Row{kAclList, "list"};
 constexpr CommandSpec MoveRow(Signature signature, int arity, uint32_t flags, Handler handler,
                               std::string_view since, std::string_view summary) {
   return Row(signature, arity, kWrite | kDenyOom | flags, handler, kPops, kInsertsSecond, since,
-             "O(1)", summary);
+             "O(1)", summary)
+      .With(Trait::kMovesElement);
 }
 
 constexpr CommandSpec kTable[] = {

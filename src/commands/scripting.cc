@@ -78,10 +78,10 @@ constexpr std::string_view kWriteInReadOnly =
     "ERR Can not execute a script with write flag using *_ro command.";
 
 // The refusal is a status and not a reply, so that ONCE can tell it from a script's own error.
-Status CheckMaxmemory(const engine::Txn& txn, const auto& flags) {
-  const bool refused =
-      RulesOf(txn).out_of_memory && flags.declared && !flags.no_writes && !flags.allow_oom;
-  return refused ? errors::Custom(engine::kOutOfMemoryError) : Status::Ok();
+Status CheckSpace(const engine::Txn& txn, const auto& flags) {
+  if (!flags.declared || flags.no_writes || flags.allow_oom) return Status::Ok();
+  if (RulesOf(txn).out_of_memory) return errors::Custom(engine::kOutOfMemoryError);
+  return RulesOf(txn).low_disk ? errors::Custom(kDiskFullError) : Status::Ok();
 }
 
 // `reply` is the error with which a limit has stopped the script.
@@ -154,7 +154,7 @@ class Scripting::Caller final : public Host {
         user_(ctx->user()),
         db_(ctx->db()),
         read_only_(flags.no_writes),
-        may_exceed_maxmemory_(flags.declared) {}
+        may_add_data_(flags.declared) {}
   Caller(Scripting* scripting, const ReadContext& ctx)
       : scripting_(scripting),
         view_(ctx.view()),
@@ -247,7 +247,8 @@ class Scripting::Caller final : public Host {
     resp::Writer reply(out, protocol);
     const Handler& handler = spec->handler;
     if (handler.write != nullptr) {
-      may_exceed_maxmemory_ |= (spec->flags & kWrite) != 0;
+      if (!std::exchange(has_effects_, true)) RulesOf(write_->txn()).refused_script = false;
+      may_add_data_ |= (spec->flags & kWrite) != 0;
       if (write_->txn().weight().bytes() >= engine::kMaxEntryWeight && scripting_->limits_weight_) {
         reply.Error("ERR the script was stopped: it has written 1 GB, the limit for one script");
         return Answer::kStop;
@@ -366,9 +367,12 @@ class Scripting::Caller final : public Host {
     if (write_ != nullptr && RulesOf(write_->txn()).follows_source && (spec->flags & kWrite) != 0) {
       return errors::ReadOnly().message();
     }
-    if (handler.write != nullptr && (spec->flags & kDenyOom) != 0 && !may_exceed_maxmemory_ &&
-        RulesOf(write_->txn()).out_of_memory) {
-      return std::string(engine::kOutOfMemoryError);
+    if (handler.write != nullptr && (spec->flags & kDenyOom) != 0 && !may_add_data_) {
+      WriteRules& rules = RulesOf(write_->txn());
+      if (rules.out_of_memory || (rules.low_disk && NeedsDiskSpace(*spec))) {
+        rules.refused_script = !has_effects_;
+        return std::string(rules.out_of_memory ? engine::kOutOfMemoryError : kDiskFullError);
+      }
     }
     if (view_.machine_version() < engine::kCurrentRedis && HasBlockOption(*spec, args)) {
       return "ERR " + std::string(args[0]) +
@@ -404,10 +408,11 @@ class Scripting::Caller final : public Host {
   int db_;                  // SELECT holds until the script ends
   const bool read_only_;
   // A script is not refused halfway: it was checked at its start, or it has already written.
-  bool may_exceed_maxmemory_ = false;
-  Random seeds_{0};     // of the calls where there is no entry
-  uint64_t work_ = 0;   // of the last command
-  uint64_t steps_ = 0;  // at the last MayContinue
+  bool may_add_data_ = false;
+  bool has_effects_ = false;  // it has written or published
+  Random seeds_{0};           // of the calls where there is no entry
+  uint64_t work_ = 0;         // of the last command
+  uint64_t steps_ = 0;        // at the last MayContinue
   uint64_t call_weight_ = 0;
   ScriptWatcher* watcher_ = nullptr;
   ReplySamples samples_;
@@ -613,7 +618,7 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   } else if (!keeps && !(*compiled)->was_kept) {
     Keep(std::string(id.data(), id.size()), *compiled);
   }
-  RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), flags));
+  RETURN_IF_ERROR(CheckSpace(ctx.txn(), flags));
   return RunInLog(ctx, **compiled,
                   {.name = (*compiled)->name,
                    .is_function = false,
@@ -745,7 +750,7 @@ Status Scripting::CallFunction(WriteContext& ctx, Args args, resp::Writer& reply
   const Result<CompiledRef> library =
       FindLibrary(ctx.txn(), *place, {.reads = CompilerWatcher(ctx)});
   if (!library.ok()) return library.status();
-  RETURN_IF_ERROR(CheckMaxmemory(ctx.txn(), flags));
+  RETURN_IF_ERROR(CheckSpace(ctx.txn(), flags));
   return RunInLog(ctx, **library,
                   {.name = place->name,
                    .is_function = true,

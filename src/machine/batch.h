@@ -40,6 +40,7 @@ enum class ItemKind : uint8_t {
   kPresence = 13,  // a report on a node's clients, without a reply; from state machine 9
   kSweep = 14,     // removes expired ONCE tokens, locks and lock waiters; from state machine 9
   kVerdict = 15,   // decides a long script (machine/verdicts/verdict.h); from state machine 10
+  kLowDisk = 27,   // sets WriteRules::low_disk for its batch; from state machine 14
 };
 inline constexpr size_t kItemKinds = 128;
 

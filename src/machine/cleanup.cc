@@ -9,6 +9,7 @@
 #include "base/coding.h"
 #include "base/parse.h"
 #include "commands/core/write_rules.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/system_keys.h"
 #include "machine/cleanup_job.h"
 #include "machine/shards/items.h"
@@ -110,7 +111,8 @@ std::vector<ItemType> Cleanup::ItemTypes() const {
   return {{ItemKind::kExpire, Touches::kEveryOtherArgument, CheckArguments<CheckExpiries>},
           {ItemKind::kExpireFields, Touches::kEveryOtherArgument, CheckArguments<CheckExpiries>},
           {ItemKind::kReclaim},
-          {ItemKind::kConvert}};
+          {ItemKind::kConvert},
+          {.kind = ItemKind::kLowDisk, .has_reply = false}};
 }
 
 void Cleanup::Apply(const Item& item, bool /*own*/, std::string* /*reply*/) {
@@ -121,6 +123,8 @@ void Cleanup::Apply(const Item& item, bool /*own*/, std::string* /*reply*/) {
     types::ConvertSome(txn());
     host().size_rebased = true;
     types::ContinueCensus(txn());
+  } else if (item.kind == ItemKind::kLowDisk) {
+    commands::RulesOf(txn()).low_disk = txn().machine_version() >= engine::kLowDiskScripts;
   } else {
     Expire(item, txn(), &expiry_work_, host().statistics);
   }
@@ -136,6 +140,10 @@ Status Cleanup::CheckMove(const engine::View& view, shards::MoveStage stage) con
 }
 
 void Cleanup::Load() { types::LoadCensus(txn()); }
+
+void Cleanup::BeginBatch(const BatchHeader& /*header*/) {
+  commands::RulesOf(txn()).low_disk = false;
+}
 
 void Cleanup::EndEntry() {
   const types::ExpiryCounts counts = std::exchange(txn().Attached<types::ExpiryCounts>(), {});

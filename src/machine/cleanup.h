@@ -1,4 +1,5 @@
 // The feature that removes expired and deleted data, and converts collections of the old layout.
+// It also tells scripts when the disk is nearly full.
 #pragma once
 
 #include <memory>
@@ -15,6 +16,7 @@ class Cleanup final : public Feature, public shards::Participant {
   void Apply(const Item& item, bool own, std::string* reply) override;
   void Load() override;
   void BeginEntry() override { expiry_work_ = {}; }
+  void BeginBatch(const BatchHeader& header) override;
   void EndEntry() override;
   void AddJobs(const jobs::JobOptions& /*options*/, jobs::Jobs* jobs) const override;
   std::vector<RecordType> RecordTypes() const override;

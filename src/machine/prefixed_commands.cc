@@ -16,6 +16,7 @@
 #include "commands/core/needs_user.h"
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
+#include "engine/core/machine_version.h"
 #include "machine/prefix.h"
 #include "machine/state_machine.h"
 
@@ -45,7 +46,8 @@ bool IsRefusal(const Status& status, const engine::Txn& txn) {
   if (IsKillOrTimeout(message)) return txn.machine_version() >= engine::kEqualRoutes;
   if (status.code() == Code::kLimit && txn.machine_version() >= engine::kBacklogs) return true;
   return message.starts_with("OOM ") || message.starts_with("NOSCRIPT ") ||
-         message.starts_with("READONLY ") || message == commands::errors::EntryTooLarge().message();
+         message.starts_with("READONLY ") || message == commands::kDiskFullError ||
+         message == commands::errors::EntryTooLarge().message();
 }
 
 void AppendError(const Status& status, std::string* out) {
@@ -112,7 +114,13 @@ void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool o
       AppendError(commands::errors::ReadOnly(), out);
       return false;
     }
+    commands::RulesOf(engine_->txn()).refused_script = false;
+    const size_t start = out->size();
     RunCommand(inner, inner_spec, own, /*earlier_bytes=*/0, out);
+    if (commands::RulesOf(engine_->txn()).refused_script && (*out)[start] == '-' &&
+        engine_->txn().machine_version() >= engine::kLowDiskScripts) {
+      return false;
+    }
     return !IsRefusal(write_status_, engine_->txn());
   });
 }

@@ -246,6 +246,7 @@ class ScriptSimulation {
   void SubmitCommands() {
     BatchBuilder batch;
     ++tickets_;
+    if (tickets_ % 8 == 0) batch.Add(ItemKind::kLowDisk, 2, 0, {});
     for (size_t i = 0, count = 1 + random_.Uniform(3); i < count; ++i) {
       if (with_commands_) {
         AddLongCommand(KeyOf(tickets_, i), &batch);

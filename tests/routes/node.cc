@@ -131,8 +131,11 @@ raft::Entry Node::Encode(const Entry& entry) {
   replica::BeginEntry(entry.now_ms, /*seed=*/index_, &data, kScriptLimits, engine::kMachineVersion,
                       /*expiry_offset_ms=*/0, entry.command_memory_bytes);
   for (const Request& request : entry.requests) {
-    data += replica::EncodeBatch({kAcceptingNode, 1, ++seq_, 0, request.ticket, request.count},
-                                 request.body);
+    replica::BatchBuilder first;
+    if (request.low_disk) first.Add(ItemKind::kLowDisk, 2, 0, {});
+    const uint32_t count = first.count() + request.count;
+    data += replica::EncodeBatch({kAcceptingNode, 1, ++seq_, 0, request.ticket, count},
+                                 first.Take() + request.body);
   }
   clock_.Advance(entry.now_ms - clock_.WallMs());
   return {1, index_, raft::EntryType::kNormal,

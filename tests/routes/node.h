@@ -51,6 +51,7 @@ struct Request {
   std::string body;
   uint32_t count = 1;
   uint64_t ticket = 0;  // see Probe::stops
+  bool low_disk = false;
 };
 
 struct Entry {

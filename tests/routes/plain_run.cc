@@ -133,6 +133,7 @@ void PlainRun::Add(Request request) {
   if (entry_.requests.empty() && !shape_.opening.empty() && !request.calls.empty()) {
     entry_.requests.push_back(Request::Command({}, *Call::Of(shape_.opening)));
   }
+  request.low_disk = shape_.has_limits && !request.calls.empty() && random_.OneIn(8);
   entry_.requests.push_back(std::move(request));
 }
 
@@ -201,7 +202,8 @@ void PlainRun::Print() const {
     fmt::print(stderr, "entry {} at {} ms, command-memory {}\n", i + 1,
                step.entry.now_ms - kStartMs, step.entry.command_memory_bytes);
     for (size_t n = 0; n < step.entry.requests.size(); ++n) {
-      fmt::print(stderr, "  {} -> {}\n", step.entry.requests[n].ToString(),
+      fmt::print(stderr, "  {}{} -> {}\n", step.entry.requests[n].ToString(),
+                 step.entry.requests[n].low_disk ? " (low disk)" : "",
                  n < step.replies.size() ? Show(step.replies[n]) : "?");
     }
   }

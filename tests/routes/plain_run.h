@@ -15,8 +15,8 @@ namespace metastore::routes {
 struct Shape {
   Node::Storage storage = Node::Storage::kMaps;
   bool shares_entries = true;  // an entry may hold several requests
-  bool has_limits = true;      // maxmemory, once-max-bytes and command-memory may be small
-  Words opening = {};          // the first command of each entry that has commands
+  bool has_limits = true;  // the disk, maxmemory, once-max-bytes and command-memory may be small
+  Words opening = {};      // the first command of each entry that has commands
 };
 
 class PlainRun {

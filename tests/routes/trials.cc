@@ -99,7 +99,7 @@ bool MayHaveTrial(const Request& request, Node& node) {
   const server::Command command{call.spec, nullptr, 0, "", {}};
   return server::IdleWrites::SignatureOf(command, 0, call.args()) !=
              server::IdleWrites::kNeverIdle &&
-         !eviction::IsOutOfMemory(node.engine().txn());
+         !request.low_disk && !eviction::IsOutOfMemory(node.engine().txn());
 }
 
 }  // namespace

@@ -65,6 +65,9 @@ enum class Trait : uint8_t {
   // kFast, but an argument after its key can make it work on any number of elements.
   kTakesCount,
 
+  // kDenyOom as in Redis, but allowed on a full disk, because workers take their jobs with it.
+  kMovesElement,
+
   kCount,
 };
 

@@ -1,10 +1,21 @@
 // WriteRules: the conditions that the state machine sets for the commands that run on a Txn.
 #pragma once
 
+#include <string_view>
+
 #include "commands/core/command_spec.h"
 #include "engine/core/txn.h"
 
 namespace metastore::commands {
+
+inline constexpr std::string_view kDiskFullError =
+    "MISCONF the disk is nearly full: writes that may grow the data are refused until disk space "
+    "is freed. Reads and deletes work.";
+
+// Whether the command is refused while the disk is nearly full.
+inline bool NeedsDiskSpace(const CommandSpec& spec) {
+  return (spec.flags & kDenyOom) != 0 && !spec.Has(Trait::kMovesElement);
+}
 
 // Runs each single write command in place of its caller, also within scripts and transactions.
 class WriteRecorder {
@@ -24,6 +35,11 @@ struct WriteRules {
   bool follows_source = false;
   // The data exceeded maxmemory, with nothing to evict, when the current item began.
   bool out_of_memory = false;
+  // The node that sent the current batch was below disk-reserve. It has refused other commands
+  // itself, so this concerns only scripts.
+  bool low_disk = false;
+  // One of those two has refused a call of the last script, which has not run any write.
+  bool refused_script = false;
   // Set while slots are copied to another shard.
   WriteRecorder* recorder = nullptr;
 };

@@ -17,6 +17,10 @@
 
 namespace metastore::engine {
 
-inline constexpr uint8_t kNewestVersion = kRedisAggregates;
+// Scripts run while the disk is nearly full, under the rules for maxmemory. A script that is
+// refused at its first write does not use up its ONCE token.
+inline constexpr uint8_t kLowDiskScripts = 14;
+
+inline constexpr uint8_t kNewestVersion = kLowDiskScripts;
 
 }  // namespace metastore::engine

@@ -6,6 +6,8 @@
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
+#include "commands/core/write_rules.h"
+#include "engine/core/machine_version.h"
 #include "machine/prefix.h"
 #include "server/dispatch/local_access.h"
 #include "server/node/server.h"
@@ -27,6 +29,7 @@ Status CheckOnSentinelPort(const Command& command) {
 }
 
 using commands::Args;
+using commands::kDiskFullError;
 namespace errors = commands::errors;
 
 // For ACL SETUSER.
@@ -56,7 +59,16 @@ bool MayRunWhileSubscribed(const Session& session, const Command& command) {
          command.spec->Has(commands::Trait::kWhileSubscribed);
 }
 
-Status DiskFullError(uint64_t backup_held_bytes) {
+Status CheckOnFullDisk(const commands::CommandSpec& spec, const Server& server,
+                       VersionGate* versions) {
+  if ((spec.flags & commands::kRunsScript) != 0) {
+    // Apply decides, unless a member is too old for that.
+    Status status = versions->Require(spec.name, engine::kLowDiskScripts);
+    if (status.ok() || status.code() == Code::kBusy) return status;
+  } else if (!commands::NeedsDiskSpace(spec)) {
+    return Status::Ok();
+  }
+  const uint64_t backup_held_bytes = server.saved_copy_bytes();
   if (backup_held_bytes == 0) return errors::Custom(kDiskFullError);
   return errors::Custom(std::string(kDiskFullError) + " The last SAVE holds " +
                         std::to_string(backup_held_bytes) +
@@ -117,8 +129,9 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
         "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
         "context");
   } else if ((spec.flags & (commands::kDenyOom | commands::kRunsScript)) != 0 &&
-             server_->DiskNearlyFull()) {
-    *refusal = DiskFullError(server_->saved_copy_bytes());
+             server_->DiskNearlyFull() &&
+             !(*refusal = CheckOnFullDisk(spec, *server_, versions_)).ok()) {
+    // The refusal names the remedy.
   } else if (spec.seal != nullptr && !(*refusal = CheckRules(args, versions_)).ok()) {
     // An older member would not know a name in the rule.
   } else if (spec.machine_version == 0 || (*refusal = versions_->Check(*command)).ok()) {

@@ -14,10 +14,6 @@
 
 namespace metastore::server {
 
-inline constexpr std::string_view kDiskFullError =
-    "MISCONF the disk is nearly full: writes that may grow the data are refused until disk space "
-    "is freed. Reads and deletes work.";
-
 // Whether a command is the first line, or the Host line, of an HTTP request. A web page can make
 // its reader's browser send one to this port, with commands as the body. Neither word is a command.
 bool IsHttpLine(commands::Args args);

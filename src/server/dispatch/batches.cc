@@ -8,6 +8,7 @@
 #include "commands/core/keys.h"
 #include "commands/core/needs_user.h"
 #include "commands/core/notify.h"
+#include "engine/core/machine_version.h"
 #include "machine/logged_reads.h"
 #include "machine/prefix.h"
 #include "machine/presence/items.h"
@@ -254,6 +255,12 @@ void Batches::Submit(replica::BatchBuilder* items, bool vouches) {
     if (!cancellations.renewals.empty()) AddReport(EncodeRenewals(cancellations.renewals), &first);
     batch.vouches = vouches;
     batch.last_cancellation = cancellations.last_serial;
+  }
+  if (replica_->DiskNearlyFull() &&
+      replica_->interest().machine_version() >= engine::kLowDiskScripts &&
+      std::ranges::any_of(batch.targets,
+                          [](const Target& target) { return MayRunScript(target); })) {
+    first.Add(ItemKind::kLowDisk, 2, 0, {});
   }
   if (first.count() > 0) {
     batch.counted_bytes += first.bytes();

@@ -347,9 +347,10 @@ bool Dispatcher::IsWorthATrial(const Session& session, IdleWrites::Signature sig
     return false;
   }
   if (late_writes_.IsCatchingUp()) return false;  // it would wait for apply, and then run late
-  // A View knows neither maxmemory nor the rules of an older state machine.
+  // A View knows neither maxmemory, nor the disk, nor the rules of an older state machine.
   return !session.listening.tracking && !server_->key_profile().active() &&
-         !write_gate_.out_of_memory() && ArgumentBytes(args) <= kMaxTrialBytes && !overloaded() &&
+         !write_gate_.out_of_memory() && !server_->DiskNearlyFull() &&
+         ArgumentBytes(args) <= kMaxTrialBytes && !overloaded() &&
          server_->replica().interest().machine_version() == engine::kMachineVersion;
 }
 

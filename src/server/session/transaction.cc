@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "commands/core/write_rules.h"
 #include "types/core/watch.h"
 
 namespace metastore::server {
@@ -35,8 +36,7 @@ void Transaction::Queue(const Command* command, Args args, int databases) {
   bytes_ += kOverheadBytes;
   writes_ += kind == Kind::kWrite;
   reads_ += kind == Kind::kRead;
-  may_grow_data_ =
-      may_grow_data_ || (command->spec->flags & (commands::kDenyOom | commands::kRunsScript)) != 0;
+  may_grow_data_ = may_grow_data_ || commands::NeedsDiskSpace(*command->spec);
   changes_users_ = changes_users_ || (command->spec->flags & commands::kChangesUsers) != 0;
   has_script_ = has_script_ || (command->spec->categories & commands::kAclScripting) != 0;
 }

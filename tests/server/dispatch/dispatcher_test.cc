@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "commands/core/write_rules.h"
 #include "tests/server/open_session.h"
 #include "tests/support/fake_clock.h"
 #include "tests/support/fake_replica.h"
@@ -471,7 +472,7 @@ TEST_F(DispatcherTest, OnANearlyFullDiskWhatMayGrowTheDataIsRefused) {
   replica_.disk_nearly_full = true;
   auto session = NewSession();
   ASSERT_TRUE(Send(session, {"SET", "k", "v"}));
-  EXPECT_EQ(Replies(session), "-" + std::string(kDiskFullError) + "\r\n");
+  EXPECT_EQ(Replies(session), "-" + std::string(commands::kDiskFullError) + "\r\n");
   ASSERT_TRUE(Send(session, {"DEL", "k"}));
   ASSERT_TRUE(Send(session, {"GET", "k"}));
   dispatcher_->EndOfTurn();
