@@ -114,6 +114,12 @@ repair-test: test-deps
 	DAMAGES=$(or $(DAMAGES),200) SEED=$(or $(SEED),$(RANDOM_SEED)) \
 	  $(PYTHON_TEST) tests/features/self_repair_test.py RandomDamageTest
 
+.PHONY: disk-crossing-test
+## disk-crossing-test: Removes each kind of data in each way, on a full disk and on a quiet node.
+disk-crossing-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore
+	CELLS='$(or $(CELLS),all)' $(PYTHON_TEST) tests/features/disk_crossing_test.py
+
 .PHONY: shard-test
 ## shard-test: Restores a backup to every entry of a slot move, and moves a busy stream of 2 GB.
 shard-test: test-deps

@@ -51,6 +51,7 @@
 #include "replica/peers/known_peers.h"
 #include "replica/peers/peer_calls.h"
 #include "replica/recovery.h"
+#include "replica/roles/disk_room.h"
 #include "replica/threaded_replica.h"
 #include "script/arena_space.h"
 #include "server/commands/client_scope.h"
@@ -302,6 +303,8 @@ Status OpenEngine(Node* node) {
   options.page_cache_bytes = WithinMemory(settings, "page-cache", settings.page_cache_bytes);
   options.block_cache_bytes = server::ExpectedBlockBytes(settings);
   options.write_buffer_bytes = WithinMemory(settings, "write-buffer", settings.write_buffer_bytes);
+  options.disk_reserve_bytes = static_cast<uint64_t>(settings.disk_reserve_bytes);
+  options.log_floor_bytes = replica::LogFloorBytes(options.disk_reserve_bytes);
   if (node->descriptors.state_files < kAllFiles) {
     options.max_open_files = static_cast<int>(node->descriptors.state_files);
   }

@@ -4,18 +4,19 @@
 
 #include <algorithm>
 #include <bit>
-#include <optional>
 #include <string_view>
 #include <vector>
 
 #include "base/algorithms/crc32c.h"
 #include "base/coding.h"
+#include "engine/database.h"
 #include "engine/rocks.h"
 
 namespace metastore::engine {
 namespace {
 
 constexpr uint64_t kMinGarbageBytes = 4 << 20;
+constexpr uint64_t kMovedBytes = 32 << 20;
 
 // RocksDB's blob file format, little-endian:
 //
@@ -45,90 +46,79 @@ bool RefersToBlobsUpTo(const rocksdb::SstFileMetaData& table, uint64_t blob_file
   return table.oldest_blob_file_number != 0 && table.oldest_blob_file_number <= blob_file;
 }
 
-// What one collection rewrites: the blob files up to that number, and the key range of the tables
-// that refer to them.
-struct Victims {
-  uint64_t last_blob_file = 0;
-  std::string first_key, last_key;
-};
-
 // While the share is above 0, compactions move the values out of that share of the blob files,
 // oldest first.
 Status SetCollectedShare(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family, double share) {
-  const rocksdb::Status status =
-      db->SetOptions(family, {{"enable_blob_garbage_collection", share > 0 ? "true" : "false"},
-                              {"blob_garbage_collection_age_cutoff", std::to_string(share)}});
-  // The options take effect even if their file does not fit on the disk, and nothing reads it.
-  if (status.ToString().find(rocksdb::Status::NoSpace().ToString()) != std::string::npos) {
-    return Status::Ok();
-  }
-  return FromRocks(status, "cannot configure the collection of blob files");
+  return ChangeOptions(db, family,
+                       {{"enable_blob_garbage_collection", share > 0 ? "true" : "false"},
+                        {"blob_garbage_collection_age_cutoff", std::to_string(share)}});
 }
 
-// Compacts the tables in the range into the next level that has any, which reveals the values that
-// they have overwritten. The last level is rewritten in place.
-Status CompactLevel(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family, const Victims& victims,
-                    size_t level) {
+// Compacts the level's tables in the key range that refers to those blob files into the next level
+// that has any, which reveals the values that they have overwritten. The last level is rewritten in
+// place. If space is short, one table of the level is rewritten in place instead.
+Result<uint64_t> CompactLevel(const Database& database, uint64_t last_blob_file, int level) {
   rocksdb::ColumnFamilyMetaData meta;
-  db->GetColumnFamilyMetaData(family, &meta);
-  const size_t last_level = meta.levels.size() - 1;
-  std::vector<std::string> inputs;
-  for (const rocksdb::SstFileMetaData& table : meta.levels[level].files) {
-    const bool in_range =
-        table.largestkey >= victims.first_key && table.smallestkey <= victims.last_key;
-    if (level == last_level ? RefersToBlobsUpTo(table, victims.last_blob_file) : in_range) {
-      inputs.push_back(table.name);
+  database.db()->GetColumnFamilyMetaData(database.family(Family::kData), &meta);
+  std::string_view first_key = kStampKey;
+  std::string_view last_key;
+  for (const rocksdb::LevelMetaData& any : meta.levels) {
+    for (const rocksdb::SstFileMetaData& table : any.files) {
+      if (!RefersToBlobsUpTo(table, last_blob_file)) continue;
+      first_key = std::min<std::string_view>(first_key, table.smallestkey);
+      last_key = std::max<std::string_view>(last_key, table.largestkey);
     }
   }
-  if (inputs.empty()) return Status::Ok();
-  size_t output = std::min(level + 1, last_level);
-  while (output < last_level && meta.levels[output].files.empty()) ++output;
-  rocksdb::CompactionOptions options;
-  options.compression = rocksdb::kDisableCompressionOption;  // the family's own
-  options.output_file_size_limit = db->GetOptions(family).target_file_size_base;
-  const rocksdb::Status status =
-      db->CompactFiles(options, family, inputs, static_cast<int>(output));
-  // Any other refusal means that a background compaction has the files.
-  const bool failed = status.IsIOError() || status.IsCorruption();
-  return failed ? FromRocks(status, "cannot compact blob files") : Status::Ok();
+  Compactor& compactor = database.compactor();
+  const int output = compactor.is_short() ? level : LevelBelow(meta, level);
+  std::vector<std::string> inputs;
+  for (const rocksdb::SstFileMetaData& table : meta.levels[level].files) {
+    const bool in_range = table.largestkey >= first_key && table.smallestkey <= last_key;
+    if (output == level ? !RefersToBlobsUpTo(table, last_blob_file) : !in_range) continue;
+    inputs.push_back(table.name);
+    if (compactor.is_short()) break;
+  }
+  if (inputs.empty() || output == 0) return uint64_t{0};
+  return compactor.Run(Family::kData, inputs, output);
 }
 
 }  // namespace
 
-Status CollectBlobGarbage(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family, bool urgent) {
+Result<bool> CollectBlobGarbage(const Database& database, bool urgent) {
+  rocksdb::DB* db = database.db();
+  rocksdb::ColumnFamilyHandle* family = database.family(Family::kData);
+  const Compactor& compactor = database.compactor();
   uint64_t total = 0, garbage = 0;
   db->GetIntProperty(family, rocksdb::DB::Properties::kLiveBlobFileSize, &total);
   db->GetIntProperty(family, rocksdb::DB::Properties::kLiveBlobFileGarbageSize, &garbage);
-  if (garbage < std::max(kMinGarbageBytes, total / (urgent ? 1024 : 3))) return Status::Ok();
+  const uint64_t tolerated = total / (urgent ? 1024 : compactor.is_short() ? 16 : 3);
+  if (garbage < std::max(kMinGarbageBytes, tolerated)) return false;
 
   rocksdb::ColumnFamilyMetaData meta;
   db->GetColumnFamilyMetaData(family, &meta);
+  // Moved values count as garbage. If that added victims, a file might take many calls to vanish.
+  const uint64_t enough = std::min(kMovedBytes, compactor.piece_bytes() / 4);
   size_t files = 0;
-  for (uint64_t live = 0; files < meta.blob_files.size() && live < kBlobFileBytes; ++files) {
-    live += meta.blob_files[files].total_blob_bytes - meta.blob_files[files].garbage_blob_bytes;
+  for (uint64_t bytes = 0; files < meta.blob_files.size() && bytes < enough; ++files) {
+    bytes += meta.blob_files[files].total_blob_bytes;
+    if (!compactor.is_short()) bytes -= meta.blob_files[files].garbage_blob_bytes;
   }
-  if (files == 0) return Status::Ok();
-  const uint64_t last_blob_file = meta.blob_files[files - 1].blob_file_number;
-  std::optional<Victims> victims;
-  for (const rocksdb::LevelMetaData& level : meta.levels) {
-    for (const rocksdb::SstFileMetaData& table : level.files) {
-      if (!RefersToBlobsUpTo(table, last_blob_file)) continue;
-      if (!victims) victims = Victims{last_blob_file, table.smallestkey, table.largestkey};
-      victims->first_key = std::min(victims->first_key, table.smallestkey);
-      victims->last_key = std::max(victims->last_key, table.largestkey);
-    }
-  }
-  if (!victims) return Status::Ok();
+  if (files == 0) return false;
 
   // A compaction of the whole range would be one call, but it can flush (flush/flush_guard.h).
   const double share =
       (static_cast<double>(files) + 0.5) / static_cast<double>(meta.blob_files.size());
   Status status = SetCollectedShare(db, family, std::min(1.0, share));
-  for (size_t level = 0; status.ok() && level < meta.levels.size(); ++level) {
-    status = CompactLevel(db, family, *victims, level);
+  bool found = false;
+  for (int level = 0; status.ok() && level <= meta.levels.back().level; ++level) {
+    const Result<uint64_t> read =
+        CompactLevel(database, meta.blob_files[files - 1].blob_file_number, level);
+    status = read.status();
+    found = found || (read.ok() && *read > 0);
   }
-  const Status reset = SetCollectedShare(db, family, 0);
-  return status.ok() ? reset : status;
+  RETURN_IF_ERROR(SetCollectedShare(db, family, 0));
+  RETURN_IF_ERROR(status);
+  return found;
 }
 
 Status VerifyBlobFile(const std::string& path, const ReadRules& rules) {

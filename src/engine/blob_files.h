@@ -4,8 +4,6 @@
 // little garbage they hold, and none on an idle node. It is off, and the worker collects instead.
 #pragma once
 
-#include <rocksdb/db.h>
-
 #include <cstdint>
 #include <string>
 
@@ -14,12 +12,13 @@
 
 namespace metastore::engine {
 
+class Database;
+
 inline constexpr uint64_t kMinBlobBytes = 8 << 10;
-inline constexpr uint64_t kBlobFileBytes = 32 << 20;
 
 // Moves the live values out of the oldest files if a third of all blob bytes is garbage, or much
-// less when `urgent`. One call writes about two files at most.
-Status CollectBlobGarbage(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family, bool urgent);
+// less when `urgent`. One call writes about two files at most. False: there was nothing to do.
+Result<bool> CollectBlobGarbage(const Database& database, bool urgent);
 
 // Verifies the header, and the checksum of every record. RocksDB has no public reader for this.
 Status VerifyBlobFile(const std::string& path, const ReadRules& rules = {});

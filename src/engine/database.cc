@@ -95,7 +95,6 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
   options.arena_block_size = std::min<size_t>(given.write_buffer_bytes / 32, 1 << 20);
   WritePace::Configure(&options);
   options.level_compaction_dynamic_level_bytes = true;
-  options.target_file_size_base = 32 << 20;
   // A smaller first level would overflow with each compaction of level 0.
   options.max_bytes_for_level_base =
       std::max<uint64_t>(given.write_buffer_bytes * kRecordFilesPerCompaction, 64 << 20);
@@ -125,7 +124,6 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
     options.merge_operator = NewPageMerger();
     options.enable_blob_files = true;
     options.min_blob_size = kMinBlobBytes;
-    options.blob_file_size = kBlobFileBytes;
     options.blob_compression_type = options.compression;
     options.blob_cache = given.block_cache;
   }
@@ -175,6 +173,7 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
     Family family = static_cast<Family>(i);
     descriptors.emplace_back(FamilyName(family),
                              FamilyOptions(wide, given, family, &database->partitions_));
+    database->compactor_.Configure(&descriptors.back().options);
   }
   database->files_ = std::make_shared<FullDiskFiles>(wide.env->GetFileSystem(), path);
   database->write_buffer_ = wide.write_buffer_manager;
@@ -188,6 +187,7 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
   if (!status.ok()) return FromRocks(status, "cannot open the database " + path);
   std::copy(handles.begin(), handles.end(), database->families_.begin());
   database->files_->set_waits(true);
+  database->files_->set_kept_bytes(given.log_floor_bytes);
   database->guard_.Attach(database->db(), handles);
   database->pace_.Attach(database->db(), database->families_);
   RETURN_IF_ERROR(database->stamps_.Load(database->db(), handles));

@@ -18,6 +18,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "engine/compactor.h"
 #include "engine/core/view.h"
 #include "engine/dead_space.h"
 #include "engine/flush/flush_guard.h"
@@ -45,6 +46,8 @@ struct DatabaseOptions {
   // does not always go on by itself (as of 7.8): then the process ends, as a new start helps.
   int max_tries_with_room = 300;
   rocksdb::Env* env = nullptr;  // tests inject faults here
+  uint64_t disk_reserve_bytes = 0;
+  uint64_t log_floor_bytes = 0;
 };
 
 // Safe for any thread but for Write, which has one caller at a time.
@@ -99,6 +102,8 @@ class Database {
   // Whether all members read partitioned tables (engine/table_format.h).
   std::atomic<bool>& partitions() const { return partitions_; }
 
+  Compactor& compactor() const { return compactor_; }
+  FullDiskFiles& files() const { return *files_; }
   DeadSpace& dead_space() { return dead_space_; }
   KeyScan& key_scan() { return key_scan_; }
   Stamps& stamps() { return stamps_; }
@@ -115,7 +120,8 @@ class Database {
       : path_(std::move(path)),
         max_tries_with_room_(options.max_tries_with_room),
         records_(options.record_cache_bytes),
-        pages_(options.page_cache_bytes) {}
+        pages_(options.page_cache_bytes),
+        compactor_(this, options) {}
   bool HasRoomToFlush() const;
   // A failed read or write is the end of the process.
   [[noreturn]] void Fail(const char* doing, const rocksdb::Status& status) const;
@@ -133,6 +139,7 @@ class Database {
   mutable ReadSample read_sample_;
   mutable std::array<std::atomic<bool>, 256> has_counts_{};
   mutable std::atomic<bool> partitions_ = false;
+  mutable Compactor compactor_;
   WritePace pace_;
   DeadSpace dead_space_;
   KeyScan key_scan_;

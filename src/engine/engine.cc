@@ -347,9 +347,9 @@ class EngineImpl final : public Engine {
     std::shared_ptr<Database> database = this->database();
     return database->dead_space().tombstones().HasManyUnflushed(*database);
   }
-  Result<bool> CompactDeletions(bool urgent) override {
+  Result<bool> Compact(const CompactionGoal& goal) override {
     std::shared_ptr<Database> database = this->database();
-    return database->dead_space().tombstones().CompactOne(*database, urgent);
+    return database->dead_space().tombstones().CompactOne(*database, goal);
   }
   Result<uint64_t> CountTombstones() override {
     std::shared_ptr<Database> database = this->database();
@@ -357,9 +357,8 @@ class EngineImpl final : public Engine {
     lookup_bytes_ = database->dead_space().tombstones().LookupBytes();
     return count;
   }
-  Status CollectBlobs(bool urgent) override {
-    std::shared_ptr<Database> database = this->database();
-    return CollectBlobGarbage(database->db(), database->family(Family::kData), urgent);
+  Result<bool> CollectBlobs(bool urgent) override {
+    return CollectBlobGarbage(*database(), urgent);
   }
   Status Checkpoint(const std::string& directory) override {
     return database()->Checkpoint(directory);
@@ -487,6 +486,9 @@ class EngineImpl final : public Engine {
     uint64_t stopped = 0;
     db->GetIntProperty(rocksdb::DB::Properties::kIsWriteStopped, &stopped);
     stats.write_stopped = stopped != 0;
+    stats.written_bytes = counters.getTickerCount(rocksdb::BYTES_WRITTEN);
+    stats.is_short_of_space = database->compactor().is_short();
+    stats.has_old_view = HasLiveSnapshotBelow(db, db->GetLatestSequenceNumber());
     return stats;
   }
 
@@ -611,6 +613,8 @@ Result<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
   database_options.write_buffer_bytes = options.write_buffer_bytes;
   database_options.background_threads = options.background_threads;
   database_options.max_open_files = options.max_open_files;
+  database_options.disk_reserve_bytes = options.disk_reserve_bytes;
+  database_options.log_floor_bytes = options.log_floor_bytes;
   database_options.record_cache_bytes = options.record_cache_bytes;
   database_options.page_cache_bytes = options.page_cache_bytes;
   database_options.statistics = rocksdb::CreateDBStatistics();

@@ -29,6 +29,15 @@ struct EngineOptions {
   // Files of the state that stay open; -1: all. A closed one costs its index and filter again. Two
   // states are open while a snapshot takes the place of the present one.
   int max_open_files = -1;
+  // Files are sized so that they can be rewritten with free space between these two.
+  uint64_t disk_reserve_bytes = 0;
+  uint64_t log_floor_bytes = 0;
+};
+
+struct CompactionGoal {
+  bool worthwhile = false;  // tombstones and page edits, if they repay the work
+  bool everything = false;  // whatever may free space
+  bool is_quiet = false;    // there is time to prepare for a full disk
 };
 
 struct CacheSizes {
@@ -64,6 +73,9 @@ struct EngineStats {
   uint64_t pending_compaction_bytes = 0;
   uint64_t write_stall_ns = 0;
   bool write_stopped = false;
+  uint64_t written_bytes = 0;      // by all commits
+  bool is_short_of_space = false;  // only Engine::Compact starts compactions
+  bool has_old_view = false;       // it keeps compactions from dropping what was overwritten
 };
 
 class Engine {
@@ -104,13 +116,14 @@ class Engine {
   virtual Status ReclaimSpace() = 0;
   // Whether enough was deleted since the last flush to make another one worth it. Same thread.
   virtual bool HasManyDeletions() const { return false; }
-  // Compacts one file per family with tombstones, if a good share of the data is dead, or any when
-  // `urgent`. False: there is none left. Same thread.
-  virtual Result<bool> CompactDeletions(bool /*urgent*/) { return false; }
-  // The tombstones that a flush and CompactDeletions would remove without urgency. Same thread.
+  // Compacts one piece per family. False: there is none left. Call it regularly even without a
+  // goal, because it replaces RocksDB's compactions when space is short. Same thread.
+  virtual Result<bool> Compact(const CompactionGoal& /*goal*/) { return false; }
+  // The tombstones that are worth a flush and a compaction. Same thread.
   virtual Result<uint64_t> CountTombstones() { return uint64_t{0}; }
-  // Frees some of the space that overwritten and deleted large values occupy. Same thread.
-  virtual Status CollectBlobs(bool /*urgent*/) { return Status::Ok(); }
+  // Frees some of the space that overwritten and deleted large values occupy. False: it has found
+  // nothing to do. Same thread.
+  virtual Result<bool> CollectBlobs(bool /*urgent*/) { return false; }
 
   // Makes a consistent copy (hard links) of everything committed in a new directory. Any thread.
   virtual Status Checkpoint(const std::string& directory) = 0;

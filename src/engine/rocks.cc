@@ -144,4 +144,20 @@ void SetCommonOptions(rocksdb::Options* options) {
   options->max_manifest_file_size = 16 << 20;
 }
 
+Status ChangeOptions(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family,
+                     const std::unordered_map<std::string, std::string>& options) {
+  const rocksdb::Status status = db->SetOptions(family, options);
+  // The options take effect even if their file does not fit on the disk, and nothing reads it.
+  if (status.ToString().find(rocksdb::Status::NoSpace().ToString()) != std::string::npos) {
+    return Status::Ok();
+  }
+  return FromRocks(status, "cannot configure compactions");
+}
+
+bool HasLiveSnapshotBelow(rocksdb::DB* db, rocksdb::SequenceNumber sequence) {
+  uint64_t oldest = 0;
+  db->GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest);
+  return oldest != 0 && oldest < sequence;
+}
+
 }  // namespace metastore::engine

@@ -18,6 +18,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <unordered_map>
 #include <vector>
 
 #include "base/status.h"
@@ -63,5 +64,9 @@ std::shared_ptr<rocksdb::SstFileManager> NewFileManager(rocksdb::Env* env);
 
 // RocksDB writes a LOG file into a directory, even one that it only reads, unless it has a logger.
 std::shared_ptr<rocksdb::Logger> NewSilentLogger();
+
+Status ChangeOptions(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family,
+                     const std::unordered_map<std::string, std::string>& options);
+bool HasLiveSnapshotBelow(rocksdb::DB* db, rocksdb::SequenceNumber sequence);
 
 }  // namespace metastore::engine

@@ -1,14 +1,15 @@
 #include "engine/tombstones.h"
 
-#include <rocksdb/listener.h>
 #include <rocksdb/metadata.h>
 #include <rocksdb/table_properties.h>
 
 #include <algorithm>
 #include <string>
+#include <tuple>
 #include <utility>
 
 #include "engine/database.h"
+#include "engine/engine.h"
 #include "engine/rocks.h"
 
 namespace metastore::engine {
@@ -17,6 +18,8 @@ namespace {
 // A pass may rewrite a whole family, so it starts only when one row or byte in so many is dead.
 constexpr uint64_t kDeadShare = 8;
 constexpr uint64_t kManyDeletions = 10'000;
+// A deletion surely frees a row, whereas another row only may have replaced one.
+constexpr uint64_t kRowsPerDeletion = 16;
 // What a deletion is assumed to free in a family that has blob files.
 constexpr uint64_t kBlobBytesPerDeletion = 64 << 10;
 // A merged read takes twice as long, and a client waits for it. A pass runs in the background.
@@ -24,12 +27,6 @@ constexpr uint64_t kBytesPerMergedRead = 32 << 10;
 constexpr uint64_t kUsualLookupBytes = 8 << 10;
 constexpr uint64_t kLargeLookupBytes = 32 << 10;  // of a table's filter and index
 constexpr uint64_t kMaxWastedBytes = 1 << 30;
-
-bool HasLiveSnapshotBelow(rocksdb::DB* db, rocksdb::SequenceNumber sequence) {
-  uint64_t oldest = 0;
-  db->GetIntProperty(rocksdb::DB::Properties::kOldestSnapshotSequence, &oldest);
-  return oldest != 0 && oldest < sequence;
-}
 
 // RocksDB pins the filter and index of a file in level 0 if a flush could have written it.
 bool IsPinned(const Database& database, Family family, uint64_t file_bytes) {
@@ -41,31 +38,28 @@ bool IsPinned(const Database& database, Family family, uint64_t file_bytes) {
 struct Tombstones::Survey {
   bool IsWorthAPass(const State& state) const {
     return state.compacting || deletions * kDeadShare >= rows ||
-           state.dead_bytes * kDeadShare >= bytes ||
-           std::min(blob_bytes, deletions * kBlobBytesPerDeletion) * kDeadShare >= bytes;
+           state.dead_bytes * kDeadShare >= meta.size ||
+           std::min<uint64_t>(meta.blob_file_size, deletions * kBlobBytesPerDeletion) *
+                   kDeadShare >=
+               meta.size;
   }
 
+  rocksdb::ColumnFamilyMetaData meta;
   uint64_t rows = 0;
-  uint64_t bytes = 0;
-  uint64_t blob_bytes = 0;
   uint64_t lookup_bytes = 0;
   // Only those in the levels above the last.
   uint64_t deletions = 0;
-  std::string file;  // the topmost with a tombstone
-  int output_level = 0;
-  std::string edited_file;  // the topmost with an edit of a page
-  int edited_output_level = 0;
   std::string whole_file;  // the lowest whose rewrite the lookups have paid for
   int whole_output_level = 0;
   // Files of the last level that are worth rewriting by themselves, and their tombstones.
   std::string stranded_file;
   uint64_t stranded_deletions = 0;
-  int last_level = 0;
 };
 
 Result<Tombstones::Survey> Tombstones::SurveyFamily(const Database& database, Family family) {
   rocksdb::DB* db = database.db();
-  rocksdb::ColumnFamilyMetaData meta;
+  Survey survey;
+  rocksdb::ColumnFamilyMetaData& meta = survey.meta;
   db->GetColumnFamilyMetaData(database.family(family), &meta);
   std::map<std::string, Table>& tables = families_[static_cast<size_t>(family)].tables;
   const auto has_new_file = [&](const rocksdb::LevelMetaData& level) {
@@ -82,41 +76,28 @@ Result<Tombstones::Survey> Tombstones::SurveyFamily(const Database& database, Fa
       tables[path] = {table->num_entries, table->num_deletions, table->num_merge_operands > 0,
                       table->filter_size + table->index_size, table->index_partitions > 0};
   }
-  Survey survey;
-  survey.bytes = meta.size;
-  survey.blob_bytes = meta.blob_file_size;
-  survey.last_level = meta.levels.back().level;
-  int next_level = survey.last_level;  // the nearest below that has files
   for (auto level = meta.levels.rbegin(); level != meta.levels.rend(); ++level) {
-    // Level 0 lists its newest file first, and compacting that takes the older ones along.
     for (auto file = level->files.rbegin(); file != level->files.rend(); ++file) {
       const auto found = tables.find(file->db_path + file->name);
       if (found == tables.end()) continue;
       const Table& table = found->second;
       survey.rows += table.rows;
       survey.lookup_bytes += table.lookup_bytes;
-      if (table.has_edits && level->level != survey.last_level) {
-        survey.edited_file = file->name;
-        survey.edited_output_level = next_level;
-      }
       if (!table.is_partitioned && table.lookup_bytes > kLargeLookupBytes &&
           wasted_bytes_ >= file->size && survey.whole_file.empty() && database.partitions() &&
           (level->level > 0 || !IsPinned(database, family, file->size))) {
         survey.whole_file = file->name;
-        survey.whole_output_level = level->level > 0 ? level->level : next_level;
+        survey.whole_output_level = level->level > 0 ? level->level : LevelBelow(meta, 0);
       }
       if (table.deletions == 0) continue;
-      if (level->level != survey.last_level) {
+      if (level->level != meta.levels.back().level) {
         survey.deletions += table.deletions;
-        survey.file = file->name;
-        survey.output_level = next_level;
       } else if (table.deletions * kDeadShare >= table.rows &&
                  !HasLiveSnapshotBelow(db, file->largest_seqno)) {
         survey.stranded_deletions += table.deletions;
         survey.stranded_file = file->name;
       }
     }
-    if (!level->files.empty()) next_level = level->level;
   }
   return survey;
 }
@@ -161,49 +142,69 @@ uint64_t Tombstones::LookupBytes() const {
   return bytes;
 }
 
-Result<bool> Tombstones::CompactOne(const Database& database, bool urgent) {
+Result<bool> Tombstones::CompactOne(const Database& database, const CompactionGoal& goal) {
   bool found = false;
   for (int i = 0; i < kFamilyCount; ++i) {
-    Result<bool> compacted = CompactOne(database, static_cast<Family>(i), urgent);
+    if (i == 0 || found) RETURN_IF_ERROR(database.compactor().Adapt());
+    Result<bool> compacted = CompactOne(database, static_cast<Family>(i), goal);
     if (!compacted.ok()) return compacted;
     found = found || *compacted;
   }
   return found;
 }
 
-Result<bool> Tombstones::CompactOne(const Database& database, Family family, bool urgent) {
+// Moving the topmost table first rewrites each level only once. If space is short, the table that
+// may remove the most rows for each byte read goes first instead.
+Result<bool> Tombstones::CompactOne(const Database& database, Family family,
+                                    const CompactionGoal& goal) {
   State& state = families_[static_cast<size_t>(family)];
-  rocksdb::ColumnFamilyHandle* handle = database.family(family);
+  Compactor& compactor = database.compactor();
   const Result<Survey> survey = SurveyFamily(database, family);
   if (!survey.ok()) return survey.status();
-  if (survey->file.empty() && state.compacting) state.dead_bytes = 0;
-  state.compacting = !survey->file.empty() && (urgent || survey->IsWorthAPass(state));
-  std::string file = state.compacting ? survey->file : survey->stranded_file;
-  int level = state.compacting ? survey->output_level : survey->last_level;
+  const rocksdb::ColumnFamilyMetaData& meta = survey->meta;
+  const int last_level = meta.levels.back().level;
+  if (survey->deletions == 0 && state.compacting) state.dead_bytes = 0;
+  state.compacting = survey->deletions > 0 &&
+                     (goal.everything || (goal.worthwhile && survey->IsWorthAPass(state)));
   if (family == Family::kData) {
     state.reread_bytes += kBytesPerMergedRead * database.pages().TakeMergedReads();
-    state.reread_bytes = std::min(state.reread_bytes, 2 * survey->bytes);
+    state.reread_bytes = std::min(state.reread_bytes, 2 * meta.size);
   }
-  // These free little space, so they must not use the last of it.
-  if (file.empty() && !urgent) {
-    file = survey->whole_file;
-    level = survey->whole_output_level;
+  const bool merges_edits = goal.worthwhile && state.reread_bytes >= meta.size;
+  const Compactor::Table* best = nullptr;
+  int best_level = 0;
+  double best_yield = -1;
+  for (int level = 0; level < last_level && (best == nullptr || compactor.is_short()); ++level) {
+    const bool moves_all = goal.everything || ((goal.is_quiet || compactor.is_short()) &&
+                                               compactor.IsOverfull(meta, level));
+    uint64_t rows = 0;
+    // Level 0 lists its newest file first, and compacting that takes the older ones along.
+    for (auto file = meta.levels[level].files.rbegin(); file != meta.levels[level].files.rend();
+         ++file) {
+      const Table& table = state.tables[file->db_path + file->name];
+      rows = (level == 0 ? rows : 0) + table.rows + kRowsPerDeletion * table.deletions;
+      const bool is_due = moves_all || (state.compacting && table.deletions > 0) ||
+                          (merges_edits && table.has_edits);
+      if (!is_due || !compactor.CanMoveDown(meta, level, *file)) continue;
+      const double yield = static_cast<double>(rows) /
+                           static_cast<double>(Compactor::InputBytes(meta, level, *file));
+      if (yield >= best_yield)
+        std::tie(best, best_level, best_yield) = std::tuple(&*file, level, yield);
+    }
   }
-  if (file.empty() && !urgent && state.reread_bytes >= survey->bytes) {
-    file = survey->edited_file;
-    level = survey->edited_output_level;
+  Result<uint64_t> read = uint64_t{0};
+  if (best != nullptr) {
+    read = compactor.MoveDown(family, meta, best_level, *best);
+  } else if ((goal.worthwhile || goal.everything) && !survey->stranded_file.empty()) {
+    read = compactor.Run(family, {survey->stranded_file}, last_level);
+  } else if (goal.worthwhile && !compactor.is_short() && !survey->whole_file.empty()) {
+    read = compactor.Run(family, {survey->whole_file}, survey->whole_output_level);
+  } else {
+    return false;
   }
-  if (file.empty()) return false;
-  rocksdb::CompactionOptions options;
-  options.compression = rocksdb::kDisableCompressionOption;  // the family's own
-  options.output_file_size_limit = database.db()->GetOptions(handle).target_file_size_base;
-  rocksdb::CompactionJobInfo job;
-  const rocksdb::Status status = database.db()->CompactFiles(
-      options, handle, {file}, level, /*output_path_id=*/-1, /*output_file_names=*/nullptr, &job);
-  state.reread_bytes -= std::min(state.reread_bytes, job.stats.total_input_bytes);
-  wasted_bytes_ -= std::min(wasted_bytes_, job.stats.total_input_bytes);
-  // Any other refusal means that a background compaction has the files.
-  if (status.IsIOError() || status.IsCorruption()) return FromRocks(status, "cannot compact");
+  if (!read.ok()) return read.status();
+  state.reread_bytes -= std::min(state.reread_bytes, *read);
+  wasted_bytes_ -= std::min(wasted_bytes_, *read);
   return true;
 }
 

@@ -21,6 +21,7 @@
 namespace metastore::engine {
 
 class Database;
+struct CompactionGoal;
 
 class Tombstones {
  public:
@@ -30,9 +31,9 @@ class Tombstones {
     new_dead_bytes_ += bytes;
   }
 
-  // See Engine::HasManyDeletions, CompactDeletions and CountTombstones.
+  // See Engine::HasManyDeletions, Compact and CountTombstones.
   bool HasManyUnflushed(const Database& database);
-  Result<bool> CompactOne(const Database& database, bool urgent);
+  Result<bool> CompactOne(const Database& database, const CompactionGoal& goal);
   Result<uint64_t> Count(const Database& database);
   // The size of the filters and indexes of all tables, as of the last Count.
   uint64_t LookupBytes() const;
@@ -56,7 +57,7 @@ class Tombstones {
 
   uint64_t CountUnflushed(const Database& database) const;
   Result<Survey> SurveyFamily(const Database& database, Family family);
-  Result<bool> CompactOne(const Database& database, Family family, bool urgent);
+  Result<bool> CompactOne(const Database& database, Family family, const CompactionGoal& goal);
 
   std::array<State, kFamilyCount> families_;
   LookupCost counted_cost_;

@@ -60,14 +60,14 @@ TEST_F(BeyondCachesTest, PageEditsAreCompactedOnceReadersHavePaidForIt) {
     return Count(&rocksdb::PerfContext::bloom_sst_hit_count, [this] { LookUpLeaves(1); });
   };
   LookUpLeaves(kLeafCount);
-  EXPECT_FALSE(*engine_->CompactDeletions(/*urgent=*/false));
+  EXPECT_FALSE(*engine_->Compact({.worthwhile = true}));
   EXPECT_EQ(visited_files(), 3 * kLeafCount);
-  EXPECT_FALSE(*engine_->CompactDeletions(/*urgent=*/true));
+  EXPECT_FALSE(*engine_->Compact({}));
 
-  EXPECT_TRUE(*engine_->CompactDeletions(/*urgent=*/false));
+  EXPECT_TRUE(*engine_->Compact({.worthwhile = true}));
 
   EXPECT_EQ(visited_files(), kLeafCount);
-  EXPECT_FALSE(*engine_->CompactDeletions(/*urgent=*/false));
+  EXPECT_FALSE(*engine_->Compact({.worthwhile = true}));
 }
 
 TEST_F(BeyondCachesTest, FiltersAndIndexesGetTheirMemoryFirst) {
@@ -77,7 +77,7 @@ TEST_F(BeyondCachesTest, FiltersAndIndexesGetTheirMemoryFirst) {
   // The tombstone takes the table out of level 0, where filters are pinned.
   engine_->txn().Delete(Family::kMeta, "gone");
   EditAllLeaves(PageEdit::kCreate, "c");
-  while (*engine_->CompactDeletions(/*urgent=*/true)) {
+  while (*engine_->Compact({.everything = true})) {
   }
   engine_->ResizeCaches({.block_bytes = kBlockCache, .record_bytes = 0, .page_bytes = kPageCache});
   const auto filter_reads = [this] {

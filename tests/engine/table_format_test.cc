@@ -59,7 +59,8 @@ class TableFormatTest : public ::testing::Test {
     return (TotalLookupCost().read_bytes - before) / kLookups;
   }
   void RunCompactionJob() {
-    while (*engine_->CountTombstones() > 0) CHECK_OK(engine_->CompactDeletions(false).status());
+    while (*engine_->CountTombstones() > 0)
+      CHECK_OK(engine_->Compact({.worthwhile = true}).status());
   }
   int CountRows() {
     const std::unique_ptr<View> view = engine_->NewView(0);

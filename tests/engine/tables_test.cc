@@ -10,6 +10,7 @@
 #include "base/random.h"
 #include "engine/checkpoint_record.h"
 #include "engine/database.h"
+#include "engine/engine.h"
 #include "tests/support/scratch.h"
 
 namespace metastore::engine {
@@ -70,7 +71,9 @@ class TablesTest : public ::testing::Test {
   int CompactDeletions(bool urgent) {
     CHECK_OK(database_->Flush());
     int steps = 0;
-    while (*database_->dead_space().tombstones().CompactOne(*database_, urgent)) ++steps;
+    while (*database_->dead_space().tombstones().CompactOne(
+        *database_, {.worthwhile = true, .everything = urgent}))
+      ++steps;
     return steps;
   }
 

@@ -369,8 +369,8 @@ TEST(LargeValueTest, BlobFilesAreCollectedAndVerified) {
   node.Repeat("DEL #", 10, 300);
   node.ReclaimAll();
   CHECK_OK(node.store->Flush());
-  for (bool more = true; more;) more = *node.store->CompactDeletions(false);
-  CHECK_OK(node.store->CollectBlobs(false));
+  for (bool more = true; more;) more = *node.store->Compact({.worthwhile = true});
+  CHECK_OK(node.store->CollectBlobs(false).status());
   EXPECT_LT(node.store->Stats().blob_bytes, before / 20);
   EXPECT_EQ(node.Findings(), "");
   const std::string file = engine::FilesEndingIn(node.directory.path(), ".blob").back();

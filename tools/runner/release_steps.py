@@ -66,6 +66,7 @@ def nightly_steps(seconds: int) -> list[Step]:
         target("ageing-test"),
         target("shard-test"),
         target("repair-test"),
+        target("disk-crossing-test"),
         target("alerts-test"),
         target("browser-test"),
         *tortures("shard-torture", seconds),

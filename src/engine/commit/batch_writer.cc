@@ -86,6 +86,9 @@ void BatchWriter::Encode() {
   // Ranges come first, so that rows that were written under the same prefix afterwards survive.
   for (const DeadRange& range : writes_.dead_ranges) {
     CHECK_OK(batch_.DeleteRange(database_->family(range.family), range.from, range.to));
+    // A table can be split only between rows (engine/compactor.h).
+    if (range.family == Family::kData)
+      CHECK_OK(batch_.Delete(database_->family(range.family), range.from));
     changed.set(static_cast<size_t>(range.family));
   }
   for (size_t family = 0; family < writes_.rows.size(); ++family) {

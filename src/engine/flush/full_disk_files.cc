@@ -1,6 +1,7 @@
 #include "engine/flush/full_disk_files.h"
 
 #include <chrono>
+#include <filesystem>
 #include <thread>
 
 #include "base/check.h"
@@ -33,12 +34,16 @@ class FlushListener final : public rocksdb::EventListener {
 
 class FullDiskFiles::File final : public rocksdb::FSWritableFileOwnerWrapper {
  public:
-  // `waiter` is null for a file that does not wait.
-  File(std::unique_ptr<rocksdb::FSWritableFile> file, FullDiskFiles* waiter)
-      : FSWritableFileOwnerWrapper(std::move(file)), waiter_(waiter) {}
+  // `waiter` is null for a file that does not wait, and `disk` unless a compaction writes it.
+  File(std::unique_ptr<rocksdb::FSWritableFile> file, FullDiskFiles* waiter,
+       const FullDiskFiles* disk)
+      : FSWritableFileOwnerWrapper(std::move(file)), waiter_(waiter), disk_(disk) {}
 
   IOStatus Append(const rocksdb::Slice& bytes, const IOOptions& options,
                   IODebugContext* dbg) override {
+    if (error_.ok() && disk_ != nullptr && disk_->FreeBytes() < disk_->kept_bytes_ + bytes.size()) {
+      error_ = IOStatus::NoSpace("the rest is kept for the log");
+    }
     while (error_.ok()) {
       // A failed append may have written a part, and has moved the descriptor's offset.
       error_ = has_failed_ ? target()->PositionedAppend(bytes, size_, options, dbg)
@@ -80,6 +85,7 @@ class FullDiskFiles::File final : public rocksdb::FSWritableFileOwnerWrapper {
   }
 
   FullDiskFiles* const waiter_;
+  const FullDiskFiles* const disk_;
   uint64_t size_ = 0;
   bool has_failed_ = false;
   IOStatus error_;
@@ -87,6 +93,11 @@ class FullDiskFiles::File final : public rocksdb::FSWritableFileOwnerWrapper {
 
 std::shared_ptr<rocksdb::EventListener> FullDiskFiles::NewListener() {
   return std::make_shared<FlushListener>();
+}
+
+uint64_t FullDiskFiles::FreeBytes() const {
+  std::error_code error;  // the result is then the highest number
+  return std::filesystem::space(database_path_, error).available;
 }
 
 bool FullDiskFiles::PauseAfter(const IOStatus& status) {
@@ -111,7 +122,11 @@ IOStatus FullDiskFiles::NewWritableFile(const std::string& path,
   do {
     status = target()->NewWritableFile(path, options, file, dbg);
   } while (waits && PauseAfter(status));
-  if (status.ok()) *file = std::make_unique<File>(std::move(*file), waits ? this : nullptr);
+  if (!status.ok()) return status;
+  const bool is_of_compaction = !waits && path.starts_with(database_path_) &&
+                                (path.ends_with(".sst") || path.ends_with(".blob"));
+  *file = std::make_unique<File>(std::move(*file), waits ? this : nullptr,
+                                 is_of_compaction ? this : nullptr);
   return status;
 }
 

@@ -28,6 +28,9 @@ class FullDiskFiles final : public rocksdb::FileSystemWrapper {
 
   // While it is false, as at first, nothing waits.
   void set_waits(bool waits) { waits_ = waits; }
+  // A compaction fails as on a full disk if it would leave less than this.
+  void set_kept_bytes(uint64_t bytes) { kept_bytes_ = bytes; }
+  uint64_t FreeBytes() const;
   // It keeps rising while a write waits.
   uint64_t pauses() const { return pauses_; }
 
@@ -50,6 +53,7 @@ class FullDiskFiles final : public rocksdb::FileSystemWrapper {
   const std::string database_path_;
   std::atomic<bool> waits_ = false;
   std::atomic<uint64_t> pauses_ = 0;
+  std::atomic<uint64_t> kept_bytes_ = 0;
 };
 
 }  // namespace metastore::engine

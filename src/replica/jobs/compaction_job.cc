@@ -1,31 +1,37 @@
 // The job that gives each node's disk space back and keeps its scans fast: it compacts tombstones,
 // dead ranges and blob files. RocksDB would do so only when new data arrives. A step blocks, so it
 // also takes the measurement that the next round reports.
+//
+// Overwritten values leave no tombstones. A quiet node finds them by comparing its files with the
+// logical size of the data, and then sweeps: it compacts everything until the two are close.
+#include <algorithm>
 #include <atomic>
 #include <utility>
 
 #include "replica/full_disk.h"
 #include "replica/jobs/all_jobs.h"
+#include "types/core/logical_size.h"
 
 namespace metastore::replica::jobs {
 namespace {
 
 constexpr int64_t kCompactionRestNs = 500'000'000;
 constexpr int64_t kDeadRangeIntervalNs = 2'000'000'000;
+// A node that commits less than this in kQuietNs is quiet.
+constexpr uint64_t kQuietBytes = 64 << 10;
+constexpr uint64_t kMinSweptBytes = 512 << 10;
 
 class CompactionJob final : public Job {
  public:
   explicit CompactionJob(engine::Engine* engine)
-      : Job({.name = "tombstones",
-             .scales = false,
-             .is_local = true,
-             .rest_ns = kCompactionRestNs}),
-        engine_(engine) {}
+      : Job({.name = "tombstones", .scales = false, .is_local = true}), engine_(engine) {}
 
   Backlog Measure(const Round& round) override {
     if (std::exchange(applied_, round.node.applied) != applied_) written_ns_ = round.node.now_ns;
-    const uint64_t tombstones = tombstones_;
-    return {tombstones, tombstones};
+    const uint64_t steps = steps_;
+    if (std::exchange(seen_steps_, steps) != steps) ended_ns_ = round.node.now_ns;
+    const bool rests = steps > 0 && !hurries_ && round.node.now_ns - ended_ns_ < kCompactionRestNs;
+    return {tombstones_, steps, rests};
   }
 
   Step Plan(const Round& round, uint64_t /*shares*/, bool /*stuck*/) override {
@@ -38,20 +44,40 @@ class CompactionJob final : public Job {
     if (begins) waiting_since_ns_ = now_ns;
     const bool marks_ranges = now_ns - marked_ns_ >= kDeadRangeIntervalNs;
     if (marks_ranges) marked_ns_ = now_ns;
+    const auto data_bytes = static_cast<uint64_t>(types::LogicalBytes(round.view));
     Step step;
-    step.local_work = [=, this] { Compact(begins, marks_ranges, urgent); };
+    step.local_work = [=, this] {
+      if (begins && engine_->HasManyDeletions()) SurviveIfFull(engine_->Flush());
+      if (marks_ranges) SurviveIfFull(engine_->ReclaimSpace());
+      Compact(begins, urgent, data_bytes, now_ns);
+      ++steps_;
+    };
     return step;
   }
 
  private:
-  void Compact(bool begins, bool marks_ranges, bool urgent) {
-    if (begins && engine_->HasManyDeletions()) SurviveIfFull(engine_->Flush());
-    if (marks_ranges) SurviveIfFull(engine_->ReclaimSpace());
-    if (begins || in_pass_ || urgent) {
-      const Result<bool> more = engine_->CompactDeletions(urgent);
-      in_pass_ = SurviveIfFull(more.status()) && *more;
+  void Compact(bool begins, bool urgent, uint64_t data_bytes, int64_t now_ns) {
+    const engine::EngineStats stats = engine_->Stats();
+    if (now_ns - counted_ns_ >= kQuietNs) {
+      counted_ns_ = now_ns;
+      written_bytes_ = {written_bytes_.second, stats.written_bytes};
     }
-    SurviveIfFull(engine_->CollectBlobs(urgent));
+    const bool is_quiet = stats.written_bytes - written_bytes_.first < kQuietBytes;
+    const uint64_t excess = std::max(stats.sst_bytes + stats.blob_bytes, data_bytes) - data_bytes;
+    overhead_bytes_ = std::min(overhead_bytes_, excess);
+    const uint64_t tolerated =
+        std::max(kMinSweptBytes, (data_bytes + overhead_bytes_) / (sweeps_ ? 4 : 2));
+    const bool sweeps = is_quiet && !stats.has_old_view && excess - overhead_bytes_ > tolerated;
+    if (!std::exchange(sweeps_, sweeps) && sweeps) SurviveIfFull(engine_->Flush());
+
+    const bool worthwhile = begins || in_pass_ || urgent;
+    const Result<bool> tables = engine_->Compact({worthwhile, urgent || sweeps, is_quiet});
+    const Result<bool> blobs = engine_->CollectBlobs(urgent || sweeps);
+    const bool has_tables = SurviveIfFull(tables.status()) && *tables;
+    const bool has_more = (SurviveIfFull(blobs.status()) && *blobs) || has_tables;
+    in_pass_ = worthwhile && has_tables;
+    hurries_ = has_more && (is_quiet || stats.is_short_of_space);
+    if (sweeps && !has_more && tables.ok() && blobs.ok()) overhead_bytes_ = excess;
     const Result<uint64_t> left = engine_->CountTombstones();
     if (SurviveIfFull(left.status())) tombstones_ = *left;
   }
@@ -61,8 +87,17 @@ class CompactionJob final : public Job {
   int64_t written_ns_ = 0;
   int64_t waiting_since_ns_ = 0;
   int64_t marked_ns_ = 0;
-  bool in_pass_ = false;  // belongs to the steps
+  int64_t ended_ns_ = 0;
+  uint64_t seen_steps_ = 0;
+  std::atomic<uint64_t> steps_{0};
+  std::atomic<bool> hurries_{false};
   std::atomic<uint64_t> tombstones_{0};
+  // The rest belongs to the steps.
+  bool in_pass_ = false;
+  bool sweeps_ = false;
+  uint64_t overhead_bytes_ = 0;  // what the last sweep could not remove, such as indexes
+  int64_t counted_ns_ = 0;
+  std::pair<uint64_t, uint64_t> written_bytes_;  // at the last two counts
 };
 
 }  // namespace

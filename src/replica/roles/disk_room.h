@@ -2,6 +2,7 @@
 // room every node refuses writes that grow the data. raft role.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -14,6 +15,9 @@ namespace metastore::replica {
 // flushes of what the log holds already, and for cutting it.
 inline constexpr uint64_t kMinLogFloorBytes = 16 << 20;
 inline constexpr uint64_t kMaxLogFloorBytes = 128 << 20;
+inline uint64_t LogFloorBytes(uint64_t reserve_bytes) {
+  return std::clamp(reserve_bytes / 2, kMinLogFloorBytes, kMaxLogFloorBytes);
+}
 // A report is believed for this long.
 inline constexpr int64_t kDiskReportNs = 5'000'000'000;
 

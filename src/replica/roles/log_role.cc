@@ -141,8 +141,7 @@ void LogRole::DoWhatFits() {
 }
 
 bool LogRole::HasRoom(uint64_t bytes) {
-  const uint64_t floor =
-      std::clamp(options_.disk_reserve_bytes / 2, kMinLogFloorBytes, kMaxLogFloorBytes);
+  const uint64_t floor = LogFloorBytes(options_.disk_reserve_bytes);
   const int64_t now_ns = clock_->BootNs();
   if (now_ns - asked_disk_ns_.load(std::memory_order_acquire) >= kAskDiskNs) {
     free_disk_bytes_.store(FreeDiskBytes(options_.directory), std::memory_order_relaxed);

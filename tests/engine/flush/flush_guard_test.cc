@@ -75,7 +75,7 @@ TEST(FlushGuardTest, CollectingBlobsFreesSpaceWithoutAFlush) {
   for (int i = 1; i < kValues; ++i) engine->txn().Delete(Family::kData, std::to_string(i));
   write(2, 0);
   ASSERT_TRUE(engine->Flush().ok());
-  while (*engine->CompactDeletions(/*urgent=*/true)) continue;
+  while (*engine->Compact({.everything = true})) continue;
   ASSERT_GT(engine->Stats().blob_bytes, kValues / 2 * kValueBytes);
   write(3, 1);
 

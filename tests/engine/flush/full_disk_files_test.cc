@@ -78,8 +78,11 @@ class FillingDatabase {
     disk_->appends_left = appends;
     std::future<void> work = std::async(std::launch::async, [this] {
       ExpectOkOrFull(database_->Flush());
-      ExpectOkOrFull(database_->dead_space().tombstones().CompactOne(*database_, true).status());
-      ExpectOkOrFull(CollectBlobGarbage(database_->db(), database_->family(Family::kData), true));
+      ExpectOkOrFull(database_->dead_space()
+                         .tombstones()
+                         .CompactOne(*database_, {.everything = true})
+                         .status());
+      ExpectOkOrFull(CollectBlobGarbage(*database_, true).status());
       ExpectOkOrFull(database_->Checkpoint(scratch_ / "copy"));
     });
     // A write of the manifest holds its caller until there is space.
