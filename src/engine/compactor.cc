@@ -149,6 +149,14 @@ Result<uint64_t> Compactor::MoveDown(Family family, const Levels& levels, int le
   const int output = !splits ? below : level > 0 ? level : below - 1;
   const Table* input = &table;
   if (splits && level == 0) {
+    // The oldest table must go first, even if the log has to wait for it.
+    const Table& oldest = levels.levels[0].files.back();
+    const uint64_t free = database_->files().FreeBytes();
+    if (const uint64_t needed = oldest.size + table_bytes_ / 4;
+        needed > piece_bytes_ && needed < free) {
+      input = &oldest;
+      database_->files().set_kept_bytes(std::min(free - needed, log_floor_bytes_));
+    }
     uint64_t bytes = 0;
     for (auto it = levels.levels[0].files.rbegin(); it != levels.levels[0].files.rend(); ++it) {
       bytes += it->size;

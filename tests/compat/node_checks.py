@@ -1,5 +1,6 @@
 """ioredis and node-redis, installed by npm into build/compat as tests/compat/package-lock.json says."""
 
+import fcntl
 import functools
 import pathlib
 import shutil
@@ -20,6 +21,13 @@ def why_not_installed():
         return "npm is not installed"
     directory = MODULES.parent
     directory.mkdir(parents=True, exist_ok=True)
+    # Test programs run side by side.
+    with open(directory / "installing", "w") as guard:
+        fcntl.flock(guard, fcntl.LOCK_EX)
+        return _install(directory)
+
+
+def _install(directory):
     lock, installed = HERE / "package-lock.json", directory / "installed-lock.json"
     if MODULES.is_dir() and installed.is_file() and installed.read_bytes() == lock.read_bytes():
         return ""

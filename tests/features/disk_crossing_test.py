@@ -7,6 +7,7 @@ names.
 
 import collections
 import concurrent.futures
+import contextlib
 import itertools
 import os
 import random
@@ -102,7 +103,10 @@ def check(cell, disk, client):
     reads = [("DUMP", key) for key in kept[::len(kept) // 8 + 1]]
     values = client.pipeline(*reads)
     if cell.disk == "full":
-        disk.settle()
+        # A quiet node splits the files that are too large for its reserve.
+        with contextlib.suppress(AssertionError):
+            waiting.until(lambda: max(disk.files_mb()) <= RESERVE_MB / 4,
+                          patience_s=PATIENCE_S / 4, poll_s=0.25)
         disk.leave_free(RESERVE_MB * 4 // 5)
     before_mb = disk.state_mb()
     began = time.monotonic()

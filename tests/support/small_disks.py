@@ -34,12 +34,13 @@ class SmallDisk:
         disk = os.statvfs(self.path)
         return disk.f_bavail * disk.f_frsize / MB
 
-    def state_mb(self):
-        size = 0
+    def files_mb(self):
         for path in self.path.glob("db/*/0*"):
             with contextlib.suppress(FileNotFoundError):
-                size += path.stat().st_size
-        return size / MB
+                yield path.stat().st_size / MB
+
+    def state_mb(self):
+        return sum(self.files_mb())
 
     def takes_writes(self):
         return run(self.node, "SET", "probe", 1) == b"OK"

@@ -17,8 +17,8 @@ namespace {
 
 constexpr int64_t kCompactionRestNs = 500'000'000;
 constexpr int64_t kDeadRangeIntervalNs = 2'000'000'000;
-// A node that commits less than this in kQuietNs is quiet.
-constexpr uint64_t kQuietBytes = 64 << 10;
+// A node that commits less than 10 KB/s counts as quiet.
+constexpr int64_t kBusyNsPerByte = 100'000;
 constexpr uint64_t kMinSweptBytes = 512 << 10;
 
 class CompactionJob final : public Job {
@@ -58,11 +58,12 @@ class CompactionJob final : public Job {
  private:
   void Compact(bool begins, bool urgent, uint64_t data_bytes, int64_t now_ns) {
     const engine::EngineStats stats = engine_->Stats();
-    if (now_ns - counted_ns_ >= kQuietNs) {
-      counted_ns_ = now_ns;
-      written_bytes_ = {written_bytes_.second, stats.written_bytes};
-    }
-    const bool is_quiet = stats.written_bytes - written_bytes_.first < kQuietBytes;
+    const uint64_t written =
+        stats.written_bytes - std::exchange(written_bytes_, stats.written_bytes);
+    busy_until_ns_ =
+        std::min(now_ns + kQuietNs,
+                 std::max(busy_until_ns_, now_ns) + static_cast<int64_t>(written) * kBusyNsPerByte);
+    const bool is_quiet = busy_until_ns_ < now_ns + kCompactionRestNs;
     const uint64_t excess = std::max(stats.sst_bytes + stats.blob_bytes, data_bytes) - data_bytes;
     overhead_bytes_ = std::min(overhead_bytes_, excess);
     const uint64_t tolerated =
@@ -96,8 +97,8 @@ class CompactionJob final : public Job {
   bool in_pass_ = false;
   bool sweeps_ = false;
   uint64_t overhead_bytes_ = 0;  // what the last sweep could not remove, such as indexes
-  int64_t counted_ns_ = 0;
-  std::pair<uint64_t, uint64_t> written_bytes_;  // at the last two counts
+  uint64_t written_bytes_ = 0;
+  int64_t busy_until_ns_ = 0;
 };
 
 }  // namespace
