@@ -91,11 +91,14 @@ Status Compactor::Adapt() {
   }
   const uint64_t free = database_->files().FreeBytes();
   const bool is_short = free < reserve_bytes_ + needed;
-  // If not even the smallest piece fits above the log's floor, the log must wait for that piece.
-  const uint64_t room = std::max(free - std::min(free, log_floor_bytes_ + table_bytes_ / 4),
-                                 std::min(free, kMinPieceTables * table_bytes_));
-  database_->files().set_kept_bytes(free - room);
-  piece_bytes_ = is_short ? std::min(room, kMaxPieceTables * table_bytes_) : room;
+  // The log and flushes go on meanwhile, so a piece plans for only a part of what is free above the
+  // log's floor. If not even the smallest piece fits there, the log must wait for it.
+  const uint64_t spare = free - std::min(free, log_floor_bytes_);
+  const uint64_t least = std::min(free, kMinPieceTables * table_bytes_);
+  const uint64_t margin = std::min(spare / 8, least);
+  database_->files().set_kept_bytes(free - std::max(spare - margin, least));
+  piece_bytes_ =
+      is_short ? std::clamp(spare / 3, least, kMaxPieceTables * table_bytes_) : spare - margin;
   if (++steps_ % kStepsPerRetry == 0 ||
       std::max(free, tried_free_bytes_) - std::min(free, tried_free_bytes_) > table_bytes_) {
     tried_free_bytes_ = free;
