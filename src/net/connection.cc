@@ -304,9 +304,16 @@ bool Connection::MaySend() {
   if (!in_turns_) return false;
   InputTurns& turns = loop_->input_turns();
   if (HasTurn() || (turns.IsNearFront(ticket_) && !IsMemoryShort(3))) return true;
+  const uint64_t request = input_.size() + parser_.bytes_wanted() + kReceiveBytes;
+  // A modest request that has arrived does not wait for larger ones. Half of the last quarter of the
+  // memory is for those.
+  const uint64_t eighth = loop_->dispatcher().limits().client_memory_bytes / 8;
+  if (request + session_->usage.transaction_bytes <= 2 * kReceiveBytes &&
+      !loop_->IsMemoryShort(4, eighth + request) && parser_.bytes_wanted() <= BytesInSocket()) {
+    return true;
+  }
   // The request, as far as it is announced, must fit twice. That covers the growth of its buffer,
   // and leaves memory for smaller requests if this one turns out to be too large.
-  const uint64_t request = input_.size() + parser_.bytes_wanted() + kReceiveBytes;
   const uint64_t growth = std::max<uint64_t>(2 * request, input_.capacity()) - input_.capacity();
   if (!loop_->IsMemoryShort(4, growth + session_->usage.transaction_bytes + parser_.memory())) {
     return turns.TakeSecondTurn(session_->id());
@@ -340,6 +347,7 @@ void Connection::ReviewRequest() {
                          loop_->dispatcher().limits().is_client_memory_auto && BytesInSocket() == 0;
   if (may_spill && input_.SpillIfPaused(loop_->spill_file(), loop_->dispatcher().now_ms())) {
     LeaveTurns();
+    loop_->input_turns().first_is_slow = true;  // The next one may have paused too.
   }
   if (may_spill || in_turns_) Publish();
 }

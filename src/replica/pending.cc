@@ -54,7 +54,10 @@ size_t Pending::WaitingBytes(size_t most) const {
 
 bool Pending::OnCommitted(uint64_t seq) {
   if (committed_ == batches_.size() || batches_[committed_].seq != seq || seq == 0) return false;
-  committed_bytes_ += batches_[committed_++].bytes->size();
+  Batch& batch = batches_[committed_++];
+  committed_bytes_ += batch.bytes->size();
+  // It is never sent again, and apply has a copy. Holds still needs those of the node itself.
+  if (batch.lane != kNoLane) batch.freed_bytes = std::exchange(batch.bytes, nullptr)->size();
   handed_ = std::max(handed_, committed_);
   unexpired_ = std::max(unexpired_, committed_);
   return true;
@@ -67,10 +70,11 @@ bool Pending::OnApplied(uint64_t seq, bool replies_lost, std::vector<ExpiredBatc
     if (replies_lost && !batch.answered) {
       unknown->push_back({batch.lane, batch.ticket, batch.seq, BatchOutcome::kUnknown});
     }
-    bytes_ -= batch.bytes->size();
+    const size_t bytes = batch.bytes != nullptr ? batch.bytes->size() : batch.freed_bytes;
+    bytes_ -= bytes;
     if (committed_ > 0) {
       --committed_;
-      committed_bytes_ -= batch.bytes->size();
+      committed_bytes_ -= bytes;
     }
     batches_.pop_front();
     if (handed_ > 0) --handed_;

@@ -86,6 +86,7 @@ class Pending {
     int64_t deadline_ns = 0;
     // The body until it has a seq. From then on the encoded batch, which a link's queue may share.
     std::shared_ptr<std::string> bytes;
+    size_t freed_bytes = 0;  // their size, once a committed batch has let go of them
   };
 
   bool HoldsFrom(size_t first, std::string_view body) const;

@@ -63,7 +63,7 @@ def sample(seed):
     """A crowd for each operation, and the cells that each need a different part of the node."""
     random = Random(seed)
     crowds = [cell for cell in all_cells() if 16 * MB < cell.size * cell.clients < 256 * MB]
-    fixed = ("Get/8192KB/128/prompt/uncached", "Range/1024KB/30/paused/cached",
+    fixed = ("Get/8192KB/128/prompt/uncached", "Range/1024KB/1000/paused/cached",
              "Publish/1024KB/1000/prompt/cached", "HttpGet/1024KB/30/paused/cached",
              "Set/8192KB/30/paused/cached", "HttpPut/8192KB/30/paused/cached")
     return [*(cell for cell in all_cells() if str(cell) in fixed),

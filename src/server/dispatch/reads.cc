@@ -335,6 +335,11 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, QueuedRead& r
   const Executor::Outcome outcome = read.place != Place::kNone
                                         ? Executor::Outcome::kLarge
                                         : executor_->Run(*view, read, args_, time_is_logged, out);
+  // A read that waits must not keep the memory of its attempt.
+  if (outcome != Executor::Outcome::kReplied && outcome != Executor::Outcome::kLater &&
+      out->capacity() > 2 * start + OutputBuffer::kKeptBytes) {
+    out->shrink_to_fit();
+  }
   if (outcome == Executor::Outcome::kMetOverdue) return false;
   if (outcome == Executor::Outcome::kNeedsLog) {
     Batches::Target target = {session, std::move(read.slot), read.command, /*argc=*/1};
@@ -377,7 +382,7 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, QueuedRead& r
     session->pipeline.RefuseWritesAfter(std::string_view(*out).substr(start));
   }
   if (direct) {
-    if (session->replies.Drops(read.slot)) out->resize(start);
+    if (session->replies.Drops(read.slot)) out->erase(start).shrink_to_fit();
     session->replies.output().Appended();
     std::move(read.slot).EndInPlace();
   } else {
