@@ -21,7 +21,6 @@ namespace {
 // The limits for clients do not apply to other shards, whose messages wrap values of any size.
 constexpr uint64_t kMaxShardMessageBytes = resp::kDefaultMaxBulkBytes + (1 << 20);
 
-constexpr size_t kMinInputBytes = 16 << 10;
 // Received for one command in one turn, so that one client's large value leaves others their turn.
 constexpr size_t kMaxReceiveBytes = 4 << 20;
 // The backlog that any client may have, even before it has logged in.
@@ -60,83 +59,6 @@ bool RunsScript(const server::Session& session) {
 }
 
 }  // namespace
-
-// --- InputBuffer -----------------------------------------------------------------------------
-
-char* InputBuffer::Reserve(size_t n) {
-  if (room() >= n) return data_ + end_;
-  if (begin_ > 0) {
-    std::memmove(data_, data_ + begin_, size());
-    end_ -= begin_;
-    begin_ = 0;
-    if (room() >= n) return data_ + end_;
-  }
-  capacity_ = std::max({end_ + n, capacity_ + capacity_ / 2, kMinInputBytes});
-  data_ = static_cast<char*>(std::realloc(data_, capacity_));
-  CHECK(data_ != nullptr);
-  return data_ + end_;
-}
-
-void InputBuffer::Append(std::string_view bytes) {
-  if (bytes.empty()) return;
-  std::memcpy(Reserve(bytes.size()), bytes.data(), bytes.size());
-  end_ += bytes.size();
-}
-
-void InputBuffer::Refill(server::OutputBuffer* backlog) {
-  iovec piece = {};
-  if (backlog->Gather(&piece, 1) != 1) return;
-  Append({static_cast<const char*>(piece.iov_base), piece.iov_len});
-  backlog->Consume(piece.iov_len);
-}
-
-void InputBuffer::Consume(size_t n) {
-  CHECK_LE(n, size());
-  begin_ += n;
-  if (begin_ < end_) return;
-  std::free(data_);
-  data_ = nullptr;
-  begin_ = end_ = capacity_ = seen_bytes_ = 0;
-  spilled_.reset();
-  spills_ = 0;
-}
-
-void InputBuffer::Shrink() {
-  if (capacity_ <= 2 * size()) return;
-  char* const kept = static_cast<char*>(std::malloc(size()));
-  CHECK(kept != nullptr);
-  std::memcpy(kept, data_ + begin_, size());
-  std::free(std::exchange(data_, kept));
-  capacity_ = end_ = size();
-  begin_ = 0;
-}
-
-bool InputBuffer::SpillIfPaused(SpillFile* file, int64_t now_ms) {
-  if (std::exchange(seen_bytes_, size()) != size()) seen_ms_ = now_ms;
-  // The pause doubles, so that a distant or trickling client is not copied again and again.
-  const bool has_paused = now_ms - seen_ms_ >= (kSlowTurnMs / 2) << spills_;
-  if (!has_paused || file == nullptr || is_spilled() || size() < kSmallRequestBytes) return false;
-  spilled_ = file->Write(view());
-  if (!is_spilled()) return false;
-  ++spills_;
-  std::free(std::exchange(data_, nullptr));
-  end_ -= std::exchange(begin_, 0);
-  capacity_ = 0;
-  return true;
-}
-
-bool InputBuffer::Restore() {
-  const std::shared_ptr<const SpilledBytes> spilled = std::move(spilled_);
-  if (spilled == nullptr) return true;
-  end_ = 0;
-  char* const to = Reserve(spilled->size());
-  Filled(spilled->size());
-  if (spilled->Read(0, {to, size()})) return true;
-  log::warn("a client was closed: its request could not be read back from disk");
-  return false;
-}
-
-// --- Connection ------------------------------------------------------------------------------
 
 Connection::Connection(IoLoop* loop, int fd, std::unique_ptr<TlsStream> tls,
                        std::unique_ptr<server::Session> session)
@@ -305,8 +227,8 @@ bool Connection::MaySend() {
   InputTurns& turns = loop_->input_turns();
   if (HasTurn() || (turns.IsNearFront(ticket_) && !IsMemoryShort(3))) return true;
   const uint64_t request = input_.size() + parser_.bytes_wanted() + kReceiveBytes;
-  // A modest request that has arrived does not wait for larger ones. Half of the last quarter of the
-  // memory is for those.
+  // A modest request that has arrived does not wait for larger ones. Half of the last quarter of
+  // the memory is for those.
   const uint64_t eighth = loop_->dispatcher().limits().client_memory_bytes / 8;
   if (request + session_->usage.transaction_bytes <= 2 * kReceiveBytes &&
       !loop_->IsMemoryShort(4, eighth + request) && parser_.bytes_wanted() <= BytesInSocket()) {

@@ -40,6 +40,7 @@ MOST_BYTES = int(os.environ.get("MOST_MB", 1024)) * MB
 PATIENCE_S = 25
 PAUSED_ROUNDS = 5
 
+SPILL_FILE = r"/(#|spill-)\w+ \(deleted"
 MAX_RECORD_BYTES = 16 << 10
 FILLER_PARTS = 30
 WRITE_FILLER = "for i = 1, 1000 do redis.call('SET', ARGV[1] .. ':' .. i, ARGV[2]) end"
@@ -174,7 +175,7 @@ class SmallNode(contextlib.ExitStack):
             return False
         for link in pathlib.Path(f"/proc/{self.node.pid}/fd").iterdir():
             with contextlib.suppress(FileNotFoundError):
-                if re.search(r"/(#|spill-)\w+ \(deleted", os.readlink(link)) and link.stat().st_size:
+                if re.search(SPILL_FILE, os.readlink(link)) and link.stat().st_size:
                     return False
         return number(self.node, "mem_clients_normal") < 100_000
 

@@ -64,6 +64,14 @@ class ResizeTest(ServersCase):
         until(lambda: [run(node, "EVAL", FILL, 0, part, b"v" * 12_000) for part in range(30)]
               and cached_bytes(node) > 256 * MB)
 
+    def test_a_full_node_makes_space_for_each_step_of_a_twentieth(self):
+        (node,) = self.start(megabytes := 400)
+        for part in range(35):
+            run(node, "EVAL", FILL, 0, part, b"v" * 12_000)
+        while (megabytes := megabytes - megabytes // 20) > 256:
+            until(lambda: info(node, "memory")["used_memory_rss"] < megabytes * MB)
+            self.resize(megabytes, node)
+
     def test_a_command_is_refused_after_a_decrease_and_admitted_after_an_increase(self):
         nodes = self.start(2048, count=3)
         run(nodes[0], "SETBIT", "bitmap", 8 * BITMAP_BYTES - 1, 1)

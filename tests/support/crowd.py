@@ -1,4 +1,4 @@
-"""Many clients on one thread, each of which sends one request and checks every byte of its reply."""
+"""Many clients on one thread. Each sends one request and checks every byte of its reply."""
 
 import select
 import socket

@@ -143,6 +143,17 @@ class Publish(Get):
         assert int(call(wire, "PUBLISH", "news", self.value)) == self.clients
 
 
+class Patterns(Publish):
+    """Each client has a pattern of its own, so no two get the same bytes."""
+
+    def client(self, number):
+        pattern = f"new[s{number}]"
+        client = Client(self.node.port, [], encode(("pmessage", pattern, "news", self.value)))
+        client.socket.sendall(encode(("PSUBSCRIBE", pattern)))
+        read_until(client.socket, b":1\r\n")
+        return client
+
+
 class Pop(Get):
     """Jobs arrive while the clients wait. Uncached jobs have been waiting for the clients."""
 
@@ -179,4 +190,5 @@ class HttpPut(Set):
         return Client(self.node.http_port, [head.encode(), self.value], b"", status=204)
 
 
-OPERATIONS = (Get, Fields, Range, Search, Script, ReadScript, Set, Publish, Pop, HttpGet, HttpPut)
+OPERATIONS = (Get, Fields, Range, Search, Script, ReadScript, Set, Publish, Patterns, Pop,
+              HttpGet, HttpPut)

@@ -1,6 +1,7 @@
 #include "server/dispatch/pushes.h"
 
 #include "base/coding.h"
+#include "base/queue_bytes.h"
 
 namespace metastore::server {
 
@@ -73,6 +74,8 @@ void Pushes::PushTo(Session* session, const std::shared_ptr<const std::string>& 
     last = shared = std::make_shared<SharedBytes>(bytes, shared_bytes_);
   }
   session->replies.Push(*bytes, std::move(shared));
+  // One message has a different form for each pattern that it matches.
+  if (*shared_bytes_ > NodeMemoryBytes() / 4) sessions_->CountReply(session, *shared_bytes_);
 }
 
 bool Pushes::SendTo(uint64_t session_id, const Push& push) {
