@@ -18,6 +18,8 @@ constexpr uint64_t kMaxTableBytes = 32 << 20;
 constexpr uint64_t kTablesPerReserve = 8;
 constexpr uint64_t kMinPieceTables = 2;
 constexpr uint64_t kMaxPieceTables = 8;
+// A table exceeds its size limit by its filter and index.
+constexpr uint64_t kSlackShare = 8;
 constexpr uint64_t kLevelRatio = 10;
 constexpr size_t kMaxLevel0Tables = 8;
 constexpr uint64_t kStepsPerRetry = 128;
@@ -96,7 +98,8 @@ Status Compactor::Adapt() {
   const uint64_t spare = free - std::min(free, log_floor_bytes_);
   const uint64_t least = std::min(free, kMinPieceTables * table_bytes_);
   const uint64_t margin = std::min(spare / 8, least);
-  database_->files().set_kept_bytes(free - std::max(spare - margin, least));
+  database_->files().set_kept_bytes(
+      free - std::min(free, std::max(spare - margin, least + least / kSlackShare)));
   piece_bytes_ =
       is_short ? std::clamp(spare / 3, least, kMaxPieceTables * table_bytes_) : spare - margin;
   if (++steps_ % kStepsPerRetry == 0 ||
@@ -155,7 +158,7 @@ Result<uint64_t> Compactor::MoveDown(Family family, const Levels& levels, int le
     // The oldest table must go first, even if the log has to wait for it.
     const Table& oldest = levels.levels[0].files.back();
     const uint64_t free = database_->files().FreeBytes();
-    if (const uint64_t needed = oldest.size + table_bytes_ / 4;
+    if (const uint64_t needed = oldest.size + table_bytes_ / kSlackShare;
         needed > piece_bytes_ && needed < free) {
       input = &oldest;
       database_->files().set_kept_bytes(std::min(free - needed, log_floor_bytes_));

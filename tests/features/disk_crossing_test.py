@@ -32,8 +32,9 @@ DATA = [Data("string", 1, size) for size in (1000, 12_000, 100_000, 1_500_000)] 
     Data("hash", 4, 400), Data("hash", 2000, 400), Data("list", 20, 20_000),
     Data("set", 100, 400), Data("zset", 1000, 400), Data("stream", 200, 2000)]
 REMOVALS = ["del", "expiry", "eviction", "flushdb", "shrink"]
-# Of each 30 keys. A node with free space need not act until half of its data is gone.
-SHARES = [("full", 10), ("full", 27), ("roomy", 27)]
+# Of each 30 keys. A node with free space need not act until half of its data is gone. A full
+# disk had plenty of space while the data was written, and a tight one did not.
+SHARES = [("full", 10), ("full", 27), ("tight", 10), ("roomy", 27)]
 
 
 class Cell(collections.namedtuple("Cell", "data removal disk share")):
@@ -82,7 +83,7 @@ def all_cells():
              for data, removal, share in itertools.product(DATA, REMOVALS, SHARES)]
     # A full disk refuses SET.
     return [cell for cell in cells
-            if (cell.data.type, cell.removal, cell.disk) != ("string", "shrink", "full")]
+            if cell.disk == "roomy" or (cell.data.type, cell.removal) != ("string", "shrink")]
 
 
 def send(client, commands):
@@ -102,7 +103,7 @@ def check(cell, disk, client):
     kept = [key for key in cell.keys() if not cell.is_doomed(key)]
     reads = [("DUMP", key) for key in kept[::len(kept) // 8 + 1]]
     values = client.pipeline(*reads)
-    if cell.disk == "full":
+    if cell.disk != "roomy":
         # A quiet node splits the files that are too large for its reserve.
         with contextlib.suppress(AssertionError):
             waiting.until(lambda: max(disk.files_mb()) <= RESERVE_MB / 4,
@@ -127,7 +128,8 @@ def check(cell, disk, client):
 
 def outcome_of(cell):
     with Servers() as servers:
-        disk = SmallDisk(servers, 100 * DATA_MB, "--disk-reserve", f"{RESERVE_MB}mb",
+        size_mb = DATA_MB * (6 if cell.disk == "tight" else 100)
+        disk = SmallDisk(servers, size_mb, "--disk-reserve", f"{RESERVE_MB}mb",
                          "--active-expire", "no")
         try:
             with Client(disk.node) as client:

@@ -59,6 +59,10 @@ class FullDiskFiles::File final : public rocksdb::FSWritableFileOwnerWrapper {
                   const rocksdb::DataVerificationInfo& /*checksum*/, IODebugContext* dbg) override {
     return Append(bytes, options, dbg);
   }
+  // RocksDB would allocate the space of a whole table for even the smallest output.
+  void SetPreallocationBlockSize(size_t bytes) override {
+    if (disk_ == nullptr) target()->SetPreallocationBlockSize(bytes);
+  }
   IOStatus RangeSync(uint64_t offset, uint64_t bytes, const IOOptions& options,
                      IODebugContext* dbg) override {
     if (error_.ok()) error_ = target()->RangeSync(offset, bytes, options, dbg);

@@ -16,6 +16,7 @@ namespace metastore::replica::jobs {
 namespace {
 
 constexpr int64_t kCompactionRestNs = 500'000'000;
+constexpr int64_t kHurriedRestNs = 20'000'000;  // on a quiet node, or when space is short
 constexpr int64_t kDeadRangeIntervalNs = 2'000'000'000;
 // A node that commits less than 10 KB/s counts as quiet.
 constexpr int64_t kBusyNsPerByte = 100'000;
@@ -24,7 +25,8 @@ constexpr uint64_t kMinSweptBytes = 512 << 10;
 class CompactionJob final : public Job {
  public:
   explicit CompactionJob(engine::Engine* engine)
-      : Job({.name = "tombstones", .scales = false, .is_local = true}), engine_(engine) {}
+      : Job({.name = "tombstones", .scales = false, .is_local = true, .rest_ns = kHurriedRestNs}),
+        engine_(engine) {}
 
   Backlog Measure(const Round& round) override {
     if (std::exchange(applied_, round.node.applied) != applied_) written_ns_ = round.node.now_ns;
