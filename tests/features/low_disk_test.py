@@ -58,7 +58,7 @@ class ScriptTest(ServersCase):
         run(redis, "CONFIG SET maxmemory 1")
         for n, call in enumerate(calls):
             with self.subTest(call=call):
-                # Redis queues nothing above maxmemory, so its plain call is the model for all three.
+                # Redis queues nothing above maxmemory, so its plain call is the model for all.
                 ours = [self.low(*call), *self.low.transaction(call), self.low("ONCE", n, *call)]
                 self.assertEqual(outcome(ours), outcome([run(redis, *call) for _ in ours]))
         for node, read in itertools.product(self.nodes, ["GET n", "LLEN list"]):

@@ -20,6 +20,7 @@ constexpr int64_t kHurriedRestNs = 20'000'000;  // on a quiet node, or when spac
 constexpr int64_t kDeadRangeIntervalNs = 2'000'000'000;
 // A node that commits less than 10 KB/s counts as quiet.
 constexpr int64_t kBusyNsPerByte = 100'000;
+constexpr int64_t kMaxPauseNs = 48'000'000'000;
 constexpr uint64_t kMinSweptBytes = 512 << 10;
 
 class CompactionJob final : public Job {
@@ -63,9 +64,12 @@ class CompactionJob final : public Job {
     const uint64_t written =
         stats.written_bytes - std::exchange(written_bytes_, stats.written_bytes);
     busy_until_ns_ =
-        std::min(now_ns + kQuietNs,
+        std::min(now_ns + pause_ns_,
                  std::max(busy_until_ns_, now_ns) + static_cast<int64_t>(written) * kBusyNsPerByte);
     const bool is_quiet = busy_until_ns_ < now_ns + kCompactionRestNs;
+    // A load that comes in bursts must not be rewritten after each of them.
+    if (!is_quiet && std::exchange(used_pause_, false))
+      pause_ns_ = std::min(4 * pause_ns_, kMaxPauseNs);
     const uint64_t excess = std::max(stats.sst_bytes + stats.blob_bytes, data_bytes) - data_bytes;
     overhead_bytes_ = std::min(overhead_bytes_, excess);
     const uint64_t tolerated =
@@ -79,6 +83,7 @@ class CompactionJob final : public Job {
     const bool has_tables = SurviveIfFull(tables.status()) && *tables;
     const bool has_more = (SurviveIfFull(blobs.status()) && *blobs) || has_tables;
     in_pass_ = worthwhile && has_tables;
+    used_pause_ = used_pause_ || (is_quiet && has_more);
     hurries_ = has_more && (is_quiet || stats.is_short_of_space);
     if (sweeps && !has_more && tables.ok() && blobs.ok()) overhead_bytes_ = excess;
     const Result<uint64_t> left = engine_->CountTombstones();
@@ -101,6 +106,8 @@ class CompactionJob final : public Job {
   uint64_t overhead_bytes_ = 0;  // what the last sweep could not remove, such as indexes
   uint64_t written_bytes_ = 0;
   int64_t busy_until_ns_ = 0;
+  int64_t pause_ns_ = kQuietNs;  // in heavy writing, after which the node is quiet
+  bool used_pause_ = false;
 };
 
 }  // namespace
