@@ -138,7 +138,7 @@ def outcome_of(cell):
             outcome = f"FAILED: {error!r}"
             if disk.node.process.poll() is not None:
                 outcome += disk.node.log_tail()
-    print(f"{cell} {outcome}", flush=True)
+    print(f"{cell} {outcome}\n", end="", flush=True)
     return outcome
 
 
