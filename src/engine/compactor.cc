@@ -108,9 +108,12 @@ Status Compactor::Adapt() {
     parts_.clear();
     failed_.clear();
   }
-  const uint64_t flush_bytes = free < reserve_bytes_ + 4 * write_buffer_bytes_
-                                   ? std::min(table_bytes_, write_buffer_bytes_)
-                                   : write_buffer_bytes_;
+  // An empty memtable of records takes up to 1/32 of the write buffer, and must not be full
+  // already.
+  const uint64_t flush_bytes =
+      free < reserve_bytes_ + 4 * write_buffer_bytes_
+          ? std::clamp(table_bytes_, write_buffer_bytes_ / 16, write_buffer_bytes_)
+          : write_buffer_bytes_;
   if (is_short == is_short_ && flush_bytes == flush_bytes_) return Status::Ok();
   for (int i = 0; i < kFamilyCount; ++i) {
     RETURN_IF_ERROR(ChangeOptions(db, database_->family(static_cast<Family>(i)),
