@@ -60,11 +60,15 @@ Result<std::shared_ptr<SpillFile>> SpillFile::Open(const std::string& directory)
 
 SpillFile::~SpillFile() { ::close(fd_); }
 
+bool SpillFile::Fits(size_t bytes, uint64_t kept_bytes) const {
+  struct statvfs disk = {};
+  return ::fstatvfs(fd_, &disk) != 0 ||
+         kept_bytes + used_bytes() + 2 * bytes <= uint64_t{disk.f_bavail} * disk.f_frsize;
+}
+
 std::shared_ptr<const SpilledBytes> SpillFile::Write(std::string_view bytes) {
   CHECK(!bytes.empty());
-  struct statvfs disk = {};
-  if (::fstatvfs(fd_, &disk) == 0 &&
-      used_bytes() + 2 * bytes.size() > uint64_t{disk.f_bavail} * disk.f_frsize) {
+  if (!Fits(bytes.size(), floor_bytes_)) {
     Warn("they would take more than half of the free space");
     return nullptr;
   }

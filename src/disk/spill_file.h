@@ -49,6 +49,13 @@ class SpillFile : public std::enable_shared_from_this<SpillFile> {
   SpillFile(const SpillFile&) = delete;
   SpillFile& operator=(const SpillFile&) = delete;
 
+  // Call it before any other method. Write leaves `floor_bytes` of the disk alone.
+  void KeepFree(uint64_t floor_bytes, uint64_t reserve_bytes) {
+    floor_bytes_ = floor_bytes;
+    reserve_bytes_ = reserve_bytes;
+  }
+  // For bytes that can wait elsewhere: whether they fit in half of the space above the reserve.
+  bool HasSpareSpace(size_t bytes) const { return Fits(bytes, reserve_bytes_); }
   // Returns null if the write fails, or if the file would take more than half of the free space.
   std::shared_ptr<const SpilledBytes> Write(std::string_view bytes);
   // For an owner that never calls Write: fills the file from its start, however little space is
@@ -60,12 +67,15 @@ class SpillFile : public std::enable_shared_from_this<SpillFile> {
  private:
   friend class SpilledBytes;
 
+  bool Fits(size_t bytes, uint64_t kept_bytes) const;
   uint64_t Allocate(size_t size) REQUIRES(mutex_);
   void Release(uint64_t offset, size_t size);
   // Logs at most once a minute.
   void Warn(std::string_view reason);
 
   const int fd_;
+  uint64_t floor_bytes_ = 0;
+  uint64_t reserve_bytes_ = 0;
   mutable Mutex mutex_;
   // The sizes of the free ranges below end_, by offset. No two of them are adjacent.
   std::map<uint64_t, uint64_t> gaps_ GUARDED_BY(mutex_);

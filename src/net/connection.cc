@@ -530,6 +530,8 @@ bool Connection::Spill() {
   if (loop_->spill_file() == nullptr || is_unlimited) return false;
   CountUnsent();
   const size_t before = unsent_;
+  if (session_->listening.subscriptions() > 0 && !loop_->spill_file()->HasSpareSpace(before))
+    return false;
   set_aside_.Spill(loop_->spill_file());
   session_->replies.output().Spill(loop_->spill_file());
   CountUnsent();

@@ -53,6 +53,7 @@ class Connection {
   bool Spill();
   // Bytes of unread replies in memory.
   size_t unsent() const { return unsent_; }
+  bool has_shared_messages() const { return unshared_ < unsent_; }
   uint64_t memory() const { return memory_; }
   // Goes on after a stall.
   void Resume();

@@ -359,7 +359,8 @@ void HttpConnection::Flush() {
 
 bool HttpConnection::Spill() {
   const size_t before = unsent_;
-  if (before == 0 || loop_->spill_file() == nullptr) return false;
+  if (before == 0 || loop_->spill_file() == nullptr || !loop_->spill_file()->HasSpareSpace(before))
+    return false;
   output_.Spill(loop_->spill_file());
   SetUnsent(output_.resident_bytes());
   return unsent_ < before;

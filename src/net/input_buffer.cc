@@ -66,7 +66,7 @@ bool InputBuffer::SpillIfPaused(SpillFile* file, int64_t now_ms) {
   const bool has_paused = now_ms - seen_ms_ >= kFirstPauseMs << spills_;
   if (!has_paused || file == nullptr || is_spilled() || size() < kMinSpilledInputBytes)
     return false;
-  spilled_ = file->Write(view());
+  if (file->HasSpareSpace(size())) spilled_ = file->Write(view());
   if (!is_spilled()) return false;
   ++spills_;
   std::free(std::exchange(data_, nullptr));

@@ -14,6 +14,7 @@
 #include "engine/reads/disk_wait.h"
 #include "net/connection.h"
 #include "net/event_base.h"
+#include "replica/roles/disk_room.h"
 #include "server/offload/disk_readers.h"
 
 namespace metastore::net {
@@ -359,8 +360,17 @@ IoLoop::LargestClient IoLoop::FindLargestClient(
 void IoLoop::CountShared() {
   const uint64_t before = std::exchange(shared_bytes_, dispatcher_.shared_bytes());
   if (before == shared_bytes_) return;
+  unread_->shared_bytes += shared_bytes_;
   AddUnsent(before, shared_bytes_);
   AddMemory(before, shared_bytes_);
+  unread_->shared_bytes -= before;
+}
+
+uint64_t IoLoop::TotalFor(const Connection* client, const SharedTotal& total) const {
+  const uint64_t shared_before = unread_->shared_bytes;
+  const uint64_t bytes = total.total();
+  if (client != nullptr && client->has_shared_messages()) return bytes;
+  return bytes - std::min(bytes, std::max<uint64_t>(shared_before, unread_->shared_bytes));
 }
 
 void IoLoop::LimitUnsent() {
@@ -374,9 +384,12 @@ void IoLoop::LimitUnsent() {
     if (found != connections_.end() && found->second->Spill()) continue;
     // One client may have a string of any length to receive: else nobody could ever read that.
     const uint64_t most = std::max<uint64_t>(largest.bytes, unread_->most_http_bytes);
-    if (unsent_.total() <= limit + std::min<uint64_t>(most, commands::kMaxStringBytes)) return;
+    const bool is_largest = found != connections_.end() && largest.bytes == most;
+    if (TotalFor(is_largest ? found->second.get() : nullptr, unsent_) <=
+        limit + std::min<uint64_t>(most, commands::kMaxStringBytes))
+      return;
     if (http_ != nullptr && http_->CloseWorstReader(largest.bytes)) continue;
-    if (found == connections_.end() || largest.bytes < most) return;
+    if (!is_largest) return;
     log::warn(
         "client {} {} closed: unread replies exceed twice output-memory and it holds the most, {} "
         "bytes",
@@ -418,6 +431,9 @@ void IoLoop::LimitMemory() {
     // Another loop may have closed a client in the meantime.
     if (found == connections_.end() || !is_over()) return;
     if (found->second->Spill()) continue;
+    if (TotalFor(found->second.get(), memory_) <=
+        limits.client_memory_bytes + input_turns_->exempt_bytes)
+      return;
     log::warn(
         "client {} {} closed: clients exceed maxmemory-clients and it holds the most, {} bytes",
         largest.id, found->second->session()->identity.peer_address, largest.bytes);
@@ -570,6 +586,8 @@ IoLoops::IoLoops(server::Server* server, const IoOptions& options)
     Result<std::shared_ptr<SpillFile>> file = SpillFile::Open(options.spill_directory);
     if (file.ok()) {
       unread_.file = std::move(*file);
+      const auto reserve = static_cast<uint64_t>(server->config().settings()->disk_reserve_bytes);
+      unread_.file->KeepFree(replica::LogFloorBytes(reserve), reserve);
     } else {
       log::warn("unread replies cannot be moved to disk: {}", file.status().message());
     }

@@ -48,6 +48,7 @@ inline constexpr size_t kReceiveBytes = 128 << 10;
 struct UnreadReplies {
   std::atomic<uint64_t> mailed_bytes{0};  // on their way from apply to a connection
   std::atomic<uint64_t> unsent_bytes{0};  // in the memory of connections
+  std::atomic<uint64_t> shared_bytes{0};  // at least the part of those that clients share
   // The most that one HTTP client holds, while unsent_bytes is over its limit.
   std::atomic<uint64_t> most_http_bytes{0};
   std::shared_ptr<SpillFile> file;  // may be null
@@ -164,6 +165,9 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
       const std::function<uint64_t(const server::Session&)>& size_of) const;
   // Brings the messages that clients share up to date in both totals.
   void CountShared() REQUIRES(role_);
+  // The total without shared messages, unless this client holds some. Null is an HTTP client.
+  // Another loop may be about to move those to disk.
+  uint64_t TotalFor(const Connection* client, const SharedTotal& total) const;
   // Keeps unread replies within twice output-memory.
   void LimitUnsent() REQUIRES(role_);
   // What maxmemory-clients says.

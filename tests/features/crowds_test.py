@@ -25,7 +25,7 @@ from random import Random
 from servers import HOST, Servers
 from support import cgroups, small_nodes
 from support.crowd import Crowd
-from support.crowd_loads import OPERATIONS, call
+from support.crowd_loads import OPERATIONS, Publish, call
 from support.full_nodes import CACHES, FULL_BYTES, MEMORY_BYTES, cached_bytes, number
 from support.nodes import launch_and_wait
 from support.resp import Wire
@@ -103,7 +103,7 @@ class Neighbour:
 
 
 class SmallNode(contextlib.ExitStack):
-    def start(self):
+    def start(self, *options):
         try:
             prefix = self.enter_context(cgroups.MemoryGroup(MEMORY_BYTES)).prefix
         except cgroups.Unavailable:
@@ -111,7 +111,8 @@ class SmallNode(contextlib.ExitStack):
         servers = self.enter_context(Servers())
         self.node = launch_and_wait(
             servers, "node", "--cluster", f"http://{HOST}:{servers.ports(1)[0]}",
-            "--node-memory", MEMORY_BYTES, *os.environ.get("OPTIONS", "").split(), prefix=prefix)
+            "--node-memory", MEMORY_BYTES, *(options or os.environ.get("OPTIONS", "").split()),
+            prefix=prefix)
         self.callback(servers.kill, self.node)
         until_writable(self.node)
         self.wire, self.filler = (self.enter_context(Wire(self.node)) for _ in range(2))
@@ -201,6 +202,13 @@ class CrowdsTest(unittest.TestCase):
                 small.close()
                 small.start()
         self.assertFalse(failed, f"{len(failed)} of {len(cells)} cells, with SEED={seed}")
+
+    def test_the_messages_of_one_io_thread_close_no_client_of_another(self):
+        small = self.enterContext(SmallNode())
+        small.start("--io-threads", 8)
+        for manner in MANNERS:
+            small.run(Cell(Publish, 8 * MB, 32, manner, is_cached=True))
+        self.assertEqual(number(small.node, "evicted_clients"), 0)
 
 
 if __name__ == "__main__":

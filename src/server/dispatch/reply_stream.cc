@@ -54,7 +54,8 @@ size_t ReplyStream::PendingBytes() const {
 
 void ReplyStream::RunAhead(SpillFile* file, size_t max_bytes) {
   has_tried_disk_ = true;
-  if (file == nullptr) return;
+  max_ahead_bytes_ = 0;
+  if (file == nullptr || !file->HasSpareSpace(session_->replies.output().resident_bytes())) return;
   max_ahead_bytes_ = max_bytes;
   session_->replies.output().Spill(file);
 }

@@ -63,8 +63,9 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
   // For a stream that waits for its client. From now on, up to `max_bytes` of the output wait on
   // disk instead, as far as the file takes them.
   void RunAhead(SpillFile* file, size_t max_bytes);
-  // Whether it holds memory that other reads may be waiting for, or has been told to RunAhead.
-  bool is_urgent() const { return max_ahead_bytes_ > 0 || turn_.is_taken(); }
+  bool runs_ahead() const { return max_ahead_bytes_ > 0; }
+  // The same, or it holds memory that other reads may be waiting for.
+  bool is_urgent() const { return runs_ahead() || turn_.is_taken(); }
   // Whether RunAhead was called since the stream or its client last made progress.
   bool has_tried_disk() const { return has_tried_disk_; }
   // Notes how far the client has read.

@@ -53,7 +53,8 @@ void ReplyStreams::Resume(types::UseRecorder* uses, bool others_wait) {
     std::unique_ptr<ReplyStream> stream = std::move(streams_.front());
     streams_.pop_front();
     stream->WatchClient(before_ns);
-    if (ShouldRunAhead(*stream)) {
+    // The connection may have spilled the output too, which must not let a stream pass the check.
+    if (ShouldRunAhead(*stream) || (stream->runs_ahead() && stream->MayRun())) {
       stream->RunAhead(sessions_->spill_file_for(SIZE_MAX / 2), max_ahead_bytes_);
       sessions_->MarkDirty(stream->session());
     }
