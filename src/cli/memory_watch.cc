@@ -175,10 +175,7 @@ void MemoryWatch::AwaitLimit(uint64_t bytes, uint64_t total_bytes) {
     }
     if (ends_waits_) EndProcess(0, "stopped while a committed command was waiting for memory");
     std::this_thread::sleep_for(kLimitPollInterval);
-    try {
-      WorkWatch::Poll();                    // for SCRIPT KILL, script-timeout and snapshots
-    } catch (const unwind::Interrupted&) {  // NOLINT(bugprone-empty-catch): it must not cross Lua.
-    }
+    WorkWatch::Poll();  // for SCRIPT KILL, script-timeout and snapshots
   }
 }
 

@@ -29,6 +29,7 @@
 #include "resp/value.h"
 #include "script/heap_loan.h"
 #include "script/pinned_program.h"
+#include "types/core/logical_size.h"
 #include "types/string.h"
 
 namespace metastore::commands {
@@ -81,7 +82,7 @@ constexpr std::string_view kWriteInReadOnly =
 Status CheckSpace(const engine::Txn& txn, const auto& flags) {
   if (!flags.declared || flags.no_writes || flags.allow_oom) return Status::Ok();
   if (RulesOf(txn).out_of_memory) return errors::Custom(engine::kOutOfMemoryError);
-  return RulesOf(txn).low_disk ? errors::Custom(kDiskFullError) : Status::Ok();
+  return RulesOf(txn).low_disk ? errors::Limit(std::string(kDiskFullError)) : Status::Ok();
 }
 
 // `reply` is the error with which a limit has stopped the script.
@@ -550,6 +551,8 @@ Result<script::End> Scripting::Run(const Compiled& compiled, const script::Call&
     end = run();
   } catch (const unwind::MemoryExceeded&) {
     // The budget remains exceeded, so the command fails unless the watcher decides otherwise.
+  } catch (const unwind::Interrupted&) {
+    // It was waiting for memory, and the watcher has the error.
   }
   const script::Vm& used = pinned != nullptr ? pinned->vm() : vm();
   const std::string limit_error = MemoryBudget::CurrentIsExceeded() ? "" : used.LimitError();
@@ -582,10 +585,19 @@ Status Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const sc
   const bool is_current = ctx.Has(engine::kBacklogs);
   std::optional<script::HeapLoan> heap;
   if (is_current && ctx.txn().in_apply()) heap.emplace();
+  WriteRules& rules = RulesOf(ctx.txn());
+  rules.refused_script = false;
+  const bool must_not_grow = rules.low_disk && rules.near_floor;
+  const int64_t bytes_before = must_not_grow ? types::LogicalBytes(ctx.txn()) : 0;
   const Result<script::End> end = Run(compiled, seeded, &caller, write_watcher_, reply);
   if (!end.ok()) throw unwind::CommandStopped{end.status()};
   if (caller.needs_log()) return Status(Code::kUnavailable);
   if (*end != script::End::kStopped) {
+    // Redis has no such limit, so it undoes a transaction instead of splitting it.
+    const bool is_refused = rules.low_disk && rules.refused_script && (*reply.out())[start] == '-';
+    if (is_refused || (must_not_grow && types::LogicalBytes(ctx.txn()) > bytes_before)) {
+      return errors::Limit(std::string(kDiskFullError));
+    }
     save_point.Keep();
   } else if (is_current && !MemoryBudget::CurrentIsExceeded()) {
     return StopError(std::string_view(*reply.out()).substr(start), call.name);

@@ -125,6 +125,7 @@ void Cleanup::Apply(const Item& item, bool /*own*/, std::string* /*reply*/) {
     types::ContinueCensus(txn());
   } else if (item.kind == ItemKind::kLowDisk) {
     commands::RulesOf(txn()).low_disk = txn().machine_version() >= engine::kLowDiskScripts;
+    commands::RulesOf(txn()).near_floor = !item.args.empty();
   } else {
     Expire(item, txn(), &expiry_work_, host().statistics);
   }

@@ -46,8 +46,7 @@ bool IsRefusal(const Status& status, const engine::Txn& txn) {
   if (IsKillOrTimeout(message)) return txn.machine_version() >= engine::kEqualRoutes;
   if (status.code() == Code::kLimit && txn.machine_version() >= engine::kBacklogs) return true;
   return message.starts_with("OOM ") || message.starts_with("NOSCRIPT ") ||
-         message.starts_with("READONLY ") || message == commands::kDiskFullError ||
-         message == commands::errors::EntryTooLarge().message();
+         message.starts_with("READONLY ") || message == commands::errors::EntryTooLarge().message();
 }
 
 void AppendError(const Status& status, std::string* out) {

@@ -100,7 +100,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
                  .applied_index = [this] { return apply_role_.shown(); },
                  .apply_busy_ns = [this] { return apply_role_.busy_ns(); },
                  .release_spare_log_files = [this] { log_role_.ReleaseSpares(); },
-                 .after_disk_check = [this] { std::ranges::for_each(parts_, &Part::WatchDisk); }},
+                 .after_disk_check = [this] { WatchDisk(); }},
                 engine, clock),
         active_expire_(options.active_expire) {
     apply_role_.prefetcher().SetCacheBytes(options.block_cache_bytes);
@@ -456,6 +456,12 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   }
   bool LogWaitsForRoom() const override { return log_role_.waits_for_room(); }
   bool OwnDiskNearlyFull() const override { return worker_.disk_nearly_full(); }
+  // On the worker's thread.
+  void WatchDisk() {
+    intake().disk_is_near_floor = role_.reports().ReportNearFloor(
+        FreeDiskBytes(options_.directory) < NearFloorBytes(options_.disk_reserve_bytes));
+    std::ranges::for_each(parts_, &Part::WatchDisk);
+  }
   bool StateIsDamaged() const override {
     // A damaged log counts too, so that the node steps aside and no other member stops.
     const engine::Damage& damage = engine::Damage::OfProcess();

@@ -25,6 +25,8 @@ void HeapLoan::Grow(Arena* arena, uint64_t bytes) {
     covered_bytes_ += more;
   } catch (const unwind::MemoryExceeded&) {
     // Only Lua's own exceptions may unwind through Lua. The budget remembers the overrun.
+  } catch (const unwind::Interrupted&) {
+    // It was waiting for memory. Its watcher decides the reply, as for any stopped script.
   }
 }
 

@@ -154,6 +154,8 @@ void Interface::RunCall(lua_State* lua) {
   } catch (const unwind::MemoryExceeded&) {
     // Only Lua's own exceptions may unwind through Lua.
     luaL_error(lua, "the reply exceeds command-memory");
+  } catch (const unwind::Interrupted&) {
+    luaL_error(lua, "the script was interrupted");
   }
 }
 

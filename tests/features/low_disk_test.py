@@ -10,6 +10,7 @@ import node_checks
 from support import programs
 from support.cases import ServersCase
 from support.clients import Client, run
+from support.resp import Wire
 from support.small_disks import SmallDisk, require_mounts
 from support.waiting import until
 
@@ -59,10 +60,18 @@ class ScriptTest(ServersCase):
         for n, call in enumerate(calls):
             with self.subTest(call=call):
                 # Redis queues nothing above maxmemory, so its plain call is the model for all.
-                ours = [self.low(*call), *self.low.transaction(call), self.low("ONCE", n, *call)]
+                ours = [self.low(*call), self.low.transaction(call), self.low("ONCE", n, *call)]
+                if isinstance(ours[1], list):
+                    (ours[1],) = ours[1]
                 self.assertEqual(outcome(ours), outcome([run(redis, *call) for _ in ours]))
         for node, read in itertools.product(self.nodes, ["GET n", "LLEN list"]):
             self.assertEqual(run(node, read), run(redis, read))
+
+    def test_a_refused_script_undoes_its_transaction(self):
+        run(self.leader, "RPUSH", "jobs", "job")
+        for script in [ADDS, "#!lua\n" + ADDS]:
+            self.assertIn("MISCONF", self.low.transaction(("LPOP", "jobs"), ("EVAL", script, 0)))
+            self.assertEqual(self.low("LLEN", "jobs"), 1)
 
     def test_a_refused_script_does_not_use_up_its_token(self):
         for n, script in enumerate([ADDS, "#!lua\n" + ADDS], 1):
@@ -70,6 +79,30 @@ class ScriptTest(ServersCase):
             self.assertIn("MISCONF", self.low(*call))
             self.assertEqual(run(self.leader, *call), n)
             self.assertEqual(self.low(*call), n)
+
+
+class LastSpaceTest(ServersCase):
+    def setUp(self):
+        super().setUp()
+        require_mounts()
+
+    def test_scripts_cannot_take_the_space_that_deletes_need(self):
+        disk = SmallDisk(self.servers, 180)
+        replace = "redis.call('DEL', 'key') return redis.call('SET', ARGV[1], 1)"
+        numbers = itertools.count()
+        until(lambda: "MISCONF" in str(run(disk.node, "EVAL", replace, 0, next(numbers))))
+        self.assertEqual(run(disk.node, "DBSIZE"), next(numbers) - 1)
+        self.assertEqual(run(disk.node, "EVAL", "return redis.call('FLUSHALL')", 0), b"OK")
+
+    def test_paused_readers_leave_the_reserve_alone_and_make_way_for_others(self):
+        disk = SmallDisk(self.servers, 360, "--node-memory", "512mb")
+        for _ in range(20):
+            run(disk.node, "RPUSH", "list", *[b"e" * 1000] * 1000)
+        for _ in range(10):
+            self.enterContext(Wire(disk.node)).send(["LRANGE list 0 -1"])
+        self.assertEqual(len(run(disk.node, "LRANGE", "list", 0, 999)), 1000)
+        self.assertGreater(disk.free_mb(), 256)
+        self.assertTrue(disk.takes_writes())
 
 
 class QueueTest(ServersCase):

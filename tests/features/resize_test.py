@@ -13,12 +13,13 @@ from support.cases import ServersCase
 from support.clients import info, run
 from support.full_nodes import cached_bytes
 from support.nodes import crash, stopped
-from support.resp import dictionary, info_texts
+from support.resp import Wire, dictionary, info_texts
 from support.small_nodes import MB
-from support.waiting import by_role, until
+from support.waiting import by_role, until, until_writable
 
 BITMAP_BYTES = 150 * MB
 INVERT = ("BITOP", "NOT", "inverse", "bitmap")
+READ = "for i = 0, 79 do redis.call('STRLEN', ARGV[1] .. ':' .. i) end"
 FILL = "for i = 1, 1000 do redis.call('SET', ARGV[1] .. ':' .. i, ARGV[2]) end"
 
 
@@ -61,8 +62,8 @@ class ResizeTest(ServersCase):
                                 for word in (f"{part}:{key}", b"v" * 12_000)))
         self.assertLess(small_nodes.peak_bytes(node), small_nodes.total_bytes(node))
         self.resize(1024, node)
-        until(lambda: [run(node, "EVAL", FILL, 0, part, b"v" * 12_000) for part in range(30)]
-              and cached_bytes(node) > 256 * MB)
+        until(lambda: [run(node, "EVAL_RO", READ, 0, part) for part in range(400)]
+              and cached_bytes(node) > 256 * MB, explain=lambda: info(node, "memory"))
 
     def test_a_full_node_makes_space_for_each_step_of_a_twentieth(self):
         (node,) = self.start(megabytes := 400)
@@ -81,6 +82,25 @@ class ResizeTest(ServersCase):
         self.assertLess(max(map(small_nodes.peak_bytes, nodes)), 256 * MB)
         self.resize(2048)
         until(lambda: info(nodes[0], "raft")["raft_command_memory"] == 1280 * MB)
+
+    def test_script_kill_ends_a_script_that_waits_for_memory(self):
+        (node,) = self.start(2048)
+        run(node, "SETBIT", "bitmap", 8 * BITMAP_BYTES - 1, 1)
+        # It cannot finish, so the restart replays it with the budget that it had.
+        script = ("for i = 1, 1e7 do end redis.call(unpack(ARGV)) "
+                  "redis.log(redis.LOG_WARNING, 'inverted') while true do end")
+        run(node, "CONFIG", "SET", "script-steps", 10 ** 12)
+        self.enterContext(Wire(node)).send([("EVAL", script, 0, *INVERT)])
+        until(lambda: "inverted" in node.log_tail())
+        self.servers.kill(node)
+        self.resize(256)
+        node = self.servers._start(node.name, node.command, node.port, node.http_port)
+        until(lambda: "waits until you raise" in node.log_tail(), explain=node.log_tail)
+        until(lambda: run(node, "SCRIPT", "KILL") == b"OK", ignoring=redis.RedisError,
+              explain=node.log_tail)
+        until_writable(node)
+        self.assertEqual(run(node, "EXISTS", "inverse"), 0)
+        self.assertLess(small_nodes.peak_bytes(node), 256 * MB)
 
     def test_a_member_waits_for_the_memory_of_an_older_entry_and_can_be_stopped(self):
         leader, other, small = self.start(2048, count=3)

@@ -40,6 +40,8 @@ struct WriteRules {
   bool low_disk = false;
   // One of those two has refused a call of the last script, which has not run any write.
   bool refused_script = false;
+  // With low_disk: the log is about to stop, so no script may leave more data than it found.
+  bool near_floor = false;
   // Set while slots are copied to another shard.
   WriteRecorder* recorder = nullptr;
 };

@@ -39,6 +39,8 @@ struct Intake {
   std::atomic<uint64_t> timeouts{0};             // of such writes; the loops count them
   // A larger request must not enter the log, because some member could not receive it.
   std::atomic<uint64_t> max_request_bytes{UINT64_MAX};
+  // Here or on a majority (NearFloorBytes in replica/roles/disk_room.h).
+  std::atomic<bool> disk_is_near_floor{false};
 };
 
 }  // namespace metastore::replica

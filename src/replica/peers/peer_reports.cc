@@ -37,6 +37,7 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
     peer::DiskState report;
     if (!report.ParseFromArray(data, size)) return false;
     disk_reports_.OnReport(from, report.nearly_full(), now_ns);
+    floor_reports_.OnReport(from, report.near_floor(), now_ns);
     PeerGauges::Report gauges = GaugesIn(report, options_.self);
     // A report that has waited for this node says nothing of distance. If it were the first sample,
     // it would stretch every timeout, and for good if its sender then failed.
@@ -127,6 +128,7 @@ uint64_t PeerReports::MaxRequestBytes(const raft::Membership& membership,
 std::string PeerReports::MakeReport(bool disk_nearly_full) const {
   peer::DiskState report;
   report.set_nearly_full(disk_nearly_full);
+  report.set_near_floor(near_floor_);
   report.set_wall_ms(clock_->WallMs());
   report.set_command_memory_bytes(options_.command_memory_bytes);
   report.set_lasting_command_memory_bytes(lasting_command_memory_bytes_);
@@ -229,6 +231,8 @@ void PeerReports::TellDisk(const raft::Node& node, bool nearly_full, int64_t now
   clocks_differ_.store(other_clocks_.size());
   std::erase_if(other_options_, [&](const auto& other) { return is_gone(other.first); });
   options_differ_.store(other_options_.size());
+  majority_near_floor_ =
+      floor_reports_.MajorityNearlyFull(node.membership(), node.id(), near_floor_, now_ns);
   majority_nearly_full_.store(
       disk_reports_.MajorityNearlyFull(node.membership(), node.id(), nearly_full, now_ns),
       std::memory_order_relaxed);

@@ -45,7 +45,7 @@ struct PeerReportsOptions {
                      uint64_t lasting_bytes)>
       on_report = nullptr;
   std::function<void(raft::NodeId peer)> on_silence = nullptr;  // after kMaxMissedReports
-  engine::SentinelDirectory* sentinels = nullptr;  // null: nothing is exchanged
+  engine::SentinelDirectory* sentinels = nullptr;               // null: nothing is exchanged
   raft::NodeId self = raft::kNoNode;
   std::function<uint64_t()> commands_per_s = nullptr;  // of this node's clients
   std::function<void()> on_activity = nullptr;         // a peer has reported some
@@ -101,6 +101,8 @@ class PeerReports {
   bool majority_nearly_full() const {
     return majority_nearly_full_.load(std::memory_order_relaxed);
   }
+  // Takes whether this node's disk is below NearFloorBytes. Returns whether it or a majority's is.
+  bool ReportNearFloor(bool is_near) { return (near_floor_ = is_near) || majority_near_floor_; }
   // See ReplicaInfo.
   raft::Index state_compared_index() const { return state_compared_index_.load(); }
   uint64_t state_differs() const { return state_differs_.load(); }
@@ -133,6 +135,7 @@ class PeerReports {
   int64_t ran_ns_ = 0;
   int64_t running_since_ns_ = 0;
   DiskReports disk_reports_;
+  DiskReports floor_reports_;
   PeerGauges gauges_;
   DivergenceWatch divergence_;
   bool found_wrong_ = false;
@@ -164,6 +167,8 @@ class PeerReports {
   bool is_active_ = false;
 
   std::atomic<bool> majority_nearly_full_{false};
+  std::atomic<bool> near_floor_{false};
+  std::atomic<bool> majority_near_floor_{false};
   std::atomic<raft::Index> state_compared_index_{0};
   std::atomic<uint64_t> state_differs_{0};
   std::atomic<uint64_t> clocks_differ_{0};

@@ -18,6 +18,10 @@ inline constexpr uint64_t kMaxLogFloorBytes = 128 << 20;
 inline uint64_t LogFloorBytes(uint64_t reserve_bytes) {
   return std::clamp(reserve_bytes / 2, kMinLogFloorBytes, kMaxLogFloorBytes);
 }
+// A script that has removed something may go on to add data, until the free space is below this.
+inline uint64_t NearFloorBytes(uint64_t reserve_bytes) {
+  return LogFloorBytes(reserve_bytes) / 2 * 3;
+}
 // A report is believed for this long.
 inline constexpr int64_t kDiskReportNs = 5'000'000'000;
 

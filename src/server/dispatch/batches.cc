@@ -260,7 +260,9 @@ void Batches::Submit(replica::BatchBuilder* items, bool vouches) {
       replica_->interest().machine_version() >= engine::kLowDiskScripts &&
       std::ranges::any_of(batch.targets,
                           [](const Target& target) { return MayRunScript(target); })) {
-    first.Add(ItemKind::kLowDisk, 2, 0, {});
+    constexpr std::string_view kNearFloor[] = {"floor"};
+    first.Add(ItemKind::kLowDisk, 2, 0,
+              commands::Args(kNearFloor).first(replica_->intake().disk_is_near_floor ? 1 : 0));
   }
   if (first.count() > 0) {
     batch.counted_bytes += first.bytes();
