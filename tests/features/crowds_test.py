@@ -25,10 +25,11 @@ from random import Random
 from servers import HOST, Servers
 from support import cgroups, small_nodes
 from support.crowd import Crowd
-from support.crowd_loads import OPERATIONS, Publish, call
+from support.crowd_loads import OPERATIONS, Get, Publish, call
 from support.full_nodes import CACHES, FULL_BYTES, MEMORY_BYTES, cached_bytes, number
 from support.nodes import launch_and_wait
 from support.resp import Wire
+from support.slow_reads import SlowDisk
 from support.small_nodes import MB
 from support.waiting import until, until_writable
 
@@ -64,12 +65,19 @@ def sample(seed):
     """A crowd for each operation, and the cells that each need a different part of the node."""
     random = Random(seed)
     crowds = [cell for cell in all_cells() if 16 * MB < cell.size * cell.clients < 256 * MB]
-    fixed = ("Get/8192KB/128/prompt/uncached", "Range/1024KB/1000/paused/cached",
+    fixed = ("Fields/8192KB/30/prompt/uncached", "Range/1024KB/1000/paused/cached",
              "Publish/1024KB/1000/prompt/cached", "HttpGet/1024KB/30/paused/cached",
              "Set/8192KB/30/paused/cached", "HttpPut/8192KB/30/paused/cached")
     return [*(cell for cell in all_cells() if str(cell) in fixed),
             *(random.choice([cell for cell in crowds if cell.operation is operation])
               for operation in OPERATIONS)]
+
+
+def drop_from_page_cache(node):
+    for directory, _, names in os.walk(node.data / "db"):
+        for name in names:
+            with contextlib.suppress(FileNotFoundError), open(f"{directory}/{name}") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 class Neighbour:
@@ -136,10 +144,7 @@ class SmallNode(contextlib.ExitStack):
         caches = CACHES if value_bytes < MAX_RECORD_BYTES else set(CACHES) - {"record"}
         for size, cache in itertools.product(("1mb", "auto"), caches):
             call(self.wire, "CONFIG", "SET", f"{cache}-cache", size)
-        for directory, _, names in os.walk(self.node.data / "db"):
-            for name in names:
-                with contextlib.suppress(FileNotFoundError), open(f"{directory}/{name}") as file:
-                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        drop_from_page_cache(self.node)
 
     def run(self, cell):
         call(self.wire, "FLUSHDB")
@@ -182,9 +187,26 @@ class SmallNode(contextlib.ExitStack):
 
 
 class CrowdsTest(unittest.TestCase):
-    def test_every_client_is_served_within_the_budget(self):
+    def setUp(self):
         _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
         resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
+
+    def test_reads_from_the_disk_wait_for_memory_on_the_smallest_node(self):
+        servers = self.enterContext(Servers())
+        disk = SlowDisk.create(servers.directory / "control")
+        node = launch_and_wait(servers, "node", "--node-memory", "256mb", prefix=disk.prefix)
+        until_writable(node)
+        load = Get(node, 2 * MB, 200, is_cached=False)
+        with Wire(node) as wire, Crowd() as crowd:
+            load.prepare(wire)
+            call(wire, "DEBUG", "RELOAD")
+            disk.delay_us = 2000
+            for client in range(load.clients):
+                crowd.add(load.client(client))
+            crowd.finish()
+        self.assertLess(small_nodes.peak_bytes(node), small_nodes.total_bytes(node))
+
+    def test_every_client_is_served_within_the_budget(self):
         cells = sample(seed := int(os.environ.get("SEED", 1)))
         if pattern := os.environ.get("CELLS"):
             cells = [cell for cell in all_cells() if re.search(pattern, str(cell))]

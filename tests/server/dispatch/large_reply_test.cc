@@ -341,7 +341,12 @@ TEST_F(LargeReplyTest, ManyStreamsShareATurnAndAllGoOn) {
     sessions.push_back(NewSession());
     ASSERT_TRUE(Send(sessions.back(), kLarge));
   }
-  dispatcher_->EndOfTurn();
+  // Their first attempts take 50 ms together, and are spread over turns too.
+  for (int turn = 0; turn < 3; ++turn) {
+    const int64_t before_ns = clock_.BootNs();
+    dispatcher_->EndOfTurn();
+    EXPECT_LT(clock_.BootNs() - before_ns, 30'000'000);
+  }
   for (int turn = 0; dispatcher_->HasRunnableReads() && turn < 10'000; ++turn) {
     const int64_t before_ns = clock_.BootNs();
     dispatcher_->EndOfTurn();
