@@ -5,6 +5,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <iterator>
@@ -20,8 +21,9 @@ namespace {
 
 // Bounds the search for a free range. The file grows if none of these is large enough.
 constexpr int kMaxGapsSearched = 32;
-// Smaller ranges are only reused; their blocks are freed when the file becomes empty.
-constexpr size_t kMinHoleBytes = size_t{32} << 10;
+// Disk space is freed in aligned parts of this size, because each call can wait for the disk.
+// Smaller gaps are only reused.
+constexpr uint64_t kHoleBytes = 16 << 20;
 
 std::string LastError() { return std::generic_category().message(errno); }
 
@@ -114,11 +116,9 @@ uint64_t SpillFile::Allocate(size_t size) {
 }
 
 void SpillFile::Release(uint64_t offset, size_t size) {
-  // This and the truncation below only save space, so their failure is harmless.
-  if (size >= kMinHoleBytes) {
-    std::ignore = ::fallocate(fd_, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                              static_cast<off_t>(offset), static_cast<off_t>(size));
-  }
+  const auto round_down = [](uint64_t at) { return at / kHoleBytes * kHoleBytes; };
+  const uint64_t first_part = round_down(offset);
+  const uint64_t parts_end = round_down(offset + size + kHoleBytes - 1);
   const MutexLock lock(mutex_);
   used_bytes_ -= size;
   uint64_t end = offset + size;
@@ -130,6 +130,13 @@ void SpillFile::Release(uint64_t offset, size_t size) {
   if (next != gaps_.begin() && std::prev(next)->first + std::prev(next)->second == offset) {
     offset = std::prev(next)->first;
     gaps_.erase(std::prev(next));
+  }
+  // This and the truncation below only save space, so their failure is harmless.
+  const uint64_t from = std::max(first_part, round_down(offset + kHoleBytes - 1));
+  const uint64_t to = end == end_ ? parts_end : std::min(parts_end, round_down(end));
+  if (from < to) {
+    std::ignore = ::fallocate(fd_, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                              static_cast<off_t>(from), static_cast<off_t>(to - from));
   }
   if (end < end_) {
     gaps_.emplace(offset, end - offset);
