@@ -17,6 +17,10 @@ namespace {
 
 constexpr std::chrono::milliseconds kLeastWait{20};
 constexpr uint64_t kBytesPerWaitedMs = 128 << 10;
+// A round that takes longer probably needs a lock whose holder is queued in the allocator, behind
+// hundreds of threads that would each wait here in turn. From then on, they are only slowed down.
+constexpr std::chrono::milliseconds kBlockedRound{500};
+constexpr uint64_t kBlockedBytesPerUs = 32;
 // jemalloc takes allocations of this size from a further arena. One that waits there does not hold
 // up the small allocations that are made under the caches' locks, so it can wait much longer.
 constexpr size_t kOversizeBytes = 8 << 20;
@@ -40,6 +44,7 @@ struct Rounds {
   // Small allocations that have come since the last round ended. Each makes the next wait longer,
   // so that little gets through during a slow round.
   uint64_t small_bytes GUARDED_BY(mutex) = 0;
+  std::chrono::steady_clock::time_point first_small GUARDED_BY(mutex);
 };
 // It is never destroyed, because threads may allocate while the process exits.
 Rounds* rounds = nullptr;
@@ -141,11 +146,16 @@ void Take(uint64_t bytes) {
   rounds->is_wanted = true;
   rounds->wanted.NotifyOne();
   if (level <= wait_level) return;
-  if (bytes < kOversizeBytes) rounds->small_bytes += bytes;
-  const auto small_wait =
-      kLeastWait + std::chrono::milliseconds(rounds->small_bytes / kBytesPerWaitedMs);
-  const auto deadline =
-      std::chrono::steady_clock::now() + (bytes < kOversizeBytes ? small_wait : kOversizeWait);
+  const auto now = std::chrono::steady_clock::now();
+  if (rounds->small_bytes == 0) rounds->first_small = now;
+  auto deadline = now + kOversizeWait;
+  if (bytes < kOversizeBytes) {
+    rounds->small_bytes += bytes;
+    deadline =
+        now - rounds->first_small >= kBlockedRound
+            ? now + std::chrono::microseconds(bytes / kBlockedBytesPerUs)
+            : now + kLeastWait + std::chrono::milliseconds(rounds->small_bytes / kBytesPerWaitedMs);
+  }
   const uint64_t round = rounds->begun_count + 1;
   while (rounds->ended_count < round && rounds->ended.WaitUntil(rounds->mutex, deadline)) {
   }

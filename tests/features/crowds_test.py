@@ -67,7 +67,8 @@ def sample(seed):
     crowds = [cell for cell in all_cells() if 16 * MB < cell.size * cell.clients < 256 * MB]
     fixed = ("Fields/8192KB/30/prompt/uncached", "Range/1024KB/1000/paused/cached",
              "Publish/1024KB/1000/prompt/cached", "HttpGet/1024KB/30/paused/cached",
-             "Set/8192KB/30/paused/cached", "HttpPut/8192KB/30/paused/cached")
+             "Set/8192KB/30/paused/cached", "HttpPut/8192KB/30/paused/cached",
+             "Range/64KB/1000/paused/uncached")
     return [*(cell for cell in all_cells() if str(cell) in fixed),
             *(random.choice([cell for cell in crowds if cell.operation is operation])
               for operation in OPERATIONS)]
