@@ -28,7 +28,7 @@ from support.crowd import Crowd
 from support.crowd_loads import OPERATIONS, Get, Publish, call
 from support.full_nodes import CACHES, FULL_BYTES, MEMORY_BYTES, cached_bytes, number
 from support.nodes import launch_and_wait
-from support.resp import Wire
+from support.resp import Wire, info_texts
 from support.slow_reads import SlowDisk
 from support.small_nodes import MB
 from support.waiting import until, until_writable
@@ -137,7 +137,8 @@ class SmallNode(contextlib.ExitStack):
             return cached_bytes(self.node) >= FULL_BYTES
 
         if cached_bytes(self.node) < FULL_BYTES:
-            until(is_full, "full caches", poll_s=0.2, patience_s=2 * PATIENCE_S)
+            until(is_full, "full caches", poll_s=0.2, patience_s=2 * PATIENCE_S,
+                  explain=lambda: info_texts(self.node, "memory"))
 
     def empty_caches(self, value_bytes):
         call(self.wire, "ACL", "SETUSER", "flush")  # A change of users flushes the memtables.

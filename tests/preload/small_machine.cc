@@ -24,6 +24,8 @@ extern "C" FILE* fopen64(const char* path, const char* mode) {
   static const auto next = reinterpret_cast<decltype(&fopen64)>(dlsym(RTLD_NEXT, "fopen64"));
   const char* const limit = std::getenv("MACHINE_LIMIT");
   if (limit != nullptr && std::strstr(path, "/memory.max") != nullptr) return next(limit, mode);
+  // What the real groups hold must not count against that limit.
+  if (limit != nullptr && std::strstr(path, "/memory.stat") != nullptr) path = "/dev/null";
   const char* const other = std::getenv("MACHINE_MEMINFO");
   return next(other != nullptr && std::strcmp(path, "/proc/meminfo") == 0 ? other : path, mode);
 }
