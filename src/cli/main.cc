@@ -40,9 +40,11 @@
 #include "config/loader.h"
 #include "config/memory_total.h"
 #include "config/shared_options.h"
+#include "disk/damage.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
 #include "engine/engine.h"
+#include "engine/live_state.h"
 #include "machine/feature_spec.h"
 #include "net/io_loop.h"
 #include "net/peer/peer_transport.h"
@@ -277,9 +279,10 @@ Status OpenDirectory(Node* node) {
   node->declared_settings.emplace(node->config.get(), id);
   log::info("node {} of cluster {}", id, node->directory->identity().cluster_id);
   node->sector_bytes = engine::HasLargeSectors(settings.data_dir) ? 4096 : 512;
-  auto log_store = engine::LogStore::Open(
+  auto log_store = replica::OpenLog(
       {.directory = settings.data_dir, .physical_sector_bytes = node->sector_bytes});
   RETURN_IF_ERROR(log_store.status());
+  RETURN_IF_ERROR(CheckLogIsNotLost(**log_store, settings.data_dir));
   node->log_store = std::move(*log_store);
   return Status::Ok();
 }
@@ -308,6 +311,10 @@ Status OpenEngine(Node* node) {
   if (node->descriptors.state_files < kAllFiles) {
     options.max_open_files = static_cast<int>(node->descriptors.state_files);
   }
+  if (!node->repair->lacks_state()) {
+    RETURN_IF_ERROR(
+        engine::CheckLiveStateReaches(settings.data_dir, node->log_store->start().index));
+  }
   auto engine = engine::Engine::Open(options);
   RETURN_IF_ERROR(engine.status());
   node->engine = std::move(*engine);
@@ -320,9 +327,10 @@ Status OpenStorage(Node* node) {
   SelfRepair& repair = *node->repair;
   repair.Start(*log, node->founding.id);
   Status opened = OpenEngine(node);
-  if (opened.code() == Code::kCorruption || opened.code() == Code::kIoError) {
+  if (!opened.ok() && opened.code() != Code::kNoSpace && log->hard_state().term > 0) {
     repair.Examine(opened.message());
-    if (repair.lacks_state()) opened = OpenEngine(node);
+    // The fault may have been in the page cache, which Examine drops.
+    if (repair.lacks_state() || opened.code() != Code::kIoError) opened = OpenEngine(node);
   }
   if (!opened.ok() || repair.lacks_state()) return opened;
   RETURN_IF_ERROR(EnterCluster(*node->settings, node->founding, *node->engine, log));
@@ -645,6 +653,7 @@ int Main(const std::vector<std::string>& flags) {
 
   log::info("metaStore {}, pid {}", kVersion, getpid());
   for (const std::string& warning : node.config->loaded().warnings) log::warn("{}", warning);
+  engine::DropCachedPages(node.settings->data_dir + "/IDENTITY");
   StartupWait wait(node.signals);
   status = SetOwnId(&node, &wait);
   if (wait.interrupted()) return 0;

@@ -1,5 +1,8 @@
 #include "disk/damage.h"
 
+#include <fcntl.h>
+#include <unistd.h>
+
 #include "base/check.h"
 #include "base/dry_run.h"
 #include "base/last_words.h"
@@ -11,8 +14,28 @@ namespace {
 
 constexpr char kMarker[] = "/DAMAGED";
 constexpr size_t kMaxMarkerBytes = 64 << 10;
+constexpr useconds_t kRereadDelayUs = 200'000;
 
 }  // namespace
+
+void DropCachedPages(const std::string& path) {
+  // Closing any descriptor of RocksDB's lock file would release its lock.
+  if (path.ends_with("/LOCK")) return;
+  if (const Result<std::vector<std::string>> names = ListDirectory(path); names.ok()) {
+    for (const std::string& name : *names) DropCachedPages(path + "/" + name);
+  } else if (const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK); fd >= 0) {
+    ::posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    ::close(fd);
+  }
+}
+
+Status ConfirmDamage(const std::string& path, const std::function<Status()>& attempt) {
+  Status first = attempt();
+  if (first.code() != Code::kCorruption) return first;
+  ::usleep(kRereadDelayUs);
+  DropCachedPages(path);
+  return attempt();
+}
 
 Damage& Damage::OfProcess() {
   // Never destroyed, because RocksDB's threads may report until the process exits.
@@ -35,6 +58,14 @@ void Damage::Report(Part part, const std::string& finding) {
   if (part == kState) WriteMarker(finding);
   findings_[part] = finding;
   known_[part] = true;
+}
+
+Status Damage::VerifyState(const std::function<Status()>& attempt) {
+  std::string state;
+  if (const MutexLock lock(mutex_); !directory_.empty()) state = directory_ + "/db";
+  Status status = Has(kState) ? attempt() : ConfirmDamage(state, attempt);
+  if (status.code() == Code::kCorruption) Report(kState, status.message());
+  return status;
 }
 
 void Damage::Clear(Part part) {

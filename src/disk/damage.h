@@ -8,9 +8,11 @@
 #include <array>
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <string>
 
 #include "base/mutex.h"
+#include "base/status.h"
 
 namespace metastore::engine {
 
@@ -23,9 +25,15 @@ inline constexpr char kDamageRemedy[] =
 // Begins the marker if the damage has stopped the process before any verification.
 inline constexpr char kFatalPrefix[] = "fatal: ";
 
+// Removes the files at `path` from the page cache, which can be bad while the disk is good.
+void DropCachedPages(const std::string& path);
+// Runs `attempt`, which reads the files at `path`. Its kCorruption counts only if it recurs
+// after a pause and DropCachedPages, so a passing error or a bad page in the cache is no damage.
+Status ConfirmDamage(const std::string& path, const std::function<Status()>& attempt);
+
 class Damage {
  public:
-  enum Part : uint8_t { kState, kLog };
+  enum Part : uint8_t { kState, kLog, kIdentity };
 
   static Damage& OfProcess();
 
@@ -35,11 +43,13 @@ class Damage {
 
   // A file has failed its verification. `finding` names it.
   void Report(Part part, const std::string& finding);
+  // ConfirmDamage for the files of the state. It reports what is confirmed.
+  Status VerifyState(const std::function<Status()>& attempt);
   void Clear(Part part);
   bool Has(Part part) const { return known_[part].load(std::memory_order_relaxed); }
   std::string Finding(Part part) const;
 
-  // For a thread that has met corrupt state and cannot continue. It leaves `failure` in the marker,
+  // For a thread that has met a bad copy and cannot continue. It leaves `failure` in the marker,
   // for the next start to verify, and then restarts or aborts the process.
   [[noreturn]] void Stop(const std::string& failure);
   // The function by which Stop restarts the process; with null it aborts.
@@ -50,8 +60,8 @@ class Damage {
 
   mutable Mutex mutex_;
   std::string directory_ GUARDED_BY(mutex_);
-  std::array<std::string, 2> findings_ GUARDED_BY(mutex_);
-  std::array<std::atomic<bool>, 2> known_ = {};
+  std::array<std::string, 3> findings_ GUARDED_BY(mutex_);
+  std::array<std::atomic<bool>, 3> known_ = {};
   std::atomic<void (*)()> restart_ = nullptr;
 };
 

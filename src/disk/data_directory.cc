@@ -46,6 +46,10 @@ bool HasBackupMark(const std::string& path) {
   return ReadSmallFile(path + "/" + kBackupMark, kMaxIdentityBytes).ok();
 }
 
+std::string LacksIdentity(const std::string& path) {
+  return "data directory " + path + " holds data but no IDENTITY file";
+}
+
 }  // namespace
 
 std::string EncodeIdentity(const Identity& identity) {
@@ -128,11 +132,8 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::Open(const std::string& pa
                                      "; choose another --data-dir");
     }
   } else if (read.code() == Code::kNotFound) {
-    for (const char* data : {"raft", "db"}) {
-      if (ListDirectory(path + "/" + data).ok()) {
-        return Status::Corruption("data directory " + path + " holds data but no IDENTITY file");
-      }
-    }
+    // Without a log it may be another program's directory, which a repair must not move.
+    if (ListDirectory(path + "/db").ok()) return Status::InvalidArgument(LacksIdentity(path));
     if (cluster_id.empty()) return Status::NotFound();
     identity.cluster_id = cluster_id;
     identity.node_id = node_id;
@@ -200,6 +201,9 @@ Result<Identity> DataDirectory::Peek(const std::string& path) {
         path);
   }
   Result<std::string> text = ReadSmallFile(path + "/IDENTITY", kMaxIdentityBytes);
+  if (text.code() == Code::kNotFound && ListDirectory(path + "/raft").ok()) {
+    return Status::Corruption(LacksIdentity(path));
+  }
   if (!text.ok()) return text.status();
   Result<Identity> identity = DecodeIdentity(*text);
   if (identity.ok()) return identity;

@@ -36,7 +36,7 @@ class DataDirectory {
   // Creates what is missing. An empty `cluster_id` takes whatever cluster the directory has
   // (kNotFound for a new one). Errors are sentences for an operator:
   // kUnavailable: another process holds it. kInvalidArgument: it belongs to another node or
-  // cluster. kCorruption: IDENTITY is damaged, or missing beside data.
+  // cluster. kCorruption: IDENTITY is damaged, or missing beside a log.
   static Result<std::unique_ptr<DataDirectory>> Open(const std::string& path,
                                                      const std::string& cluster_id,
                                                      uint64_t node_id);

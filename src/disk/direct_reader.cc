@@ -19,7 +19,7 @@ Status DirectReader::Open(const std::string& path) {
   path_ = path;
   fd_ = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   struct stat about = {};
-  if (fd_ < 0 || ::fstat(fd_, &about) != 0) return ErrnoStatus("open", path, errno);
+  if (fd_ < 0 || ::fstat(fd_, &about) != 0) return ReadFailure(path, errno);
   size_ = static_cast<uint64_t>(about.st_size);
   is_direct_ = !rules_.uses_cache && ::fcntl(fd_, F_SETFL, O_DIRECT) == 0;
   return Status::Ok();
@@ -35,19 +35,15 @@ Result<std::string_view> DirectReader::Read(uint64_t offset, size_t bytes) {
   const size_t length = (skipped + bytes + kAlignment - 1) / kAlignment * kAlignment;
   if (buffer_.size() < length + kAlignment) buffer_.resize(length + kAlignment);
   char* const out = &buffer_[-reinterpret_cast<uintptr_t>(buffer_.data()) % kAlignment];
-  size_t done = 0;
-  while (done < skipped + bytes) {
-    const ssize_t n =
-        ::pread(fd_, out + done, length - done, static_cast<off_t>(offset - skipped + done));
-    if (n == 0) break;
-    if (n > 0) {
-      done += static_cast<size_t>(n);
-    } else if (errno == EINVAL && std::exchange(is_direct_, false)) {
-      ::fcntl(fd_, F_SETFL, 0);
-    } else if (errno != EINTR) {
-      return ErrnoStatus("read", path_, errno);
-    }
+  int64_t read = ReadAt(fd_, offset - skipped, out, length);
+  if (read < 0 && errno == EINVAL && is_direct_) {
+    // The file system refuses O_DIRECT, or the unaligned read that finds the end of the file.
+    ::fcntl(fd_, F_SETFL, 0);
+    read = ReadAt(fd_, offset - skipped, out, length);
+    is_direct_ = read >= 0 && ::fcntl(fd_, F_SETFL, O_DIRECT) == 0;
   }
+  if (read < 0) return ReadFailure(path_, errno);
+  const auto done = static_cast<size_t>(read);
   return std::string_view(out, done).substr(std::min(skipped, done), bytes);
 }
 

@@ -27,7 +27,14 @@ Status SyncPath(const std::string& path, int flags) {
   return error == 0 ? Status::Ok() : ErrnoStatus("sync", path, error);
 }
 
+bool IsDamage(int error) { return std::ranges::count(kDamageErrors, error) > 0; }
+
 }  // namespace
+
+Status ReadFailure(const std::string& path, int error) {
+  return {IsDamage(error) ? Code::kCorruption : Code::kIoError,
+          ErrnoStatus("read", path, error).message()};
+}
 
 Status ErrnoStatus(std::string_view what, const std::string& path, int error) {
   Code code = error == ENOSPC || error == EDQUOT ? Code::kNoSpace : Code::kIoError;
@@ -103,32 +110,38 @@ bool WriteAt(int fd, uint64_t offset, std::string_view bytes) {
   return true;
 }
 
+int64_t ReadAt(int fd, uint64_t offset, char* out, size_t size) {
+  constexpr int kMaxRetries = 2;
+  constexpr useconds_t kRetryDelayUs = 10'000;
+  size_t done = 0;
+  for (int retries = 0; done < size;) {
+    const ssize_t n = ::pread(fd, out + done, size - done, static_cast<off_t>(offset + done));
+    if (n == 0) break;
+    if (n > 0) done += static_cast<size_t>(n);
+    if (n > 0 || errno == EINTR) continue;
+    if (!IsDamage(errno) || ++retries > kMaxRetries) return -1;
+    ::usleep(kRetryDelayUs);
+  }
+  return static_cast<int64_t>(done);
+}
+
 Result<std::string> ReadSmallFile(const std::string& path, size_t max_bytes) {
   int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) {
     if (errno == ENOENT) return Status::NotFound();
-    return ErrnoStatus("open", path, errno);
+    return IsDamage(errno) ? ReadFailure(path, errno) : ErrnoStatus("open", path, errno);
   }
   struct stat info;
   if (::fstat(fd, &info) != 0 || static_cast<uint64_t>(info.st_size) > max_bytes) {
     ::close(fd);
     return Status::Corruption(path + " is longer than expected");
   }
-  // One more byte than there is, so that the end is seen.
-  std::string bytes(static_cast<size_t>(info.st_size) + 1, '\0');
-  size_t size = 0;
-  ssize_t n;
-  while (size < bytes.size() && (n = ::read(fd, bytes.data() + size, bytes.size() - size)) != 0) {
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) {
-      Status status = ErrnoStatus("read", path, errno);
-      ::close(fd);
-      return status;
-    }
-    size += static_cast<size_t>(n);
-  }
+  std::string bytes(static_cast<size_t>(info.st_size), '\0');
+  const int64_t size = ReadAt(fd, 0, bytes.data(), bytes.size());
+  const int error = errno;
   ::close(fd);
-  bytes.resize(size);
+  if (size < 0) return ReadFailure(path, error);
+  bytes.resize(static_cast<size_t>(size));
   return bytes;
 }
 

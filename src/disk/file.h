@@ -2,6 +2,7 @@
 // separate things to sync. Errors name the file and the reason.
 #pragma once
 
+#include <cerrno>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -13,6 +14,11 @@ namespace metastore::engine {
 
 // kNoSpace when the disk or a quota is full, else kIoError: "cannot <what> <path>: <reason>".
 Status ErrnoStatus(std::string_view what, const std::string& path, int error);
+// The errors that make a file a bad copy: it is missing, or the disk or the file system cannot
+// deliver it. Others, such as a permission or a lack of descriptors, say nothing about the file.
+inline constexpr int kDamageErrors[] = {ENOENT, EIO, ENODATA, EILSEQ, EBADMSG, EUCLEAN};
+// ErrnoStatus for reading a file that must exist: kCorruption for kDamageErrors.
+Status ReadFailure(const std::string& path, int error);
 
 Status CreateDirectories(const std::string& path);  // and parents, durably; existing ones are fine
 // Whether the device under `path` reports physical sectors of 4 KB or more.
@@ -27,8 +33,10 @@ Status SyncDirectory(const std::string& path);
 
 // All of it, from `offset` on. False: errno says why.
 bool WriteAt(int fd, uint64_t offset, std::string_view bytes);
+// Like pread, but short only at the end of the file. It retries briefly after an error of the disk.
+int64_t ReadAt(int fd, uint64_t offset, char* out, size_t size);
 
-// kNotFound when there is none; kCorruption when it is longer than max_bytes.
+// kNotFound when there is none; kCorruption when it is unreadable or longer than max_bytes.
 Result<std::string> ReadSmallFile(const std::string& path, size_t max_bytes);
 // Replaces the file in one step: after a crash it holds the old bytes or the new ones. An error
 // means that nothing changed.

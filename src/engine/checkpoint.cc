@@ -57,16 +57,9 @@ class File {
 
 // Fills `out` from `offset` on; kCorruption when the file ends before.
 Status ReadAt(int fd, const std::string& path, uint64_t offset, char* out, size_t size) {
-  while (size > 0) {
-    ssize_t n = ::pread(fd, out, size, static_cast<off_t>(offset));
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return ErrnoStatus("read", path, errno);
-    if (n == 0) return Status::Corruption(path + " ends early");
-    out += n;
-    offset += static_cast<uint64_t>(n);
-    size -= static_cast<size_t>(n);
-  }
-  return Status::Ok();
+  const int64_t n = engine::ReadAt(fd, offset, out, size);
+  if (n < 0) return ReadFailure(path, errno);
+  return static_cast<size_t>(n) < size ? Status::Corruption(path + " ends early") : Status::Ok();
 }
 
 Result<uint32_t> ChecksumFile(const std::string& path, uint64_t size) {

@@ -60,9 +60,6 @@ Result<std::vector<std::string>> ListLiveFiles(const std::string& directory) {
       db->DestroyColumnFamilyHandle(handle).PermitUncheckedError();
     }
   }
-  // RocksDB calls a missing file a corruption too.
-  const std::string cause = status.ToString();
-  if (cause.find("IO error") != std::string::npos) return Status::IoError(cause);
   RETURN_IF_ERROR(FromRocks(status, "cannot read the database " + directory));
   for (std::string& name : names) name.erase(0, name.rfind('/') + 1);
   const Result<std::string> current = ReadSmallFile(directory + "/CURRENT", kMaxCurrentBytes);

@@ -18,7 +18,7 @@ std::optional<std::string> ReadCheckpointRecord(const std::string& directory,
                                                 Status* failure = nullptr);
 
 // The files that its MANIFEST lists, without those that a crash has left unfinished. For all three
-// functions, kCorruption means that a file is damaged, as opposed to missing or unreadable.
+// functions, kCorruption means that a file is damaged, short, missing or unreadable.
 Result<std::vector<std::string>> ListLiveFiles(const std::string& directory);
 // Reads every block of those files. It starts with one that the text `suspicion` names.
 Status VerifyCheckpoint(const std::string& directory, std::string_view suspicion = {},

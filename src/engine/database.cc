@@ -20,6 +20,7 @@
 #include "engine/chained_memtable.h"
 #include "engine/flush/full_disk_files.h"
 #include "engine/hash_memtable.h"
+#include "engine/manifest_check.h"
 #include "engine/read_watch.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/reads/lookup_cost.h"
@@ -431,7 +432,9 @@ Status Database::Flush() {
 
 Status Database::Checkpoint(const std::string& directory) {
   RETURN_IF_ERROR(Flush());
-  return FromRocks(guard_.CopyFlushed(directory), "cannot make the checkpoint " + directory);
+  RETURN_IF_ERROR(
+      FromRocks(guard_.CopyFlushed(directory), "cannot make the checkpoint " + directory));
+  return CheckManifests(directory, /*may_be_torn=*/false);
 }
 
 }  // namespace metastore::engine

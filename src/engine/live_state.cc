@@ -6,42 +6,55 @@
 
 #include "disk/file.h"
 #include "engine/checkpoint_record.h"
+#include "engine/core/system_keys.h"
 #include "engine/generation.h"
+#include "engine/manifest_check.h"
 
 namespace metastore::engine {
 namespace {
 
 constexpr size_t kMaxCurrentBytes = 4096;
 
-// A file named CURRENT has no checksum. It counts as damaged if its directory has files with
-// `prefix`, and it names none of them.
-Status VerifyCurrent(const std::string& directory, std::string_view prefix) {
+// The path that the file CURRENT in `directory` names. That file has no checksum, so it counts as
+// damaged if it names nothing that exists.
+Result<std::string> FollowCurrent(const std::string& directory) {
+  const std::string path = directory + "/CURRENT";
+  const Result<std::string> current = ReadSmallFile(path, kMaxCurrentBytes);
+  if (current.code() == Code::kNotFound) return ReadFailure(path, ENOENT);
+  RETURN_IF_ERROR(current.status());
   const Result<std::vector<std::string>> names = ListDirectory(directory);
   RETURN_IF_ERROR(names.status());
-  const Result<std::string> current = ReadSmallFile(directory + "/CURRENT", kMaxCurrentBytes);
-  RETURN_IF_ERROR(current.status());
-  const auto is_candidate = [prefix](const std::string& name) { return name.starts_with(prefix); };
-  const auto is_named = [&current](const std::string& name) { return name + "\n" == *current; };
-  if (std::ranges::none_of(*names, is_candidate) || std::ranges::any_of(*names, is_named)) {
-    return Status::Ok();
+  for (const std::string& name : *names) {
+    if (name + "\n" == *current) return directory + "/" + name;
   }
-  return Status::Corruption("the file " + directory + "/CURRENT is damaged");
+  return Status::Corruption("the file " + path + " is damaged, or what it names is missing");
 }
 
 }  // namespace
 
-Status VerifyLiveState(const std::string& data_directory, std::string_view suspicion) {
-  const std::string db = data_directory + "/db";
-  RETURN_IF_ERROR(VerifyCurrent(db, "0"));
-  const Result<uint64_t> generation = ReadCurrentGeneration(db);
-  RETURN_IF_ERROR(generation.status());
-  const std::string live = db + "/" + GenerationName(*generation);
-  RETURN_IF_ERROR(VerifyCurrent(live, "MANIFEST-"));
-  return VerifyCheckpoint(live, suspicion);
+Result<std::string> FindLiveState(const std::string& data_directory) {
+  Result<std::string> live = FollowCurrent(data_directory + "/db");
+  if (live.ok()) RETURN_IF_ERROR(FollowCurrent(*live).status());
+  return live;
+}
+
+Status CheckLiveStateReaches(const std::string& data_directory, uint64_t index) {
+  if (index == 0) return Status::Ok();
+  const Result<std::string> live = FindLiveState(data_directory);
+  RETURN_IF_ERROR(live.status());
+  RETURN_IF_ERROR(CheckManifests(*live));
+  Status failure;
+  const std::string record = ReadCheckpointRecord(*live, kAppliedKey, &failure).value_or("");
+  const uint64_t applied = DecodeApplied(record).value_or(Applied()).index;
+  if (!failure.ok() || applied >= index) return failure;
+  return Status::Corruption("the state in " + *live + " ends at index " + std::to_string(applied) +
+                            " and the log begins after index " + std::to_string(index) +
+                            ": entries between them are lost, or the MANIFEST is damaged");
 }
 
 Status ReplaceLiveState(const std::string& data_directory, const std::string& checkpoint) {
   const std::string db = data_directory + "/db";
+  RETURN_IF_ERROR(CreateDirectories(db));
   const Result<std::vector<std::string>> names = ListDirectory(db);
   RETURN_IF_ERROR(names.status());
   // CURRENT may be the damaged file.

@@ -1,15 +1,18 @@
-// The state in the data directory of a node that has not opened it.
+// The state in the data directory of a node, without opening it for writing.
 #pragma once
 
+#include <cstdint>
 #include <string>
-#include <string_view>
 
 #include "base/status.h"
 
 namespace metastore::engine {
 
-// VerifyCheckpoint for the live generation.
-Status VerifyLiveState(const std::string& data_directory, std::string_view suspicion);
+// The directory of the live generation. It also verifies both files named CURRENT.
+Result<std::string> FindLiveState(const std::string& data_directory);
+// kCorruption if the state lacks the entry `index`. Call it before Engine::Open, because RocksDB
+// takes a truncated MANIFEST for an older one and deletes the files that it does not list.
+Status CheckLiveStateReaches(const std::string& data_directory, uint64_t index);
 
 // Moves a complete checkpoint into the data directory and makes it the live generation, in one
 // atomic step. Engine::Open then removes the former one.

@@ -72,7 +72,7 @@ ManifestExtent ExamineManifest(std::string_view bytes) {
   return extent;
 }
 
-Status CheckManifests(const std::string& directory) {
+Status CheckManifests(const std::string& directory, bool may_be_torn) {
   Result<std::vector<std::string>> names = ListDirectory(directory);
   if (names.code() == Code::kNotFound) return Status::Ok();
   if (!names.ok()) return names.status();
@@ -81,7 +81,7 @@ Status CheckManifests(const std::string& directory) {
     Result<std::string> bytes = ReadSmallFile(directory + "/" + name, kMaxManifestBytes);
     if (!bytes.ok()) return bytes.status();
     ManifestExtent extent = ExamineManifest(*bytes);
-    if (extent.damaged) {
+    if (extent.damaged || (!may_be_torn && extent.end != bytes->size())) {
       return Status::Corruption("the file " + directory + "/" + name + " is damaged at byte " +
                                 std::to_string(extent.end));
     }

@@ -22,7 +22,7 @@ struct ManifestExtent {
 ManifestExtent ExamineManifest(std::string_view bytes);
 
 // kCorruption names the first damaged MANIFEST in a database directory. A directory that does not
-// exist is fine.
-Status CheckManifests(const std::string& directory);
+// exist is fine. A new checkpoint has seen no crash, so there a torn last record is damage too.
+Status CheckManifests(const std::string& directory, bool may_be_torn = true);
 
 }  // namespace metastore::engine

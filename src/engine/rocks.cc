@@ -1,13 +1,30 @@
 #include "engine/rocks.h"
 
 #include <algorithm>
+#include <cstring>
 #include <type_traits>
 #include <utility>
 
 #include "base/check.h"
 #include "disk/damage.h"
+#include "disk/file.h"
 
 namespace metastore::engine {
+namespace {
+
+// RocksDB keeps a failed system call only as text, and sometimes wraps it in a corruption. A failed
+// write or sync is no damage: it stops the node.
+bool FoundDamage(const rocksdb::Status& status) {
+  constexpr const char* kReads[] = {"cannot read ",    "cannot open ",     "While reading file",
+                                    "While pread",     "for random read",  "for sequentially read",
+                                    "while link file", "while stat a file"};
+  const std::string text = status.ToString();
+  const auto has = [&text](const char* part) { return text.find(part) != std::string::npos; };
+  if (!has("IO error")) return status.IsCorruption();
+  return std::ranges::any_of(kReads, has) && std::ranges::any_of(kDamageErrors, has, strerror);
+}
+
+}  // namespace
 
 bool FoundNoSpace(const rocksdb::Status& status) {
   if (status.IsNoSpace()) return true;
@@ -20,7 +37,7 @@ Status FromRocks(const rocksdb::Status& status, const std::string& what) {
   std::string message = what + ": " + status.ToString();
   if (FoundNoSpace(status)) return {Code::kNoSpace, message};
   if (status.IsTryAgain() || status.IsBusy()) return {Code::kBusy, message};
-  if (status.IsCorruption()) return Status::Corruption(message);
+  if (FoundDamage(status)) return Status::Corruption(message);
   if (status.IsInvalidArgument()) return Status::InvalidArgument(message);
   return Status::IoError(message);
 }
@@ -28,7 +45,7 @@ Status FromRocks(const rocksdb::Status& status, const std::string& what) {
 void StopOnFailure(const std::string& where, const rocksdb::Status& status) {
   const std::string failure =
       "the state machine's database failed " + where + ": " + status.ToString();
-  if (status.IsCorruption()) Damage::OfProcess().Stop(failure);
+  if (FoundDamage(status)) Damage::OfProcess().Stop(failure);
   CheckFailed(__FILE__, __LINE__, failure);
 }
 

@@ -9,7 +9,7 @@
 namespace metastore::engine {
 
 // Reads every block, and holds only the table's index and filter in memory. kCorruption means that
-// the file is damaged, as opposed to missing or unreadable.
+// the file is damaged, short, missing or unreadable.
 Status VerifyTable(const std::string& path, const ReadRules& rules = {});
 
 }  // namespace metastore::engine

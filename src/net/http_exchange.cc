@@ -9,7 +9,6 @@
 #include "base/algorithms/crc16.h"
 #include "base/check.h"
 #include "config/config.h"
-#include "disk/damage.h"
 #include "machine/membership_change.h"
 #include "net/http_conditions.h"
 #include "net/http_health.h"
@@ -149,9 +148,6 @@ void HttpExchange::RouteStatus(std::string_view route) {
   }
   if (route == kLiveRoute) return Finish(200, "live");
   if (route == kMayStopRoute) {
-    if (engine::Damage::OfProcess().Has(engine::Damage::kLog)) {
-      return Finish(503, "wait: this node could not start again, because its log is damaged");
-    }
     const std::string reason = replica::ReasonToWait(loop_->server().replica().Info());
     http_->ReportWait(reason);
     if (reason.empty()) return Finish(200, "may stop");

@@ -116,12 +116,18 @@ void Log::Restore(Position snapshot) {
   for (Write& write : writes_) write.last = 0;
 }
 
-Result<std::vector<Entry>> Log::Read(Index from, Index to, size_t max_bytes) const {
+Result<std::vector<Entry>> Log::Read(Index from, Index to, size_t max_bytes, Index covered) const {
   CHECK_LT(from, to);
   CHECK_LE(to, last_index_ + 1);
-  if (from <= start_.index) return Status::NotFound();
+  if (from <= std::max(start_.index, unreadable_)) return Status::NotFound();
+  if (from < cache_first_) {
+    Result<std::vector<Entry>> read = reader_->Read(from, std::min(to, cache_first_), max_bytes);
+    if (read.ok() || read.code() == Code::kNotFound) return read;
+    if (from > covered) reader_->StopOnLostEntry(read.status());
+    unreadable_ = from;
+    return Status::NotFound();
+  }
   std::vector<Entry> entries;
-  if (from < cache_first_) return reader_->Read(from, std::min(to, cache_first_), max_bytes);
   size_t begin = from - cache_first_;
   size_t end = to - cache_first_;
   size_t bytes = 0;

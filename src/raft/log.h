@@ -53,8 +53,11 @@ class Log {
   // own.
   void Restore(Position snapshot);
 
-  // Entries [from, to), at least one, as many as fit in max_bytes. kNotFound when cut.
-  Result<std::vector<Entry>> Read(Index from, Index to, size_t max_bytes) const;
+  // Entries [from, to), at least one, as many as fit in max_bytes. kNotFound when cut, the only
+  // error. The state machine has the entries up to `covered`, so an unreadable one of those counts
+  // as cut, and a snapshot takes its place. A later one may be committed, so its loss stops the
+  // node.
+  Result<std::vector<Entry>> Read(Index from, Index to, size_t max_bytes, Index covered = 0) const;
 
   // The tail that no write has taken yet.
   bool HasUnwritten() const { return unwritten_ <= last_index_; }
@@ -86,6 +89,7 @@ class Log {
   std::vector<TermRange> ranges_;  // never empty; the first begins at start_.index
   std::deque<Entry> cache_;        // the entries [cache_first_, last_index_]
   Index cache_first_;
+  mutable Index unreadable_ = 0;  // it is not tried again, because a bad sector can take seconds
   size_t cached_bytes_ = 0;
   std::deque<Write> writes_;
 };

@@ -25,8 +25,13 @@ class LogReader {
   virtual ~LogReader() = default;
   // Term of `index`; kNotFound when it is cut or beyond the end.
   virtual Result<Term> TermAt(Index index) const = 0;
-  // Entries [from, to), at least one, as many as fit in max_bytes. kNotFound when cut.
+  // Entries [from, to), at least one, as many as fit in max_bytes. kNotFound when cut. Any other
+  // error means that the entry `from` itself cannot be read.
   virtual Result<std::vector<Entry>> Read(Index from, Index to, size_t max_bytes) const = 0;
+  // Truncating the log up to this entry removes all known damage; 0 if there is none.
+  virtual Index DamagedThrough() const { return 0; }
+  // The node cannot continue without an entry that Read has failed to deliver. It must not return.
+  virtual void StopOnLostEntry(const Status& failure) const { CHECK_OK(failure); }
 };
 
 struct Config {

@@ -58,10 +58,9 @@ bool Node::Impl::SendAppend(Follower& peer, AppendKind kind) {
   size_t bytes = 0;
   if (kind == AppendKind::kEntries) {
     Result<std::vector<Entry>> entries =
-        log_.Read(next, log_.last_index() + 1, config_.max_append_bytes);
-    // The storage may be cut before OnCompacted says so.
-    if (entries.code() == Code::kNotFound) return false;
-    CHECK_OK(entries.status());
+        log_.Read(next, log_.last_index() + 1, config_.max_append_bytes, handed_out_);
+    // The storage may be damaged, or cut before OnCompacted says so.
+    if (!entries.ok()) return false;
     CHECK(!entries->empty());
     CHECK_EQ(entries->front().index, next);
     m.entries = std::move(*entries);

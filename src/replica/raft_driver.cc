@@ -286,16 +286,18 @@ void RaftDriver::OnStateMissing(raft::NodeId peer) {
 }
 
 void RaftDriver::SendSnapshot(raft::NodeId peer) {
-  if (state_health() != StateHealth::kSound) return OnSnapshotSent(peer, false, 0);
+  // A damaged log is no obstacle: it heals only after a commit, which may need this peer.
+  if (state_is_damaged_ || options_.raft.lacks_state) return OnSnapshotSent(peer, false, 0);
   next_snapshot_ns_[peer] = INT64_MAX;
   work_->SendSnapshot(peer);
 }
 
 void RaftDriver::OnFlushed(raft::Position flushed, raft::Index keep_after) {
   // Keep log_retain_bytes behind the end; below that, whatever is durable in the state machine
-  // may go.
+  // may go. So may a damaged part.
   raft::Position upto = flushed;
-  const raft::Index limit = meter_.LastBefore(options_.log_retain_bytes);
+  const raft::Index limit =
+      std::max(meter_.LastBefore(options_.log_retain_bytes), log_->DamagedThrough());
   // The word that something is applied may come behind the word that it is flushed.
   upto.index = std::min({upto.index, limit, keep_after, node_.GetStatus().applied_index});
   if (upto.index <= compacted_) return;

@@ -207,7 +207,9 @@ class RaftDriver {
   void set_state_is_damaged(bool is_damaged) { state_is_damaged_ = is_damaged; }
   StateHealth state_health() const {
     if (options_.raft.lacks_state) return StateHealth::kMissing;
-    return state_is_damaged_ ? StateHealth::kDamaged : StateHealth::kSound;
+    // A damaged log counts too, so that the node steps aside and no other member stops.
+    return state_is_damaged_ || log_->DamagedThrough() != 0 ? StateHealth::kDamaged
+                                                            : StateHealth::kSound;
   }
   // The state machine is durable up to `flushed`. Entries behind `keep_after` are needed still.
   void OnFlushed(raft::Position flushed, raft::Index keep_after);

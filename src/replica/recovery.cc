@@ -6,7 +6,10 @@
 #include <utility>
 
 #include "base/log.h"
+#include "disk/damage.h"
+#include "engine/checkpoint_record.h"
 #include "engine/core/system_keys.h"
+#include "engine/live_state.h"
 #include "machine/state_machine.h"
 #include "replica/peers/known_peers.h"
 
@@ -21,6 +24,32 @@ void DescribeLog(const engine::LogStore& log, raft::Config* config) {
 }
 
 }  // namespace
+
+Result<raft::SnapshotMetadata> DescribeCheckpoint(const std::string& directory) {
+  Status failure = Status::Corruption(directory + " lacks an applied index or a membership");
+  const auto record = engine::ReadCheckpointRecord(directory, engine::kAppliedKey, &failure);
+  const auto members = engine::ReadCheckpointRecord(directory, engine::kMembershipKey, &failure);
+  if (!record || !members) return failure;
+  const raft::Position applied = StateMachine::DecodeApplied(*record);
+  return raft::SnapshotMetadata{applied.index, applied.term,
+                                StateMachine::DecodeMembership(*members).membership};
+}
+
+Result<std::unique_ptr<engine::LogStore>> OpenLog(engine::LogStoreOptions options) {
+  Result<std::unique_ptr<engine::LogStore>> opened = Status::NotFound();
+  const auto open = [&] { return (opened = engine::LogStore::Open(options)).status(); };
+  const Status damage = engine::ConfirmDamage(options.directory + "/raft", open);
+  if (damage.code() != Code::kCorruption) return opened;
+  const Result<std::string> live = engine::FindLiveState(options.directory);
+  const Result<raft::SnapshotMetadata> flushed = live.ok() ? DescribeCheckpoint(*live) : damage;
+  if (!flushed.ok()) return damage;
+  log::warn("{}; trying the log after index {}, where the state ends", damage.message(),
+            flushed->index);
+  options.flushed = *flushed;
+  if (open().code() != Code::kCorruption) return opened;
+  return Status::Corruption(damage.message() +
+                            ". The lost part may hold a vote, or entries that the state lacks");
+}
 
 Status RecoverLog(const engine::Engine& engine, engine::LogStore* log, raft::Config* config) {
   raft::Position applied;

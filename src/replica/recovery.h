@@ -8,6 +8,12 @@
 
 namespace metastore::replica {
 
+// The last entry and the membership of a checkpoint, or of a database that nobody has open.
+Result<raft::SnapshotMetadata> DescribeCheckpoint(const std::string& directory);
+
+// Opens the log before the state. If it is damaged, the part that the state covers is discarded.
+Result<std::unique_ptr<engine::LogStore>> OpenLog(engine::LogStoreOptions options);
+
 // What a restarted node knows from its disk, in the form that raft::Config wants it. Repairs the
 // one inconsistency a crash can leave: a snapshot that the engine has installed and the log has
 // not yet recorded. kCorruption: the log ends before the state machine for any other reason.

@@ -100,7 +100,9 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
                  .applied_index = [this] { return apply_role_.shown(); },
                  .apply_busy_ns = [this] { return apply_role_.busy_ns(); },
                  .release_spare_log_files = [this] { log_role_.ReleaseSpares(); },
-                 .after_disk_check = [this] { WatchDisk(); }},
+                 .after_disk_check = [this] { WatchDisk(); },
+                 .maintain_log = [this](raft::Index flushed) { log_role_.Maintain(flushed); },
+                 .log_damaged_through = [log] { return log->DamagedThrough(); }},
                 engine, clock),
         active_expire_(options.active_expire) {
     apply_role_.prefetcher().SetCacheBytes(options.block_cache_bytes);
@@ -288,7 +290,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     log_role_.Stop();
     apply_role_.Stop();
     // On a full disk nothing is lost: the log holds what the state machine has not flushed.
-    SurviveIfFull(engine_->Flush());
+    if (SurviveIfFull(engine_->Flush())) SurviveIfFull(log_->Maintain(/*has_flushed=*/true));
     for (Part* part : parts_) part->Stop();
   }
 
@@ -463,9 +465,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     std::ranges::for_each(parts_, &Part::WatchDisk);
   }
   bool StateIsDamaged() const override {
-    // A damaged log counts too, so that the node steps aside and no other member stops.
-    const engine::Damage& damage = engine::Damage::OfProcess();
-    return damage.Has(engine::Damage::kState) || damage.Has(engine::Damage::kLog);
+    return engine::Damage::OfProcess().Has(engine::Damage::kState);
   }
   // A disk that answers, however slowly, is progress too.
   int64_t ApplyCpuNs() override {

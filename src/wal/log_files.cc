@@ -21,13 +21,32 @@ using raft::Index;
 constexpr std::string_view kSuffix = ".log";
 constexpr size_t kMaxFileBytes = size_t{1} << 40;
 
-std::optional<uint32_t> NumberOf(std::string_view name) {
-  if (!name.ends_with(kSuffix)) return std::nullopt;
-  name.remove_suffix(kSuffix.size());
-  uint32_t number = 0;
-  const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), number);
-  if (error != std::errc() || end != name.data() + name.size() || number == 0) return std::nullopt;
-  return number;
+// Unreadable pages are filled with bytes that fail their checksums.
+Result<std::string> ReadAroundErrors(const std::string& path) {
+  constexpr size_t kPageBytes = 4096;
+  constexpr int kMaxBadPages = 64;
+  DirectReader file({.uses_cache = true});
+  RETURN_IF_ERROR(file.Open(path));
+  std::string bytes(file.size(), '\xff');
+  int bad_pages = 0;
+  for (size_t at = 0; at < bytes.size(); at += kPageBytes) {
+    const Result<std::string_view> page = file.Read(at, kPageBytes);
+    if (page.ok()) page->copy(&bytes[at], kPageBytes);
+    if (!page.ok() && ++bad_pages > kMaxBadPages) return page.status();
+  }
+  return bytes;
+}
+
+// Drops the entries up to `flushed`. False: the rest is not known to continue that state.
+bool StartAfter(const raft::SnapshotMetadata& flushed, LogFiles* log) {
+  if (flushed.index < log->start.index || flushed.index > log->last) return false;
+  log->start = {flushed.term, flushed.index};
+  log->membership = flushed.membership;
+  log->entries.TruncateTo(flushed.index);
+  // The state may be a snapshot that the log has not recorded, and that replaces these entries.
+  return flushed.term <= log->hard_state.term &&
+         (log->entries.empty() || flushed.index <= log->hard_state.commit_index ||
+          log->entries.At(log->entries.first()).term == flushed.term);
 }
 
 // The number of the first file that the log needs, from the head of its last file.
@@ -51,6 +70,13 @@ class Replay {
   bool Apply(uint32_t segment, const SegmentItems& items, const LogItem& item);
   // The log goes on in a further file.
   bool continued() const { return continued_; }
+  // Some writes are lost here. They may have replaced entries, or changed the vote or a record.
+  void SkipGap() {
+    log_->entries.Clear();
+    begun_ = false;
+  }
+  // Whether a head has been applied since the last gap.
+  bool begun() const { return begun_; }
 
  private:
   bool ApplyStart(const std::string& content, bool restart);
@@ -73,7 +99,7 @@ bool Replay::Apply(uint32_t segment, const SegmentItems& items, const LogItem& i
     case kFileItem:
       if (!TakeVarint(&rest, &first_needed) || !TakeVarint(&rest, &last)) return false;
       // Otherwise the end of the file before is lost.
-      if (begun_ && last != log_->last) return false;
+      if ((begun_ || !log_->entries.empty()) && last != log_->last) return false;
       log_->last = last;
       begun_ = true;
       continued_ = false;
@@ -103,13 +129,14 @@ bool Replay::ApplyStart(const std::string& content, bool restart) {
   } else {
     log_->entries.TruncateTo(log_->start.index);
   }
-  return log_->start.index <= log_->last;
+  return log_->start.index <= log_->last || !begun_;
 }
 
 bool Replay::ApplyEntry(uint32_t segment, const std::string& head, const LogItem& item) {
   std::string_view rest = head;
   Entry entry;
   if (!TakeEntryHead(&rest, &entry)) return false;
+  if (!begun_ && log_->entries.empty()) log_->last = entry.index - 1;
   if (entry.index <= log_->start.index || entry.index > log_->last + 1) return false;
   const size_t head_bytes = head.size() - rest.size();
   log_->entries.Set(entry.index, entry.term, entry.type,
@@ -145,6 +172,11 @@ void EntryTable::Clear() {
   runs_.clear();
 }
 
+Index EntryTable::LastUpTo(uint32_t segment) const {
+  const auto after = std::ranges::upper_bound(places_, segment, {}, &EntryPlace::segment);
+  return after == places_.begin() ? 0 : first_ + static_cast<Index>(after - places_.begin()) - 1;
+}
+
 Entry EntryTable::At(Index index) const {
   const auto after = std::upper_bound(runs_.begin(), runs_.end(), index,
                                       [](Index i, const Run& run) { return i < run.index; });
@@ -157,13 +189,17 @@ std::string SegmentPath(const std::string& directory, uint32_t number) {
   return fmt::format("{}/{:06}{}", directory, number, kSuffix);
 }
 
-Status VerifyLogFile(const std::string& directory, const std::string& name,
-                     const ReadRules& rules) {
-  const std::optional<uint32_t> number = NumberOf(name);
-  return number ? VerifySectors(directory + "/" + name, *number, rules) : Status::Ok();
+std::optional<uint32_t> SegmentNumber(std::string_view name) {
+  if (!name.ends_with(kSuffix)) return std::nullopt;
+  name.remove_suffix(kSuffix.size());
+  uint32_t number = 0;
+  const auto [end, error] = std::from_chars(name.data(), name.data() + name.size(), number);
+  if (error != std::errc() || end != name.data() + name.size() || number == 0) return std::nullopt;
+  return number;
 }
 
-Result<LogFiles> ReadLogFiles(const std::string& directory) {
+Result<LogFiles> ReadLogFiles(const std::string& directory,
+                              const std::optional<raft::SnapshotMetadata>& flushed) {
   LogFiles log;
   Result<std::vector<std::string>> names = ListDirectory(directory);
   if (names.code() == Code::kNotFound) return log;
@@ -175,16 +211,17 @@ Result<LogFiles> ReadLogFiles(const std::string& directory) {
                                      " is a RocksDB database, as versions before the first release "
                                      "wrote it: add this node again with an empty directory");
     }
-    if (std::optional<uint32_t> number = NumberOf(name)) files.push_back(*number);
+    if (std::optional<uint32_t> number = SegmentNumber(name)) files.push_back(*number);
   }
   std::sort(files.begin(), files.end());
 
   const auto read = [&](uint32_t number, std::string* bytes, SegmentExtent* extent) {
     const std::string path = SegmentPath(directory, number);
-    Result<std::string> whole = ReadSmallFile(path, kMaxFileBytes);
+    Result<std::string> whole =
+        flushed ? ReadAroundErrors(path) : ReadSmallFile(path, kMaxFileBytes);
     if (!whole.ok()) return whole.status();
     *bytes = std::move(*whole);
-    *extent = ExamineSegment(*bytes, number);
+    *extent = flushed ? ExamineIntactEnd(*bytes, number) : ExamineSegment(*bytes, number);
     return extent->damage ? DamagedAt(path, *extent->damage) : Status::Ok();
   };
   const auto missing = [&](uint32_t number) {
@@ -204,7 +241,9 @@ Result<LogFiles> ReadLogFiles(const std::string& directory) {
   }
   const uint32_t last = files.back();
   const Result<uint64_t> first_needed =
-      ReadFirstNeeded(SegmentPath(directory, last), SegmentItems(log.bytes, log.extent.end));
+      flushed
+          ? Result<uint64_t>(0)
+          : ReadFirstNeeded(SegmentPath(directory, last), SegmentItems(log.bytes, log.extent.end));
   if (!first_needed.ok()) return first_needed.status();
   size_t first = files.size() - 1;
   while (first > 0 && files[first] > *first_needed && files[first - 1] + 1 == files[first]) {
@@ -217,22 +256,29 @@ Result<LogFiles> ReadLogFiles(const std::string& directory) {
     const uint32_t number = files[i];
     std::string other;
     SegmentExtent extent = log.extent;
-    if (number != last) RETURN_IF_ERROR(read(number, &other, &extent));
+    Status status = number == last ? Status::Ok() : read(number, &other, &extent);
     const std::string& bytes = number == last ? log.bytes : other;
     // Before the next file was begun, all that was written to this one was durable.
-    if (number != last && (extent.end == 0 || extent.remains != extent.end)) {
-      return DamagedAt(SegmentPath(directory, number), uint64_t{extent.end} * kSectorBytes);
+    if (status.ok() && number != last && (extent.end == 0 || extent.remains != extent.end)) {
+      status = DamagedAt(SegmentPath(directory, number), uint64_t{extent.end} * kSectorBytes);
     }
-    SegmentItems items(bytes, extent.end);
+    if (!flushed || status.code() != Code::kCorruption) RETURN_IF_ERROR(status);
+    if (!status.ok() || extent.first > 0) replay.SkipGap();
+    SegmentItems items(bytes, status.ok() ? extent.end : 0, extent.first);
     LogItem item;
     while (items.Next(&item)) {
-      if (!replay.Apply(number, items, item)) {
+      if (replay.Apply(number, items, item)) continue;
+      replay.SkipGap();  // if this is a head, the file before it is truncated
+      if (!flushed || item.kind != kFileItem || !replay.Apply(number, items, item)) {
         return DamagedAt(SegmentPath(directory, number), item.at / kPayloadBytes * kSectorBytes);
       }
     }
     replayed.push_back({number, bytes.size()});
   }
   if (replay.continued()) return missing(last + 1);
+  if (!replay.begun() || log.start.index > log.last || (flushed && !StartAfter(*flushed, &log))) {
+    return Status::Corruption("the Raft log " + directory + " does not continue the state");
+  }
   const Index kept = log.entries.empty() ? log.last + 1 : log.entries.first();
   if (kept > log.start.index + 1) {
     return Status::Corruption("the Raft log " + directory + " has lost the entries " +

@@ -34,6 +34,8 @@ class EntryTable {
   raft::Index first() const { return first_; }
   // The entry must be there.
   const EntryPlace& PlaceOf(raft::Index index) const { return places_[index - first_]; }
+  // The last entry in that segment or an earlier one; 0 if there is none.
+  raft::Index LastUpTo(uint32_t segment) const;
   // Without the data.
   raft::Entry At(raft::Index index) const;
 
@@ -74,9 +76,11 @@ struct LogFiles {
 
 std::string SegmentPath(const std::string& directory, uint32_t number);
 // An empty log where there is no directory, or a first start was cut short. kCorruption names what
-// is damaged or missing.
-Result<LogFiles> ReadLogFiles(const std::string& directory);
-// VerifySectors for a file in the directory of a running log. Other files pass.
-Status VerifyLogFile(const std::string& directory, const std::string& name, const ReadRules& rules);
+// is damaged or missing. With `flushed`, the position of the durable state, the log starts there,
+// and damage is skipped if nothing but entries up to there can be lost (README.md).
+Result<LogFiles> ReadLogFiles(const std::string& directory,
+                              const std::optional<raft::SnapshotMetadata>& flushed = {});
+// Nothing for the name of another kind of file.
+std::optional<uint32_t> SegmentNumber(std::string_view name);
 
 }  // namespace metastore::engine

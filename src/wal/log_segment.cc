@@ -1,6 +1,6 @@
 #include "wal/log_segment.h"
 
-#include <unistd.h>
+#include <fcntl.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -85,19 +85,19 @@ Status DamagedAt(const std::string& path, uint64_t byte) {
   return Status::Corruption("the file " + path + " is damaged at byte " + std::to_string(byte));
 }
 
-SegmentExtent ExamineSegment(std::string_view bytes, uint32_t segment) {
+SegmentExtent ExamineSegment(std::string_view bytes, uint32_t segment, uint32_t first) {
   // A file whose growth a crash cut short may end within a sector.
   const auto sectors = static_cast<uint32_t>(bytes.size() / kSectorBytes);
   const auto examine = [&](uint32_t i) {
     return ExamineSector(bytes.data() + uint64_t{i} * kSectorBytes, segment);
   };
-  SegmentExtent extent;
+  SegmentExtent extent = {.last = first, .end = first, .first = first};
   const auto damaged = [&extent](uint32_t sector) {
     extent.damage = uint64_t{sector} * kSectorBytes;
     return extent;
   };
   // Each round takes one write.
-  uint32_t i = 0;
+  uint32_t i = first;
   while (i < sectors) {
     Sector sector = examine(i);
     while (i < sectors && sector.state == SectorState::kWritten && sector.begin == extent.end) {
@@ -120,6 +120,24 @@ SegmentExtent ExamineSegment(std::string_view bytes, uint32_t segment) {
     if (sector.begin != extent.end) return damaged(extent.end);
     extent.remains = i + 1;
   }
+  return extent;
+}
+
+SegmentExtent ExamineIntactEnd(std::string_view bytes, uint32_t segment) {
+  // A disk can lose this many sectors together, and return some of them as zeros.
+  constexpr uint32_t kSectorsPerBlock = 8;
+  SegmentExtent extent = ExamineSegment(bytes, segment);
+  bool may_hide_write = false;
+  for (uint32_t i = extent.end; extent.damage && i < bytes.size() / kSectorBytes; ++i) {
+    const Sector sector = ExamineSector(bytes.data() + uint64_t{i} * kSectorBytes, segment);
+    if (i < extent.end || sector.state == SectorState::kUnwritten) continue;
+    const bool is_written = sector.state == SectorState::kWritten;
+    may_hide_write |= is_written || i < extent.end + kSectorsPerBlock;
+    if (!is_written || sector.begin != i || i == extent.end) continue;
+    extent = ExamineSegment(bytes, segment, i);
+    may_hide_write = extent.end == i;
+  }
+  if (!may_hide_write) extent.damage.reset();
   return extent;
 }
 
@@ -261,15 +279,21 @@ Result<uint32_t> SectorWriter::Finish(const std::function<uint64_t(uint64_t end)
 }
 
 Status PayloadReader::Read(uint64_t at, size_t size, char* out) {
+  if (TryRead(at, size, out).ok()) return Status::Ok();
+  // The fault may be in the page cache, or in a sector that was only read ahead.
+  ::posix_fadvise(fd_, 0, 0, POSIX_FADV_DONTNEED);
+  buffer_.clear();
+  buffer_bytes_ = kSectorBytes;
+  return TryRead(at, size, out);
+}
+
+Status PayloadReader::TryRead(uint64_t at, size_t size, char* out) {
   while (size > 0) {
     const uint64_t sector = at / kPayloadBytes;
     if (sector < first_ || (sector - first_ + 1) * kSectorBytes > buffer_.size()) {
-      buffer_.resize(kBufferBytes);
-      ssize_t n;
-      do {
-        n = ::pread(fd_, buffer_.data(), buffer_.size(), static_cast<off_t>(sector * kSectorBytes));
-      } while (n < 0 && errno == EINTR);
-      if (n < 0) return ErrnoStatus("read", path_, errno);
+      buffer_.resize(buffer_bytes_);
+      const int64_t n = ReadAt(fd_, sector * kSectorBytes, buffer_.data(), buffer_.size());
+      if (n < 0) return ReadFailure(path_, errno);
       buffer_.resize(static_cast<size_t>(n));
       first_ = sector;
       if (buffer_.size() < kSectorBytes) return DamagedAt(path_, sector * kSectorBytes);

@@ -37,8 +37,11 @@ struct SegmentExtent {
   uint32_t end = 0;      // behind it; 0: not even the first write is whole
   uint32_t remains = 0;  // behind the last sector that a torn write left; `end` when there is none
   std::optional<uint64_t> damage = {};  // the first byte that cannot be, whatever a power loss does
+  uint32_t first = 0;                   // where the first of these writes begins
 };
-SegmentExtent ExamineSegment(std::string_view bytes, uint32_t segment);
+SegmentExtent ExamineSegment(std::string_view bytes, uint32_t segment, uint32_t first = 0);
+// The writes after the last damage. `damage` is set only if the last write may be affected.
+SegmentExtent ExamineIntactEnd(std::string_view bytes, uint32_t segment);
 // Finds damaged and lost sectors in a file to which the log may be writing, in bounded memory. The
 // result means nothing if the file has been renamed meanwhile.
 Status VerifySectors(const std::string& path, uint32_t segment, const ReadRules& rules);
@@ -53,7 +56,8 @@ struct LogItem {
 // The items of the whole writes of a segment in memory. The bytes must outlive this object.
 class SegmentItems {
  public:
-  SegmentItems(std::string_view bytes, uint32_t end) : bytes_(bytes), end_(end) {}
+  SegmentItems(std::string_view bytes, uint32_t end, uint32_t first = 0)
+      : bytes_(bytes), end_(end), next_(uint64_t{first} * kPayloadBytes) {}
   // The next one; false behind the last.
   bool Next(LogItem* item);
   // The first `size` bytes of the content, or all when there are fewer.
@@ -62,7 +66,7 @@ class SegmentItems {
  private:
   const std::string_view bytes_;
   const uint32_t end_;
-  uint64_t next_ = 0;
+  uint64_t next_;
 };
 
 // Makes the sectors of one write after the other. What it holds is bounded: long writes leave in
@@ -109,8 +113,9 @@ class PayloadReader {
   Status Read(uint64_t at, size_t size, char* out);
 
  private:
-  static constexpr size_t kBufferBytes = 64 << 10;
+  Status TryRead(uint64_t at, size_t size, char* out);
 
+  size_t buffer_bytes_ = 64 << 10;
   const int fd_;
   const std::string path_;
   const uint32_t segment_;

@@ -8,6 +8,7 @@
 #include "wal/log_store.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -21,6 +22,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/last_words.h"
+#include "base/log.h"
 #include "base/memory.h"
 #include "base/mutex.h"
 #include "disk/damage.h"
@@ -78,7 +80,7 @@ class LogStoreImpl final : public LogStore {
     if (size_fd_ >= 0) ::close(size_fd_);
   }
 
-  Status Open();
+  Status Open(const std::optional<raft::SnapshotMetadata>& flushed);
 
   HardState hard_state() const override { return hard_state_; }
   Position start() const override {
@@ -99,12 +101,22 @@ class LogStoreImpl final : public LogStore {
     pause_ = std::move(pause);
   }
   Status ReleaseSpares() override { return RetireSegments(/*max_spares=*/0); }
+  void ReportDamage(uint32_t segment, const std::string& finding) const override;
+  Status Maintain(bool has_flushed) override;
   Status PutRecord(std::string_view name, std::string_view value) override;
   std::optional<std::string> GetRecord(std::string_view name) const override;
   uint64_t DiskBytes() const override { return disk_bytes_.load(); }
 
   Result<Term> TermAt(Index index) const override;
   Result<std::vector<Entry>> Read(Index from, Index to, size_t max_bytes) const override;
+  Index DamagedThrough() const override {
+    if (damaged_ == 0) return 0;
+    MutexLock lock(mutex_);
+    return entries_.LastUpTo(damaged_);
+  }
+  void StopOnLostEntry(const Status& failure) const override {
+    Damage::OfProcess().Stop("this node needs an entry of its Raft log, but " + failure.message());
+  }
 
  private:
   using SharedSegment = std::shared_ptr<Segment>;
@@ -126,6 +138,7 @@ class LogStoreImpl final : public LogStore {
 
   Status Repair(const LogFiles& files);
   Status StartSegment();
+  Status WriteHead(Segment* segment);
   Status RetireSegments(size_t max_spares = kMaxSpareSegments);
   Status RecordSize();
   void Share(const Entry& entry) const REQUIRES(mutex_);
@@ -146,6 +159,7 @@ class LogStoreImpl final : public LogStore {
   std::deque<SegmentFile> spare_;
   std::vector<EntryPlace> places_;  // of the entries of one write
   std::atomic<uint64_t> disk_bytes_{0};
+  uint32_t head_end_ = 0;  // the sector after the last head that this run has written
 
   // Written by the log role, read by the raft role.
   mutable Mutex mutex_;
@@ -154,6 +168,8 @@ class LogStoreImpl final : public LogStore {
   EntryTable entries_ GUARDED_BY(mutex_);
   std::deque<SharedSegment> segments_ GUARDED_BY(mutex_);  // consecutive; the last is current_
   std::map<std::string, std::string, std::less<>> records_ GUARDED_BY(mutex_);
+  // The newest damaged segment, or 0. It changes under mutex_.
+  mutable std::atomic<uint32_t> damaged_ = 0;
   // Large entries that may still be in memory, so that apply and all followers share one copy.
   mutable std::map<Position, std::weak_ptr<const std::string>> shared_ GUARDED_BY(mutex_);
 };
@@ -171,17 +187,25 @@ Status WriteAt(const Segment& segment, uint64_t offset, std::string_view bytes) 
   return ErrnoStatus("write to the Raft log", segment.path, errno);
 }
 
+bool IsMissingOrShort(const std::string& path, uint64_t bytes) {
+  struct stat about = {};
+  if (::stat(path.c_str(), &about) != 0) return errno == ENOENT;
+  return static_cast<uint64_t>(about.st_size) < bytes;
+}
+
 Status Sync(const Segment& segment) {
   if (::fdatasync(segment.fd) == 0) return Status::Ok();
   return ErrnoStatus("sync the Raft log", segment.path, errno);
 }
 
-Status LogStoreImpl::Open() {
+Status LogStoreImpl::Open(const std::optional<raft::SnapshotMetadata>& flushed) {
   RETURN_IF_ERROR(CreateDirectories(path_));
-  Result<LogFiles> files = ReadLogFiles(path_);
+  Result<LogFiles> files = ReadLogFiles(path_, flushed);
   if (!files.ok()) return files.status();
   RETURN_IF_ERROR(CheckLogSize(path_, *files, std::min(kFirstSegmentBytes, segment_bytes_)));
-  size_fd_ = ::open(LogSizePath(path_).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
+  // Overwriting a part of an unreadable block would fail.
+  const int renew = ReadSmallFile(LogSizePath(path_), kPageBytes).ok() ? 0 : O_TRUNC;
+  size_fd_ = ::open(LogSizePath(path_).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | renew, 0644);
   if (size_fd_ < 0) return ErrnoStatus("open", LogSizePath(path_), errno);
   if (files->unfinished) {
     const std::string path = SegmentPath(path_, *files->unfinished);
@@ -205,7 +229,11 @@ Status LogStoreImpl::Open() {
     }
     if (!segments_.empty()) current_ = segments_.back();
   }
-  if (current_) return Repair(*files);
+  if (current_) {
+    if (flushed) damaged_ = current_->number;
+    RETURN_IF_ERROR(Repair(*files));
+    return flushed ? Maintain(/*has_flushed=*/false) : Status::Ok();
+  }
   // The name of the log's own directory.
   RETURN_IF_ERROR(SyncDirectory(directory_));
   return StartSegment();
@@ -284,6 +312,7 @@ Status LogStoreImpl::Begin() {
 Status LogStoreImpl::StartSegment() {
   const uint32_t number = current_ ? current_->number + 1 : 1;
   uint64_t bytes = 0;
+  if (current_) RETURN_IF_ERROR(RetireSegments());
   if (!spare_.empty()) {
     RETURN_IF_ERROR(Rename(SegmentPath(path_, spare_.front().number), SegmentPath(path_, number)));
     bytes = spare_.front().bytes;
@@ -297,11 +326,28 @@ Status LogStoreImpl::StartSegment() {
   segment->capacity =
       std::min(current_ ? 2 * current_->capacity : kFirstSegmentBytes, segment_bytes_);
 
-  BeginAt(segment.get());
+  RETURN_IF_ERROR(WriteHead(segment.get()));
+
+  // From now on the new file cannot be lost without a word. A damaged file may refuse the write.
+  if (current_ && current_->number > damaged_) {
+    BeginAt(current_.get());
+    writer_.PutItem(kContinuedItem, {});
+    RETURN_IF_ERROR(Finish());
+  }
+  current_ = segment;
+  RETURN_IF_ERROR(RecordSize());
+  MutexLock lock(mutex_);
+  segments_.push_back(segment);
+  return Status::Ok();
+}
+
+Status LogStoreImpl::WriteHead(Segment* segment) {
+  BeginAt(segment);
   {
     MutexLock lock(mutex_);
     std::string head;
-    PutVarint(&head, entries_.empty() ? number : entries_.PlaceOf(entries_.first()).segment);
+    PutVarint(&head,
+              entries_.empty() ? segment->number : entries_.PlaceOf(entries_.first()).segment);
     PutVarint(&head, last_);
     writer_.PutItem(kFileItem, head);
     writer_.PutItem(kHardStateItem, EncodeHardState(hard_state_));
@@ -312,18 +358,42 @@ Status LogStoreImpl::StartSegment() {
       writer_.PutItem(kRecordItem, record, value);
     }
   }
-  RETURN_IF_ERROR(Finish(segment.get()));
+  RETURN_IF_ERROR(Finish(segment));
+  head_end_ = segment->end;
+  return Status::Ok();
+}
 
-  // From now on the new file cannot be lost without a word.
-  if (current_) {
-    BeginAt(current_.get());
-    writer_.PutItem(kContinuedItem, {});
-    RETURN_IF_ERROR(Finish());
-  }
-  current_ = segment;
-  RETURN_IF_ERROR(RecordSize());
+void LogStoreImpl::ReportDamage(uint32_t segment, const std::string& finding) const {
   MutexLock lock(mutex_);
-  segments_.push_back(segment);
+  damaged_ = std::max(damaged_.load(), std::min(segment, segments_.back()->number));
+  Damage::OfProcess().Report(Damage::kLog, finding);
+}
+
+Status LogStoreImpl::Maintain(bool has_flushed) {
+  std::deque<SharedSegment> segments;
+  {
+    MutexLock lock(mutex_);
+    segments = segments_;
+  }
+  for (const SharedSegment& segment : segments) {
+    if (IsMissingOrShort(segment->path, segment->bytes)) {
+      ReportDamage(segment->number, "the file " + segment->path + " is missing or truncated");
+    }
+  }
+  const uint32_t damaged = damaged_;
+  if (current_->number <= damaged) RETURN_IF_ERROR(StartSegment());
+  if (has_flushed && current_->end != head_end_) RETURN_IF_ERROR(WriteHead(current_.get()));
+  if (damaged == 0) return Status::Ok();
+  RETURN_IF_ERROR(RetireSegments());
+  MutexLock lock(mutex_);
+  if (damaged != damaged_ || segments_.front()->number <= damaged) {
+    // Damage takes no reports yet when the log opens.
+    Damage::OfProcess().Report(Damage::kLog, "a file in " + path_ + " failed its verification");
+    return Status::Ok();
+  }
+  damaged_ = 0;
+  Damage::OfProcess().Clear(Damage::kLog);
+  log::warn("the log has no damaged file any more, and now starts after index {}", start_.index);
   return Status::Ok();
 }
 
@@ -338,13 +408,14 @@ Status LogStoreImpl::RetireSegments(size_t max_spares) {
     }
   }
   for (size_t i = 0; i < spare_.size();) {
+    const std::string path = SegmentPath(path_, spare_[i].number);
     // One with a very long write would stay as long for ever.
-    if (spare_.size() <= max_spares && spare_[i].bytes <= 2 * segment_bytes_) {
+    if (spare_.size() <= max_spares && spare_[i].bytes <= 2 * segment_bytes_ &&
+        spare_[i].number > damaged_ && !IsMissingOrShort(path, spare_[i].bytes)) {
       ++i;
       continue;
     }
-    const std::string path = SegmentPath(path_, spare_[i].number);
-    if (::unlink(path.c_str()) != 0) return ErrnoStatus("remove", path, errno);
+    if (::unlink(path.c_str()) != 0 && errno != ENOENT) return ErrnoStatus("remove", path, errno);
     disk_bytes_ -= spare_[i].bytes;
     spare_.erase(spare_.begin() + static_cast<ptrdiff_t>(i));
   }
@@ -510,12 +581,12 @@ Result<std::vector<Entry>> LogStoreImpl::Read(Index from, Index to, size_t max_b
     Status status = reader->Read(place.at, data.size(), data.data());
     if (!status.ok()) {
       // The log role may have cut what was asked for, and used its file again, while it was read.
-      MutexLock lock(mutex_);
-      if (segments_.front()->number > place.segment) return Status::NotFound();
-      if (status.code() == Code::kCorruption) {
-        Damage::OfProcess().Report(Damage::kLog, status.message());
-      }
-      return status;
+      if (MutexLock lock(mutex_); segments_.front()->number > place.segment)
+        return Status::NotFound();
+      if (status.code() == Code::kCorruption) ReportDamage(place.segment, status.message());
+      if (i == 0) return status;
+      entries.resize(i);
+      break;
     }
     entries[i].data = std::make_shared<const std::string>(std::move(data));
   }
@@ -535,7 +606,7 @@ void LogStoreImpl::Share(const Entry& entry) const {
 
 Result<std::unique_ptr<LogStore>> LogStore::Open(const LogStoreOptions& options) {
   auto store = std::make_unique<LogStoreImpl>(options);
-  RETURN_IF_ERROR(store->Open());
+  RETURN_IF_ERROR(store->Open(options.flushed));
   return std::unique_ptr<LogStore>(std::move(store));
 }
 

@@ -21,6 +21,8 @@ struct LogStoreOptions {
   // Writes are padded to a multiple of it, 512 or 4096, so that no later write rewrites their
   // sector.
   uint64_t physical_sector_bytes = 512;
+  // For a log that has failed to open: see ReadLogFiles. All its files then count as damaged.
+  std::optional<raft::SnapshotMetadata> flushed = {};
 };
 
 // One durable write: what a raft::Ready asks for.
@@ -63,6 +65,13 @@ class LogStore : public raft::LogReader {
 
   // Deletes the files that wait to be used again. Log role.
   virtual Status ReleaseSpares() = 0;
+
+  // Marks that file and all before it as damaged. Each is deleted once its entries are cut. Any
+  // thread.
+  virtual void ReportDamage(uint32_t segment, const std::string& finding) const = 0;
+  // Call it regularly. It notices missing and short files, and continues in a new file if the
+  // current one is damaged. After a flush of the state it repeats the head (README.md). Log role.
+  virtual Status Maintain(bool has_flushed) = 0;
 
   // Small named records of the node (identity, incarnation), synced.
   virtual Status PutRecord(std::string_view name, std::string_view value) = 0;

@@ -9,6 +9,7 @@ import redis
 import servers
 from backup_support import BackupCase, await_backup, has_alarm, url
 from support.clients import connect
+from support.nodes import crash, stopped
 from support.programs import tool
 from support.waiting import until
 from support.web import page, readiness
@@ -78,13 +79,15 @@ class ScrubTest(DamageCase):
                 self.assertEqual(self.field("scrub_errors"), 0)
                 self.servers.kill(self.node)
 
-    def test_the_alarm_of_the_log_lasts_while_it_is_damaged(self):
+    def test_a_damaged_log_file_is_discarded(self):
         self.start()
-        for is_damaged in (True, False):
-            flip(*self.place("log"))
-            self.scrub()
-            self.assertEqual(has_alarm(self.node, "log_damaged"), is_damaged)
-            self.assertFalse(has_alarm(self.node, "state_damaged"))
+        self.client.set("unflushed", 1)
+        path, at = self.place("log")
+        flip(path, at)
+        self.scrub()
+        until(lambda: not path.exists() and readiness(self.node) == 200)
+        self.node = crash(self.servers, self.node)
+        self.assertEqual(connect(self.node).mget("table", "unflushed"), [TABLE_VALUE, b"1"])
 
     def test_a_damaged_identity_is_written_again(self):
         self.start()
@@ -96,15 +99,25 @@ class ScrubTest(DamageCase):
         self.assertFalse(has_alarm(self.node, "log_damaged"))
         self.restart()
 
-    def test_the_alarm_of_the_log_ends_when_the_log_has_moved_on(self):
-        self.start("--log-retain", "0", "--log-flush", "1mb")
-        flip(*self.place("log"))
+    def test_a_damaged_log_waits_for_its_archive_which_skips_the_lost_entry(self):
+        self.start("--backup-dir", str(self.store), "--log-archive", "yes",
+                   "--log-archive-interval", "100")
+        await_backup(self.node)
+        with stopped(self.node, wait=True):
+            away = self.store.rename(self.directory / "away")
+            self.store.write_text("not a directory")
+        value = random.Random(4).randbytes(2000)
+        self.client.set("unarchived", value)
+        flip(*place_of(value, self.node.data.glob("raft/*.log")))
         self.scrub()
         self.assertTrue(has_alarm(self.node, "log_damaged"))
-        until(lambda: self.client.set("k", "v" * 200_000)
-              and not has_alarm(self.node, "log_damaged"))
-        self.restart()
-        self.assertEqual(self.client.get("table"), TABLE_VALUE)
+        self.assertEqual(readiness(self.node), 503)
+        with stopped(self.node, wait=True):
+            self.store.unlink()
+            away.rename(self.store)
+        until(lambda: readiness(self.node) == 200 and not has_alarm(self.node, "log_archive_gap"),
+              explain=self.node.log_tail)
+        self.assertEqual(self.restore("--from", self.store).get("unarchived"), value)
 
     def test_files_that_come_and_go_are_no_damage(self):
         self.start("--log-retain", "0", "--log-flush", "1mb", "--write-buffer", "4mb")
@@ -117,7 +130,7 @@ class ScrubTest(DamageCase):
         self.assertEqual(self.field("scrub_errors"), 0)
         self.assertNotIn("damaged", self.node.output.read_text())
 
-    def test_a_read_error_is_counted_but_is_no_damage(self):
+    def test_an_error_that_is_not_the_disks_is_counted_but_is_no_damage(self):
         self.start()
         unreadable = self.node.data / "raft" / "999999.log"
         unreadable.symlink_to(unreadable.name)

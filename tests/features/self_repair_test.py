@@ -4,6 +4,7 @@ DAMAGES and SEED set the length and the choices of the run with random damage.
 """
 
 import contextlib
+import itertools
 import os
 import pathlib
 import shutil
@@ -49,6 +50,21 @@ def read_damaged(node, *command):
 def damage_manifest(node):
     (manifest,) = state_files(node, "MANIFEST-*")
     flip(manifest, 20)
+
+
+def damage_log(node, key=KEY):
+    path, offset = place_of(key, sorted(node.data.glob("raft/*.log")))
+    flip(path, offset)
+    return path
+
+
+def truncate_log(node):
+    def has_truncated():
+        run(node, "SET filler", bytes(1 << 20))
+        flush(node)
+        return info(node, "raft")["raft_log_first"] > 2
+
+    until(has_truncated, poll_s=0.3)
 
 
 def tables(node):
@@ -133,13 +149,7 @@ class StateTest(DamageCase):
 
     def test_a_damaged_leader_steps_aside_when_a_new_member_needs_its_state(self):
         self.start_filled("--log-retain", "0", "--replace-empty-member", "yes")
-
-        def has_truncated_its_log():
-            run(self.leader, "SET filler", bytes(1 << 20))
-            flush(self.leader)
-            return info(self.leader, "raft")["raft_log_first"] > 2
-
-        until(has_truncated_its_log, poll_s=0.3)
+        truncate_log(self.leader)
         damage_value(self.leader, KEY)
         self.servers.kill(self.second)
         shutil.rmtree(self.second.data)
@@ -225,7 +235,7 @@ class DuringRepairTest(DamageCase):
             self.hold_repair(self.first)
         self.assertEqual([http_status(self.first, path) for path in
                           ("/-/live", "/-/ready", "/-/may-stop", "/-/metrics", f"/{KEY}")],
-                         [200, 503, 503, 503, 503])
+                         [200, 503, 200, 503, 503])
         self.assertRaises(ConnectionRefusedError, ask, self.first.port, "AUTH anything")
         for node in (self.leader, self.second):
             until(lambda: "is damaged" in request(node, "/-/may-stop")[1])
@@ -372,27 +382,34 @@ class NoRepairTest(DamageCase):
             self.assertEqual(readiness(node), 503)
         self.assertEqual(list(map(tables, nodes)), files)
 
-    def test_a_missing_file_and_a_torn_state_are_not_repaired(self):
+    def test_a_torn_state_is_not_repaired(self):
         self.start_filled("--replace-empty-member", "yes")
-        for node, harm, text in (
-                (self.first, tear, "is torn"),
-                (self.second, lambda node: state_files(node, "*.sst")[0].unlink(), "No such file")):
-            self.servers.stop([node])
-            whole = shutil.copytree(node.data, self.servers.directory / f"{node.name}-whole")
-            harm(node)
-            self.assert_exit(self.relaunch(node), 1, text)
-            self.assertFalse(repairs(node) or (node.data / "DAMAGED").exists())
-            shutil.rmtree(node.data / "db")
-            (whole / "db").rename(node.data / "db")
-            until_writable(self.servers.restart(node))
+        self.servers.stop([node := self.first])
+        tear(node)
+        self.assert_exit(self.relaunch(node), 1, "is torn")
+        self.assertFalse(repairs(node) or (node.data / "DAMAGED").exists())
 
     def test_a_start_that_cannot_verify_the_files_uses_up_no_repair(self):
         self.start_filled()
         self.servers.stop([node := self.first])
         (node.data / "DAMAGED").write_text("fatal: a read has failed\n")
-        state_files(node, "*.sst")[0].unlink()
-        self.assert_exit(self.relaunch(node), 1, "No such file")
+        table = state_files(node, "*.sst")[0]
+        table.unlink()
+        table.symlink_to(table.name)
+        self.assert_exit(self.relaunch(node), 1, "symbolic links")
         self.assertEqual(repairs(node), 0)
+
+    def test_a_truncated_manifest_does_not_cost_a_single_node_its_tables(self):
+        (node,) = self.servers.metastore(1, extra=["--log-retain", "0"])
+        (manifest,) = state_files(node, "MANIFEST-*")
+        early_size = manifest.stat().st_size
+        fill([node])
+        truncate_log(node)
+        self.servers.stop([node])
+        files = tables(node)
+        os.truncate(manifest, early_size)
+        self.assert_exit(self.relaunch(node), 1, "MANIFEST", "metaStore restore")
+        self.assertEqual(tables(node), files)
 
     def test_a_marker_without_damage_is_dropped(self):
         self.start_filled()
@@ -440,10 +457,9 @@ class NoRepairTest(DamageCase):
 
 class LogAndIdentityTest(DamageCase):
     def check_replacement(self, damage):
-        self.start_filled()
-        for _ in range(3):  # damage to the last write of a log passes for a crash
-            run(self.first, "INCR later")
-        self.servers.stop([node := self.first])
+        self.start_three()
+        run(self.first, "MSET", *itertools.chain(*VALUES.items()))  # it stays unflushed
+        self.servers.kill(node := self.first)
         path = damage(node)
         damaged = path.read_bytes()
         self.assert_exit(self.relaunch(node), 1, path.name, "Replace this member")
@@ -461,54 +477,62 @@ class LogAndIdentityTest(DamageCase):
         leader, *_ = by_role([self.leader, node, second])
         until(lambda: http_status(leader, "/-/may-stop") == 200, "its promotion")
 
-    def test_a_damaged_log_needs_the_option_and_a_majority(self):
-        def damage(node):
-            flip(*(place := place_of(KEY, sorted(node.data.glob("raft/*.log")))))
-            return place[0]
+    def test_a_damaged_entry_that_the_state_lacks_needs_the_option_and_a_majority(self):
+        self.check_replacement(damage_log)
 
-        self.check_replacement(damage)
-
-    def damage_logs(self, *nodes):
-        """Returns when the nodes have found the damage."""
-        for _ in range(3):
-            run(nodes[0], "INCR later")
-        for node in nodes:
-            until(lambda: run(node, "GET later") == b"3")
-            flip(*place_of(KEY, sorted(node.data.glob("raft/*.log"))))
-        for node in nodes:
-            run(node, "SCRUB START")
-        for node in nodes:
-            await_log(node, "this node is damaged")
-
-    def test_a_running_node_with_a_damaged_log_is_replaced(self):
-        self.start_filled("--replace-empty-member", "yes")
-        self.damage_logs(self.first)
-        await_repair(self.first)
-        self.assertTrue(has_all_values(self.first))
-
-    def test_two_members_with_damaged_logs_keep_running(self):
-        self.start_filled("--replace-empty-member", "yes")
-        self.servers.stop([self.leader])  # so that neither restarts before both have scrubbed
-        until_writable(self.first)
-        self.damage_logs(self.first, self.second)
-        good = self.servers.restart(self.leader)
-        until(lambda: http_status(good, "/-/leader") == 200)
-        until(lambda: request(good, "/-/may-stop")[1].count("is damaged") == 2)
-        for node in (self.first, self.second):
-            await_log(node, "all must be well")
-            self.assertNotIn("restarting", log(node))
-        self.assertEqual(run(good, "INCR later"), 4)
-
-    def test_a_leader_with_a_damaged_log_steps_aside_and_stays_up(self):
-        self.start_filled()
-        self.damage_logs(node := self.leader)
-        until(lambda: any(http_status(n, "/-/leader") == 200 for n in (self.first, self.second)))
-        until(lambda: all(http_status(n, "/-/may-stop") == 503 for n in self.nodes))
-        damage_value(node, BLOB)
-        run(node, "SCRUB START")
-        await_log(node, "this node is damaged", count=2)
-        await_log(node, "needs replace-empty-member")
+    def assert_healed(self, node, path):
+        until(lambda: not path.exists() and readiness(node) == 200, ignoring=AWAY,
+              explain=node.log_tail)
+        self.assertTrue(has_all_values(node))
+        self.assertEqual(repairs(node), 0)
         self.assertNotIn("restarting", log(node))
+
+    def test_all_members_start_with_a_damaged_entry_that_their_states_cover(self):
+        self.start_filled()
+        self.servers.stop(self.nodes)
+        paths = list(map(damage_log, self.nodes))
+        nodes = list(map(self.relaunch, self.nodes))
+        for node, path in zip(nodes, paths):
+            self.assert_healed(node, path)
+        self.servers.stop(nodes)
+        for node in nodes:
+            checked_tool("check", "--data-dir", node.data)
+
+    def test_a_leader_sends_a_snapshot_instead_of_a_damaged_entry_to_regain_its_quorum(self):
+        self.start_three("--log-cache", "1mb", "--request-timeout", "1000")
+        self.servers.stop([self.second])
+        fill([self.leader])
+        for _ in range(2):
+            run(self.leader, "SET filler", bytes(1 << 20))
+        self.servers.kill(self.first)
+        ask(self.leader.port, "SET uncommitted 1")
+        path = damage_log(self.leader)
+        second = self.servers.restart(self.second)
+        self.assert_healed(self.leader, path)
+        until(lambda: readiness(second) == 200)
+        self.assertTrue(has_all_values(second))
+
+    def test_a_node_with_a_damaged_log_and_state_needs_no_replacement(self):
+        self.start_filled()
+        damage_value(node := self.leader, BLOB)
+        path = damage_log(node)
+        run(node, "CONFIG SET scrub-rate 0")
+        run(node, "SCRUB START")
+        await_repair(node)
+        until(lambda: not path.exists())
+        self.assertTrue(has_all_values(node))
+
+    def test_a_damaged_record_of_the_declared_users_changes_no_user(self):
+        users = self.servers.directory / "users.acl"
+        users.write_text("user app1 on >secret ~* +@all\n")
+        self.start_three("--aclfile", str(users))
+        record = self.first.data / "DECLARED_USERS"
+        until(lambda: record.read_text().count("?") == 1, "the stored declaration")
+        *_, before = pipeline(self.first, ["ACL SETUSER app1 off", "ACL SETUSER app3", "ACL LIST"])
+        self.servers.stop([self.first])
+        flip(record, record.read_text().index("app1") + 3, bit=1)
+        until_writable(node := self.servers.restart(self.first))
+        self.assertEqual(run(node, "ACL LIST"), before)
 
     def test_a_damaged_identity_needs_the_option_and_a_majority(self):
         def damage(node):

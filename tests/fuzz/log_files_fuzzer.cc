@@ -81,6 +81,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     if (!files[i].empty()) std::ofstream(path, std::ios::binary) << files[i];
   }
   metastore::Result<LogFiles> log = ReadLogFiles(directory);
+  if (!log.ok()) log = ReadLogFiles(directory, metastore::raft::SnapshotMetadata{size % 8, 1, {}});
   if (!log.ok() || log->needed.empty()) return 0;
   FUZZ_CHECK(log->start.index <= log->last);
   for (auto index = log->start.index + 1; index <= log->last; ++index) {

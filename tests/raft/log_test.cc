@@ -38,6 +38,18 @@ TEST(RaftLogTest, TermsAreKnownFromTheStartToTheEnd) {
   EXPECT_EQ(log.last_term(), 1u);
 }
 
+TEST(RaftLogTest, AnUnreadableEntryCountsAsCutOnlyIfTheStateCoversIt) {
+  MemoryStorage storage;
+  Log log = MakeLog(&storage, {1, 1, 1, 1}, /*cache_bytes=*/0);
+  Persist(&log, &storage, 1);
+  storage.Damage(3);
+  EXPECT_DEATH((void)log.Read(3, 5, SIZE_MAX, /*covered=*/2), "unreadable");
+  EXPECT_EQ(log.Read(3, 5, SIZE_MAX, /*covered=*/3).code(), Code::kNotFound);
+  EXPECT_EQ(log.Read(3, 5, SIZE_MAX, /*covered=*/3).code(), Code::kNotFound);
+  EXPECT_EQ(storage.failed_reads(), 1U);
+  EXPECT_TRUE(log.Read(4, 5, SIZE_MAX).ok());
+}
+
 TEST(RaftLogTest, ARestartFindsTermsAndShowsEveryEntry) {
   MemoryStorage storage;
   Log first = MakeLog(&storage, {1, 2, 2, 5});

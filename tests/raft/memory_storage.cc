@@ -29,6 +29,17 @@ void MemoryStorage::Compact(Position upto, const Membership& membership) {
   start_membership_ = membership;
 }
 
+void MemoryStorage::DiscardDamage(Index flushed) {
+  if (unreadable_ <= start_.index) return;
+  Membership membership = start_membership_;
+  for (const Entry& entry : entries_) {
+    if (entry.index <= flushed && entry.type == EntryType::kConfChange) {
+      membership = *DecodeMembership(entry.Data());
+    }
+  }
+  Compact({*TermAt(flushed), flushed}, membership);
+}
+
 Config MemoryStorage::MakeConfig(NodeId id, Index applied_index) const {
   Config config;
   config.id = id;
@@ -49,9 +60,13 @@ Result<Term> MemoryStorage::TermAt(Index index) const {
 Result<std::vector<Entry>> MemoryStorage::Read(Index from, Index to, size_t max_bytes) const {
   CHECK_LT(from, to);
   if (from <= start_.index || to > last_index() + 1) return Status::NotFound();
+  if (from == unreadable_) {
+    ++failed_reads_;
+    return Status::Corruption("a sector is unreadable");
+  }
   std::vector<Entry> entries;
   size_t bytes = 0;
-  for (Index i = from; i < to; ++i) {
+  for (Index i = from; i < to && i != unreadable_; ++i) {
     const Entry& entry = entries_[i - start_.index - 1];
     bytes += entry.Size();
     if (!entries.empty() && bytes > max_bytes) break;

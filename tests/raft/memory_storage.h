@@ -21,6 +21,11 @@ class MemoryStorage : public LogReader {
   void Bootstrap(const Membership& membership) { start_membership_ = membership; }
   void Apply(const DurableWrite& write);
   void Compact(Position upto, const Membership& membership);
+  // Reads of that entry fail from now on.
+  void Damage(Index index) { unreadable_ = index; }
+  // As a start does: a damaged log loses all that the state covers.
+  void DiscardDamage(Index flushed);
+  uint64_t failed_reads() const { return failed_reads_; }
 
   // For a node that starts on this storage.
   Config MakeConfig(NodeId id, Index applied_index) const;
@@ -38,6 +43,8 @@ class MemoryStorage : public LogReader {
   Position start_;
   Membership start_membership_;
   std::vector<Entry> entries_;
+  Index unreadable_ = 0;
+  mutable uint64_t failed_reads_ = 0;
 };
 
 }  // namespace metastore::raft

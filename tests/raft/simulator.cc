@@ -51,6 +51,7 @@ Simulator::Simulator(uint64_t seed, Fault fault, Breach breach)
   if (!changes_membership_) voters = pool;
   // A change of the membership could remove the last good copy.
   damages_states_ = !changes_membership_ && seed % 4 == 1;
+  damages_logs_ = seed % 4 == 2;
   loss_percent_ = random_.OneIn(3) ? 0 : random_.Uniform(20);
   duplicate_percent_ = random_.OneIn(2) ? 0 : random_.Uniform(10);
   max_delay_ = random_.OneIn(2) ? kTick / 2 : 4 * kTick;
@@ -98,6 +99,7 @@ void Simulator::Start(SimNode& n) {
                 stored.voted_for == n.last_vote.voted_for,
             "a vote is forgotten");
   n.state = n.flushed;
+  n.storage.DiscardDamage(n.flushed.index);
   Config config = n.storage.MakeConfig(n.id, n.flushed.index);
   config.lacks_state = n.lacks_state;
   config.seed = random_.Next();
@@ -542,6 +544,7 @@ void Simulator::ClientAction() {
     }
     case 4:
       n->flushed = n->state;
+      if (damages_logs_) n->storage.Damage(n->flushed.index);
       break;
     case 5:
     case 6:
@@ -826,6 +829,7 @@ SimulationResult Simulator::Run() {
     for (const Entry& entry : n->storage.entries()) Note(entry.term * 31 + entry.index);
     Note(n->state.hash);
   }
+  for (const auto& n : nodes_) result_.failed_log_reads += n->storage.failed_reads();
   return result_;
 }
 

@@ -28,6 +28,7 @@ struct SimulationResult {
   uint64_t snapshots = 0;
   uint64_t repairs = 0;
   uint64_t damaged_leaders = 0;
+  uint64_t failed_log_reads = 0;
   uint64_t conf_changes = 0;
   uint64_t transfers = 0;
   uint64_t false_disconnections = 0;  // of a running leader, as reported to one of its followers
@@ -184,6 +185,7 @@ class Simulator {
   bool races_for_lease_ = false;
   bool changes_membership_ = false;
   bool damages_states_ = false;
+  bool damages_logs_ = false;
   SimulationResult result_;
 };
 

@@ -63,6 +63,7 @@ TEST(RaftSimulatorTest, InvariantsHoldUnderFaultsAndTheClusterAgreesAfterThem) {
     sum.elections += r.elections;
     sum.crashes += r.crashes;
     sum.snapshots += r.snapshots;
+    sum.failed_log_reads += r.failed_log_reads;
     sum.repairs += r.repairs;
     sum.damaged_leaders += r.damaged_leaders;
     sum.conf_changes += r.conf_changes;
@@ -85,6 +86,7 @@ TEST(RaftSimulatorTest, InvariantsHoldUnderFaultsAndTheClusterAgreesAfterThem) {
   EXPECT_GT(sum.crashes, seeds);
   EXPECT_GT(sum.snapshots, seeds / 2);
   EXPECT_GT(sum.repairs, seeds / 20);
+  EXPECT_GT(sum.failed_log_reads, seeds / 50);
   EXPECT_GT(sum.damaged_leaders, 0U);
   EXPECT_GT(sum.conf_changes, seeds / 4);
   EXPECT_GT(sum.transfers, seeds / 4);

@@ -517,6 +517,15 @@ class Simulation {
     }
   }
 
+  void DamageLog(Disk* disk, bool faults) {
+    if (disk->DamagedThrough() != 0) ++result_.turns_with_damaged_log;
+    if (!faults || !random_.OneIn(100)) return;
+    const std::optional<std::string> flushed = disk->engine.ReadFlushed(engine::kAppliedKey);
+    if (!flushed) return;
+    const raft::Index index = StateMachine::DecodeApplied(*flushed).index;
+    if (index <= disk->hard_state.commit_index) disk->unreadable = index;
+  }
+
   // What cli/repair does for a running node.
   void DriveRepair(int i) {
     SimulatedNode& run = *runs_[static_cast<size_t>(i)];
@@ -591,6 +600,7 @@ class Simulation {
       if (options_.compaction && random_.OneIn(60)) {
         run->FlushState(damaged_.contains(run->id_) ? SoundThrough() : UINT64_MAX);
       }
+      if (options_.log_damage) DamageLog(run->disk_, faults);
       run->OnTurn();
       if (run->removed_) {
         Remove(i);
@@ -694,7 +704,7 @@ class Simulation {
     const SimulatedNode* leader = nullptr;
     for (std::unique_ptr<SimulatedNode>& run : runs_) {
       if (!run) continue;
-      if (!run->Idle()) return false;
+      if (!run->Idle() || run->disk_->DamagedThrough() != 0) return false;
       if (run->driver().node().role() != raft::Role::kLeader) continue;
       if (leader == nullptr || run->driver().node().term() > leader->driver().node().term()) {
         leader = run.get();
@@ -893,7 +903,7 @@ SimulatedNode::SimulatedNode(Simulation* simulation, raft::NodeId id, Disk* disk
     DrawLimits(limits, &options);
   }
   options.request_timeout_ns = 800'000'000;
-  options.log_retain_bytes = 1000;
+  options.log_retain_bytes = simulation->options().log_damage ? 1 << 30 : 1000;
   options.command_memory_bytes = CommandMemoryBytes(id);
   for (int i = 1; i <= simulation->options().nodes; ++i) role.seeds[i] = Simulation::Url(i);
   role.on_removed = [this] { removed_ = true; };

@@ -60,6 +60,7 @@ struct SimulationOptions {
   bool change_stream = false;    // with collections: it must account for every key in the end
   bool bounded_changes = false;  // or it is trimmed by size, and must stay within that
   bool damage = false;           // to any states while a usable copy remains; not with changes
+  bool log_damage = false;       // to flushed entries of any logs, which are otherwise kept whole
   // Only node 1's wall clock is wrong, by up to a year. Otherwise all clocks jump.
   bool one_bad_clock = false;
   // Faults to plant, to show that the judge sees them:
@@ -90,6 +91,7 @@ struct SimulationResult {
   int repairs = 0;
   int damaged_majorities = 0;  // damages that left only a minority sound
   int stateless_leaders = 0;
+  int turns_with_damaged_log = 0;
   int64_t imported = 0;
   uint64_t expired_keys = 0;    // as all replicas count them
   uint64_t expired_fields = 0;  // the same

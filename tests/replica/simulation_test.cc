@@ -234,6 +234,24 @@ TEST(ReplicaSimulationTest, DamagedStatesAreRepairedWithoutAnOperatorOrALostWrit
   }
 }
 
+TEST(ReplicaSimulationTest, DamagedLogsAreDiscardedWithoutAnOperatorOrALostWrite) {
+  const uint64_t first = FromEnvironment("SEED", FromEnvironment("FIRST", 1));
+  const uint64_t count = std::getenv("SEED") != nullptr ? 1 : FromEnvironment("SEEDS", 15);
+  int damaged_turns = 0;
+  for (uint64_t seed = first; seed < first + count; ++seed) {
+    SimulationOptions options;
+    options.seed = seed;
+    options.log_damage = true;
+    options.nodes = seed % 4 == 0 ? 5 : 3;
+    options.changes = seed % 5 == 0;
+    options.crashes = seed % 2 == 1;
+    const SimulationResult result = RunSimulation(options);
+    ASSERT_TRUE(result.ok) << "seed " << seed << ": " << result.failure;
+    damaged_turns += result.turns_with_damaged_log;
+  }
+  EXPECT_TRUE(damaged_turns > 100 || count < 10) << damaged_turns;
+}
+
 TEST(ReplicaSimulationTest, TheSameSeedGivesTheSameRun) {
   for (uint64_t seed = 1; seed <= 4; ++seed) {
     SimulationOptions options;

@@ -76,6 +76,10 @@ void SimulatedReplica::Start(RaftRoleOptions options) {
   raft::Config& raft = options.driver.raft;
   raft.lacks_state = disk_->state_health == StateHealth::kMissing;
   if (!raft.lacks_state) RecoverLog();
+  if (disk_->unreadable > disk_->start.index) {  // see OpenLog
+    disk_->Cut(state_machine_.applied(), state_machine_.membership().membership);
+    disk_->damaged_through = disk_->last_index();
+  }
   raft.id = id_;
   raft.membership = disk_->membership;
   raft.hard_state = disk_->hard_state;

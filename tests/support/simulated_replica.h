@@ -36,7 +36,15 @@ class SimulatedDisk : public raft::LogReader {
   testing_support::MemoryEngine engine;
   // What the node knows. With kMissing, the engine must be empty.
   StateHealth state_health = StateHealth::kSound;
+  raft::Index unreadable = 0;  // an entry that the flushed state covers
+  // The end of the file that holds it, once a read has failed.
+  mutable raft::Index damaged_through = 0;
 
+  raft::Index DamagedThrough() const override {
+    const raft::Index through = std::min(damaged_through, last_index());
+    if (through <= start.index) return damaged_through = 0;
+    return through;
+  }
   uint64_t Session() const { return (number << 20) + runs; }
   raft::Index last_index() const { return start.index + entries.size(); }
   Result<raft::Term> TermAt(raft::Index index) const override {
@@ -47,9 +55,13 @@ class SimulatedDisk : public raft::LogReader {
   Result<std::vector<raft::Entry>> Read(raft::Index from, raft::Index to,
                                         size_t max_bytes) const override {
     if (from <= start.index || from > last_index()) return Status::NotFound();
+    if (from == unreadable) {
+      if (DamagedThrough() == 0) damaged_through = last_index();
+      return Status::Corruption("a sector is unreadable");
+    }
     std::vector<raft::Entry> out;
     size_t bytes = 0;
-    for (raft::Index i = from; i < to && i <= last_index(); ++i) {
+    for (raft::Index i = from; i < to && i <= last_index() && i != unreadable; ++i) {
       const raft::Entry& entry = entries[i - start.index - 1];
       bytes += entry.Size();
       if (!out.empty() && bytes > max_bytes) break;

@@ -69,9 +69,10 @@ void ProbeResponder::Answer(int fd) const {
     if (bytes > 0) head.append(buffer, 0, static_cast<size_t>(bytes));
   }
   const std::string_view target = std::string_view(head).substr(head.find(' ') + 1);
-  net::HttpResponse response = target.substr(0, target.find_first_of(" ?")) == net::kLiveRoute
-                                   ? net::HttpResponse::Text(200, "live")
-                                   : net::HttpResponse::Text(503, "not ready: repairing damage");
+  const std::string_view route = target.substr(0, target.find_first_of(" ?"));
+  net::HttpResponse response = net::HttpResponse::Text(503, "not ready: repairing damage");
+  if (route == net::kLiveRoute) response = net::HttpResponse::Text(200, "live");
+  if (route == net::kMayStopRoute) response = net::HttpResponse::Text(200, "may stop");
   response.AddHeader("Connection", "close");
   std::string text;
   response.AppendHead(SystemClock()->WallMs(), &text);

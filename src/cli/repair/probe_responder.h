@@ -1,5 +1,6 @@
 // ProbeResponder: serves the HTTP port while a damaged node serves no clients. It passes the
-// liveness probe, so that an orchestrator lets a long repair finish, and answers the rest with 503.
+// liveness probe, so that an orchestrator lets a long repair finish. It always allows a stop,
+// so that an operator can replace the volume, and it answers the rest with 503.
 #pragma once
 
 #include <vector>

@@ -12,12 +12,13 @@
 #include "cli/empty_member.h"
 #include "cli/repair/restart.h"
 #include "disk/damage.h"
+#include "disk/data_directory.h"
 #include "disk/file.h"
 #include "disk/repair_record.h"
+#include "engine/checkpoint_record.h"
 #include "engine/core/released_versions.h"
 #include "engine/live_state.h"
 #include "raft/membership.h"
-#include "replica/may_stop.h"
 #include "replica/roles/disk_room.h"
 
 namespace metastore {
@@ -28,7 +29,7 @@ using replica::PeerInfo;
 using replica::StateHealth;
 
 constexpr int kSnapshotPollMs = 20;
-// Long enough to hear the reports of all peers, after a start or after they have found damage.
+// Long enough to hear the reports of all peers after a start.
 constexpr int64_t kQuietNs = 3'000'000'000;
 // A fault that is no damage would restart the process for ever. Once such restarts have used up
 // repairs-per-day, it aborts the process instead for this long.
@@ -76,29 +77,25 @@ int64_t OtherVoters(const replica::ReplicaInfo& info) {
   return std::ranges::count(info.peers, false, &PeerInfo::learner);
 }
 
-// MayStop alone is also true on a node that reaches no majority.
-bool IsEveryVoterWell(const replica::ReplicaInfo& info) {
-  return replica::MayStop(info) && std::ranges::all_of(info.peers, [](const PeerInfo& peer) {
-           return peer.learner || peer.linked_since_ms != 0;
-         });
-}
-
 bool CanBeReplaced(const server::Settings& settings) {
   return settings.replace_empty_member &&
          (settings.cluster.size() > 1 || !settings.join_url().empty());
 }
 
-// A file that is missing or too short has another cause, such as a restore by hand.
-bool NamesDamagedFile(const Status& failure) {
-  return failure.code() == Code::kCorruption &&
-         failure.message().find(" is damaged") != std::string::npos;
-}
-
 }  // namespace
 
 Status WithRemedyForDamage(const Status& failure) {
-  if (!NamesDamagedFile(failure) && !Damage::OfProcess().Has(Damage::kState)) return failure;
+  if (failure.code() != Code::kCorruption && !Damage::OfProcess().Has(Damage::kState))
+    return failure;
   return {failure.code(), failure.message() + engine::kDamageRemedy};
+}
+
+Status CheckLogIsNotLost(const engine::LogStore& log, const std::string& directory) {
+  if (log.hard_state().term > 0 || !engine::CheckLiveStateReaches(directory, 1).ok())
+    return Status::Ok();
+  return Status::Corruption(
+      directory +
+      " has a state and the Raft log has no term: it is lost, and this node's votes with it");
 }
 
 SelfRepair::SelfRepair(std::shared_ptr<const server::Settings> settings,
@@ -106,7 +103,10 @@ SelfRepair::SelfRepair(std::shared_ptr<const server::Settings> settings,
     : settings_(std::move(settings)), tls_(tls) {}
 
 bool SelfRepair::MayReplaceMember(const Status& failure) const {
-  return NamesDamagedFile(failure) && settings_->repairs_per_day > 0 && CanBeReplaced(*settings_);
+  // Without an identity, the bad file is not the member's own, but a backup that it was to restore.
+  if (engine::DataDirectory::Peek(settings_->data_dir).code() == Code::kNotFound) return false;
+  return failure.code() == Code::kCorruption && settings_->repairs_per_day > 0 &&
+         CanBeReplaced(*settings_);
 }
 
 Status SelfRepair::ReplaceMember(const Status& failure, StartupWait* wait, Founding* founding) {
@@ -132,6 +132,7 @@ Status SelfRepair::ReplaceMember(const Status& failure, StartupWait* wait, Found
 }
 
 void SelfRepair::Start(const engine::LogStore& log, raft::NodeId id) {
+  log_start_ = log.start().index;
   const Result<raft::Membership> changed = log.LastMembershipAfter(log.start().index);
   const raft::Membership members = changed.ok() ? *changed : log.start_membership();
   // Only a leader sends its state, so a learner's copy does not help. A log without a term has been
@@ -153,12 +154,20 @@ void SelfRepair::Examine(const std::string& suspicion) {
   if (Damage::OfProcess().Has(Damage::kState)) return;
   if (!probes_) probes_.emplace(*settings_, tls_);
   log::info("verifying the files of the state");
-  const Status verified = engine::VerifyLiveState(settings_->data_dir, suspicion);
+  const std::string& directory = settings_->data_dir;
+  engine::DropCachedPages(directory + "/db");
+  Status verified = Status::Corruption(suspicion);
+  verified = Damage::OfProcess().VerifyState([&] {
+    const Result<std::string> live = engine::FindLiveState(directory);
+    // The second attempt starts with the file that the first has found.
+    verified = live.ok() ? engine::VerifyCheckpoint(*live, verified.message()) : live.status();
+    return verified.ok() ? engine::CheckLiveStateReaches(directory, log_start_) : verified;
+  });
   if (verified.code() != Code::kCorruption) {
     log::warn("nothing is repaired, because {}",
               verified.ok() ? "all files match their checksums" : verified.message());
     // Any other finding was verified, and a compaction has deleted its file since. A fatal one may
-    // have the same cause, or be a bug, so it counts as a repair.
+    // have the same cause, or be faulty memory or a bug, so it counts as a repair.
     if (suspicion.starts_with(engine::kFatalPrefix)) {
       const bool is_counted =
           verified.ok() && is_enabled_ && HasRepairsLeft() && RecordRepair().ok();
@@ -169,7 +178,6 @@ void SelfRepair::Examine(const std::string& suspicion) {
     if (verified.ok()) Damage::OfProcess().Clear(Damage::kState);
     return;
   }
-  Damage::OfProcess().Report(Damage::kState, verified.message());
   if (is_enabled_) ExitIfRepairedTooOften(verified.message());
   lacks_state_ = is_enabled_;
 }
@@ -199,11 +207,7 @@ Status SelfRepair::FetchState(replica::OwnedReplica* replica, StartupWait* wait)
 void SelfRepair::Watch(const replica::ReplicaInfo& info, const engine::Engine& state,
                        bool has_refused_tls_files) {
   AllowRestart(settings_->repairs_per_day > 0 && OtherVoters(info) > 0);
-  const Damage& damage = Damage::OfProcess();
-  if (!damage.Has(Damage::kState) && !damage.Has(Damage::kLog)) {
-    replaceable_since_ns_.reset();
-    return;
-  }
+  if (!Damage::OfProcess().Has(Damage::kState)) return;
   const std::string_view obstacle = has_refused_tls_files
                                         ? "a restart would load the TLS files that were refused"
                                         : FindObstacle(info, state);
@@ -221,18 +225,9 @@ std::string_view SelfRepair::FindObstacle(const replica::ReplicaInfo& info,
   if (!HasRoomForSnapshot(*settings_, state)) {
     return "the disk has no room for a second copy of the data in addition to disk-reserve";
   }
-  if (!Damage::OfProcess().Has(Damage::kLog)) {
-    if (!HasDonor(info)) return "no other member with a good copy leads";
-    return info.machine_version < engine::kScrubCommand ? "a member runs 0.5.0 or older" : "";
-  }
-  if (!CanBeReplaced(*settings_)) return "a damaged log needs replace-empty-member and peers";
-  if (info.leader == raft::kNoNode || OtherVoters(info) < 2 || !IsEveryVoterWell(info)) {
-    replaceable_since_ns_.reset();
-    return "a damaged log needs at least two other voters, and all must be well";
-  }
-  const int64_t now_ns = SystemClock()->BootNs();
-  if (!replaceable_since_ns_) replaceable_since_ns_ = now_ns;
-  return now_ns - *replaceable_since_ns_ < kQuietNs ? "another voter may report damage too" : "";
+  if (Damage::OfProcess().Has(Damage::kLog)) return "the log must discard its damaged part first";
+  if (!HasDonor(info)) return "no other member with a good copy leads";
+  return info.machine_version < engine::kScrubCommand ? "a member runs 0.5.0 or older" : "";
 }
 
 void SelfRepair::BeginExit() {

@@ -21,6 +21,8 @@ namespace metastore {
 
 // Adds what the operator can do, if a damaged file has kept the node from starting.
 Status WithRemedyForDamage(const Status& failure);
+// kCorruption if the log is empty although the data directory has a state.
+Status CheckLogIsNotLost(const engine::LogStore& log, const std::string& directory);
 
 class SelfRepair {
  public:
@@ -67,7 +69,7 @@ class SelfRepair {
   bool lacks_state_ = false;
   int64_t restarts_from_ns_ = 0;
   std::string_view obstacle_;  // as last logged
-  std::optional<int64_t> replaceable_since_ns_;
+  raft::Index log_start_ = 0;
   std::atomic<bool> is_exiting_ = false;
   std::atomic<bool> wants_restart_ = false;
 };

@@ -46,8 +46,7 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
   Result<std::unique_ptr<engine::Engine>> engine =
       engine::Engine::Open({.directory = options.data_dir, .max_open_files = kMaxOpenTables});
   if (!engine.ok()) return engine.status();
-  Result<std::unique_ptr<engine::LogStore>> log =
-      engine::LogStore::Open({.directory = options.data_dir});
+  Result<std::unique_ptr<engine::LogStore>> log = replica::OpenLog({.directory = options.data_dir});
   if (!log.ok()) return log.status();
   if ((*directory)->is_backup()) RETURN_IF_ERROR(BeginLogOfBackup(**engine, log->get()));
   raft::Config recovered;

@@ -13,6 +13,7 @@
 #include <system_error>
 #include <utility>
 
+#include "disk/file.h"
 #include "engine/read_watch.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/reads/hung_reads.h"
@@ -88,16 +89,9 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
       return rocksdb::IOStatus::OK();
     }
     const SteadyClock::time_point start = SteadyClock::now();
-    size_t done = 0;
-    while (done < n) {
-      const ssize_t got = ::pread(fd_, scratch + done, n - done, static_cast<off_t>(offset + done));
-      if (got == 0) break;
-      if (got > 0) {
-        done += static_cast<size_t>(got);
-      } else if (errno != EINTR) {
-        return FromErrno("cannot read " + path_ + " at offset " + std::to_string(offset));
-      }
-    }
+    const int64_t got = ReadAt(fd_, offset, scratch, n);
+    if (got < 0) return FromErrno("cannot read " + path_ + " at offset " + std::to_string(offset));
+    const auto done = static_cast<size_t>(got);
     const uint64_t previous_end = last_end_.exchange(offset + n, std::memory_order_relaxed);
     if (const int64_t pretended = pretended_read_ns;
         pretended > 0 ? !IsReadAhead(offset) : WasSlow(start, kSlowRead, n)) {

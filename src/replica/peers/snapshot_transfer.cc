@@ -7,9 +7,8 @@
 #include "base/log.h"
 #include "disk/damage.h"
 #include "engine/checkpoint_record.h"
-#include "engine/core/system_keys.h"
-#include "machine/state_machine.h"
 #include "replica/peer.pb.h"
+#include "replica/recovery.h"
 
 namespace metastore::replica {
 namespace {
@@ -61,34 +60,19 @@ void SnapshotSender::Start(raft::NodeId peer, raft::Term term, raft::Index appli
 void SnapshotSender::MakeCheckpoint(std::shared_ptr<Transfer> transfer) {
   std::error_code error;
   std::filesystem::create_directories(directory_, error);
-  Status status = engine_->Checkpoint(transfer->directory);
-  // Otherwise a damaged table would spread to the follower.
-  if (status.ok()) status = engine::VerifyCheckpoint(transfer->directory);
-  if (status.code() == Code::kCorruption) {
-    engine::Damage::OfProcess().Report(engine::Damage::kState, status.message());
-  }
-  if (status.ok()) {
+  const Status status = engine::Damage::OfProcess().VerifyState([&] {
+    Remove(transfer->directory);
+    RETURN_IF_ERROR(engine_->Checkpoint(transfer->directory));
+    // The chunks are read through the page cache too.
+    RETURN_IF_ERROR(engine::VerifyCheckpoint(transfer->directory, {}, {.uses_cache = true}));
     // The copy may hold more than was applied when it was asked for: it says itself what.
-    std::optional<std::string> record =
-        engine::ReadCheckpointRecord(transfer->directory, engine::kAppliedKey);
-    std::optional<std::string> membership =
-        engine::ReadCheckpointRecord(transfer->directory, engine::kMembershipKey);
-    if (record && membership) {
-      transfer->snapshot.membership = StateMachine::DecodeMembership(*membership).membership;
-      raft::Position applied = StateMachine::DecodeApplied(*record);
-      transfer->snapshot.index = applied.index;
-      transfer->snapshot.term = applied.term;
-      Result<std::unique_ptr<engine::CheckpointSource>> source =
-          engine::CheckpointSource::Open(transfer->directory);
-      if (source.ok()) {
-        transfer->source = std::move(*source);
-      } else {
-        status = source.status();
-      }
-    } else {
-      status = Status::Corruption("checkpoint without an applied index or a membership");
-    }
-  }
+    const Result<raft::SnapshotMetadata> snapshot = DescribeCheckpoint(transfer->directory);
+    RETURN_IF_ERROR(snapshot.status());
+    transfer->snapshot = *snapshot;
+    auto source = engine::CheckpointSource::Open(transfer->directory);
+    if (source.ok()) transfer->source = std::move(*source);
+    return source.status();
+  });
   worker_->PostBack([this, transfer, status] {
     auto it = transfers_.find(transfer->peer);
     if (it == transfers_.end() || it->second != transfer) return;
@@ -388,6 +372,8 @@ void SnapshotReceiver::OnChunk(raft::NodeId from, std::string_view body) {
 void SnapshotReceiver::Proceed(const std::shared_ptr<Incoming>& incoming, Status status) {
   bool complete = status.ok() && incoming->sink->complete();
   if (complete) status = incoming->sink->Finish();
+  // The manifest's checksums only show that these are the bytes that the leader has read.
+  if (complete && status.ok()) status = engine::VerifyCheckpoint(directory_);
   if (complete || !status.ok()) {
     incoming->finished = true;
     incoming->sink.reset();

@@ -117,6 +117,7 @@ void LogRole::DoWhatFits() {
     bytes += BytesOfTask(task);
     const CompactTask* compact = std::get_if<CompactTask>(&task);
     if ((waiting_.empty() && HasRoom(bytes)) || std::holds_alternative<ReleaseTask>(task) ||
+        std::holds_alternative<MaintainTask>(task) ||
         (compact != nullptr && compact->upto.index < first_unwritten)) {
       fitting.push_back(std::move(task));
       continue;
@@ -177,6 +178,12 @@ void LogRole::Do(std::vector<Task>& tasks) {
     }
     if (std::holds_alternative<ReleaseTask>(task)) {
       CHECK_OK(log_->ReleaseSpares());
+      continue;
+    }
+    if (const MaintainTask* due = std::get_if<MaintainTask>(&task)) {
+      if (HasRoom(0))
+        CHECK_OK(log_->Maintain(std::exchange(flushed_, due->flushed) != due->flushed));
+      awaits_maintenance_ = false;
       continue;
     }
     if (RecordTask* record = std::get_if<RecordTask>(&task)) {

@@ -53,6 +53,10 @@ class LogRole {
   // Writes and syncs what waits in this thread, if it is little, the last sync was quick and nobody
   // else is at it. True: it did.
   bool TryWrite();
+  // Calls LogStore::Maintain, unless the disk is full. The state is durable up to `flushed`.
+  void Maintain(raft::Index flushed) {
+    if (!awaits_maintenance_.exchange(true)) strand_.Put(MaintainTask{flushed});
+  }
   // Has the role's thread do what waits.
   void Call() { strand_.CallIfWaiting(); }
   bool syncs_are_quick() const { return syncs_are_quick_.load(std::memory_order_relaxed); }
@@ -76,7 +80,10 @@ class LogRole {
     std::string value;
   };
   struct ReleaseTask {};
-  using Task = std::variant<WriteTask, CompactTask, RecordTask, ReleaseTask>;
+  struct MaintainTask {
+    raft::Index flushed;
+  };
+  using Task = std::variant<WriteTask, CompactTask, RecordTask, ReleaseTask, MaintainTask>;
 
   void Main();
   static uint64_t BytesOfTask(const Task& task);
@@ -91,7 +98,9 @@ class LogRole {
   const Clock* const clock_;
   Strand<Task> strand_;
   std::vector<Task> waiting_;  // for free space; the role's thread only
+  raft::Index flushed_ = 0;    // at the last maintenance
   std::thread thread_;
+  std::atomic<bool> awaits_maintenance_{false};
   std::atomic<bool> syncs_are_quick_{true};  // the last one was
   std::atomic<bool> waits_for_room_{false};
   std::atomic<uint64_t> free_disk_bytes_{0};

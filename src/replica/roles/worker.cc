@@ -54,7 +54,8 @@ void Worker::FlushIfDue(int64_t now_ns) {
   const uint64_t logged = options_.log_bytes_written();
   const bool is_busy = logged - log_bytes_at_flush_ > options_.log_flush_bytes ||
                        options_.apply_busy_ns() - busy_ns_at_flush_ >= kMaxReplayNs;
-  if (frees_space || is_busy) {
+  const raft::Index damaged = options_.log_damaged_through();
+  if (frees_space || is_busy || (damaged > last_flushed_ && damaged <= applied)) {
     log_bytes_at_flush_ = logged;
     SurviveIfFull(engine_->Flush());
   }
@@ -66,12 +67,14 @@ void Worker::Maintain(int64_t now_ns) {
   FlushIfDue(now_ns);
   if (disk_nearly_full() || now_ns - applied_ns_ >= kIdleNs) options_.release_spare_log_files();
   std::optional<std::string> record = engine_->ReadFlushed(engine::kAppliedKey);
-  if (!record) return;
-  raft::Position flushed = StateMachine::DecodeApplied(*record);
-  if (flushed.index == last_flushed_) return;
-  last_flushed_ = flushed.index;
-  flushed_ns_ = now_ns;
-  busy_ns_at_flush_ = options_.apply_busy_ns();
+  const raft::Position flushed = record ? StateMachine::DecodeApplied(*record) : raft::Position();
+  options_.maintain_log(flushed.index);
+  if (std::exchange(last_flushed_, flushed.index) != flushed.index) {
+    flushed_ns_ = now_ns;
+    busy_ns_at_flush_ = options_.apply_busy_ns();
+  } else if (options_.log_damaged_through() == 0) {
+    return;
+  }
   PostBack([this, flushed] { options_.on_flushed(flushed); });
 }
 

@@ -41,6 +41,8 @@ struct WorkerOptions {
   std::function<int64_t()> apply_busy_ns = [] { return int64_t{0}; };
   std::function<void()> release_spare_log_files = [] {};
   std::function<void()> after_disk_check = [] {};
+  std::function<void(raft::Index flushed)> maintain_log = [](raft::Index) {};
+  std::function<raft::Index()> log_damaged_through = [] { return raft::Index{0}; };
 };
 
 class Worker {

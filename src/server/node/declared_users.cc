@@ -10,6 +10,7 @@
 
 #include "acl/rule_versions.h"
 #include "acl/user_store.h"
+#include "base/algorithms/crc32c.h"
 #include "base/log.h"
 #include "commands/core/command_table.h"
 #include "config/config.h"
@@ -36,6 +37,23 @@ std::map<std::string, std::string> DigestsOf(const std::vector<User>& users) {
   std::map<std::string, std::string> digests;
   for (const User& user : users) digests[user.name()] = DigestOf(user);
   return digests;
+}
+
+// Versions up to 0.6.0 take this line for the initial digest of an undeclared user, and skip it.
+std::string WithChecksum(const std::string& lines) {
+  return fmt::format("{}crc32c {:08x}\n{}", kInitialMark, Crc32c(lines), lines);
+}
+
+// The lines after the checksum. A record of those versions has none, and starts with a digest.
+Result<std::string> ReadRecord(const std::string& path) {
+  Result<std::string> text = engine::ReadSmallFile(path, kMaxTextFileBytes);
+  if (!text.ok() || text->empty()) return text;
+  const size_t digest_end = text->find_first_not_of("0123456789abcdef", 1);
+  if (digest_end != std::string::npos && digest_end >= DigestOf(User::Default()).size())
+    return text;
+  std::string lines = text->substr(text->find('\n') + 1);
+  if (WithChecksum(lines) != *text) return Status::Corruption(path + " is damaged");
+  return lines;
 }
 
 Status CheckLimits(const std::vector<User>& users) {
@@ -130,8 +148,14 @@ Status DeclaredUsers::Open(const Config& config, bool log_is_empty, Origin origi
   MutexLock lock(mutex_);
   retry_ns_ = settings->request_timeout_ms * 1'000'000;
   record_path_ = settings->data_dir + "/DECLARED_USERS";
-  const Result<std::string> text = engine::ReadSmallFile(record_path_, kMaxTextFileBytes);
-  if (!text.ok() && text.code() != Code::kNotFound) return text.status();
+  const Result<std::string> text = ReadRecord(record_path_);
+  if (text.code() == Code::kCorruption) {
+    // A wrong record would reset or delete users of the whole cluster.
+    log::warn("{}; the declared users count as those of a new member", text.status().message());
+    if (!std::exchange(log_is_empty, true)) origin = Origin::kJoined;
+  } else if (text.code() != Code::kNotFound) {
+    RETURN_IF_ERROR(text.status());
+  }
   std::istringstream lines(text.ok() && !log_is_empty ? *text : "");
   Changes changes;
   changes.origin = origin;
@@ -302,7 +326,7 @@ void DeclaredUsers::WriteRecord(const Digests& record) {
   if (record == record_) return;
   std::string text;
   for (const auto& [name, digest] : record) text += fmt::format("{} {}\n", digest, name);
-  const Status written = engine::WriteFileAtomically(record_path_, text);
+  const Status written = engine::WriteFileAtomically(record_path_, WithChecksum(text));
   if (written.ok()) {
     record_ = record;
   } else {

@@ -45,9 +45,14 @@ replica::ReplicaInfo InfoForProbes(Server& server) {
   }
   if (damage.Has(engine::Damage::kLog)) {
     info.alarms.push_back(
-        {"log_damaged", "The Raft log is damaged: " + damage.Finding(engine::Damage::kLog) +
-                            ". The node cannot restart on it. Replace the member, or set "
-                            "replace-empty-member. On a single node, take a backup now."});
+        {"log_damaged",
+         "The Raft log is damaged: " + damage.Finding(engine::Damage::kLog) +
+             ". The node discards that part once it is applied, flushed and "
+             "archived. If this lasts, check the quorum, the free space and backup-dir."});
+  } else if (damage.Has(engine::Damage::kIdentity)) {
+    info.alarms.push_back(
+        {"log_damaged", "The node cannot restart until it has written IDENTITY again: " +
+                            damage.Finding(engine::Damage::kIdentity)});
   }
   const int64_t expiry_s = server.certificate_expiry_s();
   if (expiry_s != 0 && expiry_s <= server.clock().WallMs() / 1000) {

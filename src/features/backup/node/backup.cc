@@ -6,8 +6,10 @@
 
 #include "base/log.h"
 #include "commands/core/errors.h"
+#include "disk/damage.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
+#include "engine/checkpoint_record.h"
 #include "engine/generation.h"
 #include "features/backup/node/checkpoint.h"
 
@@ -114,9 +116,12 @@ Status Backups::WriteFiles() {
   RETURN_IF_ERROR(engine::RemoveTree(fresh_));
   RETURN_IF_ERROR(engine::CreateDirectories(db));
   const std::string checkpoint = db + "/" + engine::GenerationName(kGeneration);
-  RETURN_IF_ERROR(engine_->Checkpoint(checkpoint));
-  RETURN_IF_ERROR(backup::VerifyOwnCheckpoint(
-      checkpoint, {.pace = [this](uint64_t /*bytes*/) { return FailIfCancelled(); }}));
+  RETURN_IF_ERROR(engine::Damage::OfProcess().VerifyState([&] {
+    RETURN_IF_ERROR(engine::RemoveTree(checkpoint));
+    RETURN_IF_ERROR(engine_->Checkpoint(checkpoint));
+    return engine::VerifyCheckpoint(
+        checkpoint, {}, {.pace = [this](uint64_t /*bytes*/) { return FailIfCancelled(); }});
+  }));
   RETURN_IF_ERROR(backup::ReadOwnIdentity(data_directory_).status());
   RETURN_IF_ERROR(
       engine::WriteFileAtomically(db + "/CURRENT", engine::GenerationName(kGeneration) + "\n"));

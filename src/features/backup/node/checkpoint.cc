@@ -68,28 +68,14 @@ Result<ByteSource> OpenVerified(const std::string& checkpoint, const Manifest::F
   return ExpectSize(std::move(*source), file.size, path);
 }
 
-// Returns the result of the second reading, after the first has failed.
-Status ReportIfDamaged(Status reread) {
-  if (reread.code() == Code::kCorruption) {
-    engine::Damage::OfProcess().Report(engine::Damage::kState, reread.message());
-  }
-  return reread;
-}
-
 }  // namespace
 
 Result<engine::Identity> ReadOwnIdentity(const std::string& data_directory) {
   Result<engine::Identity> identity = engine::DataDirectory::Peek(data_directory);
   if (identity.code() == Code::kCorruption) {
-    engine::Damage::OfProcess().Report(engine::Damage::kLog, identity.status().message());
+    engine::Damage::OfProcess().Report(engine::Damage::kIdentity, identity.status().message());
   }
   return identity;
-}
-
-Status VerifyOwnCheckpoint(const std::string& checkpoint, const engine::ReadRules& rules) {
-  Status first = engine::VerifyCheckpoint(checkpoint, {}, rules);
-  if (first.code() != Code::kCorruption) return first;
-  return ReportIfDamaged(engine::VerifyCheckpoint(checkpoint, first.message(), rules));
 }
 
 Result<Backup> TakeCheckpoint(engine::Engine* engine, const std::string& data_directory,
@@ -102,22 +88,27 @@ Result<Backup> TakeCheckpoint(engine::Engine* engine, const std::string& data_di
   // Shared by the copies of `open`.
   const auto staging = std::make_shared<TemporaryDirectory>(std::move(*created));
   const std::string checkpoint = staging->path() + "/db";
-  RETURN_IF_ERROR(engine->Checkpoint(checkpoint));
-  const Status listed = engine::ListLiveFiles(checkpoint).status();
-  Result<Manifest> manifest = listed.ok() ? Describe(checkpoint, *identity) : listed;
-  if (manifest.code() == Code::kCorruption) RETURN_IF_ERROR(VerifyOwnCheckpoint(checkpoint));
+  Result<Manifest> manifest = Status::NotFound();
+  RETURN_IF_ERROR(engine::Damage::OfProcess().VerifyState([&] {
+    RETURN_IF_ERROR(engine::RemoveTree(checkpoint));
+    RETURN_IF_ERROR(engine->Checkpoint(checkpoint));
+    RETURN_IF_ERROR(engine::ListLiveFiles(checkpoint).status());
+    manifest = Describe(checkpoint, *identity);
+    // A node that has applied nothing has no manifest either.
+    return manifest.ok() ? Status::Ok()
+                         : engine::VerifyCheckpoint(checkpoint, {}, {.uses_cache = true});
+  }));
   if (!manifest.ok()) return manifest.status();
   manifest->taken_ms = taken_ms;
   const auto open = [staging, checkpoint](const Manifest::File& file) -> Result<ByteSource> {
-    Result<ByteSource> source = OpenVerified(checkpoint, file);
-    if (!Exists(checkpoint)) {
+    Result<ByteSource> source = Status::NotFound();
+    RETURN_IF_ERROR(engine::Damage::OfProcess().VerifyState([&] {
+      source = OpenVerified(checkpoint, file);
+      if (Exists(checkpoint)) return source.status();
       return Status(Code::kNoSpace,
                     "the backup was cancelled because it kept deleted data on a nearly full disk; "
                     "try again");
-    }
-    if (source.code() == Code::kCorruption) {
-      RETURN_IF_ERROR(ReportIfDamaged(engine::VerifyCheckpointFile(checkpoint, file.name)));
-    }
+    }));
     RETURN_IF_ERROR(engine::RemoveTree(checkpoint + "/" + file.name));
     return source;
   };

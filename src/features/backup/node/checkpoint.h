@@ -17,9 +17,8 @@ inline std::string StagingDirectory(const std::string& data_directory) {
   return data_directory + "/backup.tmp";
 }
 
-// These two read files of the running node, and report their damage to engine::Damage.
+// Reads the file of the running node, and reports its damage to engine::Damage.
 Result<engine::Identity> ReadOwnIdentity(const std::string& data_directory);
-Status VerifyOwnCheckpoint(const std::string& checkpoint, const engine::ReadRules& rules = {});
 
 // A backup of everything that `engine` has committed. It consists of hard links, each of which is
 // removed when its file is opened, or with the result. Damage is reported too. Any thread.

@@ -143,6 +143,13 @@ Status LogArchiver::WriteSegment(const Repository& repository, const std::string
       return Status::IoError(
           "it cannot keep up with the writes; use a faster volume for backup-dir");
     }
+    if (entries.code() == Code::kCorruption) {
+      if (writer.next() > first) break;
+      // Waiting for the entry would keep the log from discarding its damaged part.
+      log::error("the log archive has a gap after entry {}: {}", first - 1, entries.ToString());
+      gapless_after_ = archived_ = std::clamp(node_->log->DamagedThrough(), first, applied.index);
+      return Status::Ok();
+    }
     if (!entries.ok()) return entries.status();
     for (const raft::Entry& entry : *entries) writer.Add(entry);
     const std::string bytes = writer.Take();

@@ -8,7 +8,7 @@
 #include "disk/data_directory.h"
 #include "disk/file.h"
 #include "engine/checkpoint_record.h"
-#include "engine/generation.h"
+#include "engine/live_state.h"
 #include "wal/log_files.h"
 
 namespace metastore::scrub {
@@ -22,14 +22,13 @@ uint64_t SizeOrZero(const std::string& path) {
   return error ? 0 : bytes;
 }
 
-Status ListCheckpoint(const std::string& checkpoint, const std::string& db,
+Status ListCheckpoint(const std::string& checkpoint, const std::string& data_directory,
                       std::vector<File>* files) {
   const Result<std::vector<std::string>> names = engine::ListLiveFiles(checkpoint);
   RETURN_IF_ERROR(names.status());
-  const Result<uint64_t> generation = engine::ReadCurrentGeneration(db);
-  RETURN_IF_ERROR(generation.status());
-  const std::string live = db + "/" + engine::GenerationName(*generation);
-  if (::access(live.c_str(), F_OK) != 0) return engine::ErrnoStatus("open", live, errno);
+  const Result<std::string> found = engine::FindLiveState(data_directory);
+  RETURN_IF_ERROR(found.status());
+  const std::string& live = *found;
   for (const std::string& name : *names) {
     const uint64_t bytes = SizeOrZero(live + "/" + name);
     // After a snapshot, the name can belong to another file that is still being written.
@@ -46,7 +45,7 @@ bool File::Exists() const { return ::access(path().c_str(), F_OK) == 0 || errno 
 
 Status File::Verify(const engine::ReadRules& rules) const {
   if (part == Damage::kState) return engine::VerifyCheckpointFile(directory, name, rules);
-  if (name != kIdentity) return engine::VerifyLogFile(directory, name, rules);
+  if (part == Damage::kLog) return engine::VerifySectors(path(), segment, rules);
   engine::DirectReader reader(rules);
   RETURN_IF_ERROR(reader.Open(path()));
   const Result<std::string_view> text = reader.Read(0);
@@ -62,7 +61,7 @@ Status ListStateFiles(engine::Engine* engine, const std::string& data_directory,
   RETURN_IF_ERROR(engine::RemoveTree(scratch));
   RETURN_IF_ERROR(engine::CreateDirectories(scratch));
   Status status = engine->Checkpoint(scratch + "/db");
-  if (status.ok()) status = ListCheckpoint(scratch + "/db", data_directory + "/db", files);
+  if (status.ok()) status = ListCheckpoint(scratch + "/db", data_directory, files);
   const Status removed = engine::RemoveTree(scratch);
   return status.ok() ? removed : status;
 }
@@ -71,9 +70,11 @@ Status ListLogFiles(const std::string& data_directory, std::vector<File>* files)
   const std::string log = data_directory + "/raft";
   const Result<std::vector<std::string>> names = engine::ListDirectory(log);
   RETURN_IF_ERROR(names.status());
-  files->push_back({Damage::kLog, data_directory, kIdentity});
+  files->push_back({Damage::kIdentity, data_directory, "IDENTITY"});
   for (const std::string& name : *names) {
-    files->push_back({Damage::kLog, log, name, SizeOrZero(log + "/" + name)});
+    const std::optional<uint32_t> segment = engine::SegmentNumber(name);
+    if (segment)
+      files->push_back({Damage::kLog, log, name, SizeOrZero(log + "/" + name), *segment});
   }
   return Status::Ok();
 }

@@ -12,8 +12,6 @@
 
 namespace metastore::scrub {
 
-inline constexpr char kIdentity[] = "IDENTITY";
-
 struct File {
   std::string path() const { return directory + "/" + name; }
   // False once a compaction, a snapshot or the log has deleted or renamed it.
@@ -24,6 +22,7 @@ struct File {
   std::string directory;
   std::string name;
   uint64_t bytes = 0;
+  uint32_t segment = 0;  // of a log file
 };
 
 // Adds the MANIFEST, and the tables and blob files that are complete. It flushes the engine.

@@ -21,8 +21,6 @@ namespace {
 using engine::Damage;
 
 constexpr std::chrono::milliseconds kTickInterval(250);
-// A sector that is being written can look damaged for a moment.
-constexpr std::chrono::milliseconds kRereadDelay(200);
 constexpr int64_t kMaxSleepNs = 50'000'000;
 constexpr int64_t kSaveIntervalNs = 30'000'000'000;
 constexpr int64_t kRetryS = 3600;
@@ -33,6 +31,7 @@ constexpr size_t kMaxRecordBytes = 64 << 10;
 Scrubber::Scrubber(const server::NodeParts& parts)
     : server_(parts.server),
       engine_(parts.replica.MakePartHost().engine),
+      log_(parts.replica.MakePartHost().log),
       directory_(server_.config().settings()->data_dir),
       node_id_(static_cast<uint32_t>(parts.replica.MakePartHost().id)),
       saved_ns_(server_.clock().BootNs()) {
@@ -79,7 +78,6 @@ void Scrubber::Tick() {
   if (BeginIfDue()) {
     const bool has_ended = Scrub().ok();
     is_scheduled_ = false;
-    if (has_ended) RecheckLog();
     Update([&](Progress& p) {
       if (has_ended) p.position = 0;
       if (has_ended && !p.failed) {
@@ -90,7 +88,7 @@ void Scrubber::Tick() {
     Save();
     Update([](Progress& p) { p.is_running = false; });
   }
-  if (!damaged_log_file_ || !damaged_log_file_->Exists()) RecheckLog();
+  RepairIdentity();
   if (server_.clock().BootNs() - saved_ns_ >= kSaveIntervalNs) Save();
 }
 
@@ -115,13 +113,13 @@ bool Scrubber::BeginIfDue() {
 
 Status Scrubber::Scrub() {
   std::vector<File> files;
-  const Status listed = Confirm([&] {
+  const Status listed = Damage::OfProcess().VerifyState([&] {
     files.clear();
     return ListStateFiles(engine_, directory_, &files);
   });
   if (!listed.ok()) Update([](Progress& p) { p.failed = true; });
-  RETURN_IF_ERROR(Note(Damage::kState, listed));
-  RETURN_IF_ERROR(Note(Damage::kLog, ListLogFiles(directory_, &files)));
+  RETURN_IF_ERROR(Note(listed));
+  RETURN_IF_ERROR(Note(ListLogFiles(directory_, &files)));
 
   const uint64_t position = progress().position;
   std::multimap<uint64_t, File> left;
@@ -139,19 +137,16 @@ Status Scrubber::Scrub() {
       p.total_bytes = total_bytes;
     });
     if (server_.clock().BootNs() - saved_ns_ >= kSaveIntervalNs) Save();
-    RETURN_IF_ERROR(Note(next.second.part, Verify(next.second)));
+    RETURN_IF_ERROR(Note(Verify(next.second)));
     done_bytes += next.second.bytes;
   }
   log::info("the scrub of {} files has ended", files.size());
   return Status::Ok();
 }
 
-Status Scrubber::Note(Damage::Part part, const Status& result) {
+Status Scrubber::Note(const Status& result) {
   if (result.ok() || result.code() == Code::kUnavailable) return result;
-  if (result.code() == Code::kCorruption) {
-    Damage::OfProcess().Report(part, result.message());
-    return Status::Ok();
-  }
+  if (result.code() == Code::kCorruption) return Status::Ok();  // it has been reported
   log::error("the scrub is incomplete: {}", result.ToString());
   Update([](Progress& p) {
     p.failed = true;
@@ -163,23 +158,26 @@ Status Scrubber::Note(Damage::Part part, const Status& result) {
 Status Scrubber::Verify(const File& file) {
   paced_ns_ = server_.clock().BootNs();
   const engine::ReadRules rules = {.pace = [this](uint64_t bytes) { return Pace(bytes); }};
-  Status verified = Confirm([&] {
+  Status verified = engine::ConfirmDamage(file.path(), [&] {
     const Status status = file.Verify(rules);
-    return file.Exists() ? status : Status::Ok();
+    return file.part == Damage::kIdentity || file.Exists() ? status : Status::Ok();
   });
-  if (verified.code() != Code::kCorruption || file.name != kIdentity || !identity_.ok()) {
-    return verified;
+  if (verified.code() != Code::kCorruption) return verified;
+  if (file.part == Damage::kLog) {
+    log_->ReportDamage(file.segment, verified.message());
+  } else {
+    Damage::OfProcess().Report(file.part, verified.message());
   }
-  log::error("{}; writing it again", verified.message());
-  const Status written = engine::WriteFileAtomically(file.path(), EncodeIdentity(*identity_));
-  return written.ok() ? written : verified;
+  RepairIdentity();
+  return verified;
 }
 
-Status Scrubber::Confirm(const std::function<Status()>& attempt) {
-  Status first = attempt();
-  if (first.code() != Code::kCorruption) return first;
-  std::this_thread::sleep_for(kRereadDelay);
-  return attempt();
+void Scrubber::RepairIdentity() {
+  if (!Damage::OfProcess().Has(Damage::kIdentity) || !identity_.ok()) return;
+  if (!engine::WriteFileAtomically(directory_ + "/IDENTITY", EncodeIdentity(*identity_)).ok())
+    return;
+  Damage::OfProcess().Clear(Damage::kIdentity);
+  log::warn("wrote the file IDENTITY again");
 }
 
 Status Scrubber::Pace(uint64_t bytes) {
@@ -199,23 +197,6 @@ Status Scrubber::Pace(uint64_t bytes) {
     p.done_bytes = std::min(p.done_bytes + bytes, p.total_bytes);
   });
   return Status::Ok();
-}
-
-// Damage keeps only the first finding, and a reused file takes its damage to another name. So it is
-// not enough that the file of that finding is gone.
-void Scrubber::RecheckLog() {
-  damaged_log_file_.reset();
-  std::vector<File> files;
-  if (!Damage::OfProcess().Has(Damage::kLog) || !ListLogFiles(directory_, &files).ok()) return;
-  for (const File& file : files) {
-    if (Verify(file).ok()) continue;
-    damaged_log_file_ = file;
-    return;
-  }
-  // A file that was renamed meanwhile has not been read.
-  if (!std::ranges::all_of(files, &File::Exists)) return;
-  Damage::OfProcess().Clear(Damage::kLog);
-  log::info("the log has no damaged file any more");
 }
 
 void Scrubber::Save() {

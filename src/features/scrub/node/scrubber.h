@@ -8,7 +8,6 @@
 
 #include <atomic>
 #include <cstdint>
-#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -20,6 +19,7 @@
 #include "features/scrub/node/files.h"
 #include "server/node/node_service.h"
 #include "server/node/server.h"
+#include "wal/log_store.h"
 
 namespace metastore::scrub {
 
@@ -65,13 +65,11 @@ class Scrubber final : public server::NodeService {
   bool BeginIfDue();
   Status Scrub();
   // Fails only if the scrub is cancelled.
-  Status Note(engine::Damage::Part part, const Status& result);
+  Status Note(const Status& result);
+  // Reports the damage that it finds.
   Status Verify(const File& file);
-  // Returns kCorruption only if a second attempt finds damage too.
-  Status Confirm(const std::function<Status()>& attempt);
+  void RepairIdentity();
   Status Pace(uint64_t bytes);
-  // Clears the damage of the log if all its files are good now.
-  void RecheckLog();
   void Save();
   template <class Change>
   void Update(const Change& change) {
@@ -81,6 +79,7 @@ class Scrubber final : public server::NodeService {
 
   server::Server& server_;
   engine::Engine* const engine_;
+  const engine::LogStore* const log_;
   const std::string directory_;
   const Result<engine::Identity> identity_ = engine::DataDirectory::Peek(directory_);
   const uint32_t node_id_;
@@ -94,7 +93,6 @@ class Scrubber final : public server::NodeService {
   int64_t paced_ns_ = 0;
   int64_t saved_ns_ = 0;
   std::string saved_;
-  std::optional<File> damaged_log_file_;
 
   std::optional<Ticker> ticker_;
 };
