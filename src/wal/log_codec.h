@@ -1,7 +1,7 @@
 // What the items of the Raft log's files say (log_segment.h has the bytes around them).
 //
-//   'f' first:varint last:varint          the head of a file, its first item: the oldest file that
-//                                         is needed with it, and the log's last index before it
+//   'f' first:varint last:varint [term:varint]   begins a head: the oldest file that is needed with
+//                                         it, and the index and term of the last entry before it
 //   'h' term:varint voted_for:varint commit_index:varint
 //   's' start                             entries up to it are gone
 //   'n' start                             all entries are gone, the next one follows it
@@ -10,7 +10,7 @@
 //   last 'c'                                   the log goes on in the file with the next number
 //   start := term:varint index:varint membership      (as in raft/types.h)
 //
-// The head of a file goes on with 'h', 's' and 'r' items that repeat what was said before it.
+// A head goes on with 'h', 's' and 'r' items that repeat what was said before it.
 #pragma once
 
 #include <cstdint>

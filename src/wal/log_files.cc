@@ -100,6 +100,11 @@ bool Replay::Apply(uint32_t segment, const SegmentItems& items, const LogItem& i
       if (!TakeVarint(&rest, &first_needed) || !TakeVarint(&rest, &last)) return false;
       // Otherwise the end of the file before is lost.
       if ((begun_ || !log_->entries.empty()) && last != log_->last) return false;
+      // That end may also have replaced entries by as many others.
+      if (uint64_t term = 0; TakeVarint(&rest, &term) && !log_->entries.empty() &&
+                             log_->entries.At(last).term != term) {
+        return false;
+      }
       log_->last = last;
       begun_ = true;
       continued_ = false;

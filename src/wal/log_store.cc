@@ -349,6 +349,7 @@ Status LogStoreImpl::WriteHead(Segment* segment) {
     PutVarint(&head,
               entries_.empty() ? segment->number : entries_.PlaceOf(entries_.first()).segment);
     PutVarint(&head, last_);
+    PutVarint(&head, entries_.empty() ? start_.term : entries_.At(last_).term);
     writer_.PutItem(kFileItem, head);
     writer_.PutItem(kHardStateItem, EncodeHardState(hard_state_));
     writer_.PutItem(kStartItem, EncodeStart(start_, membership_));

@@ -71,7 +71,7 @@ TEST_F(VerificationTest, EveryByteOfABlobFileIsCovered) {
   EXPECT_EQ(Verify(blob), Code::kCorruption);
 }
 
-TEST_F(VerificationTest, AFailedReadOrAMissingFileIsNoDamage) {
+TEST_F(VerificationTest, AMissingFileIsDamageButAnInterruptedReadIsNot) {
   for (const std::filesystem::path& path : {Largest(".sst"), Largest(".blob")}) {
     for (int failing = 0;; ++failing) {
       int reads = 0;
@@ -82,7 +82,7 @@ TEST_F(VerificationTest, AFailedReadOrAMissingFileIsNoDamage) {
       if (code == Code::kOk) break;
     }
     std::filesystem::remove(path);
-    EXPECT_EQ(Verify(path), Code::kIoError);
+    EXPECT_EQ(Verify(path), Code::kCorruption);
   }
 }
 

@@ -143,6 +143,18 @@ TEST_F(LogSalvageTest, ExactlyTheFlushedEntriesMayBeLost) {
   }
 }
 
+TEST_F(LogSalvageTest, ATruncatedFileDoesNotBringBackAReplacedEntry) {
+  AppendCommitted(3);
+  const uint64_t size = ReadLogFiles(scratch_ / "raft")->extent.end * kSectorBytes;
+  ++hard_.term;
+  Append(3, kSegmentBytes);
+  Append(4);
+  const raft::SnapshotMetadata state = StateAt(2);
+  std::filesystem::resize_file(Files().begin()->first, size);
+  EXPECT_EQ(Open({}).code(), Code::kCorruption);
+  EXPECT_EQ(Open(state).code(), Code::kCorruption);
+}
+
 TEST_F(LogSalvageTest, ALostWriteThatNoHeadRepeatsIsRefused) {
   AppendCommitted(3);
   ASSERT_TRUE(log_->PutRecord("promise", "<a long one>").ok());

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include <deque>
+#include <filesystem>
 #include <future>
 #include <random>
 
@@ -220,6 +221,24 @@ TEST_F(SnapshotTransferTest, ChunksDoNotWaitForAcknowledgements) {
   EXPECT_GE(AcceptOffer(), size_t{kValues});
   Complete(1);
   EXPECT_EQ(frames_[wire::FrameType::kSnapshotOffer], 1U);
+}
+
+TEST_F(SnapshotTransferTest, ABitThatFlippedBeforeTheLeadersChecksumIsRefused) {
+  peer::SnapshotOffer offer = NextOffer();
+  const std::string copy = scratch_ / ("out/" + std::to_string(offer.id()));
+  for (const auto& file : std::filesystem::directory_iterator(copy)) {
+    std::string bytes = engine::ReadWhole(file.path());
+    if (bytes.size() < engine::kCheckpointChunkBytes) continue;
+    bytes[bytes.size() / 2] ^= 1;
+    engine::WriteWhole(file.path(), bytes);
+  }
+  offer.set_manifest((*engine::CheckpointSource::Open(copy))->manifest());
+  leader_.sent[0] = wire::MakeFrame(wire::FrameType::kSnapshotOffer, offer);
+  for (size_t chunks = AcceptOffer(); chunks > 0; --chunks) Carry(&leader_);
+  follower_.Settle();
+  while (!follower_.sent.empty()) Carry(&follower_);
+  EXPECT_FALSE(received_);
+  EXPECT_TRUE(failed_);
 }
 
 TEST_F(SnapshotTransferTest, LostFramesAreRepeated) {
