@@ -22,3 +22,10 @@ full-caches-test: test-deps
 crowds-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore
 	CELLS='$(or $(CELLS),.)' $(PYTHON_TEST) tests/features/crowds_test.py
+
+.PHONY: damage-crossing-test
+## damage-crossing-test: Crosses the files of a data directory with damages, roles and next events.
+##   CELLS selects cells by a regular expression.
+damage-crossing-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore preloads
+	CELLS='$(or $(CELLS),.)' WORKERS=8 $(PYTHON_TEST) tests/features/damage_crossing_test.py

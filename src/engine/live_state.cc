@@ -34,8 +34,11 @@ Result<std::string> FollowCurrent(const std::string& directory) {
 
 Result<std::string> FindLiveState(const std::string& data_directory) {
   Result<std::string> live = FollowCurrent(data_directory + "/db");
-  if (live.ok()) RETURN_IF_ERROR(FollowCurrent(*live).status());
-  return live;
+  RETURN_IF_ERROR(live.status());
+  RETURN_IF_ERROR(FollowCurrent(*live).status());
+  // RocksDB accepts any content of this file, and creates a missing one.
+  const Status identity = ReadSmallFile(*live + "/IDENTITY", kMaxCurrentBytes).status();
+  return identity.code() == Code::kCorruption ? identity : live;
 }
 
 Status CheckLiveStateReaches(const std::string& data_directory, uint64_t index) {

@@ -8,7 +8,7 @@
 
 namespace metastore::engine {
 
-// The directory of the live generation. It also verifies both files named CURRENT.
+// The directory of the live generation. It also verifies the small files that only a start reads.
 Result<std::string> FindLiveState(const std::string& data_directory);
 // kCorruption if the state lacks the entry `index`. Call it before Engine::Open, because RocksDB
 // takes a truncated MANIFEST for an older one and deletes the files that it does not list.

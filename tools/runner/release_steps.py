@@ -91,6 +91,7 @@ def nightly_steps(seconds: int) -> list[Step]:
         target("full-caches-test", "root"),
         target("sick-members-test", "root"),
         target("crowds-test", "root"),
+        target("damage-crossing-test"),
         target("package-test", "root", COMMITTED),
         target("platform-test", "root", COMMITTED, may_skip=True),
         target("first-day-test", "root"),
