@@ -26,7 +26,7 @@ void DescribeLog(const engine::LogStore& log, raft::Config* config) {
 }  // namespace
 
 Result<raft::SnapshotMetadata> DescribeCheckpoint(const std::string& directory) {
-  Status failure = Status::Corruption(directory + " lacks an applied index or a membership");
+  Status failure(Code::kUnavailable, directory + " lacks an applied index or a membership");
   const auto record = engine::ReadCheckpointRecord(directory, engine::kAppliedKey, &failure);
   const auto members = engine::ReadCheckpointRecord(directory, engine::kMembershipKey, &failure);
   if (!record || !members) return failure;

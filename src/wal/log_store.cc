@@ -63,8 +63,8 @@ struct Segment {
   const uint32_t number;
   const std::string path;
   const int fd;
+  std::atomic<uint64_t> bytes = 0;  // of the file
   // Log role only.
-  uint64_t bytes = 0;     // of the file
   uint64_t capacity = 0;  // the log goes on elsewhere when it has come so far
   uint32_t end = 0;       // the sector at which the next write begins
 };
@@ -102,6 +102,7 @@ class LogStoreImpl final : public LogStore {
   }
   Status ReleaseSpares() override { return RetireSegments(/*max_spares=*/0); }
   void ReportDamage(uint32_t segment, const std::string& finding) const override;
+  void CheckFileSizes() const override;
   Status Maintain(bool has_flushed) override;
   Status PutRecord(std::string_view name, std::string_view value) override;
   std::optional<std::string> GetRecord(std::string_view name) const override;
@@ -246,7 +247,7 @@ Status LogStoreImpl::Open(const std::optional<raft::SnapshotMetadata>& flushed) 
 Status LogStoreImpl::Repair(const LogFiles& files) {
   const SegmentExtent& extent = files.extent;
   current_->end = extent.end;
-  current_->capacity = std::clamp(std::bit_ceil(current_->bytes),
+  current_->capacity = std::clamp(std::bit_ceil(current_->bytes.load()),
                                   std::min(kFirstSegmentBytes, segment_bytes_), segment_bytes_);
   const uint64_t begin = uint64_t{extent.last} * kSectorBytes;
   const uint64_t end = uint64_t{extent.end} * kSectorBytes;
@@ -370,17 +371,21 @@ void LogStoreImpl::ReportDamage(uint32_t segment, const std::string& finding) co
   Damage::OfProcess().Report(Damage::kLog, finding);
 }
 
-Status LogStoreImpl::Maintain(bool has_flushed) {
+void LogStoreImpl::CheckFileSizes() const {
   std::deque<SharedSegment> segments;
   {
     MutexLock lock(mutex_);
     segments = segments_;
   }
   for (const SharedSegment& segment : segments) {
-    if (IsMissingOrShort(segment->path, segment->bytes)) {
-      ReportDamage(segment->number, "the file " + segment->path + " is missing or truncated");
-    }
+    if (!IsMissingOrShort(segment->path, segment->bytes)) continue;
+    if (MutexLock lock(mutex_); segments_.front()->number > segment->number) continue;
+    ReportDamage(segment->number, "the file " + segment->path + " is missing or truncated");
   }
+}
+
+Status LogStoreImpl::Maintain(bool has_flushed) {
+  CheckFileSizes();
   const uint32_t damaged = damaged_;
   if (current_->number <= damaged) RETURN_IF_ERROR(StartSegment());
   if (has_flushed && current_->end != head_end_) RETURN_IF_ERROR(WriteHead(current_.get()));

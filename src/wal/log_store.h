@@ -69,7 +69,9 @@ class LogStore : public raft::LogReader {
   // Marks that file and all before it as damaged. Each is deleted once its entries are cut. Any
   // thread.
   virtual void ReportDamage(uint32_t segment, const std::string& finding) const = 0;
-  // Call it regularly. It notices missing and short files, and continues in a new file if the
+  // Reports the files that are missing or short. Any thread.
+  virtual void CheckFileSizes() const = 0;
+  // Call it regularly. It calls CheckFileSizes, and continues in a new file if the
   // current one is damaged. After a flush of the state it repeats the head (README.md). Log role.
   virtual Status Maintain(bool has_flushed) = 0;
 

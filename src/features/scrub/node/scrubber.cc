@@ -120,6 +120,7 @@ Status Scrubber::Scrub() {
   if (!listed.ok()) Update([](Progress& p) { p.failed = true; });
   RETURN_IF_ERROR(Note(listed));
   RETURN_IF_ERROR(Note(ListLogFiles(directory_, &files)));
+  log_->CheckFileSizes();
 
   const uint64_t position = progress().position;
   std::multimap<uint64_t, File> left;
