@@ -1,0 +1,1 @@
+"""A load for every command. loads.txt has them, and drive.py runs them."""
