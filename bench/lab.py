@@ -79,6 +79,19 @@ class Lab(servers.Servers):
     def kvrocks(self, *options: str) -> Driver:
         return Driver([self.start_kvrocks(str(PEERS[KVROCKS]), options)])
 
+    def majority_proxy(self, server_port: int, mode: str, writes: Sequence[str]) -> int:
+        """Starts bench/majority_proxy.cc, and returns its port."""
+        (port,) = self.ports(1)
+        command = [TOOLS / "majority_proxy", port, server_port, mode, *writes]
+        self._start(f"proxy-{port}", list(map(str, command)), port, 0)
+
+        def accepts() -> bool:
+            with socket.socket() as probe:
+                return probe.connect_ex((servers.HOST, port)) == 0
+
+        waiting.until(accepts, patience_s=30)
+        return int(port)
+
     def relaunch(self, server: Any) -> Any:
         """Starts a server again that has exited, and does not wait for it."""
         return self._start(server.name, server.command, server.port, server.http_port)

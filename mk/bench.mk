@@ -5,7 +5,7 @@
 # The load tools: ours, and one for etcd, which is compared where Debian's packages of it can be had. And
 # a server that does no more than write and replicate.
 ETCD_PACKAGES := etcd-server golang-go golang-etcd-server-dev
-$(BUILD)/bench/load $(BUILD)/bench/callers $(BUILD)/bench/bare: %: %.o
+$(addprefix $(BUILD)/bench/,load callers bare majority_proxy): %: %.o
 	@$(CXX) -o $@ $<
 $(BUILD)/bench/own_disk.so: bench/own_disk.cc
 	@mkdir -p $(@D)
@@ -62,7 +62,9 @@ bench: bench-tools
 	+@$(AGAIN) $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so $(BUILD)/tests/slow_reads.so \
 	  $(BUILD)/tests/small_machine.so
 	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey build/peers/kvrocks build/bullmq/installed
-	+@$(AGAIN) bench-applications-deps
+	+@$(AGAIN) bench-applications-deps $(BUILD)/bench/majority_proxy
+	+@$(AGAIN) etcd-deps && $(AGAIN) $(addprefix $(BUILD)/bench/,etcdload lockload) || \
+	  echo "etcd is left out: it needs Debian's packages of it"
 	METASTORE=build/pgo/metaStore METASTORE_PLAIN=$(or $(PREBUILT),$(BUILD)/metaStore) \
 	  /usr/bin/python3 bench/run.py $(ARGS)
 

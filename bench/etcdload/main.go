@@ -3,7 +3,8 @@
 //
 //	etcdload -endpoint 127.0.0.1:2379 -op put -clients 50 -seconds 4 -size 64 -keys 1000000
 //
-// -op is put, get (linearizable) or fill (every key once, in transactions). Prints what load.cc does.
+// -op is put, get (linearizable), mix (one put in ten requests, and otherwise gets) or fill (every
+// key once, in transactions). Prints what load.cc does.
 package main
 
 import (
@@ -21,7 +22,7 @@ import (
 
 var (
 	endpoint = flag.String("endpoint", "127.0.0.1:2379", "address of one member")
-	op       = flag.String("op", "put", "put, get or fill")
+	op       = flag.String("op", "put", "put, get, mix or fill")
 	clients  = flag.Int("clients", 50, "requests under way")
 	conns    = flag.Int("conns", 10, "connections that the clients share")
 	seconds  = flag.Float64("seconds", 4, "how long to run")
@@ -92,7 +93,7 @@ func load(pool []*clientv3.Client, deadline time.Time) ([]time.Duration, int) {
 		for before := time.Now(); before.Before(deadline); before = time.Now() {
 			ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 			var err error
-			if *op == "put" {
+			if *op == "put" || (*op == "mix" && rng.Intn(10) == 0) {
 				_, err = kv.Put(ctx, key(rng.Intn(*keys)), val)
 			} else {
 				var got *clientv3.GetResponse

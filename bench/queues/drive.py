@@ -46,6 +46,11 @@ class Library:
     concurrency: int
     batch: int  # jobs that are enqueued together
 
+    @property
+    def installed(self) -> bool:
+        """The others are Debian's packages, which the tests need too."""
+        return self.interpreter != "node" or (NODE_MODULES / "bullmq").exists()
+
 
 LIBRARIES = {"bullmq": Library("BullMQ", "node", "bullmq_jobs.js", 400, 1000),
              "sidekiq": Library("Sidekiq", "ruby", "sidekiq_jobs.rb", 25, 500),

@@ -28,8 +28,8 @@ def one_round(library: Library, driver: Driver, seconds: float) -> Figures:
 
 def run(setup: Setup) -> dict[str, Any]:
     rows = {}
-    for key, library in LIBRARIES.items():
-        if key == "bullmq" and not (NODE_MODULES / key).exists():
+    for library in LIBRARIES.values():
+        if not library.installed:
             print(f"queues: BullMQ is left out, because it is not in {NODE_MODULES}", flush=True)
             continue
         with setup.lab() as lab:
@@ -58,5 +58,7 @@ def render(figures: dict[str, Any], page: Page) -> None:
     page.table(["Queue", "Nodes", "Redis, p50 ms", "metaStore", "Ratio", "Redis, p99 ms",
                 "metaStore"],
                [[*label, *cells("p50"), *cells("p99")[:2]] for label, cells in lines])
-    page.headline("Jobs per second, one node / Redis, both syncing", ", ".join(
-        f"{name} {median(versus(row, REDIS, ONE)[-1]):.2f}" for name, row in rows.items()))
+    one, three = (", ".join(f"{name} {median(versus(row, *pair)[-1]):.2f}"
+                            for name, row in rows.items()) for pair in PAIRS.values())
+    page.headline("Jobs per second, all syncing: one node / Redis; three nodes / Redis with two "
+                  "asynchronous replicas", f"one node: {one}; three nodes: {three}")

@@ -12,7 +12,7 @@ import parts  # noqa: E402
 from lab import Setup, run_loads  # noqa: E402
 from page import Page, spread, versus  # noqa: E402
 from publish import ResultsPage  # noqa: E402
-from sections import SECTIONS, applications, large_data  # noqa: E402
+from sections import SECTIONS, applications, large_data, majority  # noqa: E402
 from size.rows import pace  # noqa: E402
 from type_loads import Load  # noqa: E402
 
@@ -136,6 +136,21 @@ class ApplicationsTest(unittest.TestCase):
             page.replace(name, section, [""] * 7)
             page.write("Conditions.")
         self.assertEqual(list(ResultsPage(directory, titles).headlines), ["applications", "types"])
+
+
+class MajorityTest(unittest.TestCase):
+    def test_each_installed_peer_has_a_headline(self):
+        def row(peer, ratio):
+            return {peer: {"rps": [100.0] * 3}, majority.THREE: {"rps": [100.0 * ratio] * 3}}
+
+        waitaof = {"libraries": {"A": row(majority.WAITAOF, 4), "B": row(majority.WAITAOF, 1)},
+                   "queues": {"Q": row(majority.WAITAOF, 0.5)}}
+        etcd = {"version": "3.4.0", "rows": {"Locks": row(majority.ETCD, 3)}}
+        expected = ["geometric mean of 2 libraries 2.00, worst 1.00 (B); Q 0.50", "Locks 3.00"]
+        for figures, count in ((etcd, 2), ({}, 1)):
+            page = Page()
+            majority.render({"waitaof": waitaof, "etcd": figures}, page)
+            self.assertEqual([result for _, result in page.headlines], expected[:count])
 
 
 class SizeTest(unittest.TestCase):
