@@ -5,6 +5,7 @@
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/table_properties_collectors.h>
+#include <sys/stat.h>
 
 #include <algorithm>
 #include <chrono>
@@ -17,7 +18,6 @@
 #include "base/log.h"
 #include "disk/file.h"
 #include "engine/blob_files.h"
-#include "engine/chained_memtable.h"
 #include "engine/flush/full_disk_files.h"
 #include "engine/hash_memtable.h"
 #include "engine/manifest_check.h"
@@ -131,8 +131,6 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
   if (family == Family::kMeta) {
     options.memtable_factory = NewHashMemTableFactory(given.write_buffer_bytes);
     options.level0_file_num_compaction_trigger = kRecordFilesPerCompaction;
-  } else if (family == Family::kData) {
-    options.memtable_factory = std::make_shared<ChainedMemTableFactory>();
   } else {
     options.memtable_factory = NewTreeMemTableFactory();
   }
@@ -163,6 +161,23 @@ const std::string& FamilyName(Family family) {
   return names[static_cast<size_t>(family)];
 }
 
+// RocksDB checks the sizes of its tables when it opens, but not those of its blob files.
+Status CheckBlobSizes(rocksdb::DB* db, rocksdb::ColumnFamilyHandle* family) {
+  // The iterator keeps a compaction from deleting them meanwhile.
+  const std::unique_ptr<rocksdb::Iterator> pin(db->NewIterator({}, family));
+  rocksdb::ColumnFamilyMetaData meta;
+  db->GetColumnFamilyMetaData(family, &meta);
+  for (const rocksdb::BlobMetaData& blob : meta.blob_files) {
+    const std::string path = blob.blob_file_path + blob.blob_file_name;
+    struct stat about = {};
+    if (::stat(path.c_str(), &about) != 0) return ReadFailure(path, errno);
+    if (static_cast<uint64_t>(about.st_size) < blob.blob_file_size) {
+      return Status::Corruption("the file " + path + " is truncated");
+    }
+  }
+  return Status::Ok();
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
@@ -187,6 +202,7 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
   }
   if (!status.ok()) return FromRocks(status, "cannot open the database " + path);
   std::copy(handles.begin(), handles.end(), database->families_.begin());
+  RETURN_IF_ERROR(CheckBlobSizes(database->db(), database->family(Family::kData)));
   database->files_->set_waits(true);
   database->files_->set_kept_bytes(given.log_floor_bytes);
   database->guard_.Attach(database->db(), handles);

@@ -16,7 +16,6 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/random.h"
-#include "engine/chained_memtable.h"
 #include "engine/hash_memtable.h"
 #include "engine/rocks.h"
 #include "engine/tree_memtable.h"
@@ -29,7 +28,7 @@ namespace {
 
 constexpr size_t kBufferBytes = 4 << 20;
 
-enum class Kind : uint8_t { kHash, kTree, kChained };
+enum class Kind : uint8_t { kHash, kTree };
 
 // A database whose family "own" has the memtable under test, and "list" RocksDB's.
 class Pair {
@@ -43,7 +42,6 @@ class Pair {
     rocksdb::ColumnFamilyOptions own(options);
     own.memtable_factory =
         kind == Kind::kHash ? NewHashMemTableFactory(kBufferBytes) : NewTreeMemTableFactory();
-    if (kind == Kind::kChained) own.memtable_factory = std::make_shared<ChainedMemTableFactory>();
     const rocksdb::Status status = OpenRocks(
         Access::kReadWrite, options, path, {{"default", options}, {"own", own}}, &families_, &db_);
     CHECK_MSG(status.ok(), status.ToString());
@@ -198,12 +196,9 @@ void Walk(Pair* pair, const rocksdb::Snapshot* snapshot, Random& random) {
 }
 
 class MemTableTest : public ::testing::TestWithParam<Kind> {};
-INSTANTIATE_TEST_SUITE_P(Own, MemTableTest,
-                         ::testing::Values(Kind::kHash, Kind::kTree, Kind::kChained),
+INSTANTIATE_TEST_SUITE_P(Own, MemTableTest, ::testing::Values(Kind::kHash, Kind::kTree),
                          [](const auto& info) {
-                           return info.param == Kind::kHash   ? "Hash"
-                                  : info.param == Kind::kTree ? "Tree"
-                                                              : "Chained";
+                           return info.param == Kind::kHash ? "Hash" : "Tree";
                          });
 
 TEST_P(MemTableTest, ReadsLikeRocksDbsOwn) {
