@@ -132,8 +132,10 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::Open(const std::string& pa
                                      "; choose another --data-dir");
     }
   } else if (read.code() == Code::kNotFound) {
-    // Without a log it may be another program's directory, which a repair must not move.
-    if (ListDirectory(path + "/db").ok()) return Status::InvalidArgument(LacksIdentity(path));
+    // Without our log it may be another program's directory, which a repair must not move.
+    if (ListDirectory(path + "/db").ok() || ListDirectory(path + "/raft").ok()) {
+      return Status::InvalidArgument(LacksIdentity(path));
+    }
     if (cluster_id.empty()) return Status::NotFound();
     identity.cluster_id = cluster_id;
     identity.node_id = node_id;
@@ -201,7 +203,8 @@ Result<Identity> DataDirectory::Peek(const std::string& path) {
         path);
   }
   Result<std::string> text = ReadSmallFile(path + "/IDENTITY", kMaxIdentityBytes);
-  if (text.code() == Code::kNotFound && ListDirectory(path + "/raft").ok()) {
+  if (text.code() == Code::kNotFound && ListDirectory(path + "/raft").ok() &&
+      ::access((path + "/raft.size").c_str(), F_OK) == 0) {
     return Status::Corruption(LacksIdentity(path));
   }
   if (!text.ok()) return text.status();

@@ -21,6 +21,8 @@ bool FoundDamage(const rocksdb::Status& status) {
   const std::string text = status.ToString();
   const auto has = [&text](const char* part) { return text.find(part) != std::string::npos; };
   if (!has("IO error")) return status.IsCorruption();
+  // The whole directory is missing.
+  if (has("While open a file for appending") && has(strerror(ENOENT))) return true;
   return std::ranges::any_of(kReads, has) && std::ranges::any_of(kDamageErrors, has, strerror);
 }
 

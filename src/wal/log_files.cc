@@ -39,7 +39,8 @@ Result<std::string> ReadAroundErrors(const std::string& path) {
 
 // Drops the entries up to `flushed`. False: the rest is not known to continue that state.
 bool StartAfter(const raft::SnapshotMetadata& flushed, LogFiles* log) {
-  if (flushed.index < log->start.index || flushed.index > log->last) return false;
+  if (flushed.index < log->start.index) return false;
+  log->last = std::max(log->last, flushed.index);  // a repair's snapshot can be beyond the log
   log->start = {flushed.term, flushed.index};
   log->membership = flushed.membership;
   log->entries.TruncateTo(flushed.index);

@@ -387,7 +387,11 @@ void LogStoreImpl::CheckFileSizes() const {
 Status LogStoreImpl::Maintain(bool has_flushed) {
   CheckFileSizes();
   const uint32_t damaged = damaged_;
-  if (current_->number <= damaged) RETURN_IF_ERROR(StartSegment());
+  if (current_->number <= damaged) {
+    // The whole directory may be missing.
+    if (::mkdir(path_.c_str(), 0755) == 0) RETURN_IF_ERROR(SyncDirectory(directory_));
+    RETURN_IF_ERROR(StartSegment());
+  }
   if (has_flushed && current_->end != head_end_) RETURN_IF_ERROR(WriteHead(current_.get()));
   if (damaged == 0) return Status::Ok();
   RETURN_IF_ERROR(RetireSegments());

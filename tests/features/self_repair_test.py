@@ -147,6 +147,28 @@ class StateTest(DamageCase):
             await_repair(node := self.relaunch(node))
             self.assertTrue(has_all_values(node))
 
+    def test_a_missing_or_short_blob_file_is_noticed_at_the_start(self):
+        self.start_filled()
+        node = self.first
+        for count, harm in enumerate((os.unlink, lambda path: os.truncate(path, 100)), 1):
+            self.servers.stop([node])
+            harm(place_of(BLOB, state_files(node, "*.blob"))[0])
+            await_repair(node := self.relaunch(node), count)
+        self.assertTrue(has_all_values(node))
+
+    def test_a_node_outlives_the_deletion_of_its_whole_state_or_log(self):
+        self.start_filled()
+        shutil.rmtree(self.first.data / "db")
+        run(self.leader, "SET unflushed 1")
+        with contextlib.suppress(*AWAY):
+            flush(self.first)
+        await_repair(self.first)
+        shutil.rmtree(self.second.data / "raft")
+        await_log(self.second, "the log has no damaged file any more")
+        self.servers.kill(self.second)
+        until_writable(second := self.servers.restart(self.second))
+        self.assertTrue(has_all_values(self.first) and has_all_values(second))
+
     def test_a_damaged_leader_steps_aside_when_a_new_member_needs_its_state(self):
         self.start_filled("--log-retain", "0", "--replace-empty-member", "yes")
         truncate_log(self.leader)
@@ -521,6 +543,34 @@ class LogAndIdentityTest(DamageCase):
         await_repair(node)
         until(lambda: not path.exists())
         self.assertTrue(has_all_values(node))
+
+    def test_a_repair_may_bring_a_state_that_ends_after_the_damaged_log(self):
+        self.start_filled("--log-retain", "1mb")
+        run(self.leader, "SET later 1")
+        until(lambda: run(self.first, "EXISTS later") == 1)
+        self.servers.stop([node := self.first])
+        for _ in range(3):
+            run(self.leader, "SET filler", bytes(1 << 20))
+        truncate_log(self.leader)
+        damage_log(node)
+        place_of(KEY, state_files(node, "*.sst"))[0].unlink()
+        await_repair(node := self.relaunch(node))
+        self.assertTrue(has_all_values(node))
+
+    def test_a_long_archive_interval_does_not_delay_the_healing_of_the_log(self):
+        self.start_filled("--backup-dir", str(self.servers.directory / "store"),
+                          "--log-archive", "yes", "--log-archive-interval", "10m")
+        path = damage_log(self.first)
+        run(self.first, "SCRUB START")
+        self.assert_healed(self.first, path)
+
+    def test_another_programs_directory_is_not_moved_aside(self):
+        self.start_three("--replace-empty-member", "yes")
+        self.servers.stop([self.first])
+        (foreign := self.servers.directory / "other" / "raft").mkdir(parents=True)
+        node = self.relaunch(self.first, "--data-dir", str(foreign.parent))
+        self.assert_exit(node, 1, "no IDENTITY file")
+        self.assertTrue(foreign.exists())
 
     def test_a_damaged_record_of_the_declared_users_changes_no_user(self):
         users = self.servers.directory / "users.acl"

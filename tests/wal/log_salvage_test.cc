@@ -171,6 +171,17 @@ TEST_F(LogSalvageTest, EntriesThatAnInstalledSnapshotReplacesAreNotKept) {
   EXPECT_EQ(Open(raft::SnapshotMetadata{4, 2, members_}).code(), Code::kCorruption);
 }
 
+TEST_F(LogSalvageTest, AStateBeyondTheEndOfTheLogCoversAllOfIt) {
+  AppendCommitted(10);
+  ASSERT_TRUE(log_->Maintain(/*has_flushed=*/true).ok());
+  Flip(Marker(3));
+  ASSERT_TRUE(Open(raft::SnapshotMetadata{15, 1, members_}).ok());
+  AppendCommitted(1);
+  ASSERT_TRUE(Open({}).ok());
+  EXPECT_EQ(log_->start().index, 15U);
+  EXPECT_EQ(log_->last_index(), 16U);
+}
+
 TEST_F(LogSalvageTest, TheDamagedFileStaysThroughRestartsUntilItsEntriesAreCut) {
   AppendCommitted(10);
   ASSERT_TRUE(log_->Maintain(/*has_flushed=*/true).ok());

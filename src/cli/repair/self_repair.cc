@@ -122,7 +122,7 @@ Status SelfRepair::ReplaceMember(const Status& failure, StartupWait* wait, Found
   const std::string aside = fmt::format("{}/damaged-{}", directory, SystemClock()->WallMs());
   RETURN_IF_ERROR(engine::CreateDirectories(aside));
   // After a crash between these steps, the next start still finds the damage or an empty log.
-  for (const char* name : {"/db", "/DAMAGED", "/raft.size", "/raft", "/IDENTITY"}) {
+  for (const char* name : {"/db", "/DAMAGED", "/raft", "/raft.size", "/IDENTITY"}) {
     if (access((directory + name).c_str(), F_OK) != 0) continue;
     RETURN_IF_ERROR(engine::Rename(directory + name, aside + name));
     RETURN_IF_ERROR(engine::SyncDirectory(directory));

@@ -134,8 +134,10 @@ raft::Index BackupService::KeepLogAfter() {
   const uint64_t backlog = options_.host.log_bytes_after(archived);
   uint64_t limit = options_.backup.max_backlog_bytes;
   if (is_short_of_space_) limit = std::min(limit, kMaxHeldWhenShortBytes);
-  // A long interval alone must not cause a gap.
-  if (backlog >= std::min(limit / 4, kSegmentBytes)) archiver_.Hurry();
+  // A long interval alone must neither cause a gap nor keep a damaged log from healing.
+  if (backlog >= std::min(limit / 4, kSegmentBytes) || node_.log->DamagedThrough() > archived) {
+    archiver_.Hurry();
+  }
   return backlog > limit ? UINT64_MAX : archived;
 }
 
