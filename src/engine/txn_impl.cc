@@ -18,6 +18,7 @@ namespace {
 // Of what is remembered of Family::kSystem: records, and bytes of each with its key.
 constexpr size_t kMaxKeptSystemRecords = 1000;
 constexpr size_t kMaxKeptSystemBytes = 1 << 10;
+constexpr size_t kMaxKeptRowBytes = 16 << 10;
 // The record of a large collection is much smaller.
 constexpr size_t kMaxPeekedBytes = 1 << 10;
 
@@ -157,6 +158,7 @@ void TxnImpl::Attach(const Database* database) {
   const std::string path = base_ == nullptr ? database->path() : "";
   sought_.Clear();
   prefetched_.Clear();
+  last_row_key_.clear();
   system_.Clear();
   now_ms_ = 0;
   databases_ = DatabaseMap();
@@ -222,8 +224,17 @@ bool TxnImpl::Find(Family family, std::string_view key, std::string* value) cons
         database_->records().Find(family, key, RecordCache::kNow, value);
     if (answer != RecordCache::Answer::kUnknown) return answer == RecordCache::Answer::kFound;
   }
+  if (family == Family::kData && key == last_row_key_ && !key.empty()) {
+    *value = last_row_;
+    return true;
+  }
   writer_->BeforeRead();
-  return database_->Get(read_options_, family, key, value);
+  if (!database_->Get(read_options_, family, key, value)) return false;
+  if (family == Family::kData && value->size() <= kMaxKeptRowBytes) {
+    last_row_key_ = key;
+    last_row_ = *value;
+  }
+  return true;
 }
 
 bool TxnImpl::FindSystem(std::string_view key, std::string* value) const {
@@ -486,6 +497,7 @@ void TxnImpl::Seal(uint64_t number) {
 
 void TxnImpl::Clear() {
   prefetched_.Clear();
+  last_row_key_.clear();
   dead_ranges_.clear();
   committed_revision_ = last_revision_;
   databases_changed_ = false;

@@ -112,6 +112,9 @@ class TxnImpl final : public Txn {
   // What the database holds of Family::kSystem, as far as it was asked for: each script and
   // function that runs is looked up there.
   mutable Overlay system_;
+  // The last row that came from the database. A change of a few bits reads its row three times.
+  mutable std::string last_row_key_;
+  mutable std::string last_row_;
   std::vector<DeadRange> dead_ranges_;
   DatabaseMap databases_;
   bool databases_changed_ = false;

@@ -5,6 +5,7 @@
 #include <cstring>
 #include <string>
 
+#include "base/algorithms/byte_kernels.h"
 #include "base/check.h"
 #include "base/memory_budget.h"
 
@@ -22,43 +23,12 @@ uint64_t LoadWord(const char* bytes) {
   std::memcpy(&word, bytes, kWordBytes);
   return word;
 }
-void StoreWord(char* bytes, uint64_t word) { std::memcpy(bytes, &word, kWordBytes); }
 
 uint8_t ByteAt(std::string_view value, uint64_t position) {
   return position < value.size() ? static_cast<uint8_t>(value[position]) : 0;
 }
 
 // --- counting and finding ------------------------------------------------------------------------
-
-// Each byte of a word becomes the number of its bits. Compilers that may not assume the popcnt
-// instruction call a table for std::popcount, which is slower.
-constexpr uint64_t CountsPerByte(uint64_t word) {
-  word -= word >> 1 & 0x5555555555555555;
-  word = (word & 0x3333333333333333) + (word >> 2 & 0x3333333333333333);
-  return (word + (word >> 4)) & 0x0f0f0f0f0f0f0f0f;
-}
-
-uint64_t CountAll(std::string_view bytes) {
-  constexpr uint64_t kLowOfPairs = 0x00ff00ff00ff00ff;
-  constexpr uint64_t kOnes = 0x0001000100010001;
-  // A byte holds the counts of 31 words at most, 8 a word.
-  constexpr size_t kWordsPerSum = 31;
-  uint64_t count = 0;
-  const char* at = bytes.data();
-  size_t words = bytes.size() / kWordBytes;
-  while (words > 0) {
-    uint64_t sums = 0;
-    const size_t taken = std::min(words, kWordsPerSum);
-    for (size_t i = 0; i < taken; ++i, at += kWordBytes) sums += CountsPerByte(LoadWord(at));
-    words -= taken;
-    const uint64_t pairs = (sums & kLowOfPairs) + (sums >> 8 & kLowOfPairs);
-    count += pairs * kOnes >> 48;
-  }
-  for (const char* end = bytes.data() + bytes.size(); at < end; ++at) {
-    count += static_cast<uint64_t>(std::popcount(static_cast<uint8_t>(*at)));
-  }
-  return count;
-}
 
 // Bits of a value, both included and within it.
 struct Bits {
@@ -112,7 +82,7 @@ uint64_t CountBits(String* value, const BitRange& range) {
   if (!bits) return 0;
   uint64_t count = 0;
   ForEachPiece(value, *bits, [&](uint64_t begin, std::string_view piece) {
-    count += CountAll(piece);
+    count += BestByteKernels().count_ones(piece);
     // What the first and the last byte hold outside the range.
     if (begin == bits->first / 8) {
       const unsigned before = ByteAt(piece, 0) & ~(0xffu >> bits->first % 8);
@@ -211,21 +181,22 @@ Result<bool> SetBit(Txn& txn, int db, std::string_view key, uint64_t offset, boo
 
 namespace {
 
-uint64_t Combine(BitOperation operation, uint64_t a, uint64_t b) {
+// See ByteKernels::combine.
+unsigned TruthOf(BitOperation operation) {
   switch (operation) {
     case BitOperation::kAnd:
     case BitOperation::kAndOr:
-      return a & b;
+      return 0b1000;
     case BitOperation::kOr:
-      return a | b;
+      return 0b1110;
     case BitOperation::kXor:
-      return a ^ b;
+      return 0b0110;
     case BitOperation::kNot:
-      return ~a;
+      return 0b0011;
     case BitOperation::kDiff:
-      return a & ~b;
+      return 0b0100;
     case BitOperation::kDiff1:
-      return ~a & b;
+      return 0b0010;
     case BitOperation::kOne:
       break;
   }
@@ -234,34 +205,30 @@ uint64_t Combine(BitOperation operation, uint64_t a, uint64_t b) {
 
 // *a becomes the combination, as long as the longer of the two.
 void CombineInto(BitOperation operation, std::string* a, std::string_view b) {
+  static constexpr char kZeros[4096] = {};
   if (b.size() > a->size()) a->resize(b.size(), '\0');
-  size_t at = 0;
-  for (; at + kWordBytes <= b.size(); at += kWordBytes) {
-    char* word = a->data() + at;
-    StoreWord(word, Combine(operation, LoadWord(word), LoadWord(b.data() + at)));
-  }
-  for (; at < a->size(); ++at) {
-    (*a)[at] = static_cast<char>(Combine(operation, ByteAt(*a, at), ByteAt(b, at)));
+  BestByteKernels().combine(TruthOf(operation), a->data(), b);
+  if ((TruthOf(operation) & 0b0101) == 0b0100) return;  // zeros change nothing
+  for (size_t at = b.size(); at < a->size(); at += sizeof kZeros) {
+    BestByteKernels().combine(TruthOf(operation), a->data() + at,
+                              {kZeros, std::min(sizeof kZeros, a->size() - at)});
   }
 }
 
-// *once has the bits that were set in exactly one source so far, and *seen those set in any.
-void CountInto(std::string* once, std::string* seen, std::string_view source) {
+// *once has the bits that were set in exactly one source so far, and *twice those set in more.
+void CountInto(std::string* once, std::string* twice, std::string_view source) {
+  constexpr size_t kPieceBytes = 4096;
   once->resize(std::max(once->size(), source.size()), '\0');
-  seen->resize(once->size(), '\0');
-  const auto next = [](uint64_t one, uint64_t any, uint64_t bits) {
-    return (one & ~bits) | (bits & ~any);
-  };
-  size_t at = 0;
-  for (; at + kWordBytes <= source.size(); at += kWordBytes) {
-    char* word = once->data() + at;
-    StoreWord(word,
-              next(LoadWord(word), LoadWord(seen->data() + at), LoadWord(source.data() + at)));
+  twice->resize(once->size(), '\0');
+  const auto combine = BestByteKernels().combine;
+  for (size_t at = 0; at < source.size(); at += kPieceBytes) {
+    const std::string_view piece = source.substr(at, kPieceBytes);
+    std::string again(piece);
+    combine(TruthOf(BitOperation::kAnd), again.data(), {once->data() + at, piece.size()});
+    combine(TruthOf(BitOperation::kOr), twice->data() + at, again);
+    combine(TruthOf(BitOperation::kOr), once->data() + at, piece);
+    combine(TruthOf(BitOperation::kDiff), once->data() + at, {twice->data() + at, piece.size()});
   }
-  for (; at < source.size(); ++at) {
-    (*once)[at] = static_cast<char>(next(ByteAt(*once, at), ByteAt(*seen, at), ByteAt(source, at)));
-  }
-  CombineInto(BitOperation::kOr, seen, source);
 }
 
 }  // namespace

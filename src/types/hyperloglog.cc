@@ -9,6 +9,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/algorithms/byte_kernels.h"
 #include "base/algorithms/murmur.h"
 #include "base/algorithms/x86_numbers.h"
 #include "base/check.h"
@@ -99,8 +100,16 @@ uint64_t Estimate(const Histogram& histogram) {
 }
 
 Histogram HistogramOf(const HllRegisters& registers) {
+  // Neighbours often have the same rank, and one counter would make each wait for the last.
+  std::array<Histogram, 4> parts{};
+  for (size_t i = 0; i < registers.size(); i += parts.size()) {
+#pragma GCC unroll 4
+    for (size_t part = 0; part < parts.size(); ++part) ++parts[part][registers[i + part]];
+  }
   Histogram histogram{};
-  for (uint8_t rank : registers) ++histogram[rank];
+  for (const Histogram& part : parts) {
+    std::ranges::transform(part, histogram, histogram.begin(), std::plus());
+  }
   return histogram;
 }
 
@@ -144,28 +153,33 @@ void SetDenseRank(std::string* value, int index, int rank) {
   if (mask >> 8 != 0) set(at + 1, mask >> 8, bits >> 8);
 }
 
-// Raises registers to those of a value.
-Status RaiseTo(std::string_view value, HllRegisters* registers) {
-  if (IsDense(value)) {
-    for (int i = 0; i < kHllRegisters; ++i) {
-      uint8_t& rank = (*registers)[static_cast<size_t>(i)];
-      rank = std::max(rank, DenseRank(value, i));
-    }
-    return Status::Ok();
-  }
+// Calls visit(first register, run) for each run of a sparse value.
+template <class Visit>
+Status ForEachRun(std::string_view value, const Visit& visit) {
   int index = 0;
   for (size_t at = kHeaderBytes; at < value.size();) {
     const std::optional<HllRun> run = HllRun::Read(value, at);
     if (!run || index + run->length > kHllRegisters) return Corrupt();
-    const int end = index + run->length;
-    if (run->rank == 0) index = end;
-    for (; index < end; ++index) {
-      uint8_t& rank = (*registers)[static_cast<size_t>(index)];
-      rank = std::max(rank, static_cast<uint8_t>(run->rank));
-    }
+    visit(index, *run);
+    index += run->length;
     at += run->bytes;
   }
   return index == kHllRegisters ? Status::Ok() : Corrupt();
+}
+
+// Raises registers to those of a value.
+Status RaiseTo(std::string_view value, HllRegisters* registers) {
+  if (IsDense(value)) {
+    CHECK_EQ(value.size(), kDenseBytes);
+    BestByteKernels().raise_ranks(registers->data(), value.substr(kHeaderBytes));
+    return Status::Ok();
+  }
+  return ForEachRun(value, [registers](int first, const HllRun& run) {
+    for (int index = first; run.rank > 0 && index < first + run.length; ++index) {
+      uint8_t& rank = (*registers)[static_cast<size_t>(index)];
+      rank = std::max(rank, static_cast<uint8_t>(run.rank));
+    }
+  });
 }
 
 // A value with a proper header, open for changes.
@@ -344,11 +358,17 @@ Result<uint64_t> CountHyperloglog(const View& view, int db, std::string_view key
     }
     return count;
   }
+  if (!IsDense(value)) {
+    Histogram histogram{};
+    RETURN_IF_ERROR(ForEachRun(value, [&histogram](int /*first*/, const HllRun& run) {
+      histogram[static_cast<size_t>(run.rank)] += run.length;
+    }));
+    return Estimate(histogram);
+  }
   thread_local RecentHistograms recent;
   if (const Histogram* known = recent.Find(value)) return Estimate(*known);
   HllRegisters registers{};
   RETURN_IF_ERROR(RaiseTo(value, &registers));
-  if (value.size() > kDenseBytes) return EstimateOf(registers);
   return Estimate(recent.Add(value, HistogramOf(registers)));
 }
 

@@ -15,6 +15,8 @@ using engine::View;
 
 namespace {
 
+constexpr uint64_t kMaxLookedUpRows = 8;
+
 // None of a packed one.
 std::optional<SpreadString> SpreadOf(const Record& record) {
   if (record.header().form != StringForm::kSpread) return std::nullopt;
@@ -73,9 +75,13 @@ void ReadRows(const View& view, const SpreadString& string, uint64_t offset, uin
   };
   const uint64_t first = offset / string.row_bytes;
   const uint64_t last = (offset + count - 1) / string.row_bytes;
-  if (first == last) {
+  // Lookups use the record cache, which an iterator does not. In apply, the choice decides the
+  // steps of a script, and so is part of the state machine.
+  if (last - first < (view.in_apply() ? 1 : kMaxLookedUpRows)) {
     std::string row;
-    if (view.Get(Family::kData, RowKey(string.id, first), &row)) take(first, row);
+    for (uint64_t number = first; number <= last; ++number) {
+      if (view.Get(Family::kData, RowKey(string.id, number), &row)) take(number, row);
+    }
   } else {
     const std::string begin = RowKey(string.id, first);
     auto it = view.NewIterator(Family::kData, begin, RowKey(string.id, last + 1));
