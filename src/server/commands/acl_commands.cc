@@ -1,5 +1,7 @@
 // ACL: users and what they may do. SETUSER and DELUSER run in the log; the others tell what holds
 // on this node. Passwords go into the log as SHA-256 only (SealSetUser).
+#include <fmt/core.h>
+
 #include <algorithm>
 #include <random>
 #include <string>
@@ -351,10 +353,9 @@ Status AclGenPass(LocalContext&, Args args, Writer& reply) {
   }
   std::random_device device;
   std::string password;
-  for (int64_t digits = (bits + 3) / 4; digits > 0; --digits) {
-    password += "0123456789abcdef"[device() & 15];
-  }
-  reply.Bulk(password);
+  const auto digits = static_cast<size_t>((bits + 3) / 4);
+  while (password.size() < digits) password += fmt::format("{:08x}", device());
+  reply.Bulk(std::string_view(password).substr(0, digits));
   return Status::Ok();
 }
 

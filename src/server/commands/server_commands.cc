@@ -434,7 +434,7 @@ Status MemoryPurge(LocalContext&, Args, Writer& reply) {
 void WriteMemoryStats(Server* server, Writer& reply) {
   replica::Replica& replica = server->replica();
   Overview overview = CollectOverview(*server);
-  const MemoryInfo& memory = overview.memory;
+  const MemoryInfo& memory = overview.memory();
   std::unique_ptr<engine::View> view = replica.NewView();
   uint64_t keys = 0;
   for (const engine::KeyCounts& counts : overview.databases) keys += counts.keys;
@@ -442,7 +442,7 @@ void WriteMemoryStats(Server* server, Writer& reply) {
   uint64_t& clients =
       std::ranges::find(overview.report.memory, "clients.normal", &MemoryPart::name)->bytes = 0;
   server->clients().VisitAll([&clients](const Session& c) { clients += c.total_memory(); });
-  const uint64_t dataset = DatasetBytes(memory, overview.engine);
+  const uint64_t dataset = DatasetBytes(memory, overview.engine());
   const std::pair<std::string_view, int64_t> fields[] = {
       {"peak.allocated", memory.peak_resident_bytes},
       {"total.allocated", memory.allocated_bytes},

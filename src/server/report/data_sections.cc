@@ -28,8 +28,8 @@ int64_t AverageTtlMs(const engine::View& view, int db) {
 }  // namespace
 
 void MemorySection(const Source& s, Report* out) {
-  const MemoryInfo& memory = s.memory;
-  const engine::EngineStats& engine = s.engine;
+  const MemoryInfo& memory = s.memory();
+  const engine::EngineStats& engine = s.engine();
   s.server.replica().AwaitShown();
   const std::unique_ptr<engine::View> view = s.server.replica().NewView();
   const engine::ClusterSettings shared = engine::ReadClusterSettings(*view);
@@ -113,7 +113,7 @@ void MemorySection(const Source& s, Report* out) {
 // Redis's words for what is here the Raft log, where every acknowledged write is on disk, and for
 // backups.
 void PersistenceSection(const Source& s, Report* out) {
-  const engine::EngineStats& engine = s.engine;
+  const engine::EngineStats& engine = s.engine();
   out->Field("loading", s.replica.loading ? 1 : 0)
       .Gauge("1 while replaying the log or installing a snapshot.");
   out->Field("async_loading", 0);

@@ -67,15 +67,15 @@ void DiagnosisSection(const Source& s, Report* out) {
   out->Field("disk_free_bytes", overview.disk_free_bytes);
   out->Field("disk_reserve_bytes", settings->disk_reserve_bytes);
   out->Field("lacks_rwf_nowait", RefusesNowaitReads(settings->data_dir + "/IDENTITY") ? 1 : 0);
-  out->Field("data_bytes", overview.engine.sst_bytes + overview.engine.blob_bytes);
-  out->Field("resident_bytes", overview.memory.resident_bytes);
+  out->Field("data_bytes", overview.engine().sst_bytes + overview.engine().blob_bytes);
+  out->Field("resident_bytes", overview.memory().resident_bytes);
   out->Field("memory_limit_bytes", NodeMemory(*settings));
   const StrainHistory::Recent strain = StrainHistory::OfProcess().Summarize();
   out->Field("recent_lookups", strain.lookups);
   out->Field("bytes_per_lookup", strain.excess_bytes_per_lookup);
   out->Field("least_debt_bytes", strain.least_debt_bytes);
   out->Field("stalled_percent", strain.stalled_percent);
-  out->Field("table_bytes", overview.engine.sst_bytes);
+  out->Field("table_bytes", overview.engine().sst_bytes);
   for (const replica::Alarm& alarm : overview.alarms) {
     out->Field("alarm_" + alarm.name, PrintableAscii(alarm.message));
   }

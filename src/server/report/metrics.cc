@@ -100,7 +100,7 @@ void CacheMetrics(const Overview& overview, Metrics& text) {
 
 std::string MetricsText(Server& server) {
   const Overview overview = CollectOverview(server);
-  const StatsSnapshot& stats = overview.stats;
+  const StatsSnapshot& stats = overview.stats();
   const replica::ReplicaInfo& raft = overview.replica;
   Metrics text = overview.report.metrics;
 

@@ -119,13 +119,13 @@ void AddNodeAlarms(Overview* overview) {
                       "The leader's snapshot does not fit beside the current data. Free space on "
                       "this node's disk or enlarge it."});
   }
-  if (overview->engine.write_stopped) {
+  if (overview->engine().write_stopped) {
     alarms.push_back({"writes_stalled",
                       "Writes are waiting for flushes or compaction. Reduce the write load or use "
                       "a faster disk."});
   }
   constexpr int64_t kRefusalAlarmNs = 300'000'000'000;
-  if (const OptionRefusal& refusal = overview->stats.refusal;
+  if (const OptionRefusal& refusal = overview->stats().refusal;
       !refusal.line.empty() &&
       overview->server.clock().BootNs() - refusal.boot_ns < kRefusalAlarmNs) {
     alarms.push_back({"command_refused",
@@ -156,7 +156,7 @@ Overview CollectOverview(Server& server) {
       std::max(overview.replica.commit_index, overview.replica.applied_index);
   overview.certificate_expiry_s = server.certificate_expiry_s();
 
-  const engine::EngineStats& stats = overview.engine;
+  const engine::EngineStats& stats = overview.engine();
   overview.caches = {
       {"record", settings->record_cache_bytes, stats.record_cache_bytes, stats.record_cache_hits,
        stats.record_cache_misses},
@@ -184,8 +184,8 @@ Overview CollectOverview(Server& server) {
   }
   overview.report.AskFeatures(server);
   std::vector<MemoryPart>& parts = overview.report.memory;
-  parts.push_back({"allocator.free", "Free in the allocator", overview.memory.free_bytes});
-  uint64_t other = overview.memory.resident_bytes;
+  parts.push_back({"allocator.free", "Free in the allocator", overview.memory().free_bytes});
+  uint64_t other = overview.memory().resident_bytes;
   for (const MemoryPart& part : parts) other -= std::min(other, part.bytes);
   parts.push_back({"other", "Program, log and running commands", other});
   const std::vector<replica::Alarm>& more = overview.report.alarms;

@@ -77,8 +77,8 @@ void ClientsSection(const Source& s, Report* out) {
                            [](const auto& peer) { return peer.linked_since_ms != 0; }));
   out->Field("maxclients", s.server.limits().maxclients);
   out->Field("blocked_clients", s.server.blocked_clients.load());
-  out->Field("total_blocking_keys", s.stats.blocking_keys);
-  out->Field("total_blocking_keys_on_nokey", s.stats.group_blocking_keys);
+  out->Field("total_blocking_keys", s.stats().blocking_keys);
+  out->Field("total_blocking_keys_on_nokey", s.stats().group_blocking_keys);
   out->Field("tracking_clients", s.server.tracking_totals.clients.load());
   if (out->is_whole()) return;
   uint64_t max_input = 0, max_output = 0;
@@ -88,11 +88,11 @@ void ClientsSection(const Source& s, Report* out) {
   });
   out->Field("client_recent_max_input_buffer", max_input);
   out->Field("client_recent_max_output_buffer", max_output);
-  out->Field("clients_in_timeout_table", s.stats.timed_waits);
+  out->Field("clients_in_timeout_table", s.stats().timed_waits);
 }
 
 void StatsSection(const Source& s, Report* out) {
-  const StatsSnapshot& stats = s.stats;
+  const StatsSnapshot& stats = s.stats();
   out->Field("total_connections_received", stats.connections_received)
       .Counter("Connections accepted.", "connections_received_total");
   out->Field("total_commands_processed", stats.commands_processed)
@@ -196,8 +196,8 @@ void ModulesSection(const Source& s, Report* out) {
 }
 
 void CommandStatsSection(const Source& s, Report* out) {
-  for (uint32_t i = 0; i < s.stats.commands.size(); ++i) {
-    const CommandStats& stats = s.stats.commands[i];
+  for (uint32_t i = 0; i < s.stats().commands.size(); ++i) {
+    const CommandStats& stats = s.stats().commands[i];
     if (stats.calls == 0 && stats.rejected == 0) continue;
     double per_call =
         stats.calls == 0 ? 0 : static_cast<double>(stats.usec) / static_cast<double>(stats.calls);
@@ -209,14 +209,14 @@ void CommandStatsSection(const Source& s, Report* out) {
 }
 
 void ErrorStatsSection(const Source& s, Report* out) {
-  for (const auto& [kind, count] : s.stats.errors) {
+  for (const auto& [kind, count] : s.stats().errors) {
     out->Line(fmt::format("errorstat_{}:count={}", kind, count));
   }
 }
 
 void LatencyStatsSection(const Source& s, Report* out) {
-  for (uint32_t i = 0; i < s.stats.commands.size(); ++i) {
-    const LatencyBuckets& times = s.stats.commands[i].times;
+  for (uint32_t i = 0; i < s.stats().commands.size(); ++i) {
+    const LatencyBuckets& times = s.stats().commands[i].times;
     if (PercentileUs(times, 100) == 0) continue;
     out->Line(fmt::format("latency_percentiles_usec_{}:p50={:.3f},p99={:.3f},p99.9={:.3f}",
                           s.server.commands().at(i).full_name, PercentileUs(times, 50),

@@ -3,7 +3,7 @@
 // page.
 #pragma once
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cstdint>
 #include <string>
@@ -94,8 +94,8 @@ class Report {
   }
   template <class Value>
   Figure Field(std::string_view name, const Value& value) {
-    Figure figure = {this, std::string(name), fmt::format("{}", value)};
-    Line(fmt::format("{}:{}", name, figure.value));
+    Figure figure = {this, std::string(name), fmt::to_string(value)};
+    if (section_ == only_section_) text.append(name).append(":").append(figure.value) += "\r\n";
     return figure;
   }
   // Adds a second field, with the suffix "_human".

@@ -1,28 +1,36 @@
 // The sections of INFO, in which the centre declares its figures (report.h).
 #pragma once
 
+#include <optional>
+
 #include "base/memory.h"
 #include "server/node/server.h"
 #include "server/report/report.h"
 
 namespace metastore::server {
 
-// What several sections need is read once.
-struct Source {
-  explicit Source(Server& of)
-      : server(of),
-        replica(of.replica().Info()),
-        stats(of.Stats()),
-        engine(of.replica().EngineStats()),
-        memory(ReadMemoryInfo()) {}
+// What several sections need is read once, and only if one of them is asked for.
+class Source {
+ public:
+  explicit Source(Server& of) : server(of), replica(of.replica().Info()) {}
+
+  const StatsSnapshot& stats() const { return stats_ ? *stats_ : stats_.emplace(server.Stats()); }
+  const engine::EngineStats& engine() const {
+    return engine_ ? *engine_ : engine_.emplace(server.replica().EngineStats());
+  }
+  const MemoryInfo& memory() const {
+    return memory_ ? *memory_ : memory_.emplace(ReadMemoryInfo());
+  }
 
   Server& server;
   replica::ReplicaInfo replica;
-  StatsSnapshot stats;
-  engine::EngineStats engine;
-  MemoryInfo memory;
   bool by_tls = false;  // how the client came that asks
   ClientPort port = ClientPort::kRedis;
+
+ private:
+  mutable std::optional<StatsSnapshot> stats_;
+  mutable std::optional<engine::EngineStats> engine_;
+  mutable std::optional<MemoryInfo> memory_;
 };
 
 void ServerSection(const Source& s, Report* out);

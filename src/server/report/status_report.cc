@@ -30,7 +30,7 @@ Table Alarms(const Overview& overview) {
 
 // Of the member's own clients.
 std::optional<uint64_t> CommandsPerSecond(const Overview& overview, raft::NodeId id) {
-  if (id == overview.replica.id) return overview.stats.commands_per_s;
+  if (id == overview.replica.id) return overview.stats().commands_per_s;
   for (const replica::PeerInfo& peer : overview.replica.peers) {
     if (peer.id == id) return peer.commands_per_s;
   }
@@ -104,8 +104,8 @@ Table Latency(const Overview& overview) {
     };
     table.rows.push_back({{kind}, {Count(histogram.count)}, percentile(50), percentile(99)});
   };
-  add("read", overview.stats.read_latency);
-  add("write", overview.stats.write_latency);
+  add("read", overview.stats().read_latency);
+  add("write", overview.stats().write_latency);
   add("fsync", overview.replica.log_sync_latency);
   return table;
 }
@@ -123,7 +123,7 @@ Table Disk(const Overview& overview) {
 Table Memory(const Overview& overview) {
   const uint64_t budget = UsableBytes(*overview.server.config().settings());
   Table table = {"memory", "Memory"};
-  table.rows.push_back({{"Resident"}, Usage(overview.memory.resident_bytes, budget)});
+  table.rows.push_back({{"Resident"}, Usage(overview.memory().resident_bytes, budget)});
   for (const MemoryPart& part : overview.report.memory) {
     table.rows.push_back(
         {{std::string(part.label)}, {Bytes(part.bytes), {}, Fraction(part.bytes, budget)}});
@@ -250,7 +250,7 @@ std::string StatusJson(const Overview& overview, std::span<const SlowLog::Entry>
       R"("histograms":{{"read":{},"write":{},"fsync":{}}}}})",
       Quoted(Headline(overview)), overview.replica.id, overview.replica.leader,
       overview.replica.term, overview.alarms.size(), JsonArray(TablesOf(overview, slow), TableJson),
-      BucketsJson(overview.stats.read_latency), BucketsJson(overview.stats.write_latency),
+      BucketsJson(overview.stats().read_latency), BucketsJson(overview.stats().write_latency),
       BucketsJson(overview.replica.log_sync_latency));
 }
 
