@@ -36,6 +36,12 @@ void Relay::HandOver() {
   changed_.NotifyAll();
 }
 
+void Relay::Rouse() {
+  MutexLock lock(mutex_);
+  dozes_.store(false);
+  changed_.NotifyAll();
+}
+
 bool Relay::Interrupt(uint64_t seen) {
   return seen % 2 == 1 && calls_.compare_exchange_strong(seen, seen + 1);
 }
@@ -52,6 +58,10 @@ bool Relay::StandBy() {
       has_standby_.store(false);
       return true;
     }
+    // Either this sees the next call, or that call sees the flag.
+    dozes_.store(true);
+    if (timed_out && calls_.load() == seen && !finished_) changed_.Wait(mutex_);
+    dozes_.store(false);
   }
   return false;
 }

@@ -31,7 +31,8 @@ class Relay {
   template <class Function>
   bool Call(const Function& call) {
     uint64_t mark = calls_.load(std::memory_order_relaxed) + 1;
-    calls_.store(mark, std::memory_order_release);
+    calls_.store(mark);
+    if (dozes_.load()) Rouse();
     call();
     return calls_.compare_exchange_strong(mark, mark + 1);
   }
@@ -41,6 +42,7 @@ class Relay {
 
  private:
   void Run(bool begins);
+  void Rouse();
   // False: the loop has finished.
   bool StandBy();
   // Takes the loop away from the call that was in progress when calls_ was `seen`, if it still is.
@@ -49,6 +51,7 @@ class Relay {
   std::function<bool()> loop_;
   std::atomic<uint64_t> calls_{0};  // odd during a call
   std::atomic<bool> has_standby_{false};
+  std::atomic<bool> dozes_{false};  // the standby has seen no calls, and waits for the next one
   Mutex mutex_;
   CondVar changed_;
   bool handed_over_ GUARDED_BY(mutex_) = false;  // and no thread has taken the loop yet

@@ -542,6 +542,7 @@ void GiveNotice(Node& node, server::Server* server) {
   server->is_leaving = node.is_leaving = true;
   node.replica->HandOver();
   server->stops_at_ns = server->clock().BootNs() + notice_ms * 1'000'000;
+  node.replica->intake().WakeLoops();
   const timespec step = {.tv_sec = 0, .tv_nsec = 20'000'000};
   while (server->clients().count() > 0 && server->clock().BootNs() < server->stops_at_ns) {
     if (sigtimedwait(&node.signals, nullptr, &step) > 0) return;

@@ -21,6 +21,7 @@ namespace {
 using server::Settings;
 
 constexpr std::chrono::milliseconds kCheckInterval{100};
+constexpr std::chrono::milliseconds kIdleCheckInterval{500};
 constexpr std::chrono::milliseconds kLimitPollInterval{500};
 // Memtables and buffers come and go, so the caches take back their memory only slowly.
 constexpr std::chrono::duration<double> kPeakHalfLife{2};
@@ -77,7 +78,7 @@ void MemoryWatch::Keep() {
   }
   heap_gate::BecomeKeeper();
   while (!is_stopping_) {
-    heap_gate::AwaitRound(kCheckInterval);
+    heap_gate::AwaitRound(replica_->intake().is_idle ? kIdleCheckInterval : kCheckInterval);
     const uint64_t memory_bytes = NodeMemoryBytes();
     const uint64_t fill_level = server::FillLevel(memory_bytes);
     const auto step = static_cast<int64_t>(server::KernelRoom(memory_bytes) / 6);

@@ -35,13 +35,9 @@ HttpServer::HttpServer(IoLoop* loop, const std::vector<int>& sockets, size_t max
     evconnlistener_set_error_cb(listener, &OnAcceptError);
     listeners_.push_back(listener);
   }
-  event_assign(&tick_event_, loop->base(), -1, EV_PERSIST, &OnTick, this);
-  struct timeval tick = {0, kAcceptRestMs * 1000};
-  CHECK_EQ(event_add(&tick_event_, &tick), 0);
 }
 
 HttpServer::~HttpServer() {
-  event_del(&tick_event_);
   Stop();
   for (HttpConnection* connection : AllConnections()) connection->Close();
 }
@@ -162,14 +158,13 @@ void HttpServer::OnClosed(uint64_t connection_id) {
   UpdateAccepting();
 }
 
-void HttpServer::OnTick(evutil_socket_t, short, void* self) {
-  auto* http = static_cast<HttpServer*>(self);
-  for (HttpConnection* connection : http->AllConnections()) connection->CheckTimeouts();
-  for (const auto& extension : http->extensions_) extension->Tick();
-  http->ResumeReading();
-  http->resting_ = false;
-  http->FreeConnection();
-  http->UpdateAccepting();
+void HttpServer::Tick() {
+  for (HttpConnection* connection : AllConnections()) connection->CheckTimeouts();
+  for (const auto& extension : extensions_) extension->Tick();
+  ResumeReading();
+  resting_ = false;
+  FreeConnection();
+  UpdateAccepting();
 }
 
 bool HttpServer::HasRunnable() const {

@@ -43,6 +43,9 @@ class HttpServer {
   void OnReply(server::Session* session);
   // Resumes the scheduled connections, oldest first. Once per event-loop iteration.
   void Retry();
+  // Ten times a second, unless it is idle.
+  void Tick();
+  bool IsIdle() const { return connections_.empty() && accepting_ && requests() == 0; }
   // Accepts no more connections; requests that come on open ones are answered 503.
   void Stop();
   // Accepts or closes every client that has connected so far.
@@ -91,7 +94,6 @@ class HttpServer {
   static void OnAccept(evconnlistener*, evutil_socket_t fd, sockaddr* address, int size,
                        void* self);
   static void OnAcceptError(evconnlistener*, void* self);
-  static void OnTick(evutil_socket_t, short, void* self);
   std::vector<HttpConnection*> AllConnections() const;
   // Bytes of bodies that have arrived and are not yet answered, of all connections. Above it only
   // the connection that has received most goes on being read, and those that have reserved the rest
@@ -108,7 +110,6 @@ class HttpServer {
   const size_t max_connections_;
   const TlsCredentials* const tls_;
   std::vector<evconnlistener*> listeners_;
-  struct event tick_event_;
   bool accepting_ = true;
   bool resting_ = false;  // descriptors are used up; until the next tick
   bool stopping_ = false;

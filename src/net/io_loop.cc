@@ -21,6 +21,7 @@ namespace metastore::net {
 namespace {
 
 constexpr struct timeval kTick = {0, 100 * 1000};
+constexpr struct timeval kIdleTick = {1, 10 * 1000};  // each is late enough for a sweep
 constexpr int64_t kSweepNs = 1000 * 1000 * 1000;
 // TCP's longest pause between retransmissions. Input from an absence has arrived after it.
 constexpr int64_t kMaxRetransmissionNs = 120 * kSweepNs;
@@ -209,7 +210,19 @@ bool IoLoop::Turn(bool may_wait) {
   NoticeAbsence();
   ResumeStalled();
   if (stopping_) FinishConnections();
-  return EndOfTurn();
+  if (!EndOfTurn()) return false;
+  PaceTicks();
+  return true;
+}
+
+// What the tick polls for follows from this loop's own events, or from a change in the cluster.
+void IoLoop::PaceTicks() {
+  const bool sleeps = std::exchange(has_ticked_, false) && server_->replica().intake().is_idle &&
+                      dispatcher_.outstanding() == 0 && unsent_.own() == 0 && stalled_.empty() &&
+                      input_turns_->first() == 0 && !guide_.HasNews() && !stopping_ &&
+                      (http_ == nullptr || http_->IsIdle());
+  if (std::exchange(sleeps_, sleeps) == sleeps) return;
+  CHECK_EQ(event_add(&tick_event_, sleeps ? &kIdleTick : &kTick), 0);
 }
 
 bool IoLoop::EndIfStopped() {
@@ -547,7 +560,9 @@ void IoLoop::ArmDeadline() {
 void IoLoop::OnTick(evutil_socket_t, short, void* self) {
   auto* loop = static_cast<IoLoop*>(self);
   loop->role_.Assert();
+  loop->has_ticked_ = true;
   loop->Tick();
+  if (loop->http_) loop->http_->Tick();
 }
 
 void IoLoop::Tick() {

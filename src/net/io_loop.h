@@ -173,6 +173,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   // What maxmemory-clients says.
   void LimitMemory() REQUIRES(role_);
   void Tick() REQUIRES(role_);
+  void PaceTicks() REQUIRES(role_);
   // These two do the loop's part of replica/intake/README.md.
   void NoticeAbsence() REQUIRES(role_);
   void ReportDrain() REQUIRES(role_);
@@ -231,6 +232,8 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   size_t http_backlog_bytes_ = 0;
   std::atomic<size_t> output_memory_bytes_;  // the option, for the apply role
   int64_t last_sweep_ns_ GUARDED_BY(role_) = 0;
+  bool has_ticked_ GUARDED_BY(role_) = false;  // in this turn
+  bool sleeps_ GUARDED_BY(role_) = false;      // it ticks only once a second
 
   // The loop's own thread has put something into the mailbox, and nothing into wake_fd_.
   std::atomic<bool> woken_here_{false};

@@ -67,6 +67,21 @@ void Node::Impl::Tick() {
   if (follower_reads_.IsOverdue(ticks_, config_.heartbeat_ticks + 1)) AskLeaderForReads();
 }
 
+int Node::Impl::IdleTicks() const {
+  if (leader_ == kNoNode || applied_ != log_.last_index() || !writes_.empty()) return 0;
+  if (role_ != Role::kLeader) {
+    // The next heartbeat ends the sleep, unless it is late.
+    const int patience = std::min(2 * config_.heartbeat_ticks, config_.election_ticks);
+    return disconnection_ ? 0 : std::max(0, patience - election_elapsed_);
+  }
+  const auto catches_up = [this](const Follower& peer) {
+    return (peer.active || peer.was_active) && peer.log.match_index() != commit_;
+  };
+  if (news_wait_ || transferee_ != kNoNode || std::ranges::any_of(peers_, catches_up)) return 0;
+  if (peers_.empty()) return config_.election_ticks;
+  return std::max(1, HeartbeatTicks() - heartbeat_elapsed_);
+}
+
 void Node::Impl::Step(Message m) {
   if (m.type == MessageType::kSnapshotStatus) {
     OnSnapshotSent(m.from, !m.reject, m.log_index);
@@ -326,6 +341,7 @@ Result<Position> Node::ProposeConfChange(const Membership& target) {
   return position;
 }
 
+int Node::IdleTicks() const { return impl_->IdleTicks(); }
 void Node::SetGrace(int ticks) { impl_->SetGrace(ticks); }
 void Node::Resize(size_t cache_bytes, size_t max_unapplied_bytes) {
   impl_->log_.set_cache_limit_bytes(cache_bytes);

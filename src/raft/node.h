@@ -151,6 +151,9 @@ class Node {
   // (2 * election_ticks calls are enough), and before a lease is used again: leases are counted in
   // ticks.
   void Tick();
+  // While the log is replicated and applied, nothing is due before this many ticks have passed, so
+  // the caller may sleep and count them afterwards. 0: the node is not idle.
+  int IdleTicks() const;
 
   // Tolerates this much more silence before it campaigns or steps down, and as the leader asks its
   // followers to do the same: copying a very large entry stalls a node. Leases are not extended.

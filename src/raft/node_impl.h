@@ -25,6 +25,7 @@ struct Node::Impl {
 
   // node.cc: dispatch, roles, proposals.
   void Tick();
+  int IdleTicks() const;
   void Step(Message m);
   Result<Position> Propose(Payload data);
   Position AppendOwn(EntryType type, Payload data);

@@ -37,6 +37,7 @@ class MembershipChanges {
   void OnAnswer(uint64_t ticket, const ChangeResult& result);
   void Pump(int64_t now_ns);
   void Abandon();
+  bool empty() const { return changes_.empty(); }
 
  private:
   struct Change {

@@ -17,6 +17,9 @@ constexpr int64_t kSteadyLinkNs = 1'000'000'000;
 // A peer that has received a snapshot needs a moment to stop asking for one.
 constexpr int64_t kSnapshotPauseNs = 3'000'000'000;
 constexpr size_t kPageBytes = 4096;
+// A follower applies its entries at the latest when they are this old, or this large together.
+constexpr int64_t kMaxGatherNs = 15'000'000;
+constexpr size_t kMaxGatheredBytes = 64 << 10;
 // A large write stalls each node it passes: the follower, the leader, the followers, and apply.
 constexpr int64_t kStallsPerLargeWrite = 4;
 // A node that has restarted knows neither how long syncs take nor for what its peers are waiting,
@@ -419,7 +422,11 @@ void RaftDriver::Pump(bool with_changes) {
       ForwardWaiting();
     }
     ObeyReady();
+    if (gathered_.empty()) continue;
+    const bool follows = node_.leader() != raft::kNoNode && node_.role() != raft::Role::kLeader;
+    if (!follows || gathered_bytes_ >= kMaxGatheredBytes || AwaitsCommits()) ApplyGathered();
   } while (!installing_ && node_.HasReady());
+  if (!gathered_.empty() && now_ns_ - gathering_since_ns_ >= kMaxGatherNs) ApplyGathered();
   if (with_changes) ReadAhead();
   if (with_changes) PumpChanges();
   GrantConfirmedReads();
@@ -632,6 +639,7 @@ void RaftDriver::ObeyReady() {
     // The state comes first: a crash in between leaves a state machine ahead of the log, which
     // start-up repairs; the other way round would lose the entries the snapshot stands for.
     installing_ = true;
+    if (!gathered_.empty()) ApplyGathered();
     work_->Install(*ready.snapshot);
     held_ = std::move(ready);
     return;
@@ -664,17 +672,40 @@ void RaftDriver::ObeyReady() {
     }
   }
   if (!ready.committed.empty()) {
-    for (const raft::Entry& entry : ready.committed) OnCommitted(entry);
+    for (const raft::Entry& entry : ready.committed) {
+      OnCommitted(entry);
+      gathered_bytes_ += entry.Size();
+    }
     out_->PublishCommit(node_.commit_index());
-    work_->Apply(std::move(ready.committed));
+    if (gathered_.empty()) {
+      gathered_ = std::move(ready.committed);
+      gathering_since_ns_ = now_ns_;
+    } else {
+      std::ranges::move(ready.committed, std::back_inserter(gathered_));
+    }
   }
   FinishReads(ready.read_states);
+}
+
+void RaftDriver::ApplyGathered() {
+  gathered_bytes_ = 0;
+  work_->Apply(std::exchange(gathered_, {}));
+}
+
+int64_t RaftDriver::IdleUntilNs() const {
+  const auto is_sent_snapshot = [](const auto& peer) { return peer.second == INT64_MAX; };
+  const bool has_work = pending_.size() > 0 || !forwarded_.empty() || !unasked_.empty() ||
+                        transferee_ || awaits_install_ || grace_ns_ > 0 || !changes_.empty() ||
+                        std::ranges::any_of(next_snapshot_ns_, is_sent_snapshot);
+  const int ticks = has_work ? 0 : node_.IdleTicks();
+  return ticks == 0 ? 0 : last_tick_ns_ + ticks * options_.tick_ns;
 }
 
 // Raft hands out only so much beyond what is applied. Nothing else may wait for that: apply itself
 // may need a verdict from a later entry, which a new leader cannot stamp before it has seen all.
 void RaftDriver::ReadAhead() {
   if (installing_ || scanned_ >= node_.commit_index() || options_.raft.lacks_state) return;
+  if (!gathered_.empty()) ApplyGathered();
   const std::vector<raft::Entry> entries =
       node_.ReadCommitted(scanned_ + 1, options_.limits.log_read_bytes);
   for (const raft::Entry& entry : entries) OnCommitted(entry);

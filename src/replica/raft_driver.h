@@ -250,6 +250,9 @@ class RaftDriver {
   // The same, but changes of the membership, and telling of them, are left to the next Pump.
   void PumpBriefly();
 
+  // When the next Pump is due if nothing happens. 0: there is work, which needs one at each tick.
+  int64_t IdleUntilNs() const;
+
   // Answers everything unanswered, at shutdown.
   void Abandon();
 
@@ -313,6 +316,7 @@ class RaftDriver {
   void ReadAhead();
   void OnCommitted(const raft::Entry& entry);
   void ObeyReady();
+  void ApplyGathered();
   void SendSnapshot(raft::NodeId peer);
   void Send(raft::Message& message);
   // Somebody at this node waits to hear of what is committed.
@@ -390,6 +394,11 @@ class RaftDriver {
   bool installing_ = false;
   bool awaits_install_ = false;
   std::optional<raft::Ready> held_;
+  // Committed entries that apply has not been given yet. A follower on which nobody waits for them
+  // wakes apply once for many.
+  std::vector<raft::Entry> gathered_;
+  size_t gathered_bytes_ = 0;
+  int64_t gathering_since_ns_ = 0;
   bool state_is_damaged_ = false;
   // When OnStateMissing may start the next transfer to each peer.
   std::map<raft::NodeId, int64_t> next_snapshot_ns_;

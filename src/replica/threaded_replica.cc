@@ -319,6 +319,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
 
   JobThreadOptions MakeJobThreadOptions() {
     return {.conditions = [this] { return JobConditions(); },
+            .is_idle = [this] { return intake().is_idle.load(); },
             .propose = [this](BatchBuilder items, auto done) { Propose(std::move(items), done); },
             .run_locally = [this](auto work, auto done) { worker_.Post([=] { work(), done(); }); }};
   }

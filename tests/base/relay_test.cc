@@ -31,5 +31,22 @@ TEST(RelayTest, TheLoopContinuesOnOneThreadAfterEachHandOver) {
   EXPECT_EQ(rounds, kRounds);
 }
 
+// The standby has had time to doze off. The test would hang if the call did not rouse it.
+TEST(RelayTest, ACallThatHangsAfterALongRestIsRelieved) {
+  Relay relay;
+  std::atomic<int> runs = 0;
+  relay.Start([&] {
+    if (++runs == 2) {
+      runs.notify_all();
+      return true;
+    }
+    std::this_thread::sleep_for(3 * kRelayInterval);
+    EXPECT_FALSE(relay.Call([&] { runs.wait(1); }));
+    return false;
+  });
+  relay.Join();
+  EXPECT_EQ(runs, 2);
+}
+
 }  // namespace
 }  // namespace metastore

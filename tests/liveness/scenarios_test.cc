@@ -73,6 +73,56 @@ class Scene final : public World {
   Witnesses witnesses_{this};
 };
 
+TEST(ScenarioTest, AnIdleNodeWakesOnlyForItsHeartbeatsAndKeepsItsLease) {
+  Scene scene(1);
+  const uint64_t turns = scene.machine(1).turns;
+  scene.RunFor(10 * kSecond);
+  EXPECT_LE(scene.machine(1).turns - turns, 200U);  // of 1,000 ticks
+
+  Scene three(3);
+  for (int i = 0; i < 1000; ++i) {
+    three.RunFor(7 * kMs);
+    ASSERT_TRUE(three.node(1)->role().Info().has_lease);
+    for (const raft::NodeId id : {1, 2, 3}) ASSERT_NE(three.node(id)->role().IdleUntilNs(), 0);
+  }
+}
+
+TEST(ScenarioTest, AnIdleClusterReplacesItsLeaderAsFastAsABusyOne) {
+  for (const bool closes : {true, false}) {
+    const auto failovers_ns = [closes](int64_t rest_ns) {
+      int64_t sum_ns = 0;
+      for (uint64_t seed = 1; seed <= 40; ++seed) {
+        Scene scene(3, seed);
+        scene.Write({1});
+        scene.RunFor(rest_ns + static_cast<int64_t>(seed) * 5 * kMs);
+        const int64_t crashed_ns = scene.time.now_ns();
+        scene.Crash(1, closes);
+        while (!scene.node(2)->leads() && !scene.node(3)->leads()) scene.time.RunNext();
+        sum_ns += scene.time.now_ns() - crashed_ns;
+      }
+      return sum_ns / 40;
+    };
+    EXPECT_LE(failovers_ns(5 * kSecond), failovers_ns(0) + 20 * kMs) << closes;
+  }
+}
+
+TEST(ScenarioTest, AFollowerWithoutWaitingClientsAppliesEntriesTogetherAndSoon) {
+  Scene scene(3);
+  const raft::Index before = scene.node(1)->applied();
+  const uint64_t applies = scene.machine(2).applies;
+  for (int64_t ticket = 1; ticket <= 200; ++ticket) {
+    scene.At(1, ticket * 4 * kMs, [ticket](Node& node) {
+      BatchBuilder batch;
+      batch.Add(ItemKind::kWrite, 2, 0, std::vector<std::string_view>{"INCR", "n"});
+      node.SubmitBatch(static_cast<uint64_t>(ticket), &batch);
+    });
+  }
+  scene.RunFor(810 * kMs);
+  EXPECT_LT(3 * (scene.machine(2).applies - applies), scene.node(1)->applied() - before);
+  scene.RunFor(50 * kMs);
+  EXPECT_EQ(scene.node(2)->Get("n"), "200");
+}
+
 // As in seed 96061, a node that has just started does not know how long an election takes.
 TEST(ScenarioTest, RequestsOutlastAnElectionAmongRestartedNodesWithSlowDisks) {
   for (uint64_t seed = 1; seed <= 40; ++seed) {

@@ -90,7 +90,16 @@ void World::Start(raft::NodeId id) {
 
 void World::Tick(Node& node) {
   OnTick(node);
-  At(node.id(), kTurnNs, [this](Node& later) { Tick(later); });
+  // An idle node gets a turn only when it has asked for one, or its clients have brought work.
+  At(
+      node.id(), kTurnNs,
+      [this](Node& later) {
+        const bool is_due = time.now_ns() >= later.role().IdleUntilNs();
+        if (is_due) later.role().ReadClock();
+        Tick(later);
+        if (is_due || later.HasWork() || later.driver().IdleUntilNs() == 0) later.Turn();
+      },
+      /*turns=*/false);
 }
 
 void World::Crash(raft::NodeId id, bool closes) {
@@ -197,6 +206,7 @@ std::string Node::Get(std::string_view key) const {
 }
 
 void Node::Turn() {
+  ++machine_.turns;
   ContinueApply();
   scripts_.OnTurn(driver().node(), UINT64_MAX, shown());
   OnTurn();
@@ -364,6 +374,7 @@ void Node::StartSync() {
 }
 
 void Node::Apply(std::vector<raft::Entry> entries) {
+  ++machine_.applies;
   scripts_.log().OnCommitted(entries, shown());
   SimulatedReplica::Apply(std::move(entries));
 }

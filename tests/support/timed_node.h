@@ -76,6 +76,8 @@ struct Machine {
   int64_t period_ns = 0;  // if set, it runs only at the start of each such period
   int64_t disk_hangs_until_ns = 0;
   int64_t apply_lags_until_ns = 0;  // an entry that begins before then computes until then
+  uint64_t turns = 0;               // of the raft role
+  uint64_t applies = 0;             // how often it has given entries to apply
   Replica* front = nullptr;         // see SimulatedReplica
   std::optional<std::vector<std::function<void()>>> missed;  // the events of a pause
   std::unique_ptr<Node> run;

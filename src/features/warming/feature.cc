@@ -1,13 +1,12 @@
 // Warm followers: the leader sends them samples of its clients' reads, which they repeat. Writes
 // reach the caches of all replicas anyway, but without this a new leader would have to read the
 // rest of the hot data from its files.
-#include <chrono>
 #include <memory>
 #include <string>
 #include <utility>
 
 #include "base/mutex.h"
-#include "base/ticker.h"
+#include "base/task_pool.h"
 #include "engine/core/released_versions.h"
 #include "engine/read_sample.h"
 #include "machine/feature_spec.h"
@@ -32,7 +31,7 @@ class WarmingService final : public server::NodeService, private replica::Part {
       : server_(parts.server), host_(parts.replica.MakePartHost()) {
     host_.peers->Handle({FrameType::kReadSample}, [this](auto /*from*/, auto& frame) {
       const MutexLock lock(mutex_);
-      received_ = frame.body;
+      if (std::exchange(received_, frame.body).empty()) reader_.Post([this] { RepeatReads(); });
       return true;
     });
     parts.replica.AddPart(this);
@@ -75,8 +74,7 @@ class WarmingService final : public server::NodeService, private replica::Part {
   int64_t next_turn_ns_ = 0;
   Mutex mutex_;
   std::string received_ GUARDED_BY(mutex_);
-  const Ticker reader_{"warming", std::chrono::milliseconds(kIntervalMs),
-                       [this] { RepeatReads(); }};
+  TaskPool reader_{"warming", 1};
 };
 
 std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts) {

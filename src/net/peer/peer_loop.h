@@ -5,11 +5,13 @@
 #include <event2/event.h>
 #include <sys/types.h>
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <string_view>
 
+#include "base/clock.h"
 #include "net/peer/peer_transport.h"
 #include "net/tls.h"
 #include "replica/peers/transport.h"
@@ -34,6 +36,8 @@ struct PeerLoop {
     if (entered) return;
     handler->Enter();
     entered = true;
+    // A planned sleep is added, but not a pause of the process, which must not rejuvenate messages.
+    if (sleep_ns > 0) now_ns = std::min(now_ns + sleep_ns, SystemClock()->BootNs());
   }
   void Leave() {
     entered = false;
@@ -45,6 +49,7 @@ struct PeerLoop {
   const int wake_fd;                             // an eventfd; negative: the same
   replica::TransportHandler* handler = nullptr;  // once the loop runs
   int64_t now_ns = 0;                            // when this turn began
+  int64_t sleep_ns = 0;                          // of an idle node, before this turn
   bool entered = false;
   bool checks_links = false;  // in this turn, once per kLinkCheckNs
 };

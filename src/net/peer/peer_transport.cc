@@ -3,6 +3,7 @@
 #include <event2/event.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <utility>
 
@@ -17,6 +18,9 @@ namespace metastore::net {
 namespace {
 
 using replica::wire::Channel;
+
+// libevent's clock advances in steps of up to this size, and it waits again if a timer seems early.
+constexpr int64_t kClockStepNs = 4'000'000;
 
 class PeerTransport : public replica::Transport {
  public:
@@ -33,17 +37,24 @@ class PeerTransport : public replica::Transport {
         event_new(loop_->base, loop_->wake_fd, EV_READ | EV_PERSIST | EV_ET, &OnWake, nullptr);
     event_add(wake, nullptr);
     const int64_t tick_ns = loop_->options.tick_ns;
-    const timeval tick{tick_ns / 1'000'000'000, (tick_ns % 1'000'000'000) / 1000};
     event* timer = event_new(
         loop_->base, -1, EV_PERSIST, [](evutil_socket_t, short, void*) {}, nullptr);
-    event_add(timer, &tick);
     loop_->Enter();
     int64_t checked_ns = 0;
+    bool is_ticking = false;
     while (!stopping_.load(std::memory_order_acquire)) {
       loop_->now_ns = SystemClock()->BootNs();
       loop_->checks_links = loop_->now_ns - checked_ns >= kLinkCheckNs;
       if (loop_->checks_links) checked_ns = loop_->now_ns;
       links_.Dial(listener_.last_contact_ns());
+      const int64_t idle_until_ns = handler->IdleUntilNs();
+      loop_->sleep_ns = idle_until_ns == 0 ? 0 : idle_until_ns - loop_->now_ns;
+      if (!std::exchange(is_ticking, idle_until_ns == 0) || !is_ticking) {
+        const int64_t steps = std::max<int64_t>(loop_->sleep_ns, 0) / kClockStepNs + 1;
+        const int64_t ns = is_ticking ? tick_ns : steps * kClockStepNs;
+        const timeval wait{ns / 1'000'000'000, (ns % 1'000'000'000) / 1000};
+        event_add(timer, &wait);
+      }
       loop_->Leave();
       event_base_loop(loop_->base, EVLOOP_ONCE);
       loop_->Enter();

@@ -47,7 +47,7 @@ struct PeerTransportOptions {
   // Whether a node with neither a secret nor a certificate may add itself with these credentials.
   // kUnavailable: it should ask again. Unset: any may.
   std::function<Status(const std::string& user, const std::string& password)> admit_join;
-  int64_t tick_ns = 10'000'000;  // the longest time without a turn
+  int64_t tick_ns = 10'000'000;  // the longest time without a turn, unless the node is idle
 };
 
 // kIoError: the peer port cannot be bound; the sentence says which and why.

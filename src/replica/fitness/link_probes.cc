@@ -81,12 +81,14 @@ Delay Lateness::Get() const {
 }
 
 void LinkProbes::SendDue(const Fitness& own, int64_t now_ns) {
+  if (now_ns < next_ns()) return;
   for (size_t channel = 0; channel < due_ns_.size(); ++channel) {
-    if (now_ns < due_ns_[channel]) continue;
+    if (now_ns < due_ns_[channel] && !is_together_) continue;
     due_ns_[channel] =
         now_ns + kLeastIntervalNs + static_cast<int64_t>(random_.Uniform(kIntervalSpreadNs));
     for (const auto& [id, peer] : peers_) Send(id, static_cast<Channel>(channel), own, now_ns);
   }
+  if (is_together_) due_ns_.fill(due_ns_[0]);
 }
 
 void LinkProbes::Send(raft::NodeId to, Channel channel, const Fitness& own, int64_t now_ns) {

@@ -5,6 +5,7 @@
 // counts as working. The receiver measures, and reports the result to the sender. Raft role.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <map>
@@ -67,6 +68,9 @@ class LinkProbes {
 
   // Sends the probes that are due. Those on the Raft channel carry `own`.
   void SendDue(const Fitness& own, int64_t now_ns);
+  // An idle node probes all channels at the same time, so that both ends wake less often.
+  void set_together(bool is_together) { is_together_ = is_together; }
+  int64_t next_ns() const { return *std::ranges::min_element(due_ns_); }
   // Makes the channel's next probes due at once.
   void OnLinkUp(raft::NodeId peer, wire::Channel channel);
   // The peer may have died, so its last report no longer counts.
@@ -94,6 +98,7 @@ class LinkProbes {
   Transport* const transport_;
   Random random_;
   std::array<int64_t, wire::kChannels> due_ns_ = {};
+  bool is_together_ = false;
   std::map<raft::NodeId, Peer> peers_;  // the members as of the last Judge
 };
 

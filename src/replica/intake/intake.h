@@ -31,6 +31,9 @@ struct Intake {
   // A time and not a flag, because after a pause a loop may run before the raft role does.
   std::atomic<int64_t> open_until_ns{INT64_MAX};
   std::atomic<bool> is_resuming{false};  // from a pause, so news of an absence may be unread
+  // The log has stood still for a second, and this node has few commands. Threads that poll may
+  // then sleep longer. The loops are woken when it ends.
+  std::atomic<bool> is_idle{false};
   std::atomic<HandoverPhase> handover{HandoverPhase::kNone};
   std::atomic<uint64_t> absences{0};             // how often this run of the node has been away
   std::atomic<int64_t> cut_off_ns{0};            // when it last had no majority to work with

@@ -28,7 +28,7 @@ void JobThread::Main() {
   std::vector<std::optional<size_t>> ended;
   while (!stopping_) {
     const jobs::Conditions node = options_.conditions();
-    const int64_t next_ns = scheduler_.Run(node);
+    const int64_t next_ns = scheduler_.Run(node, options_.is_idle() && !node.may_propose);
     ended_.WaitAndTakeAllFor(std::chrono::nanoseconds(next_ns - node.now_ns), &ended);
     for (const std::optional<size_t>& job : ended) {
       if (job) scheduler_.OnStepEnded(*job);

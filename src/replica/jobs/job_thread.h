@@ -17,6 +17,7 @@ namespace metastore::replica {
 struct JobThreadOptions {
   // Called before each round. What has been answered should be visible when it returns.
   std::function<jobs::Conditions()> conditions;
+  std::function<bool()> is_idle = [] { return false; };  // see Intake
   // Both call `done` exactly once, on any thread, whatever the outcome.
   std::function<void(BatchBuilder items, std::function<void()> done)> propose;
   std::function<void(std::function<void()> work, std::function<void()> done)> run_locally;

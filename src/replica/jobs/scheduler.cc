@@ -38,7 +38,10 @@ int64_t Scheduler::DueNs(const Slot& slot, const Conditions& node) const {
   return urgent ? std::min(slot.measure_ns, slot.rest_until_ns) : slot.measure_ns;
 }
 
-int64_t Scheduler::Run(const Conditions& node) {
+int64_t Scheduler::Run(const Conditions& node, bool is_idle) {
+  const int64_t due_ns = node.now_ns + (is_idle ? kIdleMeasureIntervalNs : kMeasureIntervalNs);
+  if (node.now_ns >= next_measure_ns_ || due_ns < next_measure_ns_) next_measure_ns_ = due_ns;
+  for (Slot& slot : slots_) slot.measure_ns = std::min(slot.measure_ns, next_measure_ns_);
   std::unique_ptr<engine::View> view;
   int64_t next_ns = INT64_MAX;
   for (size_t job = 0; job < slots_.size(); ++job) {
@@ -63,7 +66,7 @@ void Scheduler::Visit(size_t job, const Round& round) {
   const int64_t now_ns = round.node.now_ns;
   const Backlog backlog = slot.backlog = slot.job->Measure(round);
   board_.rows[job].backlog.store(backlog.size, std::memory_order_relaxed);
-  slot.measure_ns = now_ns + kMeasureIntervalNs;
+  slot.measure_ns = next_measure_ns_;
   if (std::exchange(slot.ended, false)) {
     const bool futile = backlog.size > 0 && backlog.progress == slot.progress_at_start;
     slot.futile_attempts = futile ? slot.futile_attempts + 1 : 0;

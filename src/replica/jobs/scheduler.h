@@ -16,6 +16,7 @@
 namespace metastore::replica::jobs {
 
 inline constexpr int64_t kMeasureIntervalNs = 100'000'000;
+inline constexpr int64_t kIdleMeasureIntervalNs = 500'000'000;
 // A step has one share for so many units of backlog, up to kMaxShares.
 inline constexpr uint64_t kUnitsPerShare = 8;
 inline constexpr uint64_t kMaxShares = 16;
@@ -32,7 +33,8 @@ class Scheduler {
 
   // Does what is due and returns when to call it again. Call it also after OnStepEnded and when a
   // job becomes urgent. The engine should show the effects of the steps that have ended.
-  int64_t Run(const Conditions& node);
+  // With `is_idle`, nothing but this node's own steps can change a backlog that it could work on.
+  int64_t Run(const Conditions& node, bool is_idle = false);
   void OnStepEnded(size_t job);
 
   const Board& board() const { return board_; }  // any thread
@@ -60,6 +62,7 @@ class Scheduler {
   std::vector<Slot> slots_;
   Board board_;
   int64_t next_cycle_ns_ = 0;
+  int64_t next_measure_ns_ = 0;  // of all jobs together, so that the thread wakes once for them
 };
 
 }  // namespace metastore::replica::jobs

@@ -83,8 +83,10 @@ class TransportHandler {
   virtual void OnContact(raft::NodeId /*peer*/, const PeerContact& /*contact*/) {}
   // A stranger's Join; answer it with AnswerJoin, once, or never.
   virtual void OnJoin(uint64_t connection, std::string_view body) = 0;
-  // After the events of each turn of the loop, and at least once per tick.
+  // After the events of each turn of the loop, and at least once per tick unless it is idle.
   virtual void OnTurn() = 0;
+  // After OnTurn: the boot time until which the handler needs no turn, or 0.
+  virtual int64_t IdleUntilNs() const { return 0; }
 };
 
 class Transport {

@@ -17,6 +17,8 @@ namespace {
 // What another thread than the role's writes.
 constexpr size_t kLittleBytes = 8 << 10;
 constexpr int64_t kQuickSyncNs = 1'000'000;
+// A thread whose clients all wait for a write syncs it itself, unless that takes longer than this.
+constexpr int64_t kBearableSyncNs = 2'000'000;
 // The system is asked so often for the room on the disk: meanwhile no disk takes more than
 // kMinLogFloorBytes.
 constexpr int64_t kAskDiskNs = 1'000'000;
@@ -71,9 +73,14 @@ void LogRole::PutRecord(std::string name, std::string value) {
   strand_.Put(RecordTask{std::move(name), std::move(value)});
 }
 
+bool LogRole::syncs_are_quick() const {
+  return sync_ns_.load(std::memory_order_relaxed) < kQuickSyncNs;
+}
+
 bool LogRole::TryWrite() {
   if (strand_.empty()) return false;
-  const bool may = syncs_are_quick_.load(std::memory_order_relaxed) && HasRoom(kLittleBytes);
+  const bool may =
+      sync_ns_.load(std::memory_order_relaxed) < kBearableSyncNs && HasRoom(kLittleBytes);
   uint64_t bytes = 0;
   return strand_.TryDo(
       [this, may, &bytes](const Task& task) {
@@ -161,7 +168,7 @@ void LogRole::Do(std::vector<Task>& tasks) {
     const int64_t began_ns = clock_->BootNs();
     CHECK_OK(log_->Append(gathered));
     const int64_t took_ns = clock_->BootNs() - began_ns;
-    syncs_are_quick_.store(took_ns < kQuickSyncNs, std::memory_order_relaxed);
+    sync_ns_.store(took_ns, std::memory_order_relaxed);
     options_.latency_events->Took(LatencyEvent::kLogSync, took_ns, *clock_);
     sync_latency_.Record(static_cast<uint64_t>(took_ns) / 1000);
     ++syncs_;

@@ -59,7 +59,7 @@ class LogRole {
   }
   // Has the role's thread do what waits.
   void Call() { strand_.CallIfWaiting(); }
-  bool syncs_are_quick() const { return syncs_are_quick_.load(std::memory_order_relaxed); }
+  bool syncs_are_quick() const;
   bool waits_for_room() const { return waits_for_room_.load(); }
   uint64_t syncs() const { return syncs_.load(); }
   const PublishedHistogram& sync_latency() const { return sync_latency_; }
@@ -101,7 +101,7 @@ class LogRole {
   raft::Index flushed_ = 0;    // at the last maintenance
   std::thread thread_;
   std::atomic<bool> awaits_maintenance_{false};
-  std::atomic<bool> syncs_are_quick_{true};  // the last one was
+  std::atomic<int64_t> sync_ns_{0};  // of the last one
   std::atomic<bool> waits_for_room_{false};
   std::atomic<uint64_t> free_disk_bytes_{0};
   std::atomic<int64_t> asked_disk_ns_{INT64_MIN / 2};  // for them

@@ -17,6 +17,10 @@ constexpr int64_t kTopologyIntervalNs = 20'000'000;
 constexpr int64_t kApplyWatchIntervalNs = 250'000'000;
 // A short request-timeout must not take a node out of service for a brief stall.
 constexpr int64_t kLeastStuckAlarmNs = 5'000'000'000;
+constexpr int64_t kIdleAfterNs = 1'000'000'000;
+constexpr uint64_t kMaxIdleCommandsPerS = 100;
+// The periodic duties of an idle node tolerate this much.
+constexpr int64_t kMaxSleepNs = 100'000'000;
 
 }  // namespace
 
@@ -153,6 +157,22 @@ void RaftRole::Turn() {
   if (auto record = promise_.NextRecord((now_ns_ - started_ns_) / options_.driver.tick_ns)) {
     host_->PutRecord(kPromiseRecord, std::move(*record));
   }
+  PlanSleep();
+}
+
+void RaftRole::PlanSleep() {
+  const int64_t due_ns = driver_->IdleUntilNs();
+  const raft::Index index = driver_->node().last_index();
+  if (std::exchange(busy_index_, index) != index || due_ns == 0 ||
+      intake_->handover != HandoverPhase::kNone || failover_.pending() ||
+      (options_.commands_per_s && options_.commands_per_s() > kMaxIdleCommandsPerS)) {
+    busy_ns_ = now_ns_;
+  }
+  const bool is_idle = now_ns_ - busy_ns_ >= kIdleAfterNs;
+  fitness_.probes().set_together(is_idle);
+  idle_until_ns_ =
+      is_idle ? std::min({due_ns, fitness_.probes().next_ns(), now_ns_ + kMaxSleepNs}) : 0;
+  if (intake_->is_idle != is_idle && intake_->is_idle.exchange(is_idle)) intake_->WakeLoops();
 }
 
 void RaftRole::MeasurePace() {
@@ -199,6 +219,10 @@ void RaftRole::TurnBriefly() {
   thread_.Bind();
   driver_->PumpBriefly();
   transport_->Flush();
+  if (idle_until_ns_ == 0) return;
+  if (driver_->IdleUntilNs() != 0 && driver_->node().last_index() == busy_index_) return;
+  idle_until_ns_ = 0;
+  transport_->Wake();
 }
 
 void RaftRole::OnAppliedMembership(const AppliedMembership& applied) {

@@ -121,6 +121,7 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   void Enter() override;
   void Leave() override { host_->Leave(); }
   void OnTurn() override { host_->OnTurn(); }
+  int64_t IdleUntilNs() const override { return idle_until_ns_; }
   bool OnFrame(raft::NodeId from, const wire::Frame& frame) override;
   void OnLinkUp(raft::NodeId peer, wire::Channel channel) override;
   void OnLinkDown(raft::NodeId peer, wire::Channel channel) override;
@@ -162,6 +163,7 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   void ProposeTopology();
   void MeasurePace();
   void WatchApply();
+  void PlanSleep();
   void Publish();
   void PublishCopies();
 
@@ -191,6 +193,9 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   int64_t last_info_ns_ = 0;
   int64_t last_topology_ns_ = 0;
   int64_t slow_frame_ns_ = 0;
+  int64_t busy_ns_ = 0;  // when the node was last seen with work
+  raft::Index busy_index_ = 0;
+  int64_t idle_until_ns_ = 0;
   std::atomic<int64_t> round_ns_{0};
   std::atomic<uint64_t> window_bytes_{UINT64_MAX};
   std::atomic<bool> copies_are_watched_{false};

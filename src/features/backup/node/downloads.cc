@@ -11,6 +11,7 @@ namespace metastore::backup {
 namespace {
 
 constexpr std::chrono::milliseconds kSweepInterval(500);
+constexpr std::chrono::milliseconds kIdleInterval(3'600'000);
 
 Status Failed(const Status& cause) {
   log::warn("a backup download failed: {}", cause.message());
@@ -34,7 +35,7 @@ void Downloads::Continue(const Owner& owner, const Done& done) {
 
 void Downloads::Run() {
   std::vector<std::function<void()>> tasks;
-  while (inbox_.WaitAndTakeAllFor(kSweepInterval, &tasks)) {
+  while (inbox_.WaitAndTakeAllFor(downloads_.empty() ? kIdleInterval : kSweepInterval, &tasks)) {
     for (const std::function<void()>& task : tasks) task();
     DropAbandoned();
   }

@@ -11,6 +11,7 @@ namespace metastore::migration {
 namespace {
 
 constexpr std::chrono::milliseconds kSuperviseInterval(100);
+constexpr std::chrono::milliseconds kIdleInterval(500);
 
 }  // namespace
 
@@ -55,7 +56,10 @@ void ImportService::Supervise(const std::future<void>& stopped) {
   prctl(PR_SET_NAME, "follow");
   replica::Replica& replica = log_.replica();
   uint64_t running = 0;
-  while (stopped.wait_for(kSuperviseInterval) != std::future_status::ready) {
+  const auto interval = [&] {
+    return running == 0 && replica.intake().is_idle ? kIdleInterval : kSuperviseInterval;
+  };
+  while (stopped.wait_for(interval()) != std::future_status::ready) {
     const std::optional<Plan> plan = ReadPlan(*replica.NewView());
     const bool follows = plan && replica.Info().role == raft::Role::kLeader;
     const uint64_t wanted = follows ? plan->generation : 0;
