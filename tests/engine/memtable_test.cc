@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/random.h"
+#include "engine/core/page.h"
 #include "engine/hash_memtable.h"
 #include "engine/rocks.h"
 #include "engine/tree_memtable.h"
