@@ -182,6 +182,12 @@ void AwaitRound(std::chrono::milliseconds interval) {
   ++rounds->begun_count;
 }
 
+void WantRound() {
+  const MutexLock lock(rounds->mutex);
+  rounds->is_wanted = true;
+  rounds->wanted.NotifyOne();
+}
+
 void EndRound(int64_t wake_bytes, int64_t wait_bytes) {
   const MutexLock lock(rounds->mutex);
   wake_level = wake_bytes;

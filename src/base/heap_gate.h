@@ -26,6 +26,8 @@ void Return(uint64_t bytes);
 void BecomeKeeper();
 // Returns after the interval, or as soon as the heap reaches a level.
 void AwaitRound(std::chrono::milliseconds interval);
+// Ends that wait. Any thread.
+void WantRound();
 // Lets the threads go on that were waiting when the round began. When HeapBytes passes the first
 // level, the next round begins; past the second, allocations wait for it.
 void EndRound(int64_t wake_bytes, int64_t wait_bytes);

@@ -65,6 +65,7 @@ MemoryWatch::MemoryWatch(const server::Config* config, engine::Engine* engine,
 MemoryWatch::~MemoryWatch() {
   MemoryBudget::SetMakeRoom(nullptr);
   is_stopping_ = true;
+  if (heap_gate::IsInstalled()) heap_gate::WantRound();
   keeper_.join();
 }
 

@@ -45,7 +45,8 @@ class HttpServer {
   void Retry();
   // Ten times a second, unless it is idle.
   void Tick();
-  bool IsIdle() const { return connections_.empty() && accepting_ && requests() == 0; }
+  // A shard takes a long gap between two ticks for a pause of the process.
+  bool IsIdle() const { return connections_.empty() && accepting_ && !IsSplit(); }
   // Accepts no more connections; requests that come on open ones are answered 503.
   void Stop();
   // Accepts or closes every client that has connected so far.

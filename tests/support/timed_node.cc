@@ -206,7 +206,7 @@ std::string Node::Get(std::string_view key) const {
 }
 
 void Node::Turn() {
-  ++machine_.turns;
+  ++world_->machine(id_).turns;
   ContinueApply();
   scripts_.OnTurn(driver().node(), UINT64_MAX, shown());
   OnTurn();
@@ -374,7 +374,7 @@ void Node::StartSync() {
 }
 
 void Node::Apply(std::vector<raft::Entry> entries) {
-  ++machine_.applies;
+  ++world_->machine(id_).applies;
   scripts_.log().OnCommitted(entries, shown());
   SimulatedReplica::Apply(std::move(entries));
 }

@@ -170,8 +170,9 @@ void RaftRole::PlanSleep() {
   }
   const bool is_idle = now_ns_ - busy_ns_ >= kIdleAfterNs;
   fitness_.probes().set_together(is_idle);
-  idle_until_ns_ =
-      is_idle ? std::min({due_ns, fitness_.probes().next_ns(), now_ns_ + kMaxSleepNs}) : 0;
+  // TopologyWatch would take a longer sleep for a pause of the process.
+  const int64_t end_ns = now_ns_ + std::min(kMaxSleepNs, options_.topology.down_after_ns / 4);
+  idle_until_ns_ = is_idle ? std::min({due_ns, fitness_.probes().next_ns(), end_ns}) : 0;
   if (intake_->is_idle != is_idle && intake_->is_idle.exchange(is_idle)) intake_->WakeLoops();
 }
 
