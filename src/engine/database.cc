@@ -202,12 +202,12 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
   }
   if (!status.ok()) return FromRocks(status, "cannot open the database " + path);
   std::copy(handles.begin(), handles.end(), database->families_.begin());
-  RETURN_IF_ERROR(CheckBlobSizes(database->db(), database->family(Family::kData)));
   database->files_->set_waits(true);
   database->files_->set_kept_bytes(given.log_floor_bytes);
   database->guard_.Attach(database->db(), handles);
   database->pace_.Attach(database->db(), database->families_);
   RETURN_IF_ERROR(database->stamps_.Load(database->db(), handles));
+  RETURN_IF_ERROR(CheckBlobSizes(database->db(), database->family(Family::kData)));
   database->pages_.Attach(database->db(), database->family(Family::kData));
   database->dead_space_.Find(*database);
   if (HasNoRows(database->db(), database->family(Family::kMeta))) {
