@@ -424,7 +424,8 @@ void RaftDriver::Pump(bool with_changes) {
     ObeyReady();
     if (gathered_.empty()) continue;
     const bool follows = node_.leader() != raft::kNoNode && node_.role() != raft::Role::kLeader;
-    if (!follows || gathered_bytes_ >= kMaxGatheredBytes || AwaitsCommits()) ApplyGathered();
+    const bool is_awaited = AwaitsCommits() || gathered_.front().index <= granted_;
+    if (!follows || is_awaited || gathered_bytes_ >= kMaxGatheredBytes) ApplyGathered();
   } while (!installing_ && node_.HasReady());
   if (!gathered_.empty() && now_ns_ - gathering_since_ns_ >= kMaxGatherNs) ApplyGathered();
   if (with_changes) ReadAhead();
@@ -627,6 +628,7 @@ void RaftDriver::GrantConfirmedReads() {
   // off meanwhile: such a read waits here, where it has a deadline.
   std::erase_if(confirmed_, [this](const std::pair<raft::Index, Read>& waiting) {
     if (waiting.first > node_.commit_index()) return false;
+    granted_ = std::max(granted_, waiting.first);
     work_->GrantRead(waiting.first, waiting.second.lane, waiting.second.ticket);
     return true;
   });

@@ -399,6 +399,7 @@ class RaftDriver {
   std::vector<raft::Entry> gathered_;
   size_t gathered_bytes_ = 0;
   int64_t gathering_since_ns_ = 0;
+  raft::Index granted_ = 0;  // a read may be granted before its entries are in the local log
   bool state_is_damaged_ = false;
   // When OnStateMissing may start the next transfer to each peer.
   std::map<raft::NodeId, int64_t> next_snapshot_ns_;

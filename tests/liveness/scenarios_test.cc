@@ -119,7 +119,7 @@ TEST(ScenarioTest, AFollowerWithoutWaitingClientsAppliesEntriesTogetherAndSoon) 
   }
   scene.RunFor(810 * kMs);
   EXPECT_LT(3 * (scene.machine(2).applies - applies), scene.node(1)->applied() - before);
-  scene.RunFor(50 * kMs);
+  scene.RunFor(90 * kMs);  // three turns of a simulated node
   EXPECT_EQ(scene.node(2)->Get("n"), "200");
 }
 

@@ -30,6 +30,7 @@ class Leader : public DriverOutputs,
   // Of changes of membership, by ticket.
   const std::map<uint64_t, Status>& answers() const { return answers_; }
   const std::vector<raft::Message>& sent() const { return sent_; }
+  raft::Index applied() const { return applied_.index; }
 
   // 10 ms pass, and each of `peers` says that its log holds what the leader's does up to `match`.
   void Turn(raft::Index match = 0, const std::vector<raft::NodeId>& peers = {2}) {
@@ -274,6 +275,44 @@ TEST(RaftDriverTest, AFollowerForwardsMoreThanItsLinkHoldsWhileNothingIsApplied)
     node.Turn();
   }
   EXPECT_EQ(node.forwarded, (std::vector<uint64_t>{1, 2, 3, 4, 5}));
+}
+
+TEST(RaftDriverTest, AFollowerGathersEntriesUnlessAReadWaitsForThem) {
+  for (const bool reads : {false, true}) {
+    Leader node;
+    GrowToThree(&node);
+    RaftDriver& driver = node.driver();
+    const raft::Index next = driver.node().last_index() + 1;
+    raft::Message append;
+    append.type = raft::MessageType::kAppend;
+    append.from = 2;
+    append.to = 1;
+    append.log_index = next - 1;
+    append.log_term = driver.node().term();
+    append.term = append.log_term + 1;
+    append.commit_index = next;
+    append.entries = *node.Read(1, 2, SIZE_MAX);
+    append.entries[0].index = next;
+    append.entries[0].term = append.term;
+    driver.OnRaftMessage(append);
+    driver.Pump();
+    if (reads) {
+      // The read is granted while the entry is still on its way to the disk.
+      driver.RequestRead(0, 1);
+      driver.Pump();
+      raft::Message grant = node.sent().back();
+      ASSERT_EQ(grant.type, raft::MessageType::kReadIndex);
+      grant.type = raft::MessageType::kReadIndexReply;
+      std::swap(grant.from, grant.to);
+      grant.commit_index = next;
+      driver.OnRaftMessage(grant);
+    }
+    node.Turn();
+    EXPECT_EQ(node.applied(), reads ? next : next - 1);
+    node.Turn();
+    node.Turn();
+    EXPECT_EQ(node.applied(), next);
+  }
 }
 
 // It always lacks what was committed during the last round trip.
