@@ -20,6 +20,8 @@ WAIT = re.compile(r"(AwaitEvents|pthread_cond_(timed|clock)?wait|sem_(timed|cloc
 FLUSH = ["ACL", "SETUSER", "flush"]
 # A follower learns from the next entry that an entry is committed.
 NEXT_ENTRY = ["SET", "next", "entry"]
+# Under the fixed clock, a follower gathers entries until a read needs them.
+READ = ["EXISTS", "key"]
 
 
 @dataclass(frozen=True)
@@ -67,6 +69,7 @@ def count(program: Program, load: Load) -> Count:
             server, leader = cluster.nodes[load.node], cluster.nodes[LEADER]
             await_idle = cluster.await_idle
             flush.append([NEXT_ENTRY])
+            reader = stack.enter_context(contextlib.closing(Client(server.port)))
         client = stack.enter_context(contextlib.closing(Client(leader.port)))
         if load.has_subscriber or load.blocked:
             receiver = stack.enter_context(contextlib.closing(Client(leader.port)))
@@ -88,17 +91,27 @@ def count(program: Program, load: Load) -> Count:
                     receiver.skip_reply("PUBLISH")
                 await_idle()
 
+        def apply_all() -> None:
+            if server is not leader:
+                reader.send([READ])
+                cluster.await_reply(reader)
+                reader.skip_replies([READ])
+                await_idle()
+
         await_idle()
         send(load.fill.batches() if load.fill else [])
         send(load.warm_up(), load.blocked)
         send(flush)
+        apply_all()
         # This is slow on a busy host, and a pipeline shares the cost of an extra wake-up.
         if load.pipeline == 1:
             server.serialize_threads()
         server.dump()
         send(load.counted(), load.blocked)
+        apply_all()
         dumps = [server.dump()] if load.is_lone_write else []
         send(flush)
+        apply_all()
         graph = callgraph.read(*dumps, server.dump())
         before_flush = callgraph.read(*dumps) if dumps else None
     if flush and not any("rocksdb::FlushJob::" in function for function in graph.exclusive):
