@@ -30,9 +30,12 @@ def flush(node):
 
 
 def fill(nodes):
-    assert run(nodes[0], "MSET", *itertools.chain(*VALUES.items())) == b"OK"
-    for node in nodes:
-        flush(node)
+    # RocksDB rewrites a table that has no older one below it, at a time that INFO does not show.
+    # That would undo damage, so another table comes first.
+    for values in ({"table:0": b"older"}, VALUES):
+        assert run(nodes[0], "MSET", *itertools.chain(*values.items())) == b"OK"
+        for node in nodes:
+            flush(node)
 
 
 def has_all_values(node):
