@@ -78,7 +78,8 @@ TEST(ConfigurationTest, DeclaredUsersHoldBeforeAQuorumAndThenOnEveryNode) {
   Cluster cluster(3);
   const std::string file = cluster.directory() + "/conf";
   WriteUsers(file, "user app on >pw ~app:* +@all (~other:* +get)\n");
-  cluster.node(0).extra_flags = {"--config", file};
+  // The first write waits for the second node to start and for an election.
+  cluster.node(0).extra_flags = {"--config", file, "--request-timeout", "60000"};
   cluster.Start(0);
   ASSERT_TRUE(WaitFor([&] { return PortAnswers(cluster.node(0).http_port()); }));
   EXPECT_TRUE(

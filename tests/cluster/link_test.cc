@@ -118,11 +118,17 @@ TEST(SnapshotLinkTest, ATransferThatIsCutGoesOnWhereItWas) {
   const int64_t before = proxy.Bytes(from, to);
   cluster.Start(behind);
   const int64_t state = int64_t{kKeys} * static_cast<int64_t>(kValueBytes);
+  // The bytes on the link would also count what the cuts have wasted.
+  const auto acknowledged = [&]() -> int64_t {
+    const std::string text = Http(cluster.node(leader).http_port(), "GET", "/-/metrics").body;
+    const size_t line = text.find("\nmetastore_raft_snapshot_transferred_bytes");
+    return line == std::string::npos ? 0 : std::stoll(text.substr(text.find(' ', line)));
+  };
   int cuts = 0;
   for (int64_t next = state / 6; next < state; next += state / 6) {
     // By bytes, not by time: each cut falls into another place of the transfer.
     ASSERT_TRUE(WaitFor([&] {
-      return proxy.Bytes(from, to) - before >= next ||
+      return acknowledged() >= next ||
              cluster.node(behind).Metric("raft_snapshots_installed_total") > 0;
     }));
     proxy.Reset(from, to);
