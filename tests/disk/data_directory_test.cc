@@ -107,6 +107,8 @@ TEST_F(DataDirectoryTest, ADamagedOrMissingIdentityIsFound) {
   EXPECT_EQ(Open("c1", 1).code(), Code::kCorruption);
   std::filesystem::remove(file);
   std::filesystem::create_directory(path_ + "/raft");
+  EXPECT_EQ(Open("c1", 1).code(), Code::kInvalidArgument) << "it may be another program's folder";
+  WriteWhole(path_ + "/raft.size", "");
   EXPECT_EQ(Open("c1", 1).code(), Code::kCorruption);
 }
 
