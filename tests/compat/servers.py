@@ -146,6 +146,8 @@ class Servers:
         for node in nodes:
             self._wait_for(node, "SET probe:write 1", "+OK")
         ask(nodes[0].port, "DEL probe:write")
+        for node in nodes[1:]:  # A follower that is behind would tell its first listeners of these.
+            self._wait_for(node, "EXISTS probe:write", ":0")
         return nodes
 
     def redis(self, name="redis", options=(), binary=None):

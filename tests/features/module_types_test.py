@@ -242,6 +242,7 @@ class ModuleTypesTest(backup_support.BackupCase):
         self.configure("change-stream", "changes")
         events, invalidations = self.connect(self.nodes[0]), self.connect(self.nodes[1])
         events("PSUBSCRIBE", "__keyevent@0__:*")
+        self.other("DBSIZE")  # A follower that is behind would invalidate all keys.
         self.other("CLIENT", "TRACKING", "ON", "REDIRECT", invalidations("CLIENT", "ID"))
         invalidations("SUBSCRIBE", "__redis__:invalidate")
         for value in VALUES:
