@@ -134,7 +134,10 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::Open(const std::string& pa
   } else if (read.code() == Code::kNotFound) {
     // Without our log it may be another program's directory, which a repair must not move.
     if (ListDirectory(path + "/db").ok() || ListDirectory(path + "/raft").ok()) {
-      return Status::InvalidArgument(LacksIdentity(path));
+      return Status::InvalidArgument(
+          LacksIdentity(path) +
+          ". Nothing has been deleted. If it belongs to another program, choose another "
+          "--data-dir. Otherwise replace this member, or restore a backup");
     }
     if (cluster_id.empty()) return Status::NotFound();
     identity.cluster_id = cluster_id;
