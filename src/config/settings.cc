@@ -39,7 +39,9 @@ Settings Derive(Settings settings) {
       settings.data_dir = "data/" + host + "-" + std::to_string(port);
     }
   }
-  if (settings.io_threads == 0) settings.io_threads = IoThreadsFor(AvailableCores());
+  // The threads start once, and CONFIG SET comes here again.
+  static const int64_t cores = AvailableCores();
+  if (settings.io_threads == 0) settings.io_threads = IoThreadsFor(cores);
   const bool has_other_way = settings.tls_port != 0 || !settings.unixsocket.empty();
   if (settings.redis_port == -1 || (settings.redis_port == 0 && !has_other_way)) {
     settings.redis_port = kFirstRedisPort + settings.id - 1;
