@@ -4,6 +4,7 @@
 #include <bit>
 #include <cstring>
 #include <string>
+#include <utility>
 
 #include "base/algorithms/byte_kernels.h"
 #include "base/check.h"
@@ -192,7 +193,7 @@ unsigned TruthOf(BitOperation operation) {
     case BitOperation::kXor:
       return 0b0110;
     case BitOperation::kNot:
-      return 0b0011;
+      return 0b0101;
     case BitOperation::kDiff:
       return 0b0100;
     case BitOperation::kDiff1:
@@ -203,31 +204,27 @@ unsigned TruthOf(BitOperation operation) {
   CHECK_MSG(false, "an unknown operation on bits");
 }
 
-// *a becomes the combination, as long as the longer of the two.
-void CombineInto(BitOperation operation, std::string* a, std::string_view b) {
+// Combines *a with the zeros that follow an operand of this size.
+void CombineWithRest(BitOperation operation, std::string* a, size_t size) {
   static constexpr char kZeros[4096] = {};
-  if (b.size() > a->size()) a->resize(b.size(), '\0');
-  BestByteKernels().combine(TruthOf(operation), a->data(), b);
   if ((TruthOf(operation) & 0b0101) == 0b0100) return;  // zeros change nothing
-  for (size_t at = b.size(); at < a->size(); at += sizeof kZeros) {
+  for (size_t at = size; at < a->size(); at += sizeof kZeros) {
     BestByteKernels().combine(TruthOf(operation), a->data() + at,
                               {kZeros, std::min(sizeof kZeros, a->size() - at)});
   }
 }
 
-// *once has the bits that were set in exactly one source so far, and *twice those set in more.
-void CountInto(std::string* once, std::string* twice, std::string_view source) {
+// `once` has the bits that were set in exactly one source so far, and `twice` those set in more.
+void CountInto(char* once, char* twice, std::string_view source) {
   constexpr size_t kPieceBytes = 4096;
-  once->resize(std::max(once->size(), source.size()), '\0');
-  twice->resize(once->size(), '\0');
   const auto combine = BestByteKernels().combine;
   for (size_t at = 0; at < source.size(); at += kPieceBytes) {
     const std::string_view piece = source.substr(at, kPieceBytes);
     std::string again(piece);
-    combine(TruthOf(BitOperation::kAnd), again.data(), {once->data() + at, piece.size()});
-    combine(TruthOf(BitOperation::kOr), twice->data() + at, again);
-    combine(TruthOf(BitOperation::kOr), once->data() + at, piece);
-    combine(TruthOf(BitOperation::kDiff), once->data() + at, {twice->data() + at, piece.size()});
+    combine(TruthOf(BitOperation::kAnd), again.data(), {once + at, piece.size()});
+    combine(TruthOf(BitOperation::kOr), twice + at, again);
+    combine(TruthOf(BitOperation::kOr), once + at, piece);
+    combine(TruthOf(BitOperation::kDiff), once + at, {twice + at, piece.size()});
   }
 }
 
@@ -240,24 +237,32 @@ Result<uint64_t> CombineBits(Txn& txn, int db, BitOperation operation, std::stri
   const bool with_union = operation == BitOperation::kDiff1 || operation == BitOperation::kAndOr;
   const uint64_t buffers = with_union || operation == BitOperation::kOne ? 2 : 1;
   std::string result, united;
+  size_t longest = 0;
   for (size_t i = 0; i < sources.size(); ++i) {
     Result<String> source = String::Find(txn, db, sources[i]);
     if (!source.ok() && source.code() != Code::kNotFound) return source.status();
-    const std::string_view value = source.ok() ? source->Read() : "";
-    const size_t longest = std::max(result.size(), united.size());
-    if (value.size() > longest) MemoryBudget::Hold(buffers * (value.size() - longest));
-    if (operation == BitOperation::kOne) {
-      CountInto(&result, &united, value);
-    } else if (i == 0) {
-      result = value;
-      if (operation == BitOperation::kNot) CombineInto(operation, &result, value);
-    } else if (with_union) {
-      CombineInto(BitOperation::kOr, &united, value);
-    } else {
-      CombineInto(operation, &result, value);
-    }
+    const size_t size = source.ok() ? source->size() : 0;
+    // The first source is ORed into zeros, and so are all that are united.
+    const bool copies = with_union || (i == 0 && operation != BitOperation::kNot);
+    const BitOperation step = copies ? BitOperation::kOr : operation;
+    std::string& into = with_union && i > 0 ? united : result;
+    const auto combine = [&](uint64_t at, std::string_view piece) {
+      if (into.size() < size) into.resize(size, '\0');
+      if (operation != BitOperation::kOne) {
+        return BestByteKernels().combine(TruthOf(step), into.data() + at, piece);
+      }
+      united.resize(result.size(), '\0');
+      CountInto(result.data() + at, united.data() + at, piece);
+    };
+    if (source.ok()) source->Visit(combine);
+    if (size > longest) MemoryBudget::Hold(buffers * (size - std::exchange(longest, size)));
+    if (operation != BitOperation::kOne) CombineWithRest(step, &into, size);
   }
-  if (with_union) CombineInto(operation, &result, united);
+  if (with_union) {
+    result.resize(longest, '\0');
+    BestByteKernels().combine(TruthOf(operation), result.data(), united);
+    CombineWithRest(operation, &result, united.size());
+  }
   WritableKey key(txn, db, target);
   if (result.empty()) {
     key.Delete();

@@ -1,10 +1,12 @@
 #include "types/string_value.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/memory_budget.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/system_keys.h"
 
 namespace metastore::types {
@@ -54,30 +56,25 @@ void WriteRows(Txn& txn, const SpreadString& string, uint64_t offset, std::strin
   }
 }
 
-void ReadRows(const View& view, const SpreadString& string, uint64_t offset, uint64_t count,
-              std::string* out) {
-  out->clear();
-  if (count == 0) return;
-  MemoryBudget::Expect(count);
-  MemoryBudget::Require(2 * count);  // most callers copy it
-  if (string.single_row() && count == string.length) {
-    if (!view.Get(Family::kData, RowKey(string.id, 0), out)) out->assign(count, '\0');
-    return;
-  }
-  out->reserve(count);
+// Calls visit(offset, bytes) for what the rows hold of a range that is not empty, in order.
+template <class Visit>
+void VisitRows(const View& view, const SpreadString& string, uint64_t offset, uint64_t count,
+               const Visit& visit) {
   const auto take = [&](uint64_t number, std::string_view row) {
     const uint64_t begin = number * string.row_bytes;
     const uint64_t from = std::max(begin, offset);
     const uint64_t end = std::min(begin + row.size(), offset + count);
-    if (from >= end) return;
-    out->resize(from - offset, '\0');
-    out->append(row.substr(from - begin, end - from));
+    if (from < end) visit(from, row.substr(from - begin, end - from));
   };
   const uint64_t first = offset / string.row_bytes;
   const uint64_t last = (offset + count - 1) / string.row_bytes;
   // Lookups use the record cache, which an iterator does not. In apply, the choice decides the
   // steps of a script, and so is part of the state machine.
-  if (last - first < (view.in_apply() ? 1 : kMaxLookedUpRows)) {
+  if (string.single_row() && string.length > 2 * kWholeRowBytes) {
+    if (const engine::PinnedBytes row = view.Pin(Family::kData, RowKey(string.id, 0))) {
+      take(0, *row);
+    }
+  } else if (last - first < (view.in_apply() ? 1 : kMaxLookedUpRows)) {
     std::string row;
     for (uint64_t number = first; number <= last; ++number) {
       if (view.Get(Family::kData, RowKey(string.id, number), &row)) take(number, row);
@@ -89,8 +86,25 @@ void ReadRows(const View& view, const SpreadString& string, uint64_t offset, uin
       take(ReadBig32(it->key().data() + sizeof string.id), it->value());
     }
   }
-  out->resize(count, '\0');
   view.CountMade(count);
+}
+
+void ReadRows(const View& view, const SpreadString& string, uint64_t offset, uint64_t count,
+              std::string* out) {
+  out->clear();
+  if (count == 0) return;
+  MemoryBudget::Expect(count);
+  MemoryBudget::Require(2 * count);  // most callers copy it
+  if (string.single_row() && count == string.length) {
+    if (!view.Get(Family::kData, RowKey(string.id, 0), out)) out->assign(count, '\0');
+    return;
+  }
+  out->reserve(count);
+  VisitRows(view, string, offset, count, [&](uint64_t from, std::string_view bytes) {
+    out->resize(from - offset, '\0');
+    out->append(bytes);
+  });
+  out->resize(count, '\0');
 }
 
 // Reuses the id of the string that it replaces, so that there is nothing to reclaim.
@@ -164,6 +178,22 @@ std::string_view String::Read(uint64_t offset, uint64_t count) {
   return read_;
 }
 
+void String::Visit(const PieceVisitor& visit) {
+  const std::optional<SpreadString> spread = SpreadOf(record_);
+  if (!spread || spread->single_row() || spread->length == 0) return visit(0, Read());
+  MemoryBudget::Expect(spread->length);
+  MemoryBudget::Require(2 * spread->length);  // as ReadRows does
+  static constexpr char kZeros[4096] = {};
+  uint64_t at = 0;
+  const auto visit_from = [&](uint64_t from, std::string_view bytes) {
+    for (; at < from; at += sizeof kZeros) visit(at, {kZeros, std::min(sizeof kZeros, from - at)});
+    visit(from, bytes);
+    at = from + bytes.size();
+  };
+  VisitRows(*view_, *spread, 0, spread->length, visit_from);
+  visit_from(spread->length, "");
+}
+
 void PutString(WritableKey* key, std::string_view value, std::optional<int64_t> deadline_ms,
                StringForm form) {
   // A deadline that has passed leaves no key to find the rows by.
@@ -234,8 +264,31 @@ std::string_view WritableString::Read(uint64_t offset, uint64_t count) {
   offset = std::min(offset, size());
   count = std::min(count, size() - offset);
   if (!is_spread()) return std::string_view(value_).substr(offset, count);
-  ReadRows(key_.txn(), spread_, offset, count, &value_);
+  if (!IsInOpenRow(offset, count)) {
+    CloseRow();
+    if (key_.txn().machine_version() >= engine::kOpenRows) open_row_ = offset / spread_.row_bytes;
+    if (!IsInOpenRow(offset, count)) {
+      open_row_.reset();
+      ReadRows(key_.txn(), spread_, offset, count, &value_);
+      return value_;
+    }
+    if (!key_.txn().Get(Family::kData, RowKey(spread_.id, *open_row_), &row_)) row_.clear();
+  }
+  value_.assign(row_, std::min<uint64_t>(offset % spread_.row_bytes, row_.size()), count);
+  value_.resize(count, '\0');
   return value_;
+}
+
+bool WritableString::IsInOpenRow(uint64_t offset, uint64_t count) const {
+  return open_row_ == offset / spread_.row_bytes &&
+         offset % spread_.row_bytes + count <= spread_.row_bytes;
+}
+
+void WritableString::CloseRow() {
+  if (std::exchange(row_changed_, false)) {
+    key_.txn().Put(Family::kData, RowKey(spread_.id, *open_row_), std::move(row_));
+  }
+  open_row_.reset();
 }
 
 void WritableString::GrowTo(uint64_t size) {
@@ -251,7 +304,13 @@ void WritableString::GrowTo(uint64_t size) {
 
 void WritableString::Write(uint64_t offset, std::string_view bytes) {
   GrowTo(offset + bytes.size());
-  if (is_spread()) {
+  if (is_spread() && IsInOpenRow(offset, bytes.size())) {
+    const uint64_t at = offset % spread_.row_bytes;
+    row_.resize(std::max(row_.size(), at + bytes.size()), '\0');
+    row_.replace(at, bytes.size(), bytes);
+    row_changed_ = true;
+  } else if (is_spread()) {
+    CloseRow();
     WriteRows(key_.txn(), spread_, offset, bytes);
   } else {
     CHECK_LE(offset + bytes.size(), value_.size());
@@ -263,6 +322,7 @@ void WritableString::Save(StringForm form) {
   const std::optional<int64_t> deadline_ms =
       found() != nullptr ? found()->header().deadline_ms : std::nullopt;
   if (!is_spread()) return key_.Put(Type::kString, form, deadline_ms, value_);
+  CloseRow();
   key_.Put(Type::kString, StringForm::kSpread, deadline_ms, spread_.Encode());
 }
 

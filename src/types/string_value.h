@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -64,6 +65,9 @@ class String {
   // `count` bytes from `offset` on, cut to the string. Good until the next call, and no longer than
   // this object stays where it is.
   std::string_view Read(uint64_t offset = 0, uint64_t count = kMaxStringBytes);
+  // Visits the same bytes in order without copying them, and costs a script as much as Read.
+  using PieceVisitor = std::function<void(uint64_t offset, std::string_view piece)>;
+  void Visit(const PieceVisitor& visit);
   // The same as Read(), but empty for a spread string that is too long to count as a number.
   std::string_view ReadNumber() {
     const bool fits = size() < kMinSingleRow && view_->machine_version() >= engine::kSmallWrites;
@@ -109,10 +113,16 @@ class WritableString {
   WritableString(engine::Txn& txn, int db, std::string_view key) : key_(txn, db, key) {}
 
   bool is_spread() const { return spread_.id != 0; }
+  bool IsInOpenRow(uint64_t offset, uint64_t count) const;
+  void CloseRow();
 
   WritableKey key_;
   SpreadString spread_;  // of a packed one the length alone
   std::string value_;    // of a packed one; else what was read
+  // The row that was read last. Changes within it reach the Txn when it is closed.
+  std::optional<uint64_t> open_row_;
+  std::string row_;
+  bool row_changed_ = false;
 };
 
 // Whether the rows fit the record, for the check of a stopped node.

@@ -168,6 +168,50 @@ TEST_F(BitmapTest, AnotherTypeIsRefusedByAll) {
   EXPECT_EQ(ApplyBitfield(txn_, 0, "list", {&operation, 1}).code(), Code::kWrongType);
 }
 
+// Long strings are combined row by row, and rows of zeros are not stored.
+TEST_F(BitmapTest, CombinationsOfLongStringsAgreeWithThoseOfShortOnes) {
+  static constexpr size_t kStretch = 9000;
+  const auto stretched = [](std::string_view value) {
+    std::string result;
+    for (const char c : value) result.append(kStretch, c);
+    return result;
+  };
+  Random random(test::Seed());
+  for (int round = 0; round < 200; ++round) {
+    const auto operation = static_cast<BitOperation>(round % 8);
+    const size_t count = operation == BitOperation::kNot ? 1 : 3;
+    const std::vector<std::string_view> small = {"a", "b", "c"}, large = {"A", "B", "C"};
+    for (size_t i = 0; i < count; ++i) {
+      std::string value(1 + random.Uniform(30), '\0');
+      for (char& c : value) c = random.OneIn(3) ? static_cast<char>(random.Next()) : '\0';
+      Put(small[i], value);
+      Put(large[i], stretched(value));
+    }
+    ASSERT_TRUE(CombineBits(txn_, 0, operation, "x", std::span(small).first(count)).ok());
+    ASSERT_TRUE(CombineBits(txn_, 0, operation, "X", std::span(large).first(count)).ok());
+    ASSERT_TRUE(Get("X") == stretched(Get("x"))) << "round " << round;
+  }
+}
+
+TEST_F(BitmapTest, FieldsOfOneRowShareItsRead) {
+  Put("k", std::string(1 << 20, 'a'));
+  const auto reads = [&](uint64_t fields) {
+    std::vector<BitfieldOperation> operations(fields);
+    for (uint64_t i = 0; i < fields; ++i) {
+      operations[i].kind = Kind::kIncrement;
+      operations[i].bits = 8;
+      operations[i].offset = 8 * i;
+      operations[i].operand = 1;
+    }
+    txn_.TakeReads();
+    EXPECT_TRUE(ApplyBitfield(txn_, 0, "k", operations).ok());
+    return txn_.TakeReads();
+  };
+  const uint64_t of_one = reads(1);
+  EXPECT_EQ(reads(3), of_one);
+  EXPECT_EQ(Get("k").substr(0, 4), "cbba");
+}
+
 TEST_F(BitmapTest, CombinationsAgreeWithSingleBits) {
   Random random(test::Seed());
   const std::vector<std::string> names = {"a", "b", "c", "absent"};

@@ -20,6 +20,8 @@ namespace metastore::engine {
 // Scripts run while the disk is nearly full, under the rules for maxmemory. A script that is
 // refused at its first write does not use up its ONCE token.
 inline constexpr uint8_t kLowDiskScripts = 14;
+// A command that changes bits of a long string reads and writes each row once.
+inline constexpr uint8_t kOpenRows = kLowDiskScripts;
 
 inline constexpr uint8_t kNewestVersion = kLowDiskScripts;
 
