@@ -1,7 +1,7 @@
-"""Draws horizontal bar charts as SVG: a group of bars for each row, a colour for each series."""
+"""Draws horizontal bar charts and log-log curves as SVG, with a colour for each series."""
 
 import io
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 import matplotlib
@@ -19,6 +19,7 @@ COLORS = {"everysec": "#fdae6b", "Redis": "#d95f0e", "Kvrocks": "#636363",
 INCHES_PER_BAR = 0.13
 
 Rows = Mapping[str, Mapping[str, float]]  # row -> series -> value
+Curves = Mapping[str, Mapping[int, float | None]]  # series -> x -> y, or None above the limit
 
 
 @dataclass
@@ -29,6 +30,10 @@ class Panel:
     stacked: bool = False
 
 
+def color_of(series: str) -> str:
+    return next(COLORS[key] for key in COLORS if key in series)
+
+
 def draw(axes: Axes, panel: Panel) -> None:
     names = list(dict.fromkeys(name for row in panel.rows.values() for name in row))
     height = 0.7 if panel.stacked else 0.8 / len(names)
@@ -37,7 +42,7 @@ def draw(axes: Axes, panel: Panel) -> None:
         values = [row.get(name, 0) for row in panel.rows.values()]
         offset = 0 if panel.stacked else (index - (len(names) - 1) / 2) * height
         drawn = axes.barh([y + offset for y in range(len(values))], values, height, left=ends,
-                          label=name, color=next(COLORS[key] for key in COLORS if key in name))
+                          label=name, color=color_of(name))
         if panel.stacked:
             ends = [end + value for end, value in zip(ends, values)]
             for bar in drawn:
@@ -65,10 +70,43 @@ def bars(*panels: Panel, same_scale: bool = True) -> str:
     all_axes = figure.subplots(1, len(panels), sharex=same_scale, sharey=True, squeeze=False)[0]
     for axes, panel in zip(all_axes, panels):
         draw(axes, panel)
+    return with_legend(figure, all_axes[0])
+
+
+def log_log(panels: Mapping[str, Curves], x_label: str, y_label: str, limit: float,
+            dashed: Sequence[str] = ()) -> str:
+    """Panels stand side by side under their titles. A triangle marks a value above `limit`."""
+    figure = Figure(figsize=(9, 4), layout="constrained")
+    all_axes = figure.subplots(1, len(panels), sharey=True, squeeze=False)[0]
+    for axes, (title, curves) in zip(all_axes, panels.items()):
+        axes.set(xscale="log", yscale="log", xmargin=0.1, axisbelow=True)
+        for name, points in curves.items():
+            known = {x: y for x, y in points.items() if y is not None}
+            axes.plot(list(known), list(known.values()), "o--" if name in dashed else "o-",
+                      label=name, color=color_of(name), markersize=4)
+            for x in sorted(points.keys() - known.keys()):
+                axes.plot(x, limit, "^", color=color_of(name), fillstyle="none")
+                axes.annotate(f"over {number(limit)}", (x, limit), xytext=(-7, -2), ha="right",
+                              textcoords="offset points", fontsize=7)
+        ticks = sorted({x for points in curves.values() for x in points})
+        axes.set_xticks(ticks, [f"{x:,}" for x in ticks])
+        axes.yaxis.set_major_formatter("{x:,g}")
+        axes.minorticks_off()
+        axes.set_title(title, fontsize=10)
+        axes.set_xlabel(x_label, fontsize=8)
+        axes.tick_params(labelsize=8)
+        axes.spines[["top", "right"]].set_visible(False)
+        axes.grid(color="#e8e8e8")
+    all_axes[0].set_ylabel(y_label, fontsize=8)
+    return with_legend(figure, all_axes[0])
+
+
+def with_legend(figure: Figure, axes: Axes) -> str:
+    """Returns the SVG of `figure`, with the series of `axes` named at its top."""
     # The layout leaves the top of the figure to the legend.
     strip = 0.3 / figure.get_figheight()
     figure.get_layout_engine().set(rect=(0, 0, 1, 1 - strip))
-    figure.legend(*all_axes[0].get_legend_handles_labels(), loc="upper center", ncol=5, fontsize=8,
+    figure.legend(*axes.get_legend_handles_labels(), loc="upper center", ncol=5, fontsize=8,
                   frameon=False)
     out = io.StringIO()
     with matplotlib.rc_context({"svg.fonttype": "none", "svg.hashsalt": "metaStore"}):

@@ -23,7 +23,8 @@ build/bullmq/installed: bench/queues/package.json
 	@mkdir -p $(@D) && cp $< $(@D)
 	@(cd $(@D) && npm install --silent) && touch $@ || echo "BullMQ is left out: it needs npm"
 
-# The libraries of the section `applications`. One that cannot be installed is left out.
+# The libraries of the sections `applications` and `prefixes`. One that cannot be installed is left
+# out of the first, and the second does not run without it.
 APPLICATIONS := $(patsubst %,build/applications/%/installed,java go node python)
 build/applications/java/installed: $(wildcard bench/applications/java/*)
 	@rm -rf $(@D) && mkdir -p $(@D) && cp bench/applications/java/pom.xml $(@D)
@@ -45,7 +46,7 @@ build/applications/python/installed: bench/applications/requirements.txt
 	  $(@D)/bin/python -m pip install -q -r $< && touch $@ || \
 	  echo "Django is left out: it needs micromamba"
 .PHONY: bench-applications-deps
-## bench-applications-deps: Installs the libraries for `bench/run.py applications`.
+## bench-applications-deps: Installs the libraries for `bench/run.py applications prefixes`.
 bench-applications-deps:
 	+@$(AGAIN) $(addprefix $(BUILD)/bench/,load callers own_disk.so)
 	+@$(AGAIN) -j1 build/peers/redis $(APPLICATIONS)

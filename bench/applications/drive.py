@@ -32,10 +32,40 @@ CALLERS, KEYS, ELEMENTS = 100, 1000, 10
 
 Figures = dict[str, float]
 Round = Callable[[Sequence[int], float], Figures]  # takes the ports and the seconds
+Ask = Callable[[str, float], str]  # takes a line and a timeout in seconds
 
 
 class RowFailed(Exception):
     """A program has reported an error or a wrong result, or does not answer."""
+
+
+class NoAnswer(RowFailed):
+    """A program is still running, but has not answered in time."""
+
+
+@contextlib.contextmanager
+def program(name: str, command: Sequence[object]) -> Iterator[Ask]:
+    """Starts the program of a library, which answers each line of input with one of output."""
+    environment = dict(os.environ, NODE_PATH=str(INSTALLED / "node/node_modules"))
+    with tempfile.TemporaryFile("a+") as log, subprocess.Popen(
+            list(map(str, command)), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log,
+            bufsize=0, env=environment) as process:
+        def ask(request: str, timeout_s: float) -> str:
+            assert process.stdin and process.stdout
+            with contextlib.suppress(BrokenPipeError):
+                process.stdin.write(f"{request}\n".encode())
+            ready, _, _ = select.select([process.stdout], [], [], timeout_s)
+            if ready and (line := process.stdout.readline()):
+                return line.decode()
+            log.seek(0)
+            if ready:
+                raise RowFailed(f"the program of {name} has exited:\n{log.read(4000)}")
+            raise NoAnswer(f"the program of {name} does not answer:\n{log.read(4000)}")
+
+        try:
+            yield ask
+        finally:
+            process.kill()
 
 
 def figures(output: str) -> Figures:
@@ -60,25 +90,9 @@ class Library:
 
     @contextlib.contextmanager
     def started(self) -> Iterator[Round]:
-        environment = dict(os.environ, NODE_PATH=str(INSTALLED / "node/node_modules"))
-        with tempfile.TemporaryFile("a+") as log, subprocess.Popen(
-                list(map(str, [*self.command, self.callers])), stdin=subprocess.PIPE,
-                stdout=subprocess.PIPE, stderr=log, bufsize=0, env=environment) as process:
-            def one_round(ports: Sequence[int], seconds: float) -> Figures:
-                assert process.stdin and process.stdout
-                with contextlib.suppress(BrokenPipeError):
-                    process.stdin.write(f"{seconds:f} {' '.join(map(str, ports))}\n".encode())
-                ready, _, _ = select.select([process.stdout], [], [], seconds + SILENCE_S)
-                if ready and (line := process.stdout.readline()):
-                    return figures(line.decode())
-                log.seek(0)
-                cause = "has exited" if ready else "does not answer"
-                raise RowFailed(f"the program of {self.name} {cause}:\n{log.read(4000)}")
-
-            try:
-                yield one_round
-            finally:
-                process.kill()
+        with program(self.name, [*self.command, self.callers]) as ask:
+            yield lambda ports, seconds: figures(
+                ask(f"{seconds:f} {' '.join(map(str, ports))}", seconds + SILENCE_S))
 
 
 @dataclass(frozen=True)

@@ -12,7 +12,7 @@ import parts  # noqa: E402
 from lab import Setup, run_loads  # noqa: E402
 from page import Page, spread, versus  # noqa: E402
 from publish import ResultsPage  # noqa: E402
-from sections import SECTIONS, applications, large_data, majority  # noqa: E402
+from sections import SECTIONS, applications, large_data, majority, prefixes  # noqa: E402
 from size.rows import pace  # noqa: E402
 from type_loads import Load  # noqa: E402
 
@@ -151,6 +151,39 @@ class MajorityTest(unittest.TestCase):
             page = Page()
             majority.render({"waitaof": waitaof, "etcd": figures}, page)
             self.assertEqual([result for _, result in page.headlines], expected[:count])
+
+
+class PrefixesTest(unittest.TestCase):
+    def setUp(self):
+        def size(keys, redis, ours):
+            times = {prefixes.REDIS: redis, prefixes.KVROCKS: [5.0] * 3, prefixes.FIRST: [500.0],
+                     prefixes.ONE: [ours] * 3}
+            return {"keys": keys, "index": {"queries": 3, "build_s": 1.0, "bytes": 1},
+                    "times": dict.fromkeys(prefixes.LIBRARIES, times)}
+
+        writes = {prefixes.WITHOUT: {"rps": [100.0] * 3}, prefixes.WITH: {"rps": [90.0] * 3}}
+        self.page = Page()
+        prefixes.render({
+            "sizes": [size(10, [2.0] * 3, 4.0), size(100, [2000.0], 4.0), size(1000, None, 10.0)],
+            "writes": dict.fromkeys(prefixes.WRITE_TARGETS, writes), "churn": 1000,
+            "polls": dict.fromkeys(("before", "aged", "fresh"), [1.0] * 3)}, self.page)
+        self.text = "\n".join(self.page.blocks)
+
+    def test_a_call_that_was_cut_off_is_shown_as_a_bound(self):
+        self.assertRegex(self.text, r"\| 1,000 \| over 60 s \|.*\| over 6,000 \| 0.50 \|")
+        self.assertIn("over 60,000", self.page.plots["prefixes.svg"])
+
+    def test_the_worst_row_is_beside_the_best(self):
+        self.assertIn("| over 6,000 (`delete_pattern`, 1,000 keys) "
+                      "| 0.50 (`delete_pattern`, 10 keys) |", self.text)
+
+    def test_each_target_says_whether_it_is_met(self):
+        verdicts = [row.split()[-2] for row in self.page.blocks[-1].splitlines()[2:]]
+        self.assertEqual(verdicts, ["yes", "**no**", "yes", "yes", "**no**", "yes"])
+
+    def test_small_sizes_differ_and_have_enough_keys_to_start_the_index(self):
+        self.assertEqual(prefixes.key_counts(10_000_000), [100_000, 1_000_000, 10_000_000])
+        self.assertEqual(prefixes.key_counts(10), [5000, 10_000, 20_000])
 
 
 class SizeTest(unittest.TestCase):
