@@ -12,6 +12,7 @@
 #include "commands/core/glob_meter.h"
 #include "commands/core/help.h"
 #include "commands/core/integers.h"
+#include "commands/core/key_scan.h"
 #include "commands/core/notify.h"
 #include "commands/core/rows.h"
 #include "commands/core/scan_options.h"
@@ -21,7 +22,6 @@
 #include "types/core/key_uses.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
-#include "types/core/slot_scan.h"
 #include "types/inspect.h"
 #include "types/string.h"
 
@@ -210,22 +210,29 @@ Status ShowExpiry(ReadContext& ctx, Args args, ExpireUnit unit, resp::Writer& re
 }
 
 // A script's result and steps must not change for older entries of the log.
-int ScannedSlot(ReadContext& ctx, std::string_view pattern) {
-  return ctx.Has(engine::kLiveConversion) ? SlotOfPattern(pattern) : -1;
+types::KeyQuery QueryOf(ReadContext& ctx, std::string_view pattern) {
+  types::KeyQuery query;
+  if (pattern == "*") return query;
+  query.matches = [&ctx, pattern](auto key) { return MatchScanned(ctx.view(), pattern, key); };
+  if (const int slot = ctx.Has(engine::kLiveConversion) ? SlotOfPattern(pattern) : -1; slot >= 0) {
+    query.first_slot = slot;
+    query.end_slot = slot + 1;
+  }
+  return query;
 }
 
 Status Keys(ReadContext& ctx, Args args, resp::Writer& reply) {
-  const std::string_view pattern = args[1];
-  const bool all = pattern == "*";
+  types::KeyQuery query = QueryOf(ctx, args[1]);
+  const std::string prefix = LiteralPrefix(ctx, args[1]);
+  if (!prefix.empty()) query.prefixes = {&prefix, 1};
+  query.on_step = [&reply] { reply.Step(); };
   WriteCounted(reply, resp::Aggregate::kArray, [&] {
     size_t count = 0;
-    types::ScanSlot(ctx.view(), ctx.db(), ScannedSlot(ctx, pattern), 0, UINT64_MAX,
-                    [&](std::string_view key, const Header&) {
-                      reply.Step();
-                      if (!all && !MatchScanned(ctx.view(), pattern, key)) return;
-                      reply.Bulk(key);
-                      ++count;
-                    });
+    types::QueryKeys(ctx.view(), ctx.db(), query, [&](std::string_view key, const Header&) {
+      reply.Bulk(key);
+      ++count;
+      return true;
+    });
     return count;
   });
   return Status::Ok();
@@ -236,17 +243,11 @@ Status Scan(ReadContext& ctx, Args args, resp::Writer& reply) {
   if (!cursor.ok()) return cursor.status();
   Result<ScanOptions> options = ParseScanOptions(args.subspan(2), ScanExtra::kType);
   if (!options.ok()) return options.status();
+  types::KeyQuery query = QueryOf(ctx, options->pattern.value_or("*"));
+  query.cursors = types::ScanCursors::ForClients(ctx.view());
+  query.cursor = *cursor;
   ScanPage page(ctx, &*options);
-  const uint64_t next = types::ScanSlot(
-      ctx.view(), ctx.db(), ScannedSlot(ctx, options->pattern.value_or("*")), *cursor,
-      options->count, [&](std::string_view key, const Header& header) {
-        if (!options->Match(ctx.view(), key)) return;
-        if (options->type && !EqualsIgnoreCase(*options->type, types::TypeName(header.type))) {
-          return;
-        }
-        page.Hold(key);
-      });
-  page.Write(std::to_string(next), reply);
+  page.Write(std::to_string(ScanKeyPage(ctx, *options, std::move(query), &page)), reply);
   return Status::Ok();
 }
 
@@ -454,7 +455,7 @@ constexpr CommandSpec kTable[] = {
         .With(Trait::kNeedsOneGroup)
         .Sends(StandbyForm::kUnchanged),
     Row("keys pattern", 2, kReadonly | kLargeReply, kAclKeyspace | kAclDangerous, Keys, "generic",
-        "1.0.0", "O(N) in the number of keys of the database.",
+        "1.0.0", "O(N) in the keys with the literal prefix, or in all keys without the key index.",
         "Lists every key that matches a glob pattern, in a single reply.")
         .Tips("request_policy:all_shards nondeterministic_output_order"),
     Row("scan cursor [MATCH pattern] [COUNT count] [TYPE type@6.0.0]", -2, kReadonly, kAclKeyspace,

@@ -8,6 +8,7 @@
 #include <cstring>
 #include <vector>
 
+#include "base/prefetch.h"
 #include "engine/memtable.h"
 
 namespace metastore::engine {
@@ -333,7 +334,9 @@ class HashMemTable::SlotCursor final : public Cursor {
   const char* key() const override { return at_; }
   void Next() override {
     at_ = NextOf(at_).load(std::memory_order_acquire);
-    if (at_ == nullptr) First(slot_ + 1);
+    if (at_ != nullptr) return;
+    First(slot_ + 1);
+    if (at_ != nullptr && (slot_ >= fetched_end_ || slot_ < fetched_begin_)) FetchAhead();
   }
   void Prev() override { at_ = table_->Before(KeyOf(at_), &slot_); }
   void Seek(const rocksdb::Slice& internal_key, const char*) override {
@@ -355,9 +358,31 @@ class HashMemTable::SlotCursor final : public Cursor {
     at_ = slot_ < 0 ? nullptr : HashMemTable::First(table_->slots_[slot_]);
   }
 
+  // Entries lie in the order of their arrival, so a walk would wait for memory at each. The longer
+  // it has gone on, the more lists are fetched side by side.
+  void FetchAhead() {
+    std::array<Entry, kFetched> reached;
+    size_t count = 0;
+    fetched_begin_ = slot_;
+    lists_ = std::min(2 * lists_, kFetched);
+    for (int64_t slot = slot_; slot >= 0 && count < lists_; slot = table_->used_.From(slot + 1)) {
+      reached[count++] = HashMemTable::First(table_->slots_[slot]);
+      fetched_end_ = slot + 1;
+    }
+    for (int depth = 0; depth < kFetchedDepth; ++depth) {
+      for (Entry& entry : std::span(reached).first(count)) {
+        if (entry != nullptr && depth > 0) entry = NextOf(entry).load(std::memory_order_acquire);
+        if (entry != nullptr) Prefetch(&NextOf(entry), 64);
+      }
+    }
+  }
+
   const HashMemTable* const table_;
   Entry at_ = nullptr;
   int64_t slot_ = 0;
+  int64_t fetched_begin_ = 0;
+  int64_t fetched_end_ = 0;
+  size_t lists_ = 4;
 };
 
 rocksdb::MemTableRep::Iterator* HashMemTable::GetIterator(rocksdb::Arena*) {

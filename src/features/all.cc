@@ -9,6 +9,7 @@
   FEATURE(eviction)                                                 \
   FEATURE(warming)                                                  \
   FEATURE(scrub)                                                    \
+  FEATURE(key_index)                                                \
   FEATURE(json)                                                     \
   FEATURE(bloom)                                                    \
   FEATURE(search, json)                                             \

@@ -18,6 +18,7 @@
 #include "types/core/logical_size.h"
 #include "types/core/reclaim_backlog.h"
 #include "types/core/slot_walks.h"
+#include "types/core/stored_keys.h"
 #include "types/hash.h"
 #include "types/legacy/conversion.h"
 #include "types/tree/whole_trees.h"
@@ -33,31 +34,17 @@ using jobs::JobTraits;
 constexpr uint64_t kCollectionsPerItem = 256;
 constexpr uint64_t kSubtreesPerItem = 64;
 
-// The keys that a scan in storage order has yet to reach; keys are spread evenly over the hashes.
-uint64_t KeysFrom(const engine::View& view, std::string position) {
-  position.resize(types::kMetaKeyHead);
-  const auto at = static_cast<uint8_t>(position[0]);
-  constexpr int kFractionBits = 16;
-  const uint64_t left = ~ReadBig64(position.data() + 1) >> (64 - kFractionBits);
-  uint64_t keys = 0;
-  for (const uint8_t prefix : view.databases().prefix) {
-    const auto count = static_cast<uint64_t>(view.Counts(prefix).keys);
-    if (prefix >= at) keys += prefix > at ? count : count * left >> kFractionBits;
-  }
-  return std::max<uint64_t>(keys, 1);
-}
-
 Backlog MeasureConversion(const jobs::Round& round) {
   std::string record;
   if (round.view.Get(engine::Family::kSystem, engine::kConversionKey, &record)) {
     const std::optional<types::Conversion> conversion = types::Conversion::Decode(record);
     CHECK_MSG(conversion.has_value(), "the record of the conversion is damaged");
     // A collection is copied before its old rows are freed.
-    return {KeysFrom(round.view, conversion->meta_key), round.node.applied,
+    return {types::StoredKeysFrom(round.view, conversion->meta_key), round.node.applied,
             round.node.cluster_disk_nearly_full};
   }
   const std::optional<types::Census> census = types::Census::Load(round.view);
-  return Steady(round, census ? KeysFrom(round.view, census->next) : 0);
+  return Steady(round, census ? types::StoredKeysFrom(round.view, census->next) : 0);
 }
 
 // args := (meta key, deadline in ms as text)*

@@ -11,6 +11,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/queue_bytes.h"
 #include "commands/core/errors.h"
 #include "net/io_loop.h"
 #include "server/offload/disk_readers.h"
@@ -438,6 +439,8 @@ size_t Connection::Parse(std::string_view bytes) {
   std::vector<std::string_view>& args = loop_->args();
   parser_.set_max_bulk_bytes(session_->login.is_shard ? kMaxShardMessageBytes
                                                       : dispatcher.limits().proto_max_bulk_bytes);
+  parser_.set_max_args(resp::MaxArgsFor(std::min(
+      loop_->server().replica().intake().max_request_bytes.load(), NodeMemoryBytes().load())));
   size_t done = 0;
   while (true) {
     if (session_->close_after_reply) {
@@ -455,7 +458,7 @@ size_t Connection::Parse(std::string_view bytes) {
       case resp::Parser::Result::kNeedMore:
         return done + consumed;
       case resp::Parser::Result::kTooLong:
-        dispatcher.RefuseTooLong(session_.get());
+        dispatcher.RefuseTooLong(session_.get(), parser_.max_args());
         done += consumed;
         break;
       case resp::Parser::Result::kError:

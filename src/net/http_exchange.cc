@@ -188,16 +188,38 @@ void HttpExchange::RouteMember(std::string_view id) {
 
 void HttpExchange::RouteKeysApi(std::string_view path, std::string_view query) {
   const bool has_key = path.size() > 1;
-  if (!has_key && !request_.is_read()) return Finish(HttpResponse::MethodNotAllowed("GET, HEAD"));
+  if (!has_key && !request_.is_read() && request_.method != "DELETE") {
+    return Finish(HttpResponse::MethodNotAllowed("GET, HEAD, DELETE"));
+  }
   const bool wants_events = request_.accept && request_.accept->starts_with(kEventStreamType);
   Result<KeysQuery> parsed = KeysQuery::Parse(request_.method, has_key, wants_events, query);
   if (!parsed.ok()) return Finish(400, parsed.status().message());
   query_ = std::move(*parsed);
   if (query_->ttl_ms != 0) ttl_ms_ = std::to_string(query_->ttl_ms);
   if (has_key) return RouteKey(path, /*may_name_member=*/false);
+  if (!request_.is_read()) return DeletePrefix();
   if (query_->watch) return RouteWatch();
   if (!Require({"scan", "0"})) return;
   BeginList();
+}
+
+void HttpExchange::DeletePrefix() {
+  if (query_->prefix.empty())
+    return Finish(400, "DELETE needs a key, or a prefix that is not empty");
+  if (request_.is_conditional()) {
+    return Finish(400, "If-Match and If-None-Match apply only to single keys");
+  }
+  if (!TakeToken()) return;
+  Run(Step::kDeletePrefix, {"DELPREFIX", query_->prefix});
+  if (!token_.empty()) command_.insert(command_.begin(), {"ONCE", token_});
+}
+
+bool HttpExchange::TakeToken() {
+  if (!request_.idempotency_key) return true;
+  token_ = WithoutQuotes(*request_.idempotency_key);
+  if (!token_.empty() && token_.size() <= kMaxIdempotencyKeyBytes) return true;
+  Finish(400, fmt::format("Idempotency-Key must have 1 to {} bytes", kMaxIdempotencyKeyBytes));
+  return false;
 }
 
 HttpAccess HttpExchange::Access() const {
@@ -261,13 +283,7 @@ void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {
     }
     return Run(Step::kGet, {"GET", key_});
   }
-  if (request_.idempotency_key) {
-    token_ = WithoutQuotes(*request_.idempotency_key);
-    if (token_.empty() || token_.size() > kMaxIdempotencyKeyBytes) {
-      return Finish(
-          400, fmt::format("Idempotency-Key must have 1 to {} bytes", kMaxIdempotencyKeyBytes));
-    }
-  }
+  if (!TakeToken()) return;
   if (names_member) {
     CheckAmbiguity();
   } else {
@@ -418,6 +434,8 @@ void HttpExchange::Handle(std::string reply) {
       return reply == kZeroReply ? ChangeMembership() : Finish(Ambiguous(key_));
     case Step::kList:
       return List();
+    case Step::kDeletePrefix:
+      return Finish(HttpResponse::Json("{\"deleted\":" + reply.substr(1, reply.size() - 3) + "}"));
     case Step::kOpenWatch:
       return FinishWatch();
     case Step::kWatch:

@@ -66,6 +66,7 @@ class HttpExchange {
     kCheckAmbiguity,
     kChangeMembership,
     kList,
+    kDeletePrefix,
     kOpenWatch,
     kWatch,
     kGet,
@@ -84,6 +85,9 @@ class HttpExchange {
   void RouteKeysApi(std::string_view path, std::string_view query);
   void RouteWatch();
   void RouteKey(std::string_view path, bool may_name_member);
+  void DeletePrefix();
+  // False: the response is a 400.
+  bool TakeToken();
   void CheckAmbiguity();
   void ChangeMembership();
   void BeginWrite();

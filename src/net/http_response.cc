@@ -45,6 +45,8 @@ constexpr std::pair<std::string_view, int> kErrorPrefixes[] = {
     {"UNKNOWNOUTCOME", 503},
     {"READONLY", 503},
     {"EXECABORT Transaction discarded because of: READONLY", 503},
+    {"TRYAGAIN", 503},
+    {"CROSSSLOT", 409},
     {"NOPERM", 403},
     {"NOAUTH", 401},
     {"MISCONF", 507},

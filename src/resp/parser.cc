@@ -115,7 +115,7 @@ Parser::Result Parser::ReadMultibulk(std::string_view buffer) {
       return Fail("unauthenticated multibulk length");
     }
     if (!is_number || count > INT32_MAX) return Fail("invalid multibulk length");
-    too_long_ = count > kMaxArgs;
+    too_long_ = count > max_args_;
     MoveTo(end + 2);
     if (count <= 0) return Result::kCommand;
     args_left_ = count;

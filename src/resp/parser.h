@@ -6,6 +6,7 @@
 // a client only announced: memory grows with bytes that arrived.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -15,9 +16,13 @@
 namespace metastore::resp {
 
 inline constexpr uint64_t kDefaultMaxBulkBytes = uint64_t{512} << 20;  // proto-max-bulk-len
-// Every replica applies one command at a time: SADD of so many members takes seconds, for which all
-// other clients wait.
+// The arguments that a command may have on any node.
 inline constexpr int64_t kMaxArgs = 1 << 20;
+// More are allowed where requests may have this size. Each takes memory beside its bytes in the
+// parser, the dispatcher and apply, and no budget covers that.
+constexpr int64_t MaxArgsFor(uint64_t request_bytes) {
+  return std::max(kMaxArgs, static_cast<int64_t>(request_bytes / 128));
+}
 // The longest inline command, and the longest line that announces a length.
 inline constexpr size_t kMaxInlineBytes = 64 << 10;
 // What a client may send before it has authenticated.
@@ -33,7 +38,7 @@ class Parser {
   //   kCommand   *args (at least one) is the command. The views hold until the next call, or until
   //              the caller changes the buffer.
   //   kNeedMore  the buffer holds no whole command; *args is empty.
-  //   kTooLong   the end of a command with more than kMaxArgs arguments, none of which was kept.
+  //   kTooLong   the end of a command with more than max_args() arguments, none of which was kept.
   //   kError     the client breaks the protocol; error() says how. Reply "ERR " + error(), then
   //              close: every further call says kError again.
   // In every case *consumed bytes are done with (kNeedMore: empty commands that were skipped, and
@@ -58,6 +63,8 @@ class Parser {
   // Clients that must authenticate first get small limits until they have. True at the start.
   void set_authenticated(bool authenticated) { authenticated_ = authenticated; }
   void set_max_bulk_bytes(uint64_t bytes) { max_bulk_bytes_ = bytes; }
+  void set_max_args(int64_t args) { max_args_ = args; }
+  int64_t max_args() const { return max_args_; }
 
  private:
   enum class Kind { kNone, kInline, kMultibulk };
@@ -79,13 +86,14 @@ class Parser {
 
   bool authenticated_ = true;
   uint64_t max_bulk_bytes_ = kDefaultMaxBulkBytes;
+  int64_t max_args_ = kMaxArgs;
 
   // The unfinished command. Offsets count from the first unconsumed byte.
   Kind kind_ = Kind::kNone;
   size_t position_ = 0;      // everything before it is understood
   size_t scanned_ = 0;       // no line end between position_ and here
   int64_t args_left_ = 0;    // of a multibulk; 0: its count is not read yet
-  bool too_long_ = false;    // it has more than kMaxArgs
+  bool too_long_ = false;    // it has more than max_args_
   int64_t bulk_bytes_ = -1;  // of the next argument; -1: its length is not read yet
   std::vector<Span> spans_;  // finished arguments, in the buffer or (inline) in unquoted_
   std::string unquoted_;

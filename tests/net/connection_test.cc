@@ -340,6 +340,7 @@ TEST_P(ConnectionTest, ACommandWithTooManyArgumentsIsAnsweredAndTheConnectionGoe
   server::Limits limits;
   limits.client_query_buffer_bytes = 1 << 20;  // more than is ever kept of it
   Node node(limits);
+  node.replica.intake().max_request_bytes = 64 << 20;  // larger nodes take more arguments
   node.Start();
   Socket socket(node.port());
   std::string command = "*" + std::to_string(resp::kMaxArgs + 1) + "\r\n";

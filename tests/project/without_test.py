@@ -20,6 +20,7 @@ LIST = "src/features/all.cc"
 COMMANDS = {
     "coordination": ("ONCE", "token", "SET", "once", "1"),
     "scrub": ("SCRUB", "START"),
+    "key_index": ("DELPREFIX", "none"),
     "json": ("JSON.SET", "document", "$", "1"),
     "bloom": ("BF.ADD", "filter", "item"),
     "search": ("FT.CREATE", "index", "SCHEMA", "field", "TAG"),

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "commands/core/command_spec.h"
+#include "engine/core/machine_version.h"
 #include "features/search/search.h"
 #include "machine/item_check.h"
 #include "machine/settings_item.h"
@@ -22,6 +23,7 @@
 #include "tests/support/simulated_replica.h"
 #include "types/core/keyspace.h"
 #include "types/core/logical_size.h"
+#include "types/core/name_index.h"
 #include "types/legacy/conversion.h"
 
 namespace metastore::replica {
@@ -1025,8 +1027,8 @@ bool SimulatedNode::StateIsDamaged() const {
          simulation_->options().repair_fault != RepairFault::kHidesDamage;
 }
 
-// Turns the change stream on, and sets maxmemory just below the size now and then. LRU and LFU
-// would depend on the real clock.
+// Turns the change stream on, starts and drops the key index, and sets maxmemory just below the
+// size now and then. LRU and LFU would depend on the real clock.
 void SimulatedNode::ChangeSettings(Random& random) {
   if (driver().node().role() != raft::Role::kLeader || !random.OneIn(16)) return;
   const std::unique_ptr<engine::View> view = disk_->engine.NewView(0);
@@ -1042,6 +1044,13 @@ void SimulatedNode::ChangeSettings(Random& random) {
     if (bounded) values["notify-keyspace-events"] = "AKE";                 // a propagated option
     if (bounded) values["notify-keyspace-events@"] = std::to_string(id_);  // and its stamp
     set(values);
+  }
+  if (simulation_->options().seed % 2 == 1 && version >= engine::kNameIndex &&
+      !simulation_->healing()) {
+    const bool wants_index = applied() / 100 % 4 != 3;
+    if (wants_index != types::NameIndex::Load(*view).has_value()) {
+      set({{"key-index", wants_index ? "yes" : "no"}});
+    }
   }
   if (simulation_->options().seed % 4 < 2 || version < engine::kCurrentRedis) return;
   if (eviction_.limit_bytes > 0) {

@@ -151,11 +151,11 @@ void PlainRun::EndEntry() {
 
 void PlainRun::ChangeSetting(Choices& choices) {
   static const std::array<engine::SettingValues, 11> settings = {{
-      {{"change-stream", std::string(kChangeStream)}},
+      {{"change-stream", std::string(kChangeStream)}, {"key-index", "yes"}},
       {{"change-stream", std::string(kChangeStream)}, {"change-stream-values", "yes"}},
-      {{"change-stream", ""}},
-      {{"change-stream-maxlen", "2"}},
-      {{"module-rules", "0.3.0"}},
+      {{"change-stream", ""}, {"key-index", "no"}},
+      {{"change-stream-maxlen", "2"}, {"key-index", "yes"}},
+      {{"module-rules", "0.3.0"}, {"key-index", "yes"}},
       {{"search-default-dialect", "3"}, {"stream-idmp-maxsize", "1"}},
       // The rest are limits.
       {{"maxmemory", "300"}, {"maxmemory-policy", "noeviction"}},

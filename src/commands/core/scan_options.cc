@@ -64,7 +64,9 @@ void ScanPage::Hold(std::string_view element) {
   const uint64_t bytes = MemoryBudget::kReplyCopies * (element.size() + kFramingBytes);
   MemoryBudget::Hold(bytes);
   reply_charge_bytes_ += bytes;
-  if (MemoryBudget::IsPageFull(2 * reply_charge_bytes_)) options_->count = 1;
+  if (!MemoryBudget::IsPageFull(2 * reply_charge_bytes_)) return;
+  is_full_ = true;
+  options_->count = 1;
 }
 
 void ScanPage::Write(std::string_view cursor, resp::Writer& reply) const {

@@ -41,6 +41,7 @@ class ScanPage {
 
   // Charges the memory budget for the copy.
   void Hold(std::string_view element);
+  bool is_full() const { return is_full_; }
   // Writes the whole reply.
   void Write(std::string_view cursor, resp::Writer& reply) const;
 
@@ -49,6 +50,7 @@ class ScanPage {
  private:
   ScanOptions* const options_;
   const bool ends_early_;
+  bool is_full_ = false;
   uint64_t reply_charge_bytes_ = 0;  // held in advance
 };
 

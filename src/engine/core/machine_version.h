@@ -22,6 +22,9 @@ namespace metastore::engine {
 inline constexpr uint8_t kLowDiskScripts = 14;
 // A command that changes bits of a long string reads and writes each row once.
 inline constexpr uint8_t kOpenRows = kLowDiskScripts;
+// An index of key names answers queries by prefix (types/core/name_index.h). SCAN with a pattern
+// has longer pages, and RANDOMKEY reads less.
+inline constexpr uint8_t kNameIndex = kLowDiskScripts;
 
 inline constexpr uint8_t kNewestVersion = kLowDiskScripts;
 

@@ -11,6 +11,7 @@
 #include "features/search/index_trees.h"
 #include "features/search/indexer.h"
 #include "features/search/timeless_view.h"
+#include "types/core/key_query.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/revision.h"
 #include "types/tree/writable_tree.h"
@@ -104,16 +105,16 @@ void EndStep(engine::Txn& txn, std::string_view name, std::optional<uint64_t> cu
 std::vector<std::string> FindKeysToIndex(const engine::View& view, const Build& build) {
   const Index index = FindIndex(view, build.name).value();
   std::vector<std::string> args = {build.name, ""};
-  uint64_t next = build.cursor, scanned = 0, bytes = 0;
-  do {
-    next = types::Scan(TimelessView(view), 0, next, kKeysPerScan,
+  uint64_t bytes = 0;
+  const uint64_t next =
+      types::QueryKeys(TimelessView(view), 0,
+                       {.prefixes = index.definition.prefixes,
+                        .cursor = build.cursor,
+                        .effort = kScannedKeysPerStep},
                        [&](std::string_view key, const types::Header& /*header*/) {
-                         if (!index.definition.Covers(key)) return;
                          bytes += args.emplace_back(key).size();
+                         return bytes < kFoundBytesPerStep && args.size() < kFoundKeysPerStep;
                        });
-    scanned += kKeysPerScan;
-  } while (next != 0 && scanned < kScannedKeysPerStep && bytes < kFoundBytesPerStep &&
-           args.size() < kFoundKeysPerStep);
   // Apply scans for itself where the keys are too long for an entry.
   if (bytes > 16 * kFoundBytesPerStep) return {};
   for (const uint64_t number : {index.first_id, build.cursor, next}) PutBig64(&args[1], number);

@@ -2,13 +2,14 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include "base/algorithms/crc16.h"
 #include "commands/core/command_table.h"
 #include "engine/core/slot_states.h"
 #include "net/keys/json.h"
 #include "net/keys/watch.h"
-#include "types/core/keyspace.h"
+#include "types/core/key_query.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/revision_floor.h"
 #include "types/string_value.h"
@@ -16,7 +17,6 @@
 namespace metastore::net {
 namespace {
 
-constexpr uint64_t kKeysPerScan = 250;
 constexpr uint64_t kCursorEnd = uint64_t{1} << (64 - types::kCursorShift);
 constexpr uint64_t kCursorsPerSlot = kCursorEnd / kSlots;
 
@@ -73,33 +73,38 @@ KeyPage ListKeys(const engine::View& view, const commands::User& user, const Key
   if (page.is_elsewhere) return page;
   const uint64_t served_end = static_cast<uint64_t>(end_slot) * kCursorsPerSlot;
   const types::RevisionFloor floor(view, 0);
-  std::string keys = "[";
-  uint64_t listed = 0, last_place = 0;
-  uint64_t first_unlisted = 0;
+  std::vector<std::pair<std::string, std::string>> listed;  // names and their descriptions
+  uint64_t bytes = 0, last_place = 0, first_unlisted = 0;
   const auto visit = [&](std::string_view key, const types::Header& header) {
-    if (first_unlisted != 0 || !key.starts_with(query.prefix) || !MaySee(user, key)) return;
+    if (first_unlisted != 0) return false;
     // A cursor cannot separate keys with the same hash.
     const uint64_t place = types::KeyHash(key) >> types::kCursorShift;
-    if (place >= served_end) return;
-    if ((listed >= query.limit || keys.size() >= kMaxPageBytes) && place != last_place) {
+    if ((listed.size() >= query.limit || bytes >= kMaxPageBytes) && place != last_place) {
       first_unlisted = place;
-      return;
+      return false;
     }
     last_place = place;
-    if (listed++ > 0) keys += ',';
-    keys += Describe(view, key, header, floor, query.values);
+    bytes +=
+        listed.emplace_back(key, Describe(view, key, header, floor, query.values)).second.size();
     if (header.deadline_ms && *header.deadline_ms <= view.now_ms()) page.overdue_key = key;
+    return true;
   };
 
   const auto [begin, end] = CursorRange(query.prefix);
-  uint64_t cursor = std::max(query.cursor, begin);
-  for (uint64_t examined = 0; examined < kMaxExaminedKeys; examined += kKeysPerScan) {
-    cursor = types::Scan(view, 0, cursor, kKeysPerScan, visit);
-    if (first_unlisted == 0 && cursor != 0 && cursor < std::min(end, served_end)) continue;
-    cursor = first_unlisted == 0 && served_end < end ? served_end : first_unlisted;
-    break;
-  }
+  uint64_t cursor =
+      types::QueryKeys(view, 0,
+                       {.prefixes = {&query.prefix, 1},
+                        .matches = [&user](std::string_view key) { return MaySee(user, key); },
+                        .cursor = std::max(query.cursor, begin),
+                        .end_slot = static_cast<int>(std::min(end, served_end) / kCursorsPerSlot),
+                        .effort = kMaxExaminedKeys},
+                       visit);
+  if (first_unlisted != 0) cursor = first_unlisted;
+  if (cursor == 0 && served_end < end) cursor = served_end;
 
+  std::ranges::sort(listed);
+  std::string keys = "[";
+  for (const auto& [name, text] : listed) keys.append(keys.size() > 1 ? "," : "").append(text);
   JsonObject json;
   json.AddJson("keys", keys + ']');
   if (cursor != 0) json.AddText("cursor", std::to_string(cursor));

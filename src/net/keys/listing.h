@@ -1,5 +1,5 @@
-// One page of the keys with a prefix. Keys are stored in hash order, so a complete listing examines
-// all of database 0, or one slot if the prefix contains a whole {hash tag}.
+// One page of the keys with a prefix. Pages follow each other in hash order, and each is sorted by
+// name.
 #pragma once
 
 #include <cstddef>
@@ -15,7 +15,7 @@
 
 namespace metastore::net {
 
-// A page ends at either of these, even if it is still empty.
+// A page ends at either of these. Without the key index, it may still be empty at the first.
 inline constexpr uint64_t kMaxExaminedKeys = 10'000;
 inline constexpr size_t kMaxPageBytes = 1 << 20;
 // Longer values are left out.

@@ -127,6 +127,9 @@ Result<KeysQuery> KeysQuery::Parse(std::string_view method, bool has_key, bool w
     TakeTtl(parameters, &query);
     TakeType(parameters, &query);
   }
+  if (method == "DELETE" && !has_key) {
+    query.prefix = parameters.Take("prefix").value_or("");
+  }
   if (method == "GET" || method == "HEAD") {
     query.watch = wants_events;
     TakeReadOptions(parameters, has_key, &query);

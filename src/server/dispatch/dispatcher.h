@@ -70,8 +70,8 @@ class Dispatcher {
   // Takes a command, or returns false and leaves no trace: offer it again once MayServe says so.
   bool Dispatch(Session* session, commands::Args args);
 
-  // The session's command had more than resp::kMaxArgs arguments, and nothing of it was kept.
-  void RefuseTooLong(Session* session);
+  // The session's command had more than `max_args` arguments, and nothing of it was kept.
+  void RefuseTooLong(Session* session, int64_t max_args);
   // Replies an error in the place of a command, such as a breach of the protocol.
   void ReplyError(Session* session, const Status& status);
 

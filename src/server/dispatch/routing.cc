@@ -532,9 +532,9 @@ void Dispatcher::Try(const Waiter& waiter) {
   }
 }
 
-void Dispatcher::RefuseTooLong(Session* session) {
-  const Status refusal = errors::Custom("ERR a command may have at most " +
-                                        std::to_string(resp::kMaxArgs) + " arguments");
+void Dispatcher::RefuseTooLong(Session* session, int64_t max_args) {
+  const Status refusal =
+      errors::Custom("ERR a command may have at most " + std::to_string(max_args) + " arguments");
   ReplyError(session, Refuse(session, /*name=*/"", refusal));
 }
 

@@ -18,6 +18,7 @@
 #include "types/core/loads.h"
 #include "types/core/logical_size.h"
 #include "types/core/module_type.h"
+#include "types/core/name_index.h"
 #include "types/core/revision.h"
 #include "types/core/watch.h"
 #include "types/legacy/conversion.h"
@@ -284,7 +285,7 @@ void WritableKey::Count(int64_t bytes) {
   if (more != 0) txn_.AddCounts(static_cast<uint8_t>(meta_key_.view()[0]), {.bytes = more});
 }
 
-// Makes the expiry index and the counters follow a record that comes, changes or goes.
+// Makes the indexes and the counters follow a record that comes, changes or goes.
 void WritableKey::Follow(bool exists, const Header& header, uint64_t collection_id) {
   const auto index = [this](char tag, std::optional<int64_t> from, std::optional<int64_t> to) {
     if (from == to) return;
@@ -293,6 +294,7 @@ void WritableKey::Follow(bool exists, const Header& header, uint64_t collection_
   };
   index(kExpiryTag, deadline_ms_, header.deadline_ms);
   index(kFieldExpiryTag, field_deadline_ms_, header.field_deadline_ms);
+  if (exists != exists_) IndexExistence(txn_, meta_key_, exists);
   const KeyCounts more = {
       int64_t{exists} - int64_t{exists_},
       int64_t{header.deadline_ms.has_value()} - int64_t{deadline_ms_.has_value()},

@@ -5,10 +5,10 @@
 
 #include "base/algorithms/crc16.h"
 #include "base/memory_budget.h"
+#include "engine/core/machine_version.h"
+#include "types/core/key_query.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
-#include "types/core/scan_cursors.h"
-#include "types/core/slot_scan.h"
 #include "types/core/slot_walks.h"
 
 namespace metastore::types {
@@ -17,32 +17,6 @@ using engine::Family;
 using engine::View;
 
 namespace {
-
-uint64_t ScanKeys(const View& view, int db, int slot, ScanCursors cursors, uint64_t cursor,
-                  const uint64_t& count,
-                  const std::function<void(std::string_view, const Header&)>& visit) {
-  constexpr int kPlaceBits = 64 - kSlotBits - kCursorShift;  // within a slot
-  if (cursor > UINT64_MAX >> kCursorShift) return 0;
-  const uint64_t end = slot < 0 ? UINT64_MAX : static_cast<uint64_t>(slot + 1) << kPlaceBits;
-  uint64_t first = cursors.PositionOf(cursor);
-  if (slot >= 0) first = std::max(first, static_cast<uint64_t>(slot) << kPlaceBits);
-  const uint8_t prefix = PrefixOf(view, db);
-  auto it = NewVisibleKeys(view, db);
-  uint64_t seen = 0;
-  uint64_t last = 0;
-  for (it->Seek(HashBound(prefix, first << kCursorShift)); it->Valid(); it->Next()) {
-    const uint64_t place = HashOf(it->key()) >> kCursorShift;
-    if (place >= end) break;
-    const uint64_t next = cursors.CursorAt(place);
-    if (seen >= count && next != last) return next;
-    last = next;
-    ++seen;
-    std::string_view record = it->value();
-    Header header = Record::TakeHeader(&record);
-    if (!view.Expired(header.deadline_ms)) visit(UserKeyOf(it->key()), header);
-  }
-  return 0;
-}
 
 constexpr int kShift = 64 - kSlotBits;
 
@@ -105,16 +79,49 @@ std::optional<std::string> DrawKey(const View& view, int db, uint64_t keys, Rand
   return std::nullopt;
 }
 
+// The same with a third of the seeks and steps (King and Saia, "Choosing a Random Peer", 2004). It
+// draws a hash, and takes the first key that is less than n shares away from it while it is the
+// n-th key. Exactly one share of the hashes leads to each key. All slots must be visible.
+std::optional<std::string> DrawKeyByShare(const View& view, int db, uint64_t keys, Random* random) {
+  constexpr int kTries = 16;
+  constexpr uint64_t kMaxSteps = 24;
+  const uint64_t share = UINT64_MAX / 2 / keys;
+  const uint8_t prefix = PrefixOf(view, db);
+  const auto it = NewVisibleKeys(view, db);
+  const auto has_key = [&] {
+    if (!it->Valid()) it->Seek(PrefixBytes(prefix));
+    return it->Valid();
+  };
+  for (int i = 0; i < kTries; ++i) {
+    const uint64_t hash = random->Next();
+    it->Seek(HashBound(prefix, hash));
+    for (uint64_t n = 1; has_key(); ++n, it->Next()) {
+      const uint64_t found = HashOf(it->key());
+      if (found - hash >= kMaxSteps * share) break;
+      if (found - hash >= n * share) continue;
+      std::string_view record = it->value();
+      if (view.Expired(Record::TakeHeader(&record).deadline_ms)) break;
+      std::string key(UserKeyOf(it->key()));
+      // The first keys of a slot that hash tags have crowded would get all of its draws.
+      for (int close = 0; close < 4; ++close) {
+        it->Next();
+        if (!it->Valid() || HashOf(it->key()) - found > share / 64) return key;
+      }
+      return std::nullopt;
+    }
+  }
+  return std::nullopt;
+}
+
 }  // namespace
 
 uint64_t Scan(const View& view, int db, uint64_t cursor, const uint64_t& count,
               const std::function<void(std::string_view, const Header&)>& visit) {
-  return ScanKeys(view, db, /*slot=*/-1, ScanCursors::Long(), cursor, count, visit);
-}
-
-uint64_t ScanSlot(const View& view, int db, int slot, uint64_t cursor, const uint64_t& count,
-                  const std::function<void(std::string_view, const Header&)>& visit) {
-  return ScanKeys(view, db, slot, ScanCursors::ForClients(view), cursor, count, visit);
+  return QueryKeys(view, db, {.cursor = cursor, .count = count, .effort = count},
+                   [&, asked = count](std::string_view key, const Header& header) {
+                     visit(key, header);
+                     return count == asked;
+                   });
 }
 
 uint64_t CountKeysInSlot(const View& view, int db, int slot) {
@@ -141,7 +148,10 @@ std::optional<std::string> RandomKey(const View& view, int db, Random random) {
   const uint8_t prefix = PrefixOf(view, db);
   const uint64_t keys = static_cast<uint64_t>(DatabaseCounts(view, db).keys);
   if (const uint64_t slots = CountVisibleSlots(view); keys > kFewKeys && slots > 0) {
-    std::optional<std::string> drawn = DrawKey(view, db, keys * kSlots / slots, &random);
+    std::optional<std::string> drawn =
+        slots == kSlots && view.machine_version() >= engine::kNameIndex
+            ? DrawKeyByShare(view, db, keys, &random)
+            : DrawKey(view, db, keys * kSlots / slots, &random);
     if (drawn) return drawn;
     auto it = NewVisibleKeys(view, db);
     for (int i = 0; i < kTries; ++i) {

@@ -7,6 +7,7 @@
 #include "engine/core/system_keys.h"
 #include "engine/core/uncharged.h"
 #include "types/core/keyspace_rows.h"
+#include "types/core/stored_keys.h"
 #include "types/legacy/conversion.h"
 #include "types/tree/list_tree.h"
 
@@ -17,10 +18,8 @@ using engine::Txn;
 
 namespace {
 
-// Constants of the state machine: a step reads this many bytes of records, each of which counts
-// extra, and as many bytes of pages.
+// A constant of the state machine: a step reads this many bytes of pages.
 constexpr int64_t kStepBytes = 1 << 20;
-constexpr int64_t kRecordCostBytes = 128;
 
 constexpr uint8_t kPrefixes = 255;
 
@@ -44,28 +43,6 @@ uint64_t SpreadStringLength(std::string_view payload) {
 
 void AddBytes(Txn& txn, std::string_view meta_key, int64_t bytes) {
   txn.AddCounts(static_cast<uint8_t>(meta_key[0]), {.bytes = bytes});
-}
-
-using Records = std::vector<std::pair<std::string, Record>>;
-
-// Reads a step's records from *position on, and moves it past them.
-Records ReadRecords(const Txn& txn, std::string* position) {
-  Records records;
-  int64_t budget = kStepBytes;
-  for (uint8_t prefix = 0; prefix < kPrefixes; ++prefix) {
-    if (txn.Counts(prefix).keys == 0 || *position >= PrefixRangeEnd(prefix)) continue;
-    const auto it = txn.NewIterator(Family::kMeta, PrefixBytes(prefix), PrefixRangeEnd(prefix));
-    for (it->Seek(std::max(*position, PrefixBytes(prefix))); it->Valid(); it->Next()) {
-      // Keys with the same hash have the same position.
-      const bool moves = !it->key().starts_with(*position);
-      *position = it->key().substr(0, kMetaKeyHead);
-      if (budget <= 0 && moves) return records;
-      budget -= kRecordCostBytes + std::ssize(it->key()) + std::ssize(it->value());
-      records.emplace_back(it->key(), Record(std::string(it->value())));
-    }
-  }
-  *position = PrefixBytes(kPrefixes);
-  return records;
 }
 
 // Records the weight of a converted collection, and returns the bytes that this costs the step. The
@@ -169,7 +146,10 @@ void LoadCensus(Txn& txn) { txn.Attached<CensusState>().running = Census::Load(t
 void ContinueCensus(Txn& txn) {
   std::optional<Census> census = Census::Load(txn);
   if (!census || NeedsConversion(txn)) return;
-  const Records records = ReadRecords(txn, &census->next);
+  std::vector<std::pair<std::string, Record>> records;
+  VisitStoredKeys(txn, &census->next, [&](std::string_view meta_key, std::string_view record) {
+    records.emplace_back(meta_key, Record(std::string(record)));
+  });
   for (const auto& [meta_key, record] : records) {
     if (census->HasCounted(meta_key, record.header())) continue;
     AddBytes(txn, meta_key, LogicalBytes(UserKeyOf(meta_key), record.header(), record.payload()));

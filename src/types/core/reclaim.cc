@@ -13,6 +13,7 @@
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/loads.h"
+#include "types/core/name_index.h"
 #include "types/core/shadow_databases.h"
 #include "types/core/watch.h"
 #include "types/tree/whole_trees.h"
@@ -224,6 +225,7 @@ void RetirePrefix(Txn& txn, uint8_t prefix) {
     dead.next_meta_key = PrefixBytes(prefix);
   }
   txn.SetCounts(prefix, KeyCounts{});
+  UnindexPrefix(txn, prefix);
   txn.Put(Family::kSystem, engine::DeadDatabaseKey(prefix), dead.Encode());
 }
 

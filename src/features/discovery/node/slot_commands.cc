@@ -10,9 +10,10 @@
 
 #include "base/parse.h"
 #include "commands/core/errors.h"
-#include "commands/core/scan_options.h"
+#include "commands/core/key_scan.h"
 #include "config/config.h"
 #include "engine/core/cluster_settings.h"
+#include "engine/core/machine_version.h"
 #include "features/discovery/node/commands.h"
 #include "machine/shards/published.h"
 #include "machine/space_limit.h"
@@ -300,16 +301,16 @@ Status ClusterScan(commands::ReadContext& ctx, Args args, Writer& reply) {
   const int first_slot = static_cast<int>(first >> kCursorSlotShift);
   const int end_slot = EndOfServedSlots(ctx.view(), first_slot);
   commands::ScanPage page(ctx, &*options);
-  const auto visit = [&](std::string_view key, const types::Header& header) {
-    if (end_slot < kSlots && KeySlot(key) >= end_slot) return;
-    if ((slot && KeySlot(key) != *slot) || !options->Match(ctx.view(), key)) return;
-    if (options->type && !EqualsIgnoreCase(*options->type, types::TypeName(header.type))) return;
-    page.Hold(key);
+  types::KeyQuery query = {.cursor = first};
+  query.matches = [&](std::string_view key) {
+    if (end_slot < kSlots && KeySlot(key) >= end_slot) return false;
+    return (!slot || KeySlot(key) == *slot) && options->Match(ctx.view(), key);
   };
+  if (ctx.Has(engine::kNameIndex)) query.end_slot = std::min(end_slot, slot.value_or(kSlots) + 1);
   // The scan stops where another shard's slots begin, and the cursor leads the client there.
   uint64_t next = static_cast<uint64_t>(end_slot) << kCursorSlotShift;
   if (end_slot > first_slot) {
-    const uint64_t reached = types::Scan(ctx.view(), ctx.db(), first, options->count, visit);
+    const uint64_t reached = commands::ScanKeyPage(ctx, *options, std::move(query), &page);
     if (reached != 0) next = std::min(next, reached);
   }
   const int next_slot = static_cast<int>(next >> kCursorSlotShift);

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "base/parse.h"
+#include "base/queue_bytes.h"
 #include "commands/core/keys.h"
 #include "commands/source_commands.h"
 #include "features/migration/node/module_commands.h"
@@ -26,7 +27,9 @@ Status ForeignKey(std::string_view key) {
 }
 
 StreamDecoder::StreamDecoder(const Options& options, EmitStep emit)
-    : options_(options), emit_(std::move(emit)), offset_(options.offset), db_(options.db) {}
+    : options_(options), emit_(std::move(emit)), offset_(options.offset), db_(options.db) {
+  parser_.set_max_args(resp::MaxArgsFor(NodeMemoryBytes() / 5 * 2));
+}
 
 Result<size_t> StreamDecoder::Decode(std::string_view bytes) {
   using Parsed = resp::Parser::Result;
@@ -35,7 +38,7 @@ Result<size_t> StreamDecoder::Decode(std::string_view bytes) {
     const Parsed parsed = parser_.Next(bytes.substr(at), &consumed, &args_);
     if (parsed == Parsed::kError) return Invalid(parser_.error());
     if (parsed == Parsed::kTooLong) {
-      return Invalid(fmt::format("a command has more than {} arguments", resp::kMaxArgs));
+      return Invalid(fmt::format("a command has more than {} arguments", parser_.max_args()));
     }
     const size_t command_bytes = parsed == Parsed::kCommand ? consumed : bytes.size() - at;
     if (commands_.size() + command_bytes > options_.max_step_bytes) {
