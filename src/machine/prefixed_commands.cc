@@ -45,6 +45,7 @@ bool IsRefusal(const Status& status, const engine::Txn& txn) {
   const std::string& message = status.message();
   if (IsKillOrTimeout(message)) return txn.machine_version() >= engine::kEqualRoutes;
   if (status.code() == Code::kLimit && txn.machine_version() >= engine::kBacklogs) return true;
+  if (message.starts_with("NOPERM ")) return txn.machine_version() >= engine::kNameIndex;
   return message.starts_with("OOM ") || message.starts_with("NOSCRIPT ") ||
          message.starts_with("READONLY ") || message == commands::errors::EntryTooLarge().message();
 }

@@ -46,6 +46,7 @@ constexpr std::pair<std::string_view, int> kErrorPrefixes[] = {
     {"READONLY", 503},
     {"EXECABORT Transaction discarded because of: READONLY", 503},
     {"TRYAGAIN", 503},
+    {"NOINDEX", 409},
     {"CROSSSLOT", 409},
     {"NOPERM", 403},
     {"NOAUTH", 401},

@@ -201,13 +201,41 @@ class KeyIndexTest(backup_support.BackupCase):
             client.set("p:new", 1)
         self.assertEqual(client.keys("p:*"), [b"p:new"])
 
+    def test_a_denied_deletion_is_logged_and_keeps_its_token(self):
+        (node,) = self.servers.metastore()
+        client = connect(node)
+        client.set("p:1", 1)
+        client.execute_command("ACL", "SETUSER", "app", "on", ">secret", "+@all", "~x*")
+        app = connect(node, username="app", password="secret")
+        script = "redis.call('incr', 'x') return redis.call('delprefix', 'p:')"
+        with self.assertRaisesRegex(redis.ResponseError, "nothing was deleted"):
+            app.execute_command("ONCE", "t", "DELPREFIX", "p:")
+        entry = until(client.acl_log)[0]
+        self.assertEqual((entry["reason"], entry["context"], entry["object"]),
+                         ("key", "toplevel", "p:1"))
+        for _ in range(2):
+            with self.assertRaisesRegex(redis.ResponseError, "nothing was deleted"):
+                app.execute_command("ONCE", "u", "EVAL", script, 0)
+        self.assertEqual(client.get("x"), b"1")
+        client.execute_command("ACL", "SETUSER", "app", "~*")
+        self.assertEqual(app.execute_command("ONCE", "t", "DELPREFIX", "p:"), 1)
+
+    def test_turning_it_off_drops_it_at_once(self):
+        (node,) = self.servers.metastore()
+        client = connect(node)
+        fill_usual(client)
+        turn(client, "yes")
+        client.pipeline(transaction=False).config_set("key-index", "no").config_set(
+            "key-index", "auto").execute()
+        self.assertEqual(state(client), "off")
+
     def test_a_large_cache_is_cleared_on_a_small_node(self):
         (node,) = self.servers.metastore(extra=["--node-memory", "1gb"])
         client = connect(node, timeout_s=300)
         names = [b"pages::%d" % n for n in range(1_100_000)]
         fill(client, [*names, *WANTED])
         status, body = http(node, "DELETE /-/keys?prefix=p:")
-        self.assertEqual((status, body["error"]), (503, "tryagain"))
+        self.assertEqual((status, body["error"]), (409, "noindex"))
         until(lambda: state(client) == "ready", patience_s=300)
         self.assertEqual(http(node, "DELETE /-/keys?prefix=p:"), (200, {"deleted": len(WANTED)}))
         self.assertEqual(client.delete(*names), len(names))

@@ -99,10 +99,12 @@ TEST_F(ScriptStepsTest, CallsThatAreCheapInRedisCostWhatTheyDid) {
   Run("redis.call('SET', i, 'v') redis.call('ZADD', 'zset', i, i) redis.call('PFADD', 'dense', i, "
       "-i)",
       kCount);
-  for (const char* arguments : {"'GET', 1", "'RANDOMKEY'", "'SCAN', 0", "'KEYS', 'none*'",
-                                "'PFCOUNT', 'dense'", "'ZSCORE', 'zset', 7"}) {
+  for (const char* arguments :
+       {"'GET', 1", "'SCAN', 0", "'KEYS', 'none*'", "'PFCOUNT', 'dense'", "'ZSCORE', 'zset', 7"}) {
     EXPECT_EQ(Surcharge(arguments), 0u) << arguments;
   }
+  // It reads less since state machine 14.
+  EXPECT_LT(static_cast<int64_t>(Surcharge("'RANDOMKEY'")), 0);
 }
 
 }  // namespace

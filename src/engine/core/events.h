@@ -159,7 +159,7 @@ enum class EventKind : uint8_t {
   kSentinel,      // the same for Sentinel's events, which alone reach the Sentinel port
   kLost,          // messages that should stand here could not be kept
   kUsers,         // users have changed
-  kDenied,        // a script of `origin` was refused a command: `key` says which, `message` why
+  kDenied,        // `origin` was refused `key` in apply: `message` says why; `db` is 0 in a script
   kRead,          // the command of `origin` has read `key`
   kCall,          // a script of `origin` ran a command in `db`: `message` is (len:varint argument)*
   kWaitEnded,     // the wait `key` (be64) left its queue: `message` is its reply, if it was served
@@ -253,10 +253,10 @@ class Events {
   // Of a script that came from this node. Its first refusal is told, and no more of a long name
   // than this: it must not take the room of what others are to be told.
   static constexpr size_t kMaxDeniedBytes = 1024;
-  void Deny(std::string_view what, std::string_view why) {
+  void Deny(std::string_view what, std::string_view why, bool in_script = true) {
     if (origin_.elsewhere() || origin_ == denied_ || bytes() >= kMaxCommitEventBytes) return;
     denied_ = origin_;
-    Add(EventKind::kDenied, 0, what.substr(0, kMaxDeniedBytes), why);
+    Add(EventKind::kDenied, in_script ? 0 : 1, what.substr(0, kMaxDeniedBytes), why);
   }
   // Read and Call require WantsReads and WantsCalls.
   bool WantsReads() const { return IsOwn() && interest_->trackers(); }

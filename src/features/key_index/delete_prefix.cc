@@ -14,6 +14,7 @@
 #include "features/key_index/key_index.h"
 #include "types/core/key_query.h"
 #include "types/core/name_index.h"
+#include "types/core/stored_keys.h"
 
 namespace metastore::key_index {
 namespace {
@@ -30,15 +31,17 @@ Status CheckScope(const engine::Txn& txn, int db) {
         "CROSSSLOT a prefix cannot be deleted in one step from a cluster with shards; list its "
         "keys and delete them");
   }
-  const int64_t keys = types::DatabaseCounts(txn, db).keys;
-  if (keys <= kMaxWalkedKeys) return Status::Ok();
+  if (types::DatabaseCounts(txn, db).keys <= kMaxWalkedKeys) return Status::Ok();
   const std::optional<types::NameIndex> index = types::NameIndex::Load(txn);
   if (index && index->ready()) return Status::Ok();
-  // More than enough to start the index, whatever the other databases hold.
-  if (!index) types::AddAvoidableRecords(uint64_t{1} << 36);
+  const bool is_off = engine::SettingsOf(txn).Shared<SharedValues>().mode == "no";
+  if (!index && !is_off) {
+    types::AddAvoidableRecords((kWalksPerBuild + 1) * types::StoredKeysFrom(txn, ""));
+  }
   return commands::errors::Limit(
-      "TRYAGAIN nothing was deleted, because a database of this size needs the key index. It is "
-      "being built, unless key-index is no");
+      std::string("NOINDEX nothing was deleted, because a database of this size needs the key "
+                  "index. Use SCAN and DEL, or ") +
+      (is_off ? "set key-index to yes" : "wait until INFO shows key_index_state:ready"));
 }
 
 Status CheckAccess(commands::WriteContext& ctx, const std::vector<std::string>& keys) {
@@ -47,7 +50,11 @@ Status CheckAccess(commands::WriteContext& ctx, const std::vector<std::string>& 
   const commands::GlobMeter meter(&ctx.txn());
   for (const std::string& key : keys) {
     const std::string_view args[] = {"del", key};
-    if (ctx.user()->Check(kDel, args).ok()) continue;
+    const commands::Verdict verdict = ctx.user()->Check(kDel, args);
+    if (verdict.ok()) continue;
+    if (ctx.own()) {
+      ctx.events().Deny(ObjectOf(verdict, kDel, args), ReasonOf(verdict), ctx.in_script());
+    }
     return Custom("NOPERM nothing was deleted, because the user " + ctx.user()->name() +
                   " may not run DEL on every key with this prefix");
   }

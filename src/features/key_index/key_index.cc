@@ -11,10 +11,8 @@
 namespace metastore::key_index {
 namespace {
 
-// Constants of the state machine. Walking over fewer keys is about as fast as seeking.
+// A constant of the state machine. Walking over fewer keys is about as fast as seeking.
 constexpr uint64_t kMinKeys = 4096;
-// The build costs about as much as this many walks.
-constexpr uint64_t kWalksPerBuild = 3;
 
 bool IsWorthAnIndex(const engine::View& view, std::string_view report) {
   uint64_t avoidable = 0;
@@ -25,7 +23,6 @@ bool IsWorthAnIndex(const engine::View& view, std::string_view report) {
 replica::jobs::Backlog Measure(const replica::jobs::Round& round) {
   const std::string mode = engine::ReadClusterSettings(round.view).Shared<SharedValues>().mode;
   const std::optional<types::NameIndex> index = types::NameIndex::Load(round.view);
-  if (mode == "no") return Steady(round, index ? 1 : 0);
   if (index ? index->ready() : mode != "yes") return Steady(round, 0);
   return {types::StoredKeysFrom(round.view, index ? index->next : ""), round.node.applied,
           round.node.cluster_disk_nearly_full};
@@ -36,11 +33,15 @@ replica::jobs::Backlog Measure(const replica::jobs::Round& round) {
 void KeyIndex::Apply(const replica::Item& item, bool /*own*/, std::string* /*reply*/) {
   if (txn().machine_version() < engine::kNameIndex) return;
   const std::string& mode = engine::SettingsOf(txn()).Shared<SharedValues>().mode;
-  if (mode == "no") return types::DropNameIndex(txn());
+  if (mode == "no") return;
   if (mode == "yes" || (!item.args.empty() && IsWorthAnIndex(txn(), item.args[0]))) {
     types::BeginNameIndex(txn());
   }
   if (item.args.empty()) types::ContinueNameIndex(txn());
+}
+
+void KeyIndex::OnSettingsChanged() {
+  if (engine::SettingsOf(txn()).Shared<SharedValues>().mode == "no") types::DropNameIndex(txn());
 }
 
 void KeyIndex::AddJobs(const replica::jobs::JobOptions& /*options*/,

@@ -17,6 +17,8 @@ namespace metastore::key_index {
 inline constexpr replica::ItemKind kIndexNames{28};
 // A node reports whenever its count has grown by this much.
 inline constexpr uint64_t kRecordsPerReport = 1'000'000;
+// The build costs about as much as this many walks. A constant of the state machine.
+inline constexpr uint64_t kWalksPerBuild = 3;
 
 struct SharedValues {
   std::string mode = "auto";
@@ -26,6 +28,7 @@ class KeyIndex final : public replica::Feature {
  public:
   std::vector<replica::ItemType> ItemTypes() const override { return {{kIndexNames}}; }
   void Apply(const replica::Item& item, bool own, std::string* reply) override;
+  void OnSettingsChanged() override;
   void AddJobs(const replica::jobs::JobOptions& options, replica::jobs::Jobs* jobs) const override;
 
   std::vector<replica::RecordType> RecordTypes() const override;

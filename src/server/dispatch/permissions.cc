@@ -296,7 +296,8 @@ size_t Permissions::Handle(const engine::Event& event) {
   } else if (event.kind == engine::EventKind::kDenied) {
     const Batches::Target* target = batches_->Find(event.origin);
     if (target != nullptr && !target->session->closed() && target->session->login.user != nullptr) {
-      Record(*target->session, event.message, "lua", std::string(event.key));
+      Record(*target->session, event.message, event.db == 0 ? "lua" : "toplevel",
+             std::string(event.key));
     }
   }
   return 0;

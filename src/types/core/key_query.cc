@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "engine/core/system_keys.h"
+#include "engine/core/uncharged.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/name_index.h"
 #include "types/core/slot_walks.h"
@@ -46,6 +47,7 @@ class KeySearch {
     const uint64_t end = static_cast<uint64_t>(query_.end_slot) << kSlotPlaceBits;
     cursor_ = query_.cursors.CursorAt(first);
     if (!query_.prefixes.empty() && std::ranges::none_of(query_.prefixes, &std::string::empty)) {
+      const engine::UnpaidWork unpaid(view_);
       index_ = NameIndex::Load(view_);
     }
     if (!index_ || !index_->ready()) return Walk(first, end) ? 0 : cursor_;

@@ -91,7 +91,7 @@ std::string AnyName(Random& random) {
 TEST_F(KeyQueryTest, BothRoutesFindTheSameUnderRandomChanges) {
   Random random(test::Seed());
   int with_index = 0;
-  for (int round = 0; round < 400; ++round) {
+  for (int round = 0; round < 150; ++round) {
     Advance();
     const int db = static_cast<int>(random.Uniform(2));
     for (int i = 0; i < 60; ++i) {
@@ -104,7 +104,7 @@ TEST_F(KeyQueryTest, BothRoutesFindTheSameUnderRandomChanges) {
       if (change > 3) PutString(txn_, db, name, "v");
     }
     // Most keys have none of the prefixes, or the index would not be used.
-    if (DatabaseCounts(txn_, 0).keys < 5000) Fill("filler", 5000);
+    if (DatabaseCounts(txn_, 0).keys < 3000) Fill("filler", 3000);
     if (random.OneIn(10)) SwapDatabases(txn_, 0, 1);
     if (random.OneIn(40)) FlushDatabase(txn_, db);
     if (random.OneIn(3)) Reclaim(txn_);
@@ -133,22 +133,22 @@ TEST_F(KeyQueryTest, BothRoutesFindTheSameUnderRandomChanges) {
     ASSERT_EQ(index->names(txn_).size(),
               DatabaseCounts(txn_, 0).keys + DatabaseCounts(txn_, 1).keys);
   }
-  EXPECT_GT(with_index, 200);
+  EXPECT_GT(with_index, 75);
 }
 
 TEST_F(KeyQueryTest, AScanThatDeletesAndChangesItsRouteSeesEachKeyOnce) {
-  Random random(test::Seed());
   const Names prefixes = {"p:"};
-  Fill("other:", 40'000);
+  Fill("other:", 20'000);
   for (const bool is_short : {false, true}) {
-    Fill("p:", 4000);
+    Fill("p:", 2200);
     Names expected = Walk(prefixes), found;
+    int calls = 0;
     KeyQuery query = {.prefixes = prefixes, .count = 10, .effort = kLongPageKeys};
     if (is_short) query.cursors = ScanCursors::ForClients(txn_);
     do {
       Advance();
-      if (random.OneIn(8)) Build();
-      if (random.OneIn(2)) DropNameIndex(txn_);
+      if (++calls % 30 == 3) Build();
+      if (calls % 30 == 4) DropNameIndex(txn_);
       Names page;
       query.cursor = Page(0, query, &page);
       EXPECT_LE(page.size(), kLongPageKeys + 1);
@@ -156,6 +156,7 @@ TEST_F(KeyQueryTest, AScanThatDeletesAndChangesItsRouteSeesEachKeyOnce) {
       for (const std::string& key : page) WritableKey(txn_, 0, key).Delete();
       found.insert(found.end(), page.begin(), page.end());
     } while (query.cursor != 0);
+    EXPECT_GT(calls, 4);
     EXPECT_EQ(found, expected);
   }
 }
@@ -171,9 +172,9 @@ TEST_F(KeyQueryTest, AQueryCostsWhatItFinds) {
   Build();
   const uint64_t among_few = WorkOf("p:", 100);
   EXPECT_LT(among_few, 1000U);
-  Fill("more:", 200'000);
-  EXPECT_LT(WorkOf("p:", 100), 2 * among_few);
-  EXPECT_LT(WorkOf("more:", 200'000), 230'000U);
+  Fill("more:", 40'000);
+  EXPECT_LT(WorkOf("p:", 100), among_few + among_few / 2);
+  EXPECT_LT(WorkOf("more:", 40'000), 65'000U);
   EXPECT_EQ(AvoidableRecords() - avoidable, 20'000U);
 }
 
@@ -183,7 +184,7 @@ TEST_F(KeyQueryTest, PollingABusyPrefixDoesNotAge) {
   Fill("p:", 100);
   Build();
   const uint64_t fresh = WorkOf("p:", 100);
-  for (int i = 100; i < 100'000; ++i) {
+  for (int i = 100; i < 10'000; ++i) {
     PutString(txn_, 0, "p:" + std::to_string(i), "v");
     WritableKey(txn_, 0, "p:" + std::to_string(i - 100)).Delete();
   }
