@@ -66,6 +66,7 @@
 #include "server/node/topology.h"
 #include "server/options/declared_settings.h"
 #include "server/options/propagated_settings.h"
+#include "server/report/peer_pages.h"
 #include "server/report/probe_alarms.h"
 #include "server/report/strain.h"
 #include "wal/log_store.h"
@@ -580,6 +581,8 @@ int Serve(Node* node, CertificateWatch* certificates) {
   server.propagated_settings = &propagated;
   server.clients().UseIdsOfNode(node->founding.id);
   node->admitting = &server;
+  server::PeerPages peer_pages;
+  server.Provide(&peer_pages);
   // SHUTDOWN ends the node the way SIGTERM does.
   server.SetShutdownHook([] { kill(getpid(), SIGTERM); });
   server.SetTlsHook([node](const server::Settings& now) { return node->tls.Load(now); });
@@ -596,7 +599,10 @@ int Serve(Node* node, CertificateWatch* certificates) {
     return Fail(started);
   }
   for (const auto& service : services) service->Start();
-  replica->peer_calls()->Start(std::bind_front(server::AnswerPeerCall, &server));
+  replica->peer_calls()->Start([&server](std::string_view request) {
+    return request == server::PeerPages::kRequest ? server::PeerPages::Answer(server)
+                                                  : server::AnswerPeerCall(&server, request);
+  });
   const Ticker budget_watch("budget", std::chrono::seconds(1), [&] {
     FollowMemoryLimit(server);
     memory_watch.OfferCommandMemory(server.client_memory);

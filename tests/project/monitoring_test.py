@@ -237,6 +237,25 @@ class MonitoringTest(NodesTest):
             expiry = parse_metrics(response.read().decode())[CERTIFICATE_METRIC]
         self.assertEqual(round((expiry - time.time()) / 86400), 90)
 
+    def test_members_have_the_urls_of_their_https_ports(self):
+        key, certificate = (str(self.servers.directory / name) for name in ("key", "certificate"))
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj",
+                        "/CN=node", "-keyout", key, "-out", certificate, "-addext",
+                        f"subjectAltName=IP:{servers.HOST}"], check=True, capture_output=True)
+        nodes = self.servers.metastore(3, extra=[
+            "--tls-http", "yes", "--tls-auth-clients", "no", "--tls-cert-file", certificate,
+            "--tls-key-file", key, "--tls-ca-cert-file", certificate])
+        own, *others = (f"https://{servers.HOST}:{node.http_port}" for node in nodes)
+        context = ssl.create_default_context(cafile=certificate)
+
+        def urls():
+            with urllib.request.urlopen(own + "/-/status.json", context=context) as response:
+                return [member.get("url") for member in json.load(response)["members"]]
+
+        until(lambda: urls() == [None, *others])
+        self.servers.kill(nodes[2])
+        until(lambda: urls() == [None, others[0], None])
+
 
 class PromtoolTest(NodesTest):
     def promtool(self, *arguments, text=""):

@@ -11,6 +11,7 @@
 #include "config/config.h"
 #include "config/memory_total.h"
 #include "server/node/topology.h"
+#include "server/report/peer_pages.h"
 
 namespace metastore::server {
 namespace {
@@ -236,6 +237,30 @@ std::string BucketsJson(const Histogram& histogram) {
   return JsonArray(histogram.buckets, [](uint64_t count) { return std::to_string(count); });
 }
 
+// In the order of the table of members.
+std::string MembersJson(const Overview& overview) {
+  PeerPages* const pages = overview.server.Find<PeerPages>();
+  if (pages != nullptr) pages->Refresh(overview.server);
+  return JsonArray(overview.members, [&](const MemberOverview& member) {
+    JsonObject json;
+    json.AddNumber("id", member.id);
+    if (const std::optional<uint64_t> per_s = CommandsPerSecond(overview, member.id)) {
+      json.AddNumber("commands_per_s", *per_s);
+    }
+    const auto client = AddressOf(overview.replica, member.id, /*by_tls=*/false);
+    const std::string host =
+        client ? client->host : member.peer_address.substr(0, member.peer_address.rfind(':'));
+    const std::string url = pages != nullptr ? pages->UrlOf(member.id, host) : "";
+    if (!url.empty()) json.AddText("url", PrintableAscii(url));
+    return json.Finish();
+  });
+}
+
+std::string MemoryPartJson(const MemoryPart& part) {
+  return fmt::format(R"({{"label":{},"size":{},"bytes":{}}})", Quoted(part.label),
+                     Quoted(Bytes(part.bytes)), part.bytes);
+}
+
 }  // namespace
 
 std::string StatusText(const Overview& overview, std::span<const SlowLog::Entry> slow) {
@@ -247,11 +272,13 @@ std::string StatusText(const Overview& overview, std::span<const SlowLog::Entry>
 std::string StatusJson(const Overview& overview, std::span<const SlowLog::Entry> slow) {
   return fmt::format(
       R"({{"headline":{},"id":{},"leader":{},"term":{},"alarms":{},"tables":{},)"
+      R"("now_ms":{},"members":{},"memory":{},)"
       R"("histograms":{{"read":{},"write":{},"fsync":{}}}}})",
       Quoted(Headline(overview)), overview.replica.id, overview.replica.leader,
       overview.replica.term, overview.alarms.size(), JsonArray(TablesOf(overview, slow), TableJson),
-      BucketsJson(overview.stats().read_latency), BucketsJson(overview.stats().write_latency),
-      BucketsJson(overview.replica.log_sync_latency));
+      overview.server.clock().WallMs(), MembersJson(overview),
+      JsonArray(overview.report.memory, MemoryPartJson), BucketsJson(overview.stats().read_latency),
+      BucketsJson(overview.stats().write_latency), BucketsJson(overview.replica.log_sync_latency));
 }
 
 }  // namespace metastore::server
