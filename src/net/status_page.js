@@ -1,4 +1,5 @@
 // Polls status.json, shows its tables, and plots the differences between successive histograms.
+// The key browser reads /-/keys with the viewer's credentials.
 // Text from the server enters the page only as text nodes.
 
 const POLL_MS = 1000;
@@ -6,12 +7,22 @@ const TIMEOUT_MS = 4000;
 // The plots use the shortest of these windows that holds all samples.
 const WINDOWS_S = [60, 120, 300];
 const HIDDEN_WHEN_EMPTY = ["alarms", "moves", "snapshots", "import"];
+// One listing, or one click on More, ends at either of these. Pages can be empty.
+const KEYS_PER_STEP = 50;
+const MAX_PAGES_PER_STEP = 20;
+const MAX_LISTED_KEYS = 1000;
+const MAX_PREVIEW_CHARS = 200;
+const LIST_TIMEOUT_MS = 30000;
+const TYPING_PAUSE_MS = 250;
 
 const byId = (id) => document.getElementById(id);
 const rendered = new Map(); // the JSON of each table on the page
 let samples = [];
 let previous = null;
 let leaderTerm = null;
+let clockOffsetMs = 0; // the node's clock minus the browser's
+let listing = null; // the key browser's current search
+let typingTimer;
 
 function html(tag, className, ...children) {
   const element = document.createElement(tag);
@@ -27,14 +38,33 @@ function svg(tag, attributes, ...children) {
   return element;
 }
 
-function tableCell({ text, tone, fraction }) {
-  const cell = html("td", "", html("span", tone, text));
+// Twelve hues, with neighboring indexes far apart.
+function colored(element, index) {
+  element.style.color = `oklch(var(--shade) 0.15 ${260 + 150 * index})`;
+  return element;
+}
+
+// A member chooses its own host, so only an HTTP origin is taken from its URL.
+function memberLink(url, text) {
+  if (!/^https?:\/\//.test(url) || !URL.canParse(url)) return text;
+  return Object.assign(html("a", "", text), { href: `${new URL(url).origin}/-/status` });
+}
+
+function tableCell({ text, tone, fraction, url }) {
+  const cell = html("td", "", html("span", tone, url ? memberLink(url, text) : text));
   if (fraction !== undefined) {
     const fill = html("div");
     fill.style.width = `${100 * fraction}%`;
     cell.append(html("div", "bar", fill));
   }
   return cell;
+}
+
+function tableOf(columns, rows) {
+  const body = html("tbody");
+  if (columns.length > 0) body.append(html("tr", "", ...columns.map((name) => html("th", "", name))));
+  body.append(...rows.map((row) => html("tr", "", ...row.map(tableCell))));
+  return html("table", "", body);
 }
 
 function showTable(table) {
@@ -48,17 +78,28 @@ function showTable(table) {
     return;
   }
   rendered.set(table.id, json);
-  const body = html("tbody");
-  if (table.columns.length > 0) {
-    body.append(html("tr", "", ...table.columns.map((name) => html("th", "", name))));
-  }
-  body.append(...table.rows.map((row) => html("tr", "", ...row.map(tableCell))));
   const empty = table.rows.length === 0;
   section.hidden = empty && HIDDEN_WHEN_EMPTY.includes(table.id);
   section.replaceChildren(
     html("h2", "", table.title),
-    empty ? html("p", "empty", "None") : html("table", "", body),
+    empty ? html("p", "empty", "None") : tableOf(table.columns, table.rows),
   );
+}
+
+// The bar divides the memory in use. Scaled to the budget, it would usually be almost empty.
+function showMemory(table, parts) {
+  const [stack, legend] = [html("div", "stack empty"), html("p", "legend empty")];
+  for (const [i, { label, size, bytes }] of parts.entries()) {
+    if (bytes === 0) continue;
+    const segment = Object.assign(html("div"), { title: `${label} ${size}` });
+    segment.style.flexGrow = bytes;
+    // The last part is what the others leave of the resident memory.
+    const tinted = (element) => (i + 1 < parts.length ? colored(element, i) : element);
+    stack.append(tinted(segment));
+    legend.append(tinted(html("span", "", segment.title)));
+  }
+  const resident = html("p", "empty", table.rows[0].map((cell) => cell.text).join(" "));
+  byId("memory").replaceChildren(html("h2", "", table.title), resident, stack, legend);
 }
 
 // Bucket i counts times below 2^i microseconds. Returns null if all are empty.
@@ -77,7 +118,11 @@ function percentileUs(buckets, count, fraction) {
 // `status` is null after a failed poll, which leaves a gap in the plots.
 function addSample(status) {
   const time = performance.now() / 1000;
-  const sample = { time, rate: {}, p99: {} };
+  const sample = { time, rate: {}, p99: {}, cluster: {} };
+  for (const { id, commands_per_s: rate } of status?.members ?? []) {
+    sample.cluster[`node ${id}`] = rate;
+    sample.cluster.total = (sample.cluster.total ?? 0) + (rate ?? 0);
+  }
   if (status && previous?.id === status.id) {
     for (const [kind, buckets] of Object.entries(status.histograms)) {
       const added = buckets.map((count, i) => count - previous.histograms[kind][i]);
@@ -161,18 +206,24 @@ function drawPlot(id, field, kinds, makeScale, format) {
     plot.append(svg("line", { class: "election", x1: at, x2: at, y1: 4, y2: bottom }));
     if (sample === elections.at(-1)) label(at - 5, 13, "end", `node ${sample.elected} elected`);
   }
+  // The style sheet has no colors for members.
+  const tinted = (element, kind) =>
+    kind.startsWith("node ") ? colored(element, kinds.indexOf(kind) - 1) : element;
   for (const kind of kinds) {
     for (const run of runsOf(field, kind)) {
       const points = run.map(([time, value]) => [x(time), y(value)]);
       const area = [[points[0][0], bottom], ...points, [points.at(-1)[0], bottom]];
-      if (field === "rate") plot.append(svg("polygon", { class: kind, points: area.join(" ") }));
+      if (field === "rate" || kind === "total") plot.append(svg("polygon", { class: kind, points: area.join(" ") }));
       // Repeating the first point makes a run of one sample visible.
-      plot.append(svg("polyline", { class: kind, points: [points[0], ...points].join(" ") }));
+      const line = svg("polyline", { class: kind, points: [points[0], ...points].join(" ") });
+      plot.append(tinted(line, kind));
     }
   }
   const legend = kinds.map((kind) => {
     const value = latest[field][kind];
-    return html("span", kind, `${kind} ${Number.isFinite(value) ? format(value) : "–"}`);
+    const isPartial = kind === "total" && Object.values(latest[field]).includes(undefined);
+    const figure = Number.isFinite(value) ? format(value) : "–";
+    return tinted(html("span", kind, `${kind}: ${isPartial ? "at least " : ""}${figure}`), kind);
   });
   byId(id).querySelector(".legend").replaceChildren(...legend);
 }
@@ -185,22 +236,100 @@ function showVerdict(tone, text) {
 
 function showStatus(status) {
   byId("headline").textContent = status.headline;
-  status.tables.forEach(showTable);
+  clockOffsetMs = status.now_ms - Date.now();
+  for (const table of status.tables) {
+    if (table.id === "members") table.rows.forEach((row, i) => (row[0].url = status.members[i].url));
+    if (table.id === "shards") byId("cluster-plot").firstElementChild.textContent = "This shard's throughput";
+    if (table.id === "memory") showMemory(table, status.memory);
+    else showTable(table);
+  }
   if (status.leader === 0) showVerdict("bad", "No leader");
   else if (status.alarms === 0) showVerdict("good", "Healthy");
   else showVerdict("bad", status.alarms === 1 ? "1 alarm" : `${status.alarms} alarms`);
 }
 
-async function fetchStatus() {
+async function fetchJson(path, timeoutMs) {
   // A relative URL would inherit credentials from the address bar, which fetch refuses.
-  const url = `${location.origin}${location.pathname}.json`;
-  const response = await fetch(url, { signal: AbortSignal.timeout(TIMEOUT_MS) });
-  if (!response.ok) throw new Error(`HTTP ${response.status}: ${(await response.text()).trim()}`);
-  return response.json();
+  const url = new URL(path, location.origin + location.pathname);
+  const response = await fetch(url, { signal: AbortSignal.timeout(timeoutMs) });
+  if (response.ok) return response.json();
+  const isJson = response.headers.get("Content-Type")?.startsWith("application/json");
+  const cause = isJson ? (await response.json()).message : (await response.text()).trim();
+  throw new Error(`HTTP ${response.status}: ${cause}`);
+}
+
+// The start of a key or value. Binary data and invisible characters appear as escapes.
+function preview(text, base64) {
+  const whole = text ?? atob(base64);
+  const unprintable = text === undefined ? /[^ -~]/g : /[\p{C}\p{Zl}\p{Zp}]/gu;
+  const start = whole.slice(0, MAX_PREVIEW_CHARS).replace(unprintable, (character) => {
+    const hex = character.codePointAt(0).toString(16).padStart(2, "0");
+    return text === undefined || character < "\x80" ? `\\x${hex}` : `\\u{${hex}}`;
+  });
+  return whole.length > MAX_PREVIEW_CHARS ? `${start}…` : start;
+}
+
+function formatTtl(expiresAtMs) {
+  if (expiresAtMs === undefined) return "none";
+  const seconds = Math.max(0, (expiresAtMs - Date.now() - clockOffsetMs) / 1000);
+  const units = [[86400, "days"], [3600, "h"], [60, "min"]];
+  const [length, unit] = units.find(([each]) => seconds >= 2 * each) ?? [1, "s"];
+  return `${Math.round(seconds / length)} ${unit}`;
+}
+
+function keyRow(entry) {
+  const name = preview(entry.key, entry.key_base64 ?? entry.key_start_base64);
+  const hasValue = "value" in entry || "value_base64" in entry;
+  return [
+    { text: entry.key_length ? `${name} (${entry.key_length} bytes)` : name, tone: "code" },
+    { text: entry.type, tone: "plain" },
+    { text: formatTtl(entry.expires_at_ms) },
+    hasValue
+      ? { text: preview(entry.value, entry.value_base64), tone: "code" }
+      : { text: entry.type === "string" ? "too long to preview" : "no preview", tone: "empty" },
+  ];
+}
+
+function showKeys({ rows, cursor }, note, failed = false) {
+  rows.sort(([a], [b]) => (a.text > b.text) - (a.text < b.text));
+  byId("key-list").replaceChildren(rows.length > 0 ? tableOf(["Key", "Type", "TTL", "Value"], rows) : "");
+  Object.assign(byId("key-note"), { className: failed ? "failed" : "empty", textContent: note });
+  byId("more").hidden = !cursor || rows.length >= MAX_LISTED_KEYS;
+}
+
+// Continues a search. A newer search replaces `listing`, and this one then shows nothing more.
+async function listKeys(search) {
+  const { prefix, rows } = search;
+  const wanted = rows.length + KEYS_PER_STEP;
+  Object.assign(byId("key-note"), { className: "empty", textContent: "Listing…" });
+  byId("more").hidden = true;
+  try {
+    for (let pages = 0; pages < MAX_PAGES_PER_STEP && rows.length < wanted; pages++) {
+      const query = new URLSearchParams({ prefix, limit: wanted - rows.length, values: true });
+      if (search.cursor) query.set("cursor", search.cursor);
+      const page = await fetchJson(`keys?${query}`, LIST_TIMEOUT_MS);
+      if (listing !== search) return;
+      rows.push(...page.keys.map(keyRow));
+      search.cursor = page.cursor;
+      if (!page.cursor) break;
+    }
+    const count = rows.length === 1 ? "1 key" : `${rows.length} keys`;
+    const rest = " so far, which need not be the first by name. Type a longer prefix to narrow the search.";
+    showKeys(search, count + (search.cursor ? rest : "."));
+  } catch (error) {
+    if (listing === search) showKeys(search, `Cannot list keys (${error.message}).`, true);
+  }
+}
+
+function searchKeys(event) {
+  event?.preventDefault();
+  clearTimeout(typingTimer);
+  listing = { prefix: byId("prefix").value, rows: [] };
+  listKeys(listing);
 }
 
 async function poll() {
-  const status = await fetchStatus().catch((error) => {
+  const status = await fetchJson("status.json", TIMEOUT_MS).catch((error) => {
     showVerdict("bad", "Unreachable");
     byId("error").textContent =
       `Cannot get this node's status (${error.message}). The figures below are out of date. ` +
@@ -212,8 +341,16 @@ async function poll() {
   document.querySelector("main").classList.toggle("stale", status === null);
   if (status) showStatus(status);
   addSample(status);
+  const members = new Set(["total", ...samples.flatMap((sample) => Object.keys(sample.cluster))]);
+  drawPlot("cluster-plot", "cluster", [...members], linearScale, formatRate);
   drawPlot("throughput-plot", "rate", ["read", "write"], linearScale, formatRate);
   drawPlot("latency-plot", "p99", ["read", "write", "fsync"], logScale, formatTime);
 }
 
+byId("keys").addEventListener("submit", searchKeys);
+byId("prefix").addEventListener("input", () => {
+  clearTimeout(typingTimer);
+  typingTimer = setTimeout(searchKeys, TYPING_PAUSE_MS);
+});
+byId("more").addEventListener("click", () => listKeys(listing));
 poll();
