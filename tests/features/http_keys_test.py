@@ -19,6 +19,8 @@ class KeysTest(KeysApi):
     def test_the_description_has_exactly_the_methods_and_parameters_of_the_server(self):
         self.assertEqual(json.loads(self.call(200, "GET /-/openapi.json").body), API)
         for path, item in API["paths"].items():
+            if path.startswith("/-/commands"):
+                continue  # http_recipes_test.py checks these.
             target = path.format(key="k")
             methods = {method.upper() for method in item} - {"PARAMETERS"}
             allowed = self.call(405, f"PATCH {target}").headers["Allow"]
