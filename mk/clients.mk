@@ -14,7 +14,7 @@ MATRIX_PROGRAMS := $(addprefix build/matrix/,go/matrix java/Matrix.class node/in
 ##   and slot moves. It needs HAProxy, Maven, Cargo, npm, micromamba, pip and Go 1.26.
 ##   ARGS="matrix --help" shows how to run a part of the failover matrix.
 clients-test: test-deps $(MATRIX_PROGRAMS) $(if $(filter matrix,$(firstword $(ARGS))),, \
-  build/clients/installed $(CONDA_CLIENTS) build/clients-go/writers)
+  build/clients/installed $(CONDA_CLIENTS) build/clients-go/writers build/clients-upstash/installed)
 	+@$(AGAIN) $(BUILD)/metaStore $(if $(filter redis,$(ARGS)),build/peers/redis)
 	REDIS_SERVER=build/peers/redis/bin/redis-server $(PYTHON_TEST) tests/clients/run.py $(ARGS)
 
@@ -52,9 +52,16 @@ build/clients-conda/%/installed: mk/clients.mk
 	touch $@
 
 build/clients-pip/installed: $(MATRIX)/python/requirements.txt
+	$(pip_install)
+
+build/clients-upstash/installed: tests/clients/requirements.txt
+	$(pip_install)
+
+define pip_install
 	rm -rf $(@D)
 	/usr/bin/python3 -m pip install -q --target $(@D) -r $<
 	touch $@
+endef
 
 build/clients-go/writers: $(wildcard tests/clients/programs/go_writers/*)
 	cd $(<D) && go build -o $(abspath $@)

@@ -3,6 +3,7 @@
 matrix/ takes all mainstream libraries through failovers; `run.py matrix OPTIONS` runs only that.
 module_programs.py has the programs that use JSON, Bloom filters and indexes, and shard_programs.py
 those that run on several shards. default_retries.py counts the writes that libraries resend.
+upstash_programs.py runs Upstash's libraries over HTTP.
 """
 
 import argparse
@@ -17,6 +18,7 @@ import module_programs
 import node_checks
 import servers
 import shard_programs
+import upstash_programs
 from checks import Failure, Skip, equal, output_of
 from python_checks import connect
 
@@ -90,6 +92,7 @@ def main():
         event_source_outlasts_a_lost_quorum)}
     checks.update(module_programs.CHECKS)
     checks.update(shard_programs.CHECKS)
+    checks.update(upstash_programs.CHECKS)
     for event in default_retries.EVENTS:
         checks[f"retries: {event}"] = shard_programs.reported(
             default_retries.write_through, event, options.events)
