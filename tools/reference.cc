@@ -98,9 +98,9 @@ void PrintConfiguration() {
     if (!TopicStartedBy(option).empty()) std::cout << "\n## " << TopicStartedBy(option) << '\n';
     std::cout << "\n# " << option.why << '\n';
     if (!option.allowed.unit.empty()) std::cout << "# Unit: " << option.allowed.unit << ".\n";
-    const std::string_view recommended = RecommendedValue(option);
+    const auto [since, recommended] = NewerDefaultOf(option);
     if (!recommended.empty()) {
-      std::cout << "# With `defaults " << kRecommendedDefaults << "`: " << recommended << ".\n";
+      std::cout << "# With `defaults " << since << "`: " << recommended << ".\n";
     }
     // Setting these has an effect even with the default value.
     if (option.name == "id" || option.name == "module-rules" || option.name == "request-timeout" ||
@@ -139,8 +139,8 @@ void PrintOptions() {
                    "|\n|---|---|---|---|---|\n";
     }
     std::cout << "| `" << option.name << "` | `" << OrQuotes(option.default_value) << '`';
-    if (const std::string_view value = RecommendedValue(option); !value.empty()) {
-      std::cout << ", or `" << value << "` with `defaults " << kRecommendedDefaults << '`';
+    if (const auto [since, value] = NewerDefaultOf(option); !value.empty()) {
+      std::cout << ", or `" << value << "` with `defaults " << since << '`';
     }
     std::cout << " | " << Values(option) << " | "
               << (option.change == OptionChange::kClusterWide  ? "cluster-wide"

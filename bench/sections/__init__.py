@@ -9,9 +9,9 @@ SIZES, which `--size` overrides. With `LONG = True`, it runs only when it is nam
 from typing import Any
 
 from sections import (applications, broad_queries, commands, cpu, data_types, failover, features,
-                      fixed_rate, idle_workers, large_data, latency, majority, memory, modules,
-                      outliers, partition, prefixes, queues, restart, shards, sick_members,
-                      slow_disk, slow_sync, standby, text, vector_churn, vectors)
+                      fixed_rate, http_commands, idle_workers, large_data, latency, majority,
+                      memory, modules, outliers, partition, prefixes, queues, restart, shards,
+                      sick_members, slow_disk, slow_sync, standby, text, vector_churn, vectors)
 
 SECTIONS: dict[str, Any] = {
     "applications": applications, "majority": majority, "types": data_types, "queues": queues,
@@ -19,6 +19,7 @@ SECTIONS: dict[str, Any] = {
     "memory": memory, "size": large_data, "slow-sync": slow_sync, "cpu": cpu,
     "outliers": outliers, "latency": latency, "fixed-rate": fixed_rate, "idle": idle_workers,
     "failover": failover, "partition": partition, "sick": sick_members, "restart": restart,
-    "features": features, "prefixes": prefixes, "standby": standby, "shards": shards,
+    "features": features, "prefixes": prefixes, "http": http_commands,
+    "standby": standby, "shards": shards,
     "modules": modules, "broad": broad_queries, "text": text, "vectors": vectors,
     "churn": vector_churn}

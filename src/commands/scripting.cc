@@ -21,6 +21,7 @@
 #include "commands/script_locals.h"
 #include "commands/slots/script_slots.h"
 #include "engine/core/cluster_settings.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/metered_view.h"
 #include "engine/core/released_versions.h"
 #include "engine/core/save_point.h"
@@ -421,6 +422,8 @@ class Scripting::Caller final : public Host {
 
 void Scripting::SetMachineVersion(uint8_t version) {
   const script::Dialect dialect = DialectOf(version);
+  const bool takes_flag = version >= engine::kKeyLockingFlag;
+  if (std::exchange(takes_locking_flag_, takes_flag) && !takes_flag) compiled_.Clear();
   if (std::exchange(dialect_, dialect) == dialect) return;
   // The math functions change at the same version, and an image holds constants folded with them.
   compiled_.Clear();
@@ -469,6 +472,7 @@ Result<Scripting::CompiledRef> Scripting::Compile(const types::ScriptId& id,
         return Error("ERR Unknown lua shebang option: " + std::string(word));
       }
       for (std::string_view flag : SplitAtAny(word.substr(kFlagsOption.size()), ",")) {
+        if (takes_locking_flag_ && flag == "allow-key-locking") continue;
         if (std::find(std::begin(kScriptFlags), std::end(kScriptFlags), flag) ==
             std::end(kScriptFlags)) {
           return Error("ERR Unexpected flag in script shebang: " + std::string(flag));

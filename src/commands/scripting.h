@@ -123,6 +123,7 @@ class Scripting {
   script::Limits limits_;
   script::Dialect dialect_ = script::Dialect::kValkey9;
   bool limits_weight_ = true;
+  bool takes_locking_flag_ = true;
   const engine::SubscriberCounts* subscribers_ = nullptr;
   ScriptTrace trace_;
   ScriptWatcher* write_watcher_ = nullptr;

@@ -32,8 +32,8 @@ std::string HelpText() {
     text += "  --" + std::string(option.name) + "  (";
     if (!option.allowed.unit.empty()) text += std::string(option.allowed.unit) + ", ";
     text += "default " + Quoted(option.default_value);
-    if (const std::string_view value = RecommendedValue(option); !value.empty()) {
-      text += ", or " + Quoted(value) + " with --defaults " + std::string(kRecommendedDefaults);
+    if (const auto [since, value] = NewerDefaultOf(option); !value.empty()) {
+      text += ", or " + Quoted(value) + " with --defaults " + std::string(since);
     }
     text += ")\n      " + std::string(option.why) + '\n';
   }

@@ -325,9 +325,8 @@ void Loader::ChooseDefaults() {
 }
 
 void Loader::ApplyDefaults(std::string_view version) {
-  if (version != kRecommendedDefaults) return;
   for (const OptionSpec& option : Options()) {
-    const std::string_view value = RecommendedValue(option);
+    const std::string_view value = NewerDefaultOf(option).Under(version);
     const bool is_set = IsSet(option.name) || from_default_variables_.contains(&option);
     if (!value.empty() && !is_set) CHECK_OK(SetValue(option, value, &loaded_.settings));
   }

@@ -365,7 +365,7 @@ Settings Defaults(std::string_view version, int64_t node_memory_bytes) {
   Settings settings;
   for (const OptionSpec& option : Options()) {
     settings.node_memory_bytes = node_memory_bytes;
-    std::string_view value = version == kRecommendedDefaults ? RecommendedValue(option) : "";
+    std::string_view value = NewerDefaultOf(option).Under(version);
     if (value.empty()) value = option.default_value;
     // "" is the default of texts only, which an unset Settings has already.
     if (!value.empty()) CHECK_OK(SetValue(option, value, &settings));

@@ -24,7 +24,7 @@ constexpr OptionSpec kOptions[] = {
      "name."},
     {"cluster", kList, &Settings::cluster, kDefaultPeerUrl, kAny, kAtStart,
      "Peer URLs (http://host:port) of members 1 to n; use the same list on every node."},
-    {"defaults", kChoice, &Settings::defaults, "0.5", OneOf("0.5 0.6"), kAtStart,
+    {"defaults", kChoice, &Settings::defaults, "0.5", OneOf("0.5 0.6 0.7"), kAtStart,
      "Version of the defaults for options that are not set; use 0.6 in a new deployment."},
     {"data-dir", kText, &Settings::data_dir, "", kAny, kAtStart,
      "Directory for the log and the data; empty means data/<id>.", "dir"},
@@ -327,11 +327,11 @@ constexpr OptionSpec kOptions[] = {
 
 // Deployments rely on these values, so other ones need a new version of `defaults`. The reasons
 // are in docs/operating/running.md.
-constexpr std::pair<std::string_view, std::string_view> kRecommended[] = {
-    {"require-all-founders", "yes"}, {"protected-mode", "yes"},
-    {"enable-debug-command", "no"},  {"client-scope", "cluster"},
-    {"cluster-slots", "leader"},     {"cluster-keyspace-events", "own"},
-    {"shutdown-notice", "3000"},
+constexpr std::pair<std::string_view, NewerDefault> kNewerDefaults[] = {
+    {"require-all-founders", {"0.6", "yes"}}, {"protected-mode", {"0.6", "yes"}},
+    {"enable-debug-command", {"0.6", "no"}},  {"client-scope", {"0.6", "cluster"}},
+    {"cluster-slots", {"0.6", "leader"}},     {"cluster-keyspace-events", {"0.6", "own"}},
+    {"shutdown-notice", {"0.6", "3000"}},     {"http-commands", {"0.7", "yes"}},
 };
 
 // The first option of each topic, and its title.
@@ -414,9 +414,9 @@ std::string_view TopicStartedBy(const OptionSpec& option) {
   return {};
 }
 
-std::string_view RecommendedValue(const OptionSpec& option) {
-  for (const auto& [name, value] : kRecommended) {
-    if (name == option.name) return value;
+NewerDefault NewerDefaultOf(const OptionSpec& option) {
+  for (const auto& [name, newer] : kNewerDefaults) {
+    if (name == option.name) return newer;
   }
   return {};
 }

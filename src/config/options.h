@@ -122,8 +122,15 @@ std::string_view TopicStartedBy(const OptionSpec& option);
 
 // The value of `defaults` for new deployments.
 inline constexpr std::string_view kRecommendedDefaults = "0.6";
-// The option's default under kRecommendedDefaults. Empty if that is its default_value.
-std::string_view RecommendedValue(const OptionSpec& option);
+// The default that replaces an option's default_value from some version of `defaults` on.
+struct NewerDefault {
+  std::string_view since;
+  std::string_view value;  // empty: there is none
+
+  // Empty if default_value holds. The versions sort as text.
+  std::string_view Under(std::string_view version) const { return version >= since ? value : ""; }
+};
+NewerDefault NewerDefaultOf(const OptionSpec& option);
 
 // By name or alias, in any case; nullptr: there is none.
 const OptionSpec* FindOption(std::string_view name);

@@ -38,7 +38,7 @@ struct Settings : engine::ClusterSettings {
   // The sizes that were given as `auto` or a percentage, as written, by the name of their option.
   std::map<std::string_view, std::string> relative_sizes;
 
-  std::string defaults;  // see RecommendedValue in options.h
+  std::string defaults;  // see NewerDefault in options.h
 
   // Who this node is. Fixed for the run.
   int64_t id = 0;

@@ -10,6 +10,7 @@
   FEATURE(warming)                                                  \
   FEATURE(scrub)                                                    \
   FEATURE(key_index)                                                \
+  FEATURE(http_commands)                                            \
   FEATURE(json)                                                     \
   FEATURE(bloom)                                                    \
   FEATURE(search, json)                                             \

@@ -48,18 +48,31 @@ HttpAccess Refuse(int status, std::string_view why) {
   return access;
 }
 
+// A token is USER:PASSWORD if there is such a user, and otherwise the default user's password. No
+// part of it can therefore reach the audit log as the name of an unknown user.
+std::string PairOfToken(const server::Users& users, std::string_view token) {
+  const size_t colon = token.find(':');
+  const bool names_user =
+      colon != std::string_view::npos && users.Find(token.substr(0, colon)) != nullptr;
+  return (names_user ? "" : ":") + std::string(token);
+}
+
 HttpAccess Authenticate(const server::Users& users, const server::Limits& limits,
-                        const std::vector<std::string>& certified_names, std::string_view header) {
-  constexpr std::string_view kScheme = "basic ";
+                        const std::vector<std::string>& certified_names, std::string_view header,
+                        bool takes_token) {
+  constexpr std::string_view kScheme = "basic ", kTokenScheme = "bearer ";
+  const bool has_token =
+      takes_token && EqualsIgnoreCase(header.substr(0, kTokenScheme.size()), kTokenScheme);
   HttpAccess access;
-  access.is_anonymous = !EqualsIgnoreCase(header.substr(0, kScheme.size()), kScheme);
+  access.is_anonymous = !has_token && !EqualsIgnoreCase(header.substr(0, kScheme.size()), kScheme);
   if (access.is_anonymous) {
     access.user = users.FindCertified(certified_names);
     access.is_certified = access.user != nullptr;
     access.is_anonymous = !access.is_certified;
     if (access.is_anonymous && users.AreOpen(limits)) access.user = users.Default();
   } else {
-    const std::string decoded = DecodeBase64(TrimBlanks(header.substr(kScheme.size())));
+    const std::string_view text = TrimBlanks(header.substr(header.find(' ')));
+    const std::string decoded = has_token ? PairOfToken(users, text) : DecodeBase64(text);
     const std::string_view pair = decoded;
     if (const size_t colon = pair.find(':'); colon != std::string_view::npos) {
       access.claimed_user = colon == 0 ? commands::kDefaultUser : pair.substr(0, colon);
@@ -110,7 +123,7 @@ HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpR
   HttpAccess access =
       Authenticate(*server.users(), server.limits(),
                    settings->tls_auth_clients_user == "off" ? no_names : peer.certified_names,
-                   request.authorization.value_or(""));
+                   request.authorization.value_or(""), target.is_commands());
   access.has_foreign_origin = foreign;
   return access;
 }

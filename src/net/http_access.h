@@ -26,7 +26,7 @@ struct HttpAccess {
   server::UserRef user;  // null with a refusal, and for /-/health and the probes
   bool is_anonymous = false;
   bool is_certified = false;  // the client's certificate has logged it in
-  std::string claimed_user;   // of Basic credentials, right or wrong
+  std::string claimed_user;   // of the credentials, right or wrong
   std::string password;
   // Such a request may write a key, but not change the membership.
   bool has_foreign_origin = false;
@@ -34,7 +34,7 @@ struct HttpAccess {
 
 HttpResponse ForeignOriginRefusal();
 
-// Checks the certificate, Host, Origin, protected mode and Basic credentials against the users that
+// Checks the certificate, Host, Origin, protected mode and credentials against the users that
 // this node has applied. A request without credentials runs as its certificate's user, or as
 // `default`.
 HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpRequest& request);

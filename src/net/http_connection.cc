@@ -100,6 +100,11 @@ void HttpConnection::Receive() {
     return;
   }
   if (state_ == State::kSending && !input_ended_) return ReadAhead();
+  if (serving()) {
+    SetReading(false);
+    exchange_->OnInput();
+    return FollowExchange();
+  }
   if (!backlog_.empty()) return SetReading(false);
   if (state_ == State::kReceiving && reserved_bytes_ == 0 && !http_->MayReceive(*this) &&
       !ReserveBody(http_->ReservableBytes())) {
@@ -334,8 +339,9 @@ void HttpConnection::Respond(HttpResponse response) {
     output_.Append(WrongPortError(loop_->server(), tls_ != nullptr));
     return Flush();
   }
-  if (response.status >= 400 && SplitTarget(request().target).is_keys_api()) {
-    response.ConvertErrorToJson();
+  if (response.status >= 400) {
+    const HttpTarget target = SplitTarget(request().target);
+    if (target.is_keys_api() || target.is_commands()) response.ConvertErrorToJson(target.is_key());
   }
   AppendHead(response);
   if (request().method != "HEAD") {

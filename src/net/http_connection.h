@@ -67,6 +67,7 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   size_t unsent() const { return unsent_; }
   int64_t progress_ms() const { return progress_ms_; }
   bool serving() const { return state_ == State::kServing; }
+  bool owes_response() const { return serving() || state_ == State::kSending; }
   bool has_body() const { return !body_.empty(); }  // also on disk
   bool paused() const { return state_ == State::kPaused; }
   // Counts the rest of the body as buffered, unless it exceeds `most_bytes`. The connection is then

@@ -88,13 +88,17 @@ void HttpExchange::Advance() {
   } else if (step_ == Step::kRoute) {
     Route();
   }
+  if (step_ == Step::kInRoute && !response_) route_->Advance();
   if (!command_.empty()) Offer();
 }
 
 void HttpExchange::Route() {
   const HttpTarget target = RoutedTarget(request_.method, request_.target);
   const std::string_view route = target.route();
-  if (http_->stopping() && route != kLiveRoute) return Finish(503, "shutting down");
+  if (http_->stopping() && route != kLiveRoute) {
+    return Finish(
+        503, target.is_commands() ? "CLUSTERDOWN shutting down; nothing was run" : "shutting down");
+  }
   if (IsBrowserAtRoot(request_, target)) return Finish(RedirectToStatusPage());
   server::Dispatcher& dispatcher = loop_->dispatcher();
   const bool needs_users = !target.is_status() && !caller_->peer().lacks_certificate;
@@ -120,7 +124,10 @@ void HttpExchange::Route() {
     return Finish(request_.is_read() ? OpenApiResponse()
                                      : HttpResponse::MethodNotAllowed("GET, HEAD"));
   }
-  if (route.starts_with("/-/")) return Finish(404);
+  if (route.starts_with("/-/")) {
+    route_ = http_->NewRoute(target, this);
+    return route_ != nullptr ? EnterRoute() : Finish(404);
+  }
   const bool may_name_member =
       caller_->forwarding() == nullptr && loop_->server().config().settings()->http_members_at_root;
   RouteKey(target.path, may_name_member);
@@ -203,6 +210,14 @@ void HttpExchange::RouteKeysApi(std::string_view path, std::string_view query) {
   BeginList();
 }
 
+void HttpExchange::EnterRoute() {
+  if (!users_were_known_) {
+    return Finish(HttpResponse::OfCommandError(
+        replica::WithActualCause(server::kUsersUnknownError, loop_->server().replica().Info())));
+  }
+  if (TakeToken()) step_ = Step::kInRoute;
+}
+
 void HttpExchange::DeletePrefix() {
   if (query_->prefix.empty())
     return Finish(400, "DELETE needs a key, or a prefix that is not empty");
@@ -226,9 +241,14 @@ HttpAccess HttpExchange::Access() const {
   return CheckAccess(loop_->server(), caller_->peer(), request_);
 }
 
-void HttpExchange::LeaveShard(int /*slot*/) {
+void HttpExchange::LeaveShard(int slot) {
   CloseSession();
-  Finish(503, "this node does not know the key's shard yet; retry");
+  HttpExchange::Forward(slot, request_, "", [this](auto response) { Finish(std::move(response)); });
+}
+
+void HttpExchange::Forward(int /*slot*/, const HttpRequest& /*request*/, std::string_view /*body*/,
+                           std::function<void(HttpResponse)> done) {  // NOLINT: overrides move it
+  done(HttpResponse::Text(503, "this node does not know the key's shard yet; retry"));
 }
 
 EventIdFormat HttpExchange::EventIdsOf(std::optional<int> /*slot*/) const {
@@ -384,7 +404,7 @@ void HttpExchange::Offer() {
   }
 }
 
-void HttpExchange::OpenSession() {
+server::Session& HttpExchange::OpenSession() {
   session_ = std::make_unique<server::Session>(
       loop_->server().clients().NextId(), server::SessionKind::kHttp, loop_->dispatcher().now_ms());
   session_->set_owner(caller_);
@@ -394,9 +414,10 @@ void HttpExchange::OpenSession() {
   session_->identity.has_hung_up = &HasHungUp;
   session_->identity.peer_address = caller_->peer().address;
   session_->max_staleness = max_staleness_;
-  if (users_were_known_ || step_ == Step::kProbe) return;
+  if (users_were_known_ || step_ == Step::kProbe) return *session_;
   session_->login.came_early = access_.is_anonymous;
   session_->login.logged_in_early = !access_.is_anonymous;
+  return *session_;
 }
 
 void HttpExchange::CloseSession() {
@@ -405,6 +426,7 @@ void HttpExchange::CloseSession() {
 }
 
 void HttpExchange::CheckDeadline() {
+  if (step_ == Step::kInRoute && !response_) route_->Tick();
   if (http_->NowMs() < deadline_ms_) return;
   if (step_ == Step::kProbe) return FinishProbe(false);
   if (http_->NowMs() < http_->get_served_ms() + loop_->server().PatienceMs()) return;
@@ -413,6 +435,7 @@ void HttpExchange::CheckDeadline() {
 }
 
 void HttpExchange::OnReply() {
+  if (step_ == Step::kInRoute) return Advance();
   if (session_->replies.has_slots() || session_->replies.output().empty()) return;
   deadline_ms_ = INT64_MAX;
   Handle(session_->replies.output().TakeAll());

@@ -16,6 +16,7 @@
 
 #include "net/http_access.h"
 #include "net/http_caller.h"
+#include "net/http_extension.h"
 #include "net/http_key.h"
 #include "net/http_keys_api.h"
 #include "net/http_parser.h"
@@ -45,6 +46,7 @@ class HttpExchange {
   // needs_advance().
   void Advance();
   bool needs_advance() const {
+    if (step_ == Step::kInRoute) return route_->needs_advance();
     return step_ == Step::kRoute || !command_.empty() || after_read_ != nullptr ||
            after_call_ != nullptr;
   }
@@ -53,11 +55,29 @@ class HttpExchange {
   }
   // The session's output may have grown.
   void OnReply();
+  void OnInput() {
+    if (step_ == Step::kInRoute && !response_) route_->OnInput();
+  }
   void CheckDeadline();
   // Set when the exchange is over.
   std::optional<HttpResponse>& response() { return response_; }
   // Applies if the response is an event stream.
   const WatchRequest& watch() const { return watch_; }
+
+  // The rest is for an HttpRoute.
+  const HttpCaller& caller() const { return *caller_; }
+  std::string_view token() const { return token_; }
+  server::Session& OpenSession();
+  void CloseSession();
+  void Finish(HttpResponse response) { response_ = std::move(response); }
+  void Finish(int status, std::string_view line = "") { Finish(HttpResponse::Text(status, line)); }
+  // An HttpExtension overrides these three for keys in other groups.
+  virtual bool HasSlot(int /*slot*/) { return true; }
+  // Hands the whole request over. Nothing has run here.
+  virtual void LeaveShard(int slot);
+  // Sends a request to the slot's shard in the client's name. `done` may outlive the exchange.
+  virtual void Forward(int slot, const HttpRequest& request, std::string_view body,
+                       std::function<void(HttpResponse)> done);
 
  protected:
   enum class Step : uint8_t {
@@ -76,6 +96,7 @@ class HttpExchange {
     kExec,
     kWrite,
     kAwaitExtension,
+    kInRoute,
   };
 
   void Route();
@@ -84,6 +105,7 @@ class HttpExchange {
   void RouteMember(std::string_view id);
   void RouteKeysApi(std::string_view path, std::string_view query);
   void RouteWatch();
+  void EnterRoute();
   void RouteKey(std::string_view path, bool may_name_member);
   void DeletePrefix();
   // False: the response is a 400.
@@ -95,8 +117,6 @@ class HttpExchange {
   void Run(Step step, std::initializer_list<std::string_view> command);
   void RunWrite(Step step, std::string_view condition = "");
   void Offer();
-  void OpenSession();
-  void CloseSession();
   void Handle(std::string reply);
   // For a response that follows a complete read.
   std::unique_ptr<engine::View> NewView();
@@ -119,9 +139,6 @@ class HttpExchange {
 
   // An HttpExtension overrides these for keys in other groups.
   virtual HttpAccess Access() const;
-  virtual bool HasSlot(int /*slot*/) { return true; }
-  // Nothing has run here.
-  virtual void LeaveShard(int slot);
   virtual void BeginList();
   virtual void FinishWatch();
   // For a response about one slot, or about all.
@@ -129,8 +146,6 @@ class HttpExchange {
 
   // False: the response is a 403.
   bool Require(std::initializer_list<std::string_view> command);
-  void Finish(HttpResponse response) { response_ = std::move(response); }
-  void Finish(int status, std::string_view line = "") { Finish(HttpResponse::Text(status, line)); }
   void FinishProbe(bool read_succeeded);
   bool is_put() const { return request_.method == "PUT"; }
   bool puts_document() const { return query_ && query_->is_document; }
@@ -162,6 +177,7 @@ class HttpExchange {
   std::function<void()> after_read_;
   std::shared_ptr<std::function<void()>> after_call_;  // empty until the extension has its answer
   std::optional<HttpResponse> response_;
+  std::unique_ptr<HttpRoute> route_;
 };
 
 template <class Read, class Then>

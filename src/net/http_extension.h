@@ -1,5 +1,5 @@
-// HttpExtension: lets a feature serve watches, and HTTP requests whose keys are not in this Raft
-// group. Loop thread only.
+// HttpExtension: lets a feature serve routes of its own, watches, and HTTP requests whose keys are
+// not in this Raft group. Loop thread only.
 #pragma once
 
 #include <cstddef>
@@ -17,6 +17,22 @@ class HttpCaller;
 class HttpExchange;
 class HttpServer;
 class IoLoop;
+struct HttpTarget;
+
+// Serves one request for its HttpExchange, which has checked the access, and ends with
+// HttpExchange::Finish.
+class HttpRoute {
+ public:
+  virtual ~HttpRoute() = default;
+
+  // Called at first, when the session's output may have grown, and in every event-loop iteration
+  // while needs_advance().
+  virtual void Advance() = 0;
+  virtual bool needs_advance() const = 0;
+  // The client has sent something, or has closed. Only the first such event is reported.
+  virtual void OnInput() = 0;
+  virtual void Tick() = 0;
+};
 
 class HttpExtension {
  public:
@@ -25,6 +41,11 @@ class HttpExtension {
   // A subclass of HttpExchange can override how a request is routed. Null: there is none.
   virtual std::unique_ptr<HttpExchange> NewExchange(IoLoop* loop, HttpServer* http,
                                                     HttpCaller* caller);
+  // Null if the target is not the extension's.
+  virtual std::unique_ptr<HttpRoute> NewRoute(const HttpTarget& /*target*/,
+                                              HttpExchange* /*exchange*/) {
+    return nullptr;
+  }
   // Whether other groups have some of the keys.
   virtual bool IsSplit() { return false; }
   // Those that it serves without a connection.

@@ -15,6 +15,7 @@ inline constexpr std::string_view kLeaderRoute = "/-/leader";
 inline constexpr std::string_view kMayStopRoute = "/-/may-stop";
 inline constexpr std::string_view kStatusRoute = "/-/status";
 inline constexpr std::string_view kKeysRoute = "/-/keys";
+inline constexpr std::string_view kCommandsRoute = "/-/commands";
 inline constexpr std::string_view kOpenApiRoute = "/-/openapi.json";
 // The number of alarms, in responses with status data.
 inline constexpr std::string_view kAlarmsHeader = "MetaStore-Alarms";
@@ -24,6 +25,10 @@ struct HttpTarget {
   std::string_view query() const { return route() == path ? "" : path.substr(route().size() + 1); }
   // These routes take query parameters and report errors in JSON.
   bool is_keys_api() const { return route() == kKeysRoute || route().starts_with("/-/keys/"); }
+  // These take a bearer token too, and report errors as {"error": text}.
+  bool is_commands() const {
+    return route() == kCommandsRoute || route().starts_with("/-/commands/");
+  }
   // DELETE /<number> may still turn out to name a member.
   bool is_key() const { return is_keys_api() || !route().starts_with("/-/"); }
   // Open to every client, so their responses reveal nothing but the verdict.

@@ -28,6 +28,7 @@ constexpr KnownField kKnownFields[] = {
     {"last-event-id", &HttpRequest::last_event_id, false},
     {"origin", &HttpRequest::origin, false},
     {"transfer-encoding", &HttpRequest::transfer_encoding, true},
+    {"upstash-encoding", &HttpRequest::upstash_encoding, true},
 };
 
 constexpr std::string_view kMethods[] = {"GET",     "PUT",   "HEAD",  "DELETE", "POST",

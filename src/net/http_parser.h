@@ -42,6 +42,7 @@ struct HttpRequest {
   Field last_event_id;
   Field origin;
   Field transfer_encoding;
+  Field upstash_encoding;
 };
 
 // Parses one request.

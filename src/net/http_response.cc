@@ -122,13 +122,13 @@ HttpResponse HttpResponse::Json(std::string json) {
   return response;
 }
 
-void HttpResponse::ConvertErrorToJson() {
+void HttpResponse::ConvertErrorToJson(bool with_code) {
   std::string code(error_code.empty() || error_code == "ERR" ? ReasonOf(status) : error_code);
   for (char& c : code) c = c == ' ' ? '_' : ToLowerAscii(c);
   if (body.ends_with('\n')) body.pop_back();
   JsonObject json;
-  json.AddText("error", code);
-  json.AddText("message", body.empty() ? ReasonOf(status) : body);
+  if (with_code) json.AddText("error", code);
+  json.AddText(with_code ? "message" : "error", body.empty() ? ReasonOf(status) : body);
   content_type = "application/json";
   body = json.Finish() + '\n';
 }

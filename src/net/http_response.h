@@ -22,8 +22,8 @@ struct HttpResponse {
   static HttpResponse OfMembershipChange(const Status& result);
   static HttpResponse MethodNotAllowed(std::string_view allowed);
 
-  // Replaces the text of an error by {"error": code, "message": text}.
-  void ConvertErrorToJson();
+  // Replaces the text of an error by {"error": code, "message": text}, or {"error": text}.
+  void ConvertErrorToJson(bool with_code = true);
   // Replaces a 503 by an event stream that ends after an `error` event. A browser's EventSource
   // reconnects when a stream ends, but gives up after any status other than 200.
   void ConvertErrorToEventStream();

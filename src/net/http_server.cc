@@ -145,6 +145,13 @@ std::unique_ptr<HttpExchange> HttpServer::NewExchange(HttpCaller* caller) {
   return std::make_unique<HttpExchange>(loop_, this, caller);
 }
 
+std::unique_ptr<HttpRoute> HttpServer::NewRoute(const HttpTarget& target, HttpExchange* exchange) {
+  for (const auto& extension : extensions_) {
+    if (auto route = extension->NewRoute(target, exchange)) return route;
+  }
+  return nullptr;
+}
+
 size_t HttpServer::Sum(size_t (HttpExtension::*count)() const) const {
   size_t sum = 0;
   for (const auto& extension : extensions_) sum += std::invoke(count, extension);
@@ -275,8 +282,9 @@ bool HttpServer::CloseWorstReader(size_t bytes) {
 
 size_t HttpServer::requests() const {
   return Sum(&HttpExtension::requests) +
-         static_cast<size_t>(std::count_if(connections_.begin(), connections_.end(),
-                                           [](const auto& one) { return one.second->serving(); }));
+         static_cast<size_t>(
+             std::count_if(connections_.begin(), connections_.end(),
+                           [](const auto& one) { return one.second->owes_response(); }));
 }
 
 std::vector<HttpConnection*> HttpServer::AllConnections() const {

@@ -81,6 +81,8 @@ class HttpServer {
                   std::unique_ptr<server::Session> client);
   void OnWatcherDrained(uint64_t id);
   std::unique_ptr<HttpExchange> NewExchange(HttpCaller* caller);
+  std::unique_ptr<HttpRoute> NewRoute(const HttpTarget& target, HttpExchange* exchange);
+  size_t max_connections() const { return max_connections_; }
   // Whether other Raft groups have some of the keys.
   bool IsSplit() const { return std::ranges::any_of(extensions_, &HttpExtension::IsSplit); }
   // Whether the connections have reached their limit.

@@ -326,8 +326,9 @@ bool IoLoop::Take(Message& message) {
     if (killed || stopping_) added->Close();
   } else if (auto* kill = std::get_if<Kill>(&message)) {
     auto found = connections_.find(kill->session_id);
-    if (found == connections_.end()) return true;
-    if (found->second->session()->signals.kill_requested) {
+    if (found == connections_.end()) {
+      if (http_) http_->Tick();  // it may be a long poll
+    } else if (found->second->session()->signals.kill_requested) {
       found->second->Kill();
     } else if (!found->second->closed()) {
       dispatcher_.Unblock(found->second->session());

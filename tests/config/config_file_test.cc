@@ -78,8 +78,9 @@ TEST(ConfigFileTest, TheShippedFileListsEveryOptionWithItsDefaultAndReason) {
     if (!option.allowed.unit.empty()) {
       block += "# Unit: " + std::string(option.allowed.unit) + ".\n";
     }
-    const std::string recommended(RecommendedValue(option));
-    if (!recommended.empty()) block += "# With `defaults 0.6`: " + recommended + ".\n";
+    const std::string recommended(NewerDefaultOf(option).value);
+    const std::string since(NewerDefaultOf(option).since);
+    if (!recommended.empty()) block += "# With `defaults " + since + "`: " + recommended + ".\n";
     if (option.name == "id" || option.name == "module-rules" || option.name == "request-timeout" ||
         option.name == "defaults" || !recommended.empty())
       block += "# ";

@@ -21,8 +21,8 @@ bool Contains(std::string_view text, std::string_view part) {
 // EXEC has its commands' errors inside its reply.
 bool IsRefusal(std::string_view reply) {
   return std::ranges::any_of(
-      std::array{"-CLUSTERDOWN ", "was not applied", "-LOADING ", "-TRYAGAIN ", "-MOVED ",
-                 "-NOPERM ", "-NOAUTH ", "-OOM ", "-UNBLOCKED ", "-EXECABORT "},
+      std::array{"-CLUSTERDOWN ", "was not applied", "nothing was run", "-LOADING ", "-TRYAGAIN ",
+                 "-MOVED ", "-NOPERM ", "-NOAUTH ", "-OOM ", "-UNBLOCKED ", "-EXECABORT "},
       [reply](const char* prefix) { return Contains(reply, prefix); });
 }
 
@@ -36,12 +36,16 @@ std::string Shorten(const std::string& reply) {
 }  // namespace
 
 Cell::Cell(const Column& column, Variant variant)
-    : cluster(variant.leads), column_(column), variant_(variant) {
+    : cluster(variant.leads),
+      client(&cluster, variant.http_delay_ns.has_value()),
+      column_(column),
+      variant_(variant) {
   if ((column.traits & Column::kSharded) != 0) cluster.BecomeShard();
   Line values = "MSET";
   for (int i = 0; i < kReadKeys; ++i) values += fmt::format(" {{a}}r{0} value{0}", i);
   cluster.WriteNow(values);
   admin.Ask("ACL SETUSER app on >secret ~* &* +@all");
+  if (variant.http_delay_ns) return;
   client.Ask(fmt::format("HELLO {} AUTH app secret", variant.protocol));
   client_id_ = std::stoull(client.Ask("CLIENT ID").substr(1));
 }
@@ -72,7 +76,9 @@ void Cell::ChangeLimits(const std::function<void(server::Limits&)>& change) {
 
 void Cell::Send(const std::vector<Command>& commands) {
   std::vector<Line> lines;
-  for (const Command& command : commands) lines.push_back(sent_.emplace_back(command).line);
+  for (const Command& command : commands) {
+    if (client.CanSend(command.line)) lines.push_back(sent_.emplace_back(command).line);
+  }
   client.Send(lines);
   if (received_ == 0 || !interrupted_ns_) received_ = sent_.size();
 }
@@ -113,7 +119,10 @@ void Cell::Cross(const std::vector<Command>& commands, bool is_alone, Condition 
   if (variant_.is_early) Interrupt();
   Send(commands);
   // A state that needs a follower, for example, is never reached on the leader.
-  cluster.RunUntil([this] { return has_reached_ || !is_waiting(); }, is_alone ? 20 * kMs : kSecond);
+  cluster.RunUntil([this] { return has_reached_ || !is_waiting(); },
+                   variant_.http_delay_ns.value_or(is_alone ? 20 * kMs : kSecond));
+  // Each request has a session of its own.
+  if (variant_.http_delay_ns) client_id_ = front.server().clients().NextId() - 1;
   front.in_turn = [] {};
   if (is_alone && is_waiting()) Send(Behind());
   if (!variant_.is_early) Interrupt();
@@ -191,6 +200,11 @@ void Cell::CheckReplies(const std::vector<int64_t>& runs) {
 // Libraries send the whole pipeline again after a closed connection or LOADING, and go-redis also
 // after CLUSTERDOWN or TRYAGAIN for its first command.
 void Cell::CheckRepeats(const std::vector<int64_t>& runs) {
+  // Over HTTP, they repeat only a request that has got no response.
+  if (variant_.http_delay_ns) {
+    pipeline_begins_ = client.replies().size();
+    received_ = sent_.size();
+  }
   const auto has_run = [](int64_t count) { return count > 0; };
   if (std::ranges::none_of(std::span(runs).subspan(pipeline_begins_), has_run)) return;
   const std::vector<std::string>& replies = client.replies();

@@ -53,6 +53,8 @@ struct Variant {
   bool leads = false;     // the client's node
   bool is_early = false;  // the interruption begins just before the pipeline is sent
   bool gives_up = false;  // the client closes after a timeout, and writes elsewhere
+  // Over /-/commands, the interruption begins this long after the row's request was sent.
+  std::optional<int64_t> http_delay_ns = {};
 };
 
 class Cell {
@@ -82,7 +84,7 @@ class Cell {
   uint64_t client_id() const { return client_id_; }
 
   Cluster cluster;
-  Client client{&cluster};
+  Client client;
   Client admin{&cluster};
 
  private:

@@ -165,16 +165,29 @@ int64_t Cluster::Read(const Line& line) {
   return reply[0] == '_' ? 0 : std::stoll(reply.substr(reply[0] == '$' ? reply.find('\n') : 1));
 }
 
-Client::Client(Cluster* cluster)
+Client::Client(Cluster* cluster, bool uses_http)
     : cluster_(*cluster), fd_(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0)) {
   sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = {}};
-  cluster->front().path().copy(address.sun_path, sizeof address.sun_path - 1);
+  if (uses_http) http_.emplace();
+  cluster->front().path(uses_http).copy(address.sun_path, sizeof address.sun_path - 1);
   CHECK_EQ(connect(fd_, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
 }
 
+bool Client::CanSend(const Line& line) const { return !http_ || HttpLink::CanSend(WordsOf(line)); }
+
 void Client::Send(const std::vector<Line>& lines) {
+  std::vector<HttpLink::Words> commands(lines.size());
+  std::ranges::transform(lines, commands.begin(), WordsOf);
+  if (http_) {
+    http_->Add(commands);
+    return Write(http_->TakeRequest());
+  }
   std::string bytes;
-  for (const Line& line : lines) resp::WriteCommand(&bytes, WordsOf(line));
+  for (const auto& words : commands) resp::WriteCommand(&bytes, words);
+  Write(bytes);
+}
+
+void Client::Write(std::string_view bytes) {
   // The node may have closed already.
   if (is_open()) send(fd_, bytes.data(), bytes.size(), MSG_NOSIGNAL);
   cluster_.front().Wake();
@@ -198,6 +211,11 @@ bool Client::Receive() {
     size > 0 ? void(unparsed_.append(buffer.data(), size)) : Close();
   }
   if (unparsed_.size() == before) return false;
+  if (http_) {
+    http_->TakeResponse(&unparsed_, &replies_);
+    Write(http_->TakeRequest());
+    return true;
+  }
   std::string_view rest = unparsed_;
   for (resp::Value value; true;) {
     const std::string_view from = rest;

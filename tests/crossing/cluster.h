@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "tests/crossing/front.h"
+#include "tests/crossing/http_link.h"
 
 namespace metastore::crossing {
 
@@ -62,11 +63,12 @@ class Cluster final : public replica::timed::World {
 // A connection that reads all it is sent.
 class Client {
  public:
-  explicit Client(Cluster* cluster);
+  explicit Client(Cluster* cluster, bool uses_http = false);
   ~Client() { Close(); }
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
+  bool CanSend(const Line& line) const;
   // In one segment.
   void Send(const std::vector<Line>& lines);
   // Runs the cluster until the reply has come, and removes that from replies().
@@ -80,8 +82,11 @@ class Client {
   bool is_open() const { return fd_ >= 0; }
 
  private:
+  void Write(std::string_view bytes);
+
   Cluster& cluster_;
   int fd_;
+  std::optional<HttpLink> http_;
   std::string unparsed_;
   std::vector<std::string> replies_;
 };

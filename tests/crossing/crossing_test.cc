@@ -38,8 +38,11 @@ class CrossingTest : public testing::TestWithParam<Column> {
     MemoryBudget::SetReadPoolBytes(read_pool_bytes);
     *has_reached |= cell.has_reached();
     if (!faults.empty()) {
-      ADD_FAILURE() << fmt::format("{} x {} [RESP{}, {}{}{}]: {}", row.name, GetParam().name,
-                                   variant.protocol, variant.leads ? "leader" : "follower",
+      const std::string protocol = variant.http_delay_ns
+                                       ? fmt::format("HTTP after {} ns", *variant.http_delay_ns)
+                                       : fmt::format("RESP{}", variant.protocol);
+      ADD_FAILURE() << fmt::format("{} x {} [{}, {}{}{}]: {}", row.name, GetParam().name, protocol,
+                                   variant.leads ? "leader" : "follower",
                                    variant.is_early ? ", early" : "",
                                    variant.gives_up ? ", gives up" : "", faults.front());
     }
@@ -61,6 +64,21 @@ TEST_P(CrossingTest, EveryCallerGetsItsOwnReplyAndItsWriteRunsOnce) {
     EXPECT_TRUE(has_reached) << row.name << " never gets into its state";
     if (GetParam().name == "Snapshot") {
       EXPECT_GT(snapshots, 0) << row.name;
+    }
+  }
+}
+
+// A request is interrupted in flight, or when it has come to wait. Each row takes other variants.
+TEST_P(CrossingTest, TheSameHoldsOverHttp) {
+  size_t next = 0;
+  for (const Row& row : AllRows()) {
+    for (int i = 0; i < (variants_ ? std::stoi(variants_) : 1); ++i) {
+      Variant variant = VariantOf(kVariants[(next++ + GetParam().name.size()) % kVariants.size()]);
+      variant.http_delay_ns = std::exchange(variant.protocol, 2) == 2 ? kMs / 2 : 50 * kMs;
+      bool has_reached = false;
+      if (only_ == nullptr || row.name.find(only_) != std::string::npos) {
+        Cross(row, variant, &has_reached);
+      }
     }
   }
 }

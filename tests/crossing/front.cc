@@ -39,6 +39,8 @@ class ColdView final : public testing_support::MemoryView {
 
 void Front::Start() {
   now_ns_ = world_.time.now_ns();
+  const std::pair<std::string_view, std::string_view> options[] = {{"http-commands", "yes"}};
+  CHECK_OK(config_.Set(options, [](const auto&, const auto&) { return Status::Ok(); }));
   server_ = std::make_unique<server::Server>(this, &config_, this, &server::CommandTable::All(),
                                              server::LimitsOf(*config_.settings()));
   loop_ = std::make_unique<net::IoLoop>(server_.get(), /*lane=*/0, /*tls=*/nullptr, &unread_,
@@ -51,6 +53,10 @@ void Front::Start() {
   loop_->set_listener(std::make_unique<net::Listener>(server_.get(), loop_.get(),
                                                       std::vector{loop_.get()},
                                                       std::vector{*socket}, std::vector<int>()));
+  const Result<int> http_socket = net::OpenUnixSocket(path(true), /*mode=*/0, /*backlog=*/8);
+  CHECK_OK(http_socket.status());
+  loop_->set_http(std::make_unique<net::HttpServer>(loop_.get(), std::vector{*http_socket},
+                                                    /*max_connections=*/8, /*tls=*/nullptr));
   Wake();
 }
 
@@ -60,7 +66,7 @@ Front::~Front() {
   if (!has_stopped_) loop_->BeginStop(/*grace_ms=*/0);
   while (!has_stopped_) has_stopped_ = !loop_->Step();
   server_->disk_readers().AwaitIdle();
-  unlink(path_.c_str());
+  for (const bool for_http : {false, true}) unlink(path(for_http).c_str());
 }
 
 void Front::HoldDisk(bool holds) {
@@ -94,11 +100,16 @@ void Front::Turn() {
     RequestRead(0, ++probe_ticket_);
   }
   --busy_turns_;
+  if (now_ns_ - ticked_ns_ >= kIdleTurnNs) {
+    ticked_ns_ = now_ns_;
+    loop_->http()->Tick();
+  }
   has_stopped_ = !loop_->Step();
   if (!holds_disk_) server_->disk_readers().AwaitIdle();
   in_turn();
   after_turn();
-  const bool is_busy = busy_turns_ > 0 || loop_->dispatcher().HasRunnableReads();
+  const bool is_busy = busy_turns_ > 0 || loop_->dispatcher().HasRunnableReads() ||
+                       (!has_stopped_ && loop_->http()->HasRunnable());
   const int64_t deadline_ns = loop_->dispatcher().next_deadline_ns();
   Schedule(is_busy ? kBusyTurnNs : std::clamp(deadline_ns - now_ns_, kMs, kIdleTurnNs));
 }

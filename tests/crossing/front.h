@@ -1,4 +1,4 @@
-// Front: a real Server and IoLoop, with a listener on a Unix socket, in front of one node of a
+// Front: a real Server and IoLoop, with listeners on Unix sockets, in front of one node of a
 // simulated cluster. Everything runs on the test's thread and in simulated time, except the reads
 // that wait for the disk.
 #pragma once
@@ -36,7 +36,7 @@ class Front final : public replica::Replica, public Clock, private replica::Lane
 
   server::Server& server() { return *server_; }
   net::IoLoop& loop() { return *loop_; }
-  const std::string& path() const { return path_; }
+  std::string path(bool for_http) const { return for_http ? path_ + ".http" : path_; }
   replica::jobs::Board& board() { return board_; }
 
   std::function<void()> in_turn = [] {};  // is called wherever the loop turns to its replica
@@ -110,6 +110,7 @@ class Front final : public replica::Replica, public Clock, private replica::Lane
   int64_t next_turn_ns_ = INT64_MAX;
   bool has_stopped_ = false;
   int64_t probed_ns_ = 0;
+  int64_t ticked_ns_ = 0;
   uint64_t probe_ticket_ = uint64_t{1} << 40;  // of the read that measures the Freshness
   std::string path_;
   replica::jobs::Board board_;

@@ -62,6 +62,9 @@ class DefaultsTest(ServersCase):
         self.restart("--defaults", "0.6")
         self.assertEqual(self.options(["defaults", *NEW]), {"defaults": "0.6", **NEW})
         self.assertIn("immutable", self.ask("CONFIG SET defaults 0.5"))
+        self.assertEqual(self.options(["http-commands"]), {"http-commands": "no"})
+        self.restart("--defaults", "0.7")
+        self.assertEqual(self.options(["http-commands", *NEW]), {"http-commands": "yes", **NEW})
 
     def test_the_help_and_the_shipped_file_agree(self):
         self.assertEqual(

@@ -127,7 +127,7 @@ class ManualExamplesTest(ServersCase):
         self.assertEqual(masked([first, second, entry]), masked(replies))
 
     def test_http(self):
-        put, ttl, document, listing, local, watch, retry, conditional = blocks("http.md")
+        put, ttl, document, listing, prefix, local, watch, retry, conditional = blocks("http.md")
         client = self.start()
         self.assertEqual(self.shell(put), "hello")
         self.assertRegex(self.shell(ttl), r"(?s)MetaStore-TTL-Ms: \d+.*\nalice$")
@@ -140,6 +140,10 @@ class ManualExamplesTest(ServersCase):
         client.mset({"config/color": "blue", "config/size": "large"})
         (command,), page = split(listing, "$ ")
         self.assertEqual(masked(self.shell(command).splitlines()), masked(page))
+
+        client.mset({"cache/a": 1, "cache/b": 2})
+        (command,), answer = split(prefix, "$ ")
+        self.assertEqual(self.shell(command).splitlines(), answer)
 
         (configure, command), events = split(watch, "$ ")
         self.shell(configure)

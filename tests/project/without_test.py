@@ -33,6 +33,7 @@ COMMANDS = {
 EFFECTS = {
     "changes": lambda client: client.exists("changes"),
     "eviction": lambda client: "evicted_keys" in client.info("stats"),
+    "http_commands": lambda client: client.config_get("http-commands"),
     "warming": lambda client: "warming" in thread_names(client),
 }
 OPTIONS = {"changes": "change-stream", "coordination": "once-retention", "eviction": "maxmemory"}

@@ -31,6 +31,7 @@ void CheckRoute(std::string_view input) {
   if (static_cast<uint8_t>(input[1]) % route.rocksdb_odds == 1)
     shape.storage = Node::Storage::kRocksDb;
   PlainRun plain(input, shape);
+  CheckOverHttp(plain);
   route.check(plain);
 }
 

@@ -21,6 +21,7 @@ void CheckRestarts(PlainRun& plain);
 void CheckBusyReplica(PlainRun& plain);
 void CheckStandby(PlainRun& plain);
 void CheckDeferredReads(PlainRun& plain);
+void CheckOverHttp(PlainRun& plain);
 
 // Whether a command that has this reply in the log must have the same outside it.
 bool IsComparable(const Request& request, std::string_view reply);

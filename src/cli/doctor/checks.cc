@@ -267,7 +267,8 @@ void SuggestDefaults(const Nodes& nodes, std::vector<Verdict>* verdicts) {
   std::string changes;
   for (const server::OptionSpec& option : server::Options()) {
     const std::string name(option.name);
-    const std::string_view value = server::RecommendedValue(option);
+    const std::string_view value =
+        server::NewerDefaultOf(option).Under(server::kRecommendedDefaults);
     if (value.empty() || nodes.front().Option(name) != option.default_value) continue;
     changes += fmt::format("{} {} {}", changes.empty() ? ", which gives" : ",", name, value);
   }

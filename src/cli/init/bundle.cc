@@ -106,10 +106,11 @@ Result<Plan> PlanOf(Lines lines) {
   plan.data_dir = lines["data-dir"];
   plan.backup_dir = lines["backup-dir"];
   // A host that is added to an older cluster must behave like its peers, and may run their binary.
-  if (lines["defaults"] != "0.6") {
+  if (lines["defaults"] < "0.6") {
     plan.defaults = "require-all-founders yes\nprotected-mode yes\nenable-debug-command no";
-  } else if (lines["http-members-at-root"] != "no") {
-    plan.defaults = "defaults 0.6";
+  } else {
+    plan.defaults = "defaults " + lines["defaults"];
+    if (lines["http-members-at-root"] == "no") plan.defaults += "\nhttp-members-at-root no";
   }
   bool is_valid =
       ParseUint64(lines["tls-port"], &plan.tls_port) && ParseUint64(lines["port"], &plan.http_port);

@@ -25,6 +25,8 @@ inline constexpr uint8_t kOpenRows = kLowDiskScripts;
 // An index of key names answers queries by prefix (types/core/name_index.h). SCAN with a pattern
 // has longer pages, and RANDOMKEY reads less.
 inline constexpr uint8_t kNameIndex = kLowDiskScripts;
+// A script may have Upstash's flag allow-key-locking, which has no effect here.
+inline constexpr uint8_t kKeyLockingFlag = kLowDiskScripts;
 
 inline constexpr uint8_t kNewestVersion = kLowDiskScripts;
 

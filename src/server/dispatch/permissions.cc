@@ -66,9 +66,9 @@ bool NeedsUsers(const Command& command, Args args) {
 }
 
 // HTTP builds conditions, health checks and the check of DELETE /<member> from these commands.
-// Its clients cannot send them, and need permissions only for GET, SET and DEL.
+// The clients of those routes need permissions only for GET, SET and DEL.
 bool IsInternalToHttp(const Session& session, const Command& command) {
-  return session.kind() == SessionKind::kHttp &&
+  return session.kind() == SessionKind::kHttp && !session.login.chooses_commands &&
          command.spec->Has(commands::Trait::kInternalToHttp);
 }
 

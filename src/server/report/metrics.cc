@@ -3,6 +3,7 @@
 
 #include "base/redis_version.h"
 #include "base/version.h"
+#include "config/config.h"
 #include "config/memory_total.h"
 #include "server/report/overview.h"
 

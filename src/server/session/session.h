@@ -93,6 +93,7 @@ class Session {
     bool came_early = false;
     // By a password that may have been taken away since: it has to log in again then.
     bool logged_in_early = false;
+    bool chooses_commands = false;  // over HTTP, where the server otherwise chooses them
     bool is_shard = false;       // it has proved to be another shard, and may send large messages
     bool must_be_shard = false;  // protected mode refuses its other commands
     // From its certificate. They log it in at its first command, when the node knows the users.

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "engine/core/slot_states.h"
+#include "features/key_index/key_index.h"
 #include "tests/support/memory_txn.h"
 #include "tests/support/seed.h"
 #include "types/core/keyspace_rows.h"
@@ -86,6 +87,21 @@ const Names& Stems() {
 std::string AnyStem(Random& random) { return Stems()[random.Uniform(Stems().size())]; }
 std::string AnyName(Random& random) {
   return (random.OneIn(3) ? "other" : AnyStem(random)) + std::to_string(random.Uniform(400));
+}
+
+TEST_F(KeyQueryTest, TheCheckNoticesAMissingNameAndAnExtraOne) {
+  Fill("k", 100);
+  Build();
+  const auto problems = [this] {
+    return key_index::KeyIndex().CheckAgainstKeys(txn_, txn_.databases()).size();
+  };
+  for (const auto& [name, exists] : {std::pair("k7", true), std::pair("none", false)}) {
+    const std::string meta_key = MetaKey(PrefixOf(txn_, 0), name);
+    EXPECT_EQ(problems(), 0U);
+    IndexExistence(txn_, meta_key, !exists);
+    EXPECT_EQ(problems(), 1U) << name;
+    IndexExistence(txn_, meta_key, exists);
+  }
 }
 
 TEST_F(KeyQueryTest, BothRoutesFindTheSameUnderRandomChanges) {

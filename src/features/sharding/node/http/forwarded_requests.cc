@@ -29,7 +29,9 @@ class ForwardedRequests::Request final : public net::HttpCaller {
         decoded_(ForwardedRequest::Decode(message_)),
         answer_(std::move(answer)) {
     absences = owner->loop_->dispatcher().batches().absences();
-    if (decoded_ && net::SplitTarget(request().target).is_key()) {
+    if (!decoded_) return;
+    if (const auto target = net::SplitTarget(request().target);
+        target.is_key() || target.is_commands()) {
       exchange_.emplace(owner->loop_, owner->http_, this, owner->calls_);
     }
   }

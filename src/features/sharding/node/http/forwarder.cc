@@ -23,8 +23,8 @@ constexpr net::HttpRequest::Field net::HttpRequest::*kForwardedFields[] = {
 // HttpResponse only points to its type.
 constexpr std::string_view kContentTypes[] = {"application/json", "application/octet-stream"};
 
-std::string EncodeRequest(const net::HttpCaller& caller, const net::Forwarding& forwarding) {
-  const net::HttpRequest& request = caller.request();
+std::string EncodeRequest(const net::HttpRequest& request, std::string_view body,
+                          const net::Forwarding& forwarding) {
   std::string out =
       MessageFor(Method::kHttp, EncodeFields(forwarding.user, forwarding.user_id,
                                              forwarding.credential, forwarding.max_staleness,
@@ -34,7 +34,7 @@ std::string EncodeRequest(const net::HttpCaller& caller, const net::Forwarding& 
     PutFields(&out, field.has_value());
     if (field) PutFields(&out, *field);
   }
-  out += caller.body();
+  out += body;
   return out;
 }
 
@@ -131,9 +131,9 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
 
 }  // namespace
 
-void Forward(ShardCalls* calls, int slot, const net::HttpCaller& caller,
+void Forward(ShardCalls* calls, int slot, const net::HttpRequest& request, std::string_view body,
              const net::Forwarding& forwarding, std::function<void(net::HttpResponse)> done) {
-  std::make_shared<Delivery>(calls, slot, caller.request(), EncodeRequest(caller, forwarding),
+  std::make_shared<Delivery>(calls, slot, request, EncodeRequest(request, body, forwarding),
                              std::move(done))
       ->SendToOwner();
 }

@@ -19,7 +19,7 @@
 namespace metastore::sharding {
 
 // Follows the slot through moves for up to the request timeout.
-void Forward(ShardCalls* calls, int slot, const net::HttpCaller& caller,
+void Forward(ShardCalls* calls, int slot, const net::HttpRequest& request, std::string_view body,
              const net::Forwarding& forwarding, std::function<void(net::HttpResponse)> done);
 
 // For the receiver.

@@ -75,20 +75,32 @@ void ShardedExchange::LeaveShard(int slot) {
     redirect_ = map->OwnerOf(slot).shard;
     return;
   }
-  if (shards::IsRemoved(*map, map->own)) return Finish(503, kRemovedShardError);
-  if (!users_were_known_ && max_staleness_ != server::kAnyStaleness) {
-    return Finish(net::HttpResponse::OfCommandError(
-        replica::WithActualCause(server::kUsersUnknownError, loop_->server().replica().Info())));
-  }
-  if (!request_.is_read() && calls_->WasPausedSince(caller_->connected_ms)) {
-    caller_->must_reconnect = true;
-    return Finish(net::HttpResponse::OfCommandError(server::kWasAwayError));
-  }
-  const std::string credential = CredentialOf(access_, loop_->dispatcher().limits().requirepass);
-  Forward(calls_, slot, *caller_,
-          {access_.user->name(), access_.user->id(), credential, max_staleness_, event_id_},
+  Forward(slot, request_, caller_->body(),
           AwaitShards<net::HttpResponse>(
               [this](net::HttpResponse response) { Finish(std::move(response)); }));
+  http_->RunAgain();
+}
+
+void ShardedExchange::Forward(int slot, const net::HttpRequest& request, std::string_view body,
+                              std::function<void(net::HttpResponse)> done) {
+  const shards::ShardMap* const map = calls_->map();
+  if (map == nullptr) return net::HttpExchange::Forward(slot, request, body, std::move(done));
+  if (shards::IsRemoved(*map, map->own)) {
+    return done(net::HttpResponse::Text(503, kRemovedShardError));
+  }
+  if (!users_were_known_ && max_staleness_ != server::kAnyStaleness) {
+    return done(net::HttpResponse::OfCommandError(
+        replica::WithActualCause(server::kUsersUnknownError, loop_->server().replica().Info())));
+  }
+  if (!request.is_read() && calls_->WasPausedSince(caller_->connected_ms)) {
+    caller_->must_reconnect = true;
+    return done(net::HttpResponse::OfCommandError(server::kWasAwayError));
+  }
+  const std::string credential = CredentialOf(access_, loop_->dispatcher().limits().requirepass);
+  sharding::Forward(
+      calls_, slot, request, body,
+      {access_.user->name(), access_.user->id(), credential, max_staleness_, event_id_},
+      std::move(done));
 }
 
 void ShardedExchange::BeginList() {

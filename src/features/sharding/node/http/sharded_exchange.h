@@ -25,6 +25,8 @@ class ShardedExchange final : public net::HttpExchange {
   bool HasSlot(int slot) override { return calls_->HasSlot(slot); }
   // Forwards the request, or names the owner to the node that forwarded it.
   void LeaveShard(int slot) override;
+  void Forward(int slot, const net::HttpRequest& request, std::string_view body,
+               std::function<void(net::HttpResponse)> done) override;
   void BeginList() override;
   void FinishWatch() override;
   net::EventIdFormat EventIdsOf(std::optional<int> slot) const override;

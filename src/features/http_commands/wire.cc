@@ -1,0 +1,149 @@
+#include "features/http_commands/wire.h"
+
+#include <fmt/core.h>
+#include <rapidjson/memorystream.h>
+#include <rapidjson/reader.h>
+
+#include <algorithm>
+
+#include "base/parse.h"
+#include "base/text/encodings.h"
+#include "base/text/json.h"
+
+namespace metastore::http_commands {
+
+// The parser stops as soon as a method returns false, so its recursion ends at the third array.
+class CommandList::Reader : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, Reader> {
+ public:
+  Reader(CommandList* list, const rapidjson::MemoryStream* stream, bool is_list)
+      : list_(*list), stream_(*stream), command_depth_(is_list ? 2 : 1) {}
+
+  bool Default() {
+    return Fail(depth_ >= command_depth_ ? "an argument must be a string, a number or a boolean"
+                : command_depth_ == 1    ? R"(the body must be an array such as ["GET", "key"])"
+                                         : R"(the body must be an array such as [["GET", "key"]])");
+  }
+  bool Bool(bool value) { return Add(value ? "true" : "false"); }
+  bool String(const char* text, rapidjson::SizeType size, bool /*copy*/) {
+    return Add({text, size});
+  }
+  bool StartArray() {
+    if (depth_ == command_depth_) return Default();
+    if (++depth_ == command_depth_) begin_ = Offset() - 1;
+    return true;
+  }
+  bool EndArray(rapidjson::SizeType size) {
+    if (size == 0) return Fail("an array is empty");
+    if (depth_-- != command_depth_) return true;
+    list_.commands_.push_back({static_cast<uint32_t>(list_.ends_.size()), begin_, Offset()});
+    return list_.size() <= kMaxCommands || Fail(fmt::format("over {} commands", kMaxCommands));
+  }
+
+  std::string problem = "the body is not valid JSON";
+
+ private:
+  uint32_t Offset() const { return static_cast<uint32_t>(stream_.Tell()); }
+  bool Fail(std::string text) {
+    problem = std::move(text);
+    return false;
+  }
+  bool Add(std::string_view argument) {
+    if (depth_ != command_depth_) return Default();
+    list_.ends_.push_back(static_cast<uint32_t>(list_.bytes_.append(argument).size()));
+    return list_.ends_.size() <= kMaxArguments ||
+           Fail(fmt::format("over {} arguments", kMaxArguments));
+  }
+
+  CommandList& list_;
+  const rapidjson::MemoryStream& stream_;
+  const int command_depth_;
+  int depth_ = 0;
+  uint32_t begin_ = 0;
+};
+
+Result<CommandList> CommandList::Parse(std::string_view json, bool is_list) {
+  CommandList list;
+  rapidjson::MemoryStream stream(json.data(), json.size());
+  Reader handler(&list, &stream, is_list);
+  // A number keeps its digits, so that nothing is rounded.
+  const rapidjson::ParseResult result =
+      rapidjson::Reader().Parse<rapidjson::kParseNumbersAsStringsFlag>(stream, handler);
+  // The library takes a zero byte for the end.
+  if (!result.IsError() && stream.Tell() == json.size()) return list;
+  if (result.Code() == rapidjson::kParseErrorNumberTooBig) {
+    handler.problem = "a number above 1e308 must be sent as a string";
+  }
+  return Status::InvalidArgument(fmt::format("ERR {}, at byte {}; nothing was run", handler.problem,
+                                             result.IsError() ? result.Offset() : stream.Tell()));
+}
+
+void CommandList::AppendArgs(size_t command, std::vector<std::string_view>* args) const {
+  const std::string_view bytes = bytes_;
+  for (size_t i = command == 0 ? 0 : commands_[command - 1].args_end;
+       i < commands_[command].args_end; ++i) {
+    const size_t begin = i == 0 ? 0 : ends_[i - 1];
+    args->push_back(bytes.substr(begin, ends_[i] - begin));
+  }
+}
+
+std::string_view CommandList::TextOf(size_t command, std::string_view json) const {
+  const Command& place = commands_[command];
+  return json.substr(place.text_begin, place.text_end - place.text_begin);
+}
+
+namespace {
+
+// An escape has up to six bytes, so a long text is checked as it grows.
+bool AppendText(std::string_view text, bool base64, size_t max_bytes, std::string* json) {
+  if (json->size() + text.size() > max_bytes) return false;
+  *json += '"';
+  if (base64) *json += EncodeBase64(std::exchange(text, {}));
+  while (!text.empty() && json->size() <= max_bytes) {
+    const size_t plain = std::ranges::find_if_not(text, IsPlainInJson) - text.begin();
+    json->append(text.substr(0, plain));
+    text.remove_prefix(plain);
+    if (!text.empty()) *json += TakeJsonCharacter(&text, JsonStyle::kText);
+  }
+  *json += '"';
+  return json->size() <= max_bytes;
+}
+
+}  // namespace
+
+// A script decides how deeply its reply is nested, so this does not recurse.
+bool AppendResult(std::string_view reply, bool base64, size_t max_bytes, std::string* json) {
+  const bool is_error = reply.starts_with('-');
+  if (!is_error) *json += "{\"result\":";
+  std::vector<int64_t> left;  // the elements that each open array still lacks
+  do {
+    const char type = reply.front();
+    const std::string_view line = reply.substr(1, reply.find("\r\n") - 1);
+    reply.remove_prefix(line.size() + 3);
+    int64_t size = 0;
+    if (type == '$' || type == '*') ParseInt64(line, &size);
+    if (size < 0) {
+      *json += "null";
+    } else if (type == '*' && size > 0) {
+      *json += '[';
+      left.push_back(size);
+      continue;
+    } else if (type == '*' || type == ':') {
+      *json += type == '*' ? "[]" : line;
+    } else if (type == '-') {
+      *json += "{\"error\":";
+      if (!AppendText(line, /*base64=*/false, max_bytes, json)) return false;
+      *json += '}';
+    } else if (type == '+') {
+      if (!AppendText(line, base64 && line != "OK", max_bytes, json)) return false;
+    } else {
+      if (!AppendText(reply.substr(0, size), base64, max_bytes, json)) return false;
+      reply.remove_prefix(size + 2);
+    }
+    for (; !left.empty() && --left.back() == 0; left.pop_back()) *json += ']';
+    if (!left.empty()) *json += ',';
+  } while (!left.empty() && json->size() <= max_bytes);
+  if (!is_error) *json += '}';
+  return json->size() <= max_bytes;
+}
+
+}  // namespace metastore::http_commands
