@@ -80,8 +80,8 @@ def one_round(node: Driver, route: Route, seconds: float) -> Figures:
                     reply.clear()
                     link.sendall(next(requests))
                     count += route.depth
-        return {"rps": count / (time.monotonic() - began),
-                "cpu_us": 1e6 * (measure.cpu_seconds(node.pids) - cpu) / count}
+    return {"rps": count / (time.monotonic() - began),
+            "cpu_us": 1e6 * (measure.cpu_seconds(node.pids) - cpu) / count}
 
 
 def run(setup: Setup) -> dict[str, Any]:

@@ -206,18 +206,18 @@ class LongPollTest(CommandsCase):
     def test_a_killed_wait_takes_nothing(self):
         self.start()
         self.client.execute_command("ACL", "SETUSER", "app", "on", ">pw", "+@all", "~*")
-        for number, end in enumerate((("CLIENT", "KILL", "USER", "app"), ("ACL", "DELUSER", "app"))):
-            waiter = self.in_background(self.node, ["BLPOP", number, 0], Authorization="Bearer app:pw")
+        for key, end in ("a", ("CLIENT", "KILL", "USER", "app")), ("b", ("ACL", "DELUSER", "app")):
+            waiter = self.in_background(self.node, ["BLPOP", key, 0], Authorization="Bearer app:pw")
             await_blocked(self.client, 1)
             self.assertEqual(self.client.execute_command(*end), 1)
-            self.client.rpush(number, "a")
+            self.client.rpush(key, "job")
             self.assertIn(waiter.result()[0], (401, 503))
-            self.assertEqual(self.client.llen(number), 1)
+            self.assertEqual(self.client.llen(key), 1)
 
     def test_a_lock_is_awaited_and_a_stop_ends_the_wait(self):
         self.start()
         first = post(self.node, ["LOCK", "ACQUIRE", "l", "a", 600_000])[1]["result"]
-        waiter = self.in_background(self.node, ["LOCK", "ACQUIRE", "l", "b", 600_000, "WAIT", 60_000])
+        waiter = self.in_background(self.node, ["LOCK", "ACQUIRE", "l", "b", 600_000, "WAIT", 0])
         await_blocked(self.client, 1)
         post(self.node, ["LOCK", "RELEASE", "l", "a"])
         self.assertGreater(waiter.result()[1]["result"], first)
@@ -243,17 +243,17 @@ class ShardTest(CommandsCase):
                             "CROSSSLOT")
         self.assert_refused(post(node, ["LPOP", far]), 400, "WRONGTYPE")
 
-        forged = "redis.call('incr', KEYS[1]) return redis.error_reply('MOVED ' .. ARGV[1] .. ' x:1')"
+        forged = "redis.call('incr', KEYS[1]) return {err = 'MOVED ' .. ARGV[1] .. ' x:1'}"
         for key in near + "runs", far + "runs":
             self.assertEqual(post(node, ["EVAL", forged, 1, key, slot_of(key)])[0], 400)
             self.assertEqual(post(node, ["GET", key]), one("1"))
-        self.assertEqual(post(node, [["INCRBY", f"k{n % 50}", n % 50] for n in range(100)], PIPELINE),
-                         ok(*range(50), *range(0, 100, 2)))
+        scattered = [["INCRBY", f"k{n % 50}", n % 50] for n in range(100)]
+        self.assertEqual(post(node, scattered, PIPELINE), ok(*range(50), *range(0, 100, 2)))
 
         connect(node).execute_command("ACL", "SETUSER", "worker", "on", ">pw", "+blpop", "~*")
         until(lambda: "worker" in other.acl_users())
-        self.assertEqual(post(node, ["BLPOP", far + "jobs", 0.05], Authorization="Bearer worker:pw"),
-                         one(None))
+        self.assertEqual(post(node, ["BLPOP", far + "jobs", 0.05],
+                              Authorization="Bearer worker:pw"), one(None))
         other.config_resetstat()
         waiter = self.in_background(node, ["BLPOP", far + "jobs", 0])
         until(lambda: "cmdstat_blpop" in other.info("commandstats"))

@@ -163,7 +163,8 @@ class KeyIndexTest(backup_support.BackupCase):
             client.hset(key, "n", 1)
         turn(client, "yes")
         before = client.info("raft")["raft_commit_index"]
-        client.execute_command("FT.CREATE", "i", "PREFIX", 3, "p:", "p:1", "q:", "SCHEMA", "n", "TAG")
+        client.execute_command("FT.CREATE", "i", "PREFIX", 3, "p:", "p:1", "q:",
+                               "SCHEMA", "n", "TAG")
         until(lambda: client.info("stats")["search_documents"] == len(WANTED) + 1)
         # A walk needs an entry for every 32,768 keys.
         self.assertLess(client.info("raft")["raft_commit_index"] - before, 6)
@@ -178,7 +179,8 @@ class KeyIndexTest(backup_support.BackupCase):
         self.assertNotIn("cursor", page)
         pages = [{"cursor": "0"}]
         while "cursor" in pages[-1]:
-            pages.append(http(node, f"GET /-/keys?prefix=p:&limit=7&cursor={pages[-1]['cursor']}")[1])
+            cursor = pages[-1]["cursor"]
+            pages.append(http(node, f"GET /-/keys?prefix=p:&limit=7&cursor={cursor}")[1])
         self.assertEqual([len(page["keys"]) for page in pages[1:]], [7] * 14 + [2])
 
     def test_a_prefix_is_deleted_whole_or_not_at_all(self):
