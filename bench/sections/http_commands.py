@@ -51,10 +51,10 @@ OK = '{"result":"OK"}'
 ROWS = {
     "A pipeline of 16 SETs, against the Redis protocol": {
         "other": Route(False, 16, resp, "+OK\r\n" * 16),
-        "commands": Route(True, 16, pipeline, f"[{','.join([OK] * 16)}]")},
+        "commands": Route(True, 16, pipeline, f"[{','.join([OK] * 16)}]\n")},
     "One SET, against `PUT /KEY`": {
         "other": Route(True, 1, lambda keys: http(f"PUT /{keys[0]}", VALUE), "\r\n\r\n"),
-        "commands": Route(True, 1, command, OK)}}
+        "commands": Route(True, 1, command, OK + "\n")}}
 
 
 def one_round(node: Driver, route: Route, seconds: float) -> Figures:
