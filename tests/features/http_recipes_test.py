@@ -14,9 +14,9 @@ import unittest
 
 import servers
 from keys_support import API, resolve, validated
-from manual_examples_test import blocks, split
 from servers import HOST
 from support.clients import connect
+from support.manual import blocks, split
 from support.waiting import PATIENCE_S, until
 from support.web import request
 

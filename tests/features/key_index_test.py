@@ -210,9 +210,10 @@ class KeyIndexTest(backup_support.BackupCase):
         client.execute_command("ACL", "SETUSER", "app", "on", ">secret", "+@all", "~x*")
         app = connect(node, username="app", password="secret")
         script = "redis.call('incr', 'x') return redis.call('delprefix', 'p:')"
-        with self.assertRaisesRegex(redis.ResponseError, "nothing was deleted"):
-            app.execute_command("ONCE", "t", "DELPREFIX", "p:")
-        entry = until(client.acl_log)[0]
+        for prefix in (), ("ONCE", "t"):
+            with self.assertRaisesRegex(redis.ResponseError, "nothing was deleted"):
+                app.execute_command(*prefix, "DELPREFIX", "p:")
+        entry = until(client.acl_log)[-1]
         self.assertEqual((entry["reason"], entry["context"], entry["object"]),
                          ("key", "toplevel", "p:1"))
         for _ in range(2):

@@ -13,25 +13,15 @@ from redis.cluster import ClusterNode, RedisCluster
 from redis.exceptions import RedisClusterException, RedisError
 from redis.sentinel import Sentinel
 
-from servers import HOST, ROOT
+from servers import HOST
 from support.cases import ServersCase
 from support.clients import connect
+from support.manual import blocks, split
 from support.programs import spawn
 from support.shards import Sharded
 from support.waiting import until
 
 TIMEOUT_S = 30
-
-
-def blocks(page):
-    return re.findall(r"^```\w*\n(.*?)^```", (ROOT / "docs/using" / page).read_text(), re.M | re.S)
-
-
-def split(block, prompt):
-    """The commands of a transcript, and its other lines."""
-    lines = block.splitlines()
-    return ([line.removeprefix(prompt) for line in lines if line.startswith(prompt)],
-            [line for line in lines if not line.startswith(prompt)])
 
 
 def masked(lines):

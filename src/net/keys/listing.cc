@@ -102,7 +102,7 @@ KeyPage ListKeys(const engine::View& view, const commands::User& user, const Key
   if (first_unlisted != 0) cursor = first_unlisted;
   if (cursor == 0 && served_end < end) cursor = served_end;
 
-  std::ranges::sort(listed);
+  if (query.cursor == 0 && cursor == 0) std::ranges::sort(listed);
   std::string keys = "[";
   for (const auto& [name, text] : listed) keys.append(keys.size() > 1 ? "," : "").append(text);
   JsonObject json;

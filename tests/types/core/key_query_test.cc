@@ -156,6 +156,7 @@ TEST_F(KeyQueryTest, AScanThatDeletesAndChangesItsRouteSeesEachKeyOnce) {
   const Names prefixes = {"p:"};
   Fill("other:", 20'000);
   for (const bool is_short : {false, true}) {
+    DropNameIndex(txn_);
     Fill("p:", 2200);
     Names expected = Walk(prefixes), found;
     int calls = 0;
