@@ -28,7 +28,7 @@ $(ARM64_SYSROOT)/complete:
 ## arm64-test: Cross-builds for arm64, and runs the golden logs and a mixed cluster under qemu-user.
 ##   It needs micromamba.
 arm64-test:
-	$(call install_packages,$(BUILD_PACKAGES) g++-aarch64-linux-gnu dpkg-dev python3-redis)
+	$(call install_packages,$(BUILD_PACKAGES) g++-aarch64-linux-gnu python3-redis)
 	+@$(AGAIN) arm64-binaries
 	+@$(AGAIN) arm64-unit
 	+@$(AGAIN) arm64-cluster

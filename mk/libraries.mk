@@ -2,8 +2,12 @@
 
 PKG_CONFIG ?= pkg-config
 pkg_config = $(shell $(PKG_CONFIG) $(1) 2>/dev/null)
-LIBRARIES := lua5.1-c++ libevent libevent_pthreads spdlog fmt protobuf libxxhash libssl libcrypto \
-	libisal liblzf mpfr sleef CLI11 RapidJSON libutf8proc
+# Debian's Lua is used if it is installed, the processor is x86-64 and LUA_SOURCE is not set.
+# Otherwise mk/lua.mk compiles Lua.
+COMPILES_LUA := $(or $(LUA_SOURCE),$(if $(call pkg_config,--modversion lua5.1-c++),,missing),$(filter-out \
+	x86_64%,$(shell $(CXX) -dumpmachine 2>/dev/null || uname -m)))
+LIBRARIES := $(if $(COMPILES_LUA),,lua5.1-c++) libevent libevent_pthreads spdlog fmt protobuf libxxhash \
+	libssl libcrypto libisal liblzf mpfr sleef CLI11 RapidJSON libutf8proc
 
 # The sources include <lua5.1/lua.hpp> and <liblzf/lzf.h>, so they need the parents of these
 # directories. SPDLOG_SHARED_LIB would export spdlog's symbols from the server.

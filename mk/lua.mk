@@ -1,24 +1,27 @@
-# Lua on processors other than x86-64. The packaged arm64 library would make replicas diverge: it
-# fuses the multiplication in `%`, saturates casts and yields other NaNs. So the distribution's
-# source is compiled, unmodified, with src/script/lua_numbers.h.
+# Lua, compiled from its source. mk/libraries.mk decides whether that is needed.
+#
+# src/script/lua_numbers.h makes it compute as Debian's library for x86-64 does. The one for arm64
+# would make replicas diverge: it fuses the multiplication in `%`, saturates casts and yields other NaNs.
 
-ifeq ($(filter x86_64%,$(shell $(CXX) -dumpmachine 2>/dev/null || uname -m)),)
-LUA_SOURCE ?= build/lua-source
+ifneq ($(COMPILES_LUA),)
+# $(BUILD) is searched for headers, so the server finds <lua5.1/lua.hpp> here.
+LUA_FILES := $(BUILD)/lua5.1
 LUA_ARCHIVE := $(BUILD)/liblua.a
-LDLIBS := $(patsubst -l:liblua5.1-c++.a,$(LUA_ARCHIVE),$(LDLIBS))
-BUILD_PACKAGES += dpkg-dev
+LDLIBS := $(LUA_ARCHIVE) $(LDLIBS)
 
 LUA_MODULES := api auxlib baselib code debug do dump func gc lex mathlib mem object opcodes parser \
 	state string strlib table tablib tm undump vm zio
 
-$(LUA_SOURCE)/src/lua.h:
-	tools/lua_source.sh $(LUA_SOURCE)
+$(LUA_FILES)/lua.h: tools/lua_source.sh | $(BUILD)/packages.ok
+	@tools/lua_source.sh $(@D) "$(patsubst ~/%,$(HOME)/%,$(LUA_SOURCE))"
+# Whatever compiles a source of the server waits for the protobuf headers, and so for Lua's.
+$(PROTO_HEADERS): | $(LUA_FILES)/lua.h
 
-$(BUILD)/lua/%.o: $(LUA_SOURCE)/src/lua.h | $(BUILD)/packages.ok
+$(BUILD)/lua/%.o: $(LUA_FILES)/lua.h
 	@mkdir -p $(@D)
 	$(call progress,lua/$*.c)
 	@$(CCACHE) $(CXX) $(CPPFLAGS) -std=c++20 -O2 -w -ffp-contract=off -fsigned-char \
-	  -DLUA_USER_H='"script/lua_numbers.h"' -MMD -MP -c -o $@ -x c++ $(<D)/$*.c
+	  -DLUA_USER_H='"script/lua_numbers.h"' -MMD -MP -c -o $@ -x c++ $(LUA_FILES)/$*.c
 
 $(LUA_ARCHIVE): $(LUA_MODULES:%=$(BUILD)/lua/l%.o)
 	@rm -f $@ && ar rcs $@ $^

@@ -1,29 +1,71 @@
 #!/bin/sh
-# Usage: lua_source.sh DIRECTORY
+# Usage: lua_source.sh DIRECTORY [SOURCE]
 #
-# Unpacks the distribution's source package of Lua 5.1 into DIRECTORY. apt uses and authenticates
-# the host's repositories with a private state, so neither root nor deb-src lines are needed.
+# Writes the files of Lua 5.1.5 that mk/lua.mk compiles to DIRECTORY. SOURCE is upstream's archive,
+# or an unpacked copy of it or of Debian's source package. Without SOURCE, apt fetches the archive.
+#
+# Both kinds of tree give the same files. Any other is refused, because the memory and the steps
+# that a script takes decide whether it fails, and they must be equal on all replicas.
 set -eu
+export LC_ALL=C
+
+SHA256=776b9197108e93ce645bb9e935c94ef00ea3b02450adc1aaf33fb37c2d313829
+REMEDY="Download https://www.lua.org/ftp/lua-5.1.5.tar.gz and run 'make LUA_SOURCE=lua-5.1.5.tar.gz'."
+
+fail() {
+  echo "Cannot build metaStore: $1. $REMEDY" >&2
+  exit 1
+}
+
+# apt uses and authenticates the host's repositories with a private state, so neither root nor
+# deb-src lines are needed.
+source_apt() {
+  apt-get -qq -o Dir::State="$work" -o Dir::Cache="$work" -o Dir::Etc::SourceList=/dev/null \
+    -o Dir::Etc::SourceParts="$work/sources" "$@"
+}
+
+fetch() (
+  mkdir -p "$work/lists/partial" "$work/sources"
+  for list in /etc/apt/sources.list /etc/apt/sources.list.d/*.list /etc/apt/sources.list.d/*.sources; do
+    [ -r "$list" ] || continue
+    sed -E '/^deb-src/d; s/^deb\b/deb-src/; s/^Types:.*/Types: deb-src/' "$list" >"$work/sources/${list##*/}"
+  done
+  cd "$work"
+  # A third-party repository may have no source packages.
+  source_apt update || true
+  source_apt source --download-only lua5.1
+)
 
 target=$(realpath -m "$1")
-state=$target.apt
-trap 'rm -rf "$state"' EXIT
-mkdir -p "$state/lists/partial" "$state/sources"
-for list in /etc/apt/sources.list /etc/apt/sources.list.d/*.list /etc/apt/sources.list.d/*.sources; do
-  [ -r "$list" ] || continue
-  sed -E '/^deb-src/d; s/^deb\b/deb-src/; s/^Types:.*/Types: deb-src/' "$list" >"$state/sources/${list##*/}"
-done
+source=${2:-}
+work=$target.new
+trap 'rm -rf "$work"' EXIT
+rm -rf "$work"
+mkdir -p "$work/unpacked" "$work/files"
 
-source_apt() {
-  apt-get -qq -o Dir::State="$state" -o Dir::Cache="$state" -o Dir::Etc::SourceList=/dev/null \
-    -o Dir::Etc::SourceParts="$state/sources" "$@"
-}
-cd "$state"
-# A third-party repository may have no source packages.
-source_apt update || true
-if ! source_apt source lua5.1; then
-  echo "Cannot fetch Lua's source, which the build needs on this processor. Run 'make deps' and" \
-    "retry, or set LUA_SOURCE to an unpacked copy of Debian's lua5.1 source package." >&2
-  exit 1
+if [ -z "$source" ]; then
+  command -v apt-get >/dev/null || fail "it needs the source of Lua 5.1.5"
+  fetch || fail "apt cannot fetch the source of Lua 5.1.5"
+  source=$(echo "$work"/lua5.1_*.orig.tar.gz)
 fi
-mv -T lua5.1-*/ "$target"
+tree=$source
+if [ -f "$source" ]; then
+  tree=$work/unpacked
+  tar -xf "$source" --strip-components=1 -C "$tree" || fail "cannot unpack $source"
+fi
+[ -f "$tree/src/ldo.c" ] && [ -f "$tree/etc/lua.hpp" ] || fail "$source is not the source of Lua 5.1.5"
+cp "$tree"/src/l*.[ch] "$tree/etc/lua.hpp" "$work/files"
+cd "$work/files"
+rm -f lua5.1-deb-multiarch.h
+
+# Debian's only change to Lua's behaviour is the fix of CVE-2014-5461, which makes stacks grow sooner.
+sed -i 's/luaD_checkstack(L, p->maxstacksize);/luaD_checkstack(L, p->maxstacksize + p->numparams);/' ldo.c
+# Debian's other changes are to the search paths of `require`, which scripts do not have, and to the
+# linkage of the API. The server calls it with C linkage, although Lua is compiled as C++.
+sed -i -e '/^@@ LUA_PATH_DEFAULT /,/^@@ LUA_DIRSEP /d' \
+  -e '/^#if defined(LUA_BUILD_AS_DLL)/,/^\/\* more often than not/c #define LUA_API extern "C"' luaconf.h
+
+[ "$(cat ./* | sha256sum)" = "$SHA256  -" ] ||
+  fail "$source differs from Lua 5.1.5, so scripts could give other results than on other replicas"
+rm -rf "$target"
+mv "$work/files" "$target"
