@@ -1,6 +1,5 @@
 """Collects the Markdown and the plots of the results page."""
 
-import re
 import statistics
 import textwrap
 from collections.abc import Iterable, Mapping, Sequence
@@ -64,31 +63,21 @@ def table(header: Sequence[str], rows: Iterable[Sequence[Cell]]) -> str:
     return "\n".join(f"| {' | '.join(line)} |" for line in [header, rule, *cells])
 
 
-def between_markers(text: str, content: str) -> str:
+def between_markers(text: str, name: str, content: str) -> str:
     """Replaces what a previous run has written into a page that is otherwise edited by hand."""
-    begin, end = "<!-- Written by make bench. -->\n", "<!-- End of make bench. -->\n"
+    begin, end = f"<!-- make bench: {name} -->\n", "<!-- end -->\n"
     head, _, rest = text.partition(begin)
     _, found, tail = rest.partition(end)
     if not found:
         raise ValueError(f"the page lacks the lines {begin!r} and {end!r}")
-    return f"{head}{begin}\n{content}\n\n{end}{tail}"
-
-
-def with_table(text: str, new: str) -> str:
-    """Replaces the table that has the same header as `new`."""
-    header = new.splitlines()[0]
-    text, count = re.subn(rf"^{re.escape(header)}(\n\|.*)*", lambda _: new, text, flags=re.M)
-    if count != 1:
-        raise ValueError(f"the page has {count} tables with the header {header!r}, and needs one")
-    return text
+    return f"{head}{begin}{content}\n{end}{tail}"
 
 
 class Page:
     def __init__(self) -> None:
         self.blocks: list[str] = []
         self.plots: dict[str, str] = {}  # SVG by file name
-        self.headlines: list[tuple[str, str]] = []  # the rows of the README's table
-        self.shared_tables: list[str] = []  # those that the README repeats
+        self.headlines: list[tuple[str, str]] = []  # the rows of the page's summary
 
     def heading(self, text: str, level: int = 3) -> None:
         self.blocks.append(f"{'#' * level} {text}")
@@ -99,14 +88,10 @@ class Page:
     def table(self, header: Sequence[str], rows: Iterable[Sequence[Cell]]) -> None:
         self.blocks.append(table(header, rows))
 
-    def shared_table(self, header: Sequence[str], rows: Iterable[Sequence[Cell]]) -> None:
-        self.table(header, rows)
-        self.shared_tables.append(self.blocks[-1])
-
     def plot(self, name: str, description: str, svg: str) -> None:
         self.plots[f"{name}.svg"] = svg
         self.blocks.append(f"![{description}]({name}.svg)")
 
     def headline(self, subject: str, result: str) -> None:
-        """Adds a row to the README's table. `result` is a figure or two, not a sentence."""
+        """Adds a row to the page's summary. `result` is a figure or two, not a sentence."""
         self.headlines.append((subject, result))

@@ -8,7 +8,8 @@ import re
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
-from page import Cell, Page, between_markers, table, with_table, wrap
+import front_page
+from page import Cell, Page, table, wrap
 
 INTRODUCTION = """`make bench` generates this page; do not edit it.
     [Performance](../operating/performance.md) explains the method and its limits. A figure such as
@@ -38,7 +39,6 @@ class ResultsPage:
         self.headlines = rows_by_section(head)
         self.runs = rows_by_section(self.chapters.get(RUNS_TITLE, ""))
         self.plots: dict[str, str] = {}
-        self.shared_tables: list[str] = []
 
     def replace(self, name: str, section: Page, run: Sequence[str]) -> None:
         """`run` has the cells of RUNS_HEADER after the first."""
@@ -46,7 +46,6 @@ class ResultsPage:
         self.headlines[name] = list(section.headlines)
         self.runs[name] = [run]
         self.plots |= section.plots
-        self.shared_tables += section.shared_tables
 
     def write(self, conditions: str, readme: Path | None = None) -> None:
         """Also deletes the plots that the page no longer shows."""
@@ -56,12 +55,9 @@ class ResultsPage:
         text = "\n\n".join(["# Benchmark results", wrap(INTRODUCTION), summary, *chapters,
                             f"## {RUNS_TITLE}", wrap(RUNS_TEXT),
                             self._table(RUNS_HEADER, self.runs)])
-        if readme:
-            front = between_markers(readme.read_text(), summary)
-            for shared in self.shared_tables:
-                front = with_table(front, shared)
-            readme.write_text(front)
         self.path.write_text(text + "\n")
+        if readme:
+            front_page.write(readme, self.path)
         for name, svg in self.plots.items():
             self.path.with_name(name).write_text(svg)
         for plot in self.path.parent.glob("*.svg"):

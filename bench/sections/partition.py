@@ -20,6 +20,6 @@ def render(figures: dict[str, Any], page: Page) -> None:
         primary lacks. The second row is Redis with `min-replicas-to-write 1` and a lag of 1 s.
         Redis can keep writing because its old primary keeps acknowledging. Each run ends half a
         second after the failover, so the number of acknowledged writes is not a throughput.""")
-    page.shared_table(["System", "Acknowledged", "Lost", "Longest pause, s", "Failover, s"],
-                      [[name, one["acknowledged"], one["lost"], one["pause_s"], one["failover_s"]]
-                       for name, one in figures.items()])
+    page.table(["System", "Acknowledged", "Lost", "Longest pause, s", "Failover, s"],
+               [[name, one["acknowledged"], one["lost"], one["pause_s"], one["failover_s"]]
+                for name, one in figures.items()])

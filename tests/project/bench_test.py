@@ -7,12 +7,13 @@ from dataclasses import replace
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "bench"))
+import front_page  # noqa: E402
 import measure  # noqa: E402
 import parts  # noqa: E402
 from lab import Setup, run_loads  # noqa: E402
 from page import Page, spread, versus  # noqa: E402
 from publish import ResultsPage  # noqa: E402
-from sections import SECTIONS, applications, large_data, majority, prefixes  # noqa: E402
+from sections import SECTIONS, applications, failover, large_data, majority, prefixes  # noqa: E402
 from size.rows import pace  # noqa: E402
 from type_loads import Load  # noqa: E402
 
@@ -32,6 +33,14 @@ class Queue:
         self.seconds[load.name] += seconds
         self.length += -load.requests if load.consumes else load.requests
         return {"seconds": seconds, "replies": load.requests, "nulls": max(0, -self.length)}
+
+
+def application_figures(ratios):
+    """Each row has a ratio for one node, the leader, a follower and a node down."""
+    sides = (applications.REDIS, applications.REPLICATED, *applications.OURS)
+    return {"rows": {key: {side: {"rps": [1000.0 * ratio] * 3, "p99": [1.0] * 3}
+                           for side, ratio in zip(sides, (1, 0.5, *row))}
+                     for key, row in ratios.items()}}
 
 
 class RoundsTest(unittest.TestCase):
@@ -67,8 +76,7 @@ class RoundsTest(unittest.TestCase):
 class PublishTest(unittest.TestCase):
     def setUp(self):
         self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.readme, self.page = self.directory / "README.md", self.directory / "results.md"
-        self.readme.write_text("<!-- Written by make bench. -->\n<!-- End of make bench. -->\n")
+        self.page = self.directory / "results.md"
 
     def publish(self, name, mark, warning=""):
         section = Page()
@@ -77,16 +85,15 @@ class PublishTest(unittest.TestCase):
         section.headline("Speed", mark)
         page = ResultsPage(self.directory, {"a": "First", "b": "Second"})
         page.replace(name, section, [mark] * 6 + [warning])
-        page.write("Conditions.", self.readme)
+        page.write("Conditions.")
 
     def test_a_section_replaces_only_its_own_text_rows_and_plots(self):
         self.publish("a", "stale")
         self.publish("b", "kept")
-        before = {path: path.read_text() for path in (self.page, self.readme)}
+        before = self.page.read_text()
         self.publish("a", "recent")
-        for path, text in before.items():
-            self.assertIn("| `a` | Speed | stale |\n| `b` | Speed | kept |", text)
-            self.assertEqual(path.read_text(), text.replace("stale", "recent"))
+        self.assertIn("| `a` | Speed | stale |\n| `b` | Speed | kept |", before)
+        self.assertEqual(self.page.read_text(), before.replace("stale", "recent"))
         self.assertEqual({path.stem for path in self.directory.glob("*.svg")}, {"kept", "recent"})
 
     def test_a_new_section_takes_its_place_in_the_order(self):
@@ -97,20 +104,63 @@ class PublishTest(unittest.TestCase):
     def test_a_warning_stays_until_its_section_is_measured_again(self):
         self.publish("a", "x", "not idle")
         self.publish("b", "y")
-        self.assertIn("busy machine: a.", self.readme.read_text())
+        self.assertIn("busy machine: a.", self.page.read_text())
         self.publish("a", "x")
-        self.assertNotIn("busy", self.readme.read_text())
+        self.assertNotIn("busy", self.page.read_text())
+
+
+class FrontPageTest(unittest.TestCase):
+    def setUp(self):
+        self.directory = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.readme = self.directory / "README.md"
+        self.readme.write_text("".join(f"<!-- make bench: {name} -->\n<!-- end -->\n"
+                                       for name in ("demo", "performance")))
+
+    def publish(self, name, figures, warning=""):
+        """Returns the README."""
+        section = Page()
+        SECTIONS[name].render(figures, section)
+        page = ResultsPage(self.directory, {key: one.TITLE for key, one in SECTIONS.items()})
+        page.replace(name, section, ["x"] * 6 + [warning])
+        page.write("Conditions.", self.readme)
+        return self.readme.read_text()
+
+    def publish_applications(self, **ratios):
+        return self.publish("applications", application_figures(ratios))
+
+    def test_libraries_have_a_mean_and_a_worst_case_in_percent(self):
+        text = self.publish_applications(spring=(2, 1, 1, 1), redisson=(0.5, 0.25, 1, 0.0625),
+                                         get=(9, 9, 9, 9))
+        self.assertRegex(text, r"one node.* 100% of its throughput \| 50% \(Redisson's lock\)")
+        self.assertRegex(text, r"three nodes.* 50% of its throughput \| 6% \(Redisson's lock\)")
+
+    def test_loads_from_a_generator_are_not_shown_as_libraries(self):
+        self.assertNotIn("libraries", self.publish_applications(get=(1, 1, 1, 1)))
+
+    def test_the_worst_pause_is_that_of_the_longest_round(self):
+        text = self.publish("failover", dict.fromkeys(failover.EVENTS, [200.0, 1500.0, 250.0]))
+        self.assertIn("is killed | 250 ms | 1,500 ms |", text)
+
+    def test_the_demo_shows_only_the_lost_writes(self):
+        outcome = {"acknowledged": 2000, "lost": 1234, "pause_s": 1.0, "failover_s": 2.0}
+        self.assertIn("\n| Redis | 1,234 |\n", self.publish("partition", {"Redis": outcome}))
+
+    def test_a_warning_stays_until_its_section_is_measured_again(self):
+        pauses = dict.fromkeys(failover.EVENTS, [1.0])
+        self.assertIn("failover.**", self.publish("failover", pauses, "not idle"))
+        self.assertNotIn("busy", self.publish("failover", pauses))
+
+    def test_the_readme_has_the_figures_of_the_results_page_in_six_rows(self):
+        readme, results = ((front_page.ROOT / name).read_text()
+                           for name in ("README.md", "docs/bench/results.md"))
+        self.assertEqual(readme, front_page.updated(readme, results), "run bench/front_page.py")
+        self.assertEqual(len(front_page.rows(readme, "Measure", "Typical", "Worst case")), 6)
 
 
 class ApplicationsTest(unittest.TestCase):
     def render(self, **ratios):
-        """Each row has a ratio for one node, the leader, a follower and a node down."""
-        sides = (applications.REDIS, applications.REPLICATED, *applications.OURS)
         page = Page()
-        applications.render({"rows": {
-            key: {side: {"rps": [1000.0 * ratio] * 3, "p99": [1.0] * 3}
-                  for side, ratio in zip(sides, (1, 0.5, *row))}
-            for key, row in ratios.items()}}, page)
+        applications.render(application_figures(ratios), page)
         return page
 
     def test_libraries_have_a_geometric_mean_and_a_worst_row(self):

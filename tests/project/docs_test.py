@@ -92,27 +92,15 @@ class DocsTest(unittest.TestCase):
         self.assertEqual(len(make("help").splitlines()), 12)
 
     def test_the_readme_is_short(self):
-        self.assertLessEqual(len((ROOT / "README.md").read_text().splitlines()), 108)
+        lines = (ROOT / "README.md").read_text().splitlines()
+        self.assertLessEqual(len(lines), 90)
+        self.assertEqual([line for line in lines if len(line) > 160 and line[0] != "|"], [])
 
     def test_the_index_lists_every_page(self):
         index = ROOT / "docs/README.md"
         listed = {index, *(target for _, target, _ in links(index))}
         manual = [page for page in ROOT.glob("docs/**/*.md") if page.parent.name != "bench"]
         self.assertEqual([page.name for page in manual if page not in listed], [])
-
-    def test_the_figures_in_the_readme_are_those_of_the_results_page(self):
-        _, rest = (ROOT / "README.md").read_text().split("<!-- Written by make bench. -->")
-        written, _ = rest.split("<!-- End of make bench. -->")
-        lines = written.strip().splitlines()
-        results = (ROOT / "docs/bench/results.md").read_text().splitlines()
-        self.assertGreater(len(lines), 4)
-        self.assertEqual([line for line in lines if line not in results], [])
-
-    def test_the_lost_writes_in_the_readme_are_those_of_the_results_page(self):
-        readme, results = (
-            re.search(r"^\| System \| Acknowledged .*?\n\n", page.read_text(), re.S | re.M)[0]
-            for page in (ROOT / "README.md", ROOT / "docs/bench/results.md"))
-        self.assertEqual(readme, results, "`make bench ARGS=--render` writes both")
 
     def test_only_the_upgrading_page_names_commits(self):
         commit = re.compile(r"\b(6639289|1ced316|d54eab06|commit [0-9a-f]{7,})\b")
