@@ -39,10 +39,11 @@ PLATFORM := PLATFORM_DIR="$(PLATFORM_DIR)" tests/platform/run.sh
 .PHONY: platform-deps package-test deb-test dist-test git-install-test
 .PHONY: platform-test debian13-test rocksdb11-test snapshot-exchange-test
 platform-deps:
-	$(call install_packages,$(BUILD_PACKAGES) $(TEST_PACKAGES) debootstrap git iproute2 lintian patchelf systemd)
+	$(call install_packages,$(BUILD_PACKAGES) $(TEST_PACKAGES) debootstrap git iproute2 lintian patchelf \
+	  systemd systemd-container)
 
-## package-test: Installs the package, the tarball and a git clone, each in a clean Debian root. It
-##   needs root.
+## package-test: Installs the package, the tarball and a git clone in clean Debian roots, and the
+##   tarball also in an empty one. It needs root.
 package-test:
 	+@set -e; for check in deb dist git-install; do $(AGAIN) $$check-test; done
 deb-test dist-test: %-test: platform-deps
@@ -61,3 +62,14 @@ rocksdb11-test: platform-deps
 # Uses the servers that the two targets above have built.
 snapshot-exchange-test: $(SERVER)
 	$(PLATFORM) snapshot_exchange $<
+
+## conda-test: Builds with conda-forge's compiler and libraries and upstream's Lua, and runs the golden
+##   logs. It needs micromamba.
+.PHONY: conda-test
+conda-test:
+	$(call install_packages,g++ git pkgconf libhnswlib-dev libstemmer-dev)
+	PLATFORM_DIR="$(PLATFORM_DIR)" tests/platform/conda_build.sh
+
+$(BUILD)/tests/golden_test: $(patsubst %.cc,$(BUILD)/%.o,$(wildcard tests/server/known_*_test.cc)) $(SUPPORT).a $(LIBS)
+	@echo "LINK $@"
+	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) -lgmock -lgtest -lgtest_main $(ROCKSDB) $(LDLIBS)

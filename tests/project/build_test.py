@@ -143,6 +143,27 @@ class ReleasesTest(Case):
             self.assertEqual(len(built.read_text()), builds)
 
 
+class LuaTest(Case):
+    """`make conda-test` compiles the real source, which needs the network."""
+
+    def fails(self, *arguments):
+        return self.run_in(self.clone("tree"), "make", "build/release/liblua.a", *arguments,
+                           succeeds=False)
+
+    def test_another_source_is_refused(self):
+        for path in ("src/ldo.c", "src/lua.h", "src/luaconf.h", "etc/lua.hpp"):
+            (self.directory / "lua" / path).parent.mkdir(parents=True, exist_ok=True)
+            (self.directory / "lua" / path).write_text("\n")
+        self.assertIn("../lua differs from Lua 5.1.5", self.fails("LUA_SOURCE=../lua"))
+        self.assertEqual(list(self.directory.glob("tree/build/release/lua*")), [])
+
+    def test_without_debians_lua_the_source_is_asked_for(self):
+        self.program("pkg-config", 'case "$*" in *lua5.1*) exit 1; esac; '
+                                   f'exec {shutil.which("pkg-config")} "$@"')
+        self.program("apt-get", "exit 100")
+        self.assertRegex(self.fails(), "the source of Lua 5.1.5. Download .* LUA_SOURCE=")
+
+
 class PrerequisitesTest(Case):
     def test_libraries_and_compilers_that_are_too_old_are_named(self):
         for name, version in (("rocksdb", "6.11.4"), ("fmt", "8.1.1"), ("spdlog", "1.15.0")):

@@ -79,6 +79,7 @@ def nightly_steps(seconds: int) -> list[Step]:
         target("asan", may_skip=True),
         target("tsan", may_skip=True),
         target("arm64-test", "micromamba"),
+        target("conda-test", "micromamba", COMMITTED),
         target("clients-test", "micromamba", "npm"),
         target("kvrocks-test", "micromamba"),
         target("killed-transactions-test", "npm"),
