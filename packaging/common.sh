@@ -4,7 +4,7 @@ umask 022
 
 VERSION=$(sed -n 's/.* kVersion = "\(.*\)";/\1/p' src/base/version.h)
 # The Debian packages whose code is linked into the binary itself.
-STATIC_PACKAGES=(librocksdb-dev liblua5.1-0-dev libhnswlib-dev)
+STATIC_PACKAGES=(librocksdb-dev liblua5.1-0-dev libhnswlib-dev libcli11-dev rapidjson-dev)
 export SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2>/dev/null || date +%s)}
 
 fail() {

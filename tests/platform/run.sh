@@ -88,17 +88,17 @@ check_deb() {
 check_dist() {
   rm -rf "$dir/dist"
   packaging/make_dist.sh "$1" "$dir/dist"
-  for suite in $(printf '%s\n' "$(host_suite)" trixie | uniq); do
+  # Debian 11, with glibc 2.31, comes last because portable.py uses its root.
+  for suite in trixie bullseye; do
     use_clean_root "$suite"
-    tar -xf "$dir"/dist/*.tar.gz -C "$root/opt" --strip-components=1
-    for library in "$root"/opt/lib/*; do
-      licence=$(awk -v file="lib/${library##*/}" '$1 == file { print $2 }' "$root/opt/licenses/README")
-      [ -f "$root/opt/licenses/$licence" ] || fail "$library has no licence"
-    done
-    inside ldd /opt/bin/metaStore | expect '' awk '/=>/ && $3 !~ "^/opt/" && $1 !~ /^lib[cm]\./'
-    ln -s /opt/bin/metaStore "$root/usr/local/bin"
-    offline inside runuser -u nobody /checks/main_job.sh /usr/local/bin/metaStore
+    mkdir "$root/opt/unpacked"
+    tar -xf "$dir"/dist/*.tar.gz -C "$root/opt/unpacked" --strip-components=1
+    ln -s /opt/unpacked/bin/metaStore "$root/opt"
+    offline inside runuser -u nobody /checks/main_job.sh /opt/metaStore
   done
+  apt_install systemd
+  METASTORE=$1 TARBALL=$(echo "$dir"/dist/*.tar.gz) OLD_ROOT=$root PYTHONPATH=tests:tests/compat \
+    /usr/bin/python3 tests/platform/portable.py -v
 }
 
 check_git_install() {

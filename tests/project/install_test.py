@@ -12,7 +12,8 @@ from pathlib import Path
 from unittest import mock
 
 import manual_pages
-from servers import ROOT, Servers
+from servers import HOST, ROOT, Servers, ask, metastore_binary
+from support.nodes import launch_and_wait
 
 
 def make(*arguments, **environment):
@@ -39,20 +40,47 @@ class InstallTest(unittest.TestCase):
         unit = (prefix / "share/doc/metastore/metastore.service").read_text()
         return shlex.split(re.search("^ExecStart=(.*)", unit, re.M)[1].replace("%%", "%"))
 
-    def test_the_tarball_has_a_whole_manual_and_a_unit_for_any_path(self):
-        subprocess.run(["packaging/make_dist.sh", "/bin/true", self.directory], cwd=ROOT,
-                       check=True)
+    def unpacked_tarball(self, binary):
+        subprocess.run(["packaging/make_dist.sh", binary, self.directory], cwd=ROOT, check=True)
         (archive,) = self.directory.glob("*.tar.gz")
-        subprocess.run(["tar", "-xf", archive, "--strip-components=1", "-C", self.directory],
-                       check=True)
-        self.assert_links_work(self.directory / "share/doc/metastore")
-        self.assertEqual(self.command_of_unit(self.directory),
+        top = self.directory / "any path:1"
+        top.mkdir()
+        subprocess.run(["tar", "-xf", archive, "--strip-components=1"], cwd=top, check=True)
+        return top
+
+    def test_the_tarball_has_a_whole_manual_and_a_unit_for_any_path(self):
+        top = self.unpacked_tarball("/bin/true")
+        self.assert_links_work(top / "share/doc/metastore")
+        self.assertEqual(self.command_of_unit(top),
                          ["metaStore", "--config", "/etc/metastore/metastore.conf"])
+        copy = subprocess.run([shutil.copy(top / "bin/metaStore", self.directory)], text=True,
+                              capture_output=True)
+        self.assertEqual(copy.returncode, 1)
+        self.assertIn("link to bin/metaStore instead of copying it", copy.stderr)
+
+    def test_the_tarball_runs_on_its_own_libraries_and_has_their_licences(self):
+        top = self.unpacked_tarball(metastore_binary())
+        licences = dict(re.findall(r"^lib/(\S+) +(\S+\.txt) ",
+                                   (top / "licenses/README").read_text(), re.M))
+        self.assertEqual({*licences, "libportable.so"}, set(os.listdir(top / "lib")))
+        self.assertLessEqual(set(licences.values()), set(os.listdir(top / "licenses")))
+        (self.directory / "link").symlink_to(top / "bin/metaStore")
+        self.enterContext(mock.patch.dict(os.environ, METASTORE=str(self.directory / "link")))
+        running = self.enterContext(Servers())
+        (source,) = running.metastore()
+        self.assertEqual([ask(source.port, line) for line in ("SET k v", "SAVE")], ["+OK"] * 2)
+        # To restore a backup, the server runs itself.
+        node = launch_and_wait(running, "restored", "--restore-from", source.data / "backup",
+                               "--cluster", f"http://{HOST}:{running.ports(1)[0]}")
+        self.assertEqual(ask(node.port, "GET k"), "v")
+        self.assertEqual(Path(f"/proc/{node.pid}/comm").read_text(), "metaStore\n")
+        code = re.findall(r" r-xp .*? (/.*)", Path(f"/proc/{node.pid}/maps").read_text())
+        self.assertEqual({Path(path).parent for path in code}, {top.resolve() / "lib"})
 
     def test_a_second_install_keeps_the_configuration(self):
         config = self.directory / "etc/metastore/metastore.conf"
         self.install(f"DESTDIR={self.directory}")
-        self.assertIn("\ndefaults 0.6\n", config.read_text())
+        self.assertIn("\ndefaults 0.7\n", config.read_text())
         config.write_text("maxclients 7\n")
         readme = self.directory / "usr/local/share/doc/metastore/README.md"
         readme.write_text("of an older version")
@@ -84,10 +112,10 @@ class InstallTest(unittest.TestCase):
         subprocess.run(["dpkg-deb", "--raw-extract", archive, package], check=True)
         control = {path.name: path.read_text() for path in (package / "DEBIAN").iterdir()}
         self.assertNotIn("conffiles", control)
-        self.assertIn("\ndefaults 0.6\n",
+        self.assertIn("\ndefaults 0.7\n",
                       (package / "usr/share/metastore/metastore.conf").read_text())
         self.assertRegex(control["control"], r"Version: 1:2\.3-4\n(?s:.*)Depends: adduser, libc6")
-        self.assertRegex(control["control"], r"Built-Using: hnswlib .*, lua5\.1 .*, rocksdb ")
+        self.assertRegex(control["control"], r"Built-Using: cli11 .*, lua5\.1 .*, rocksdb ")
         self.assertEqual(re.findall(r"deb-systemd-invoke (\S+)", control["postinst"]),
                          ["try-restart"])
         self.assertEqual(re.findall(r"deb-systemd-invoke (\S+)", control["prerm"]), ["stop"])
