@@ -134,7 +134,7 @@ std::vector<Config::Pair> Config::Get(std::span<const std::string_view> patterns
   const auto wanted = [&patterns](std::string_view name) {
     return std::any_of(patterns.begin(), patterns.end(), [name](std::string_view pattern) {
       // Exporters publish what a wildcard returns, and hide only the secrets that Redis has.
-      if (name == "cluster-secret" || name == "join-password")
+      if (name == "cluster-secret" || name == "join-password" || name == "sentinel-password")
         return EqualsIgnoreCase(pattern, name);
       return GlobMatch(pattern, name, /*ignore_case=*/true);
     });

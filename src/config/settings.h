@@ -144,6 +144,8 @@ struct Settings : engine::ClusterSettings {
   int64_t cluster_announce_tls_port = 0;  // 0: none comes by TLS
   std::string sentinel_master_name;
   int64_t sentinel_port = 0;  // 0: none
+  std::string sentinel_auth;
+  std::string sentinel_password;
   int64_t balancer_port = 0;  // 0: none
   std::string announce_role;
   int64_t shutdown_notice_ms = 0;

@@ -17,6 +17,7 @@
 #include "server/dispatch/local_reads.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
+#include "server/dispatch/sentinel_port.h"
 #include "server/node/announced_modules.h"
 #include "server/node/announced_role.h"
 #include "server/report/info.h"
@@ -36,6 +37,9 @@ Status Authenticate(LocalContext& ctx, std::string_view command, std::string_vie
   Server& server = ctx.server();
   UserRef user = server.users()->Authenticate(server.limits(), name, password);
   if (user == nullptr) {
+    if (name == commands::kDefaultUser && LogInForLookups(server, &ctx.session(), password)) {
+      return Status::Ok();
+    }
     server.RecordRefusal(ctx.session(), "auth", ctx.in_transaction() ? "multi" : "toplevel",
                          std::string(command), name);
     return Error("WRONGPASS invalid username-password pair or user is disabled.");
@@ -103,7 +107,8 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   if (credentials != nullptr) {
     RETURN_IF_ERROR(Authenticate(ctx, args[0], credentials[0], credentials[1]));
   }
-  if (!session.login.authenticated && !ctx.server().users()->AreOpen(ctx.server().limits())) {
+  if (!session.login.authenticated && !ctx.server().users()->AreOpen(ctx.server().limits()) &&
+      !MayLookUp(ctx.server(), session)) {
     return Error(
         "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO "
         "<proto> AUTH <user> <pass> option can be used to authenticate the client and select the "
@@ -139,7 +144,8 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
 Status Auth(LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() > 3) return Syntax();
   if (args.size() == 2 && ctx.server().limits().requirepass.empty() &&
-      ctx.server().users()->Default()->no_password()) {
+      ctx.server().users()->Default()->no_password() &&
+      !LogInForLookups(ctx.server(), &ctx.session(), args[1])) {
     return Error(
         "ERR AUTH <password> called without any password configured for the default user. Are you "
         "sure your configuration is correct?");

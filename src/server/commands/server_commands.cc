@@ -542,7 +542,7 @@ constexpr uint32_t kAdminFast = kNoscript | kAnyTime | kFast;
 
 bool IsSecretOption(Args args, size_t i) {
   for (const std::string_view option :
-       {"requirepass", "cluster-secret", "masterauth", "join-password", "tls-key-file-pass"}) {
+       {"requirepass", "cluster-secret", "masterauth", "join-password", "sentinel-password", "tls-key-file-pass"}) {
     if (i > 2 && EqualsIgnoreCase(args[i - 1], option)) return true;
   }
   return false;

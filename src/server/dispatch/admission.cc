@@ -7,26 +7,15 @@
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "commands/core/write_rules.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "machine/prefix.h"
 #include "server/dispatch/local_access.h"
+#include "server/dispatch/sentinel_port.h"
 #include "server/node/server.h"
 #include "server/session/open_transactions.h"
 
 namespace metastore::server {
 namespace {
-
-// The commands that the Sentinel port refuses: those that read, write or reveal data.
-Status CheckOnSentinelPort(const Command& command) {
-  const commands::Handler& handler = command.spec->handler;
-  if (handler.read == nullptr && handler.write == nullptr &&
-      !command.spec->Has(commands::Trait::kReachesData)) {
-    return Status::Ok();
-  }
-  return commands::errors::Custom("ERR '" + command.full_name +
-                                  "' is not available on the Sentinel port; connect to the address "
-                                  "that SENTINEL GET-MASTER-ADDR-BY-NAME returns");
-}
 
 using commands::Args;
 using commands::kDiskFullError;

@@ -14,6 +14,7 @@
 #include "replica/catch_up.h"
 #include "server/dispatch/local_access.h"
 #include "server/dispatch/local_reads.h"
+#include "server/dispatch/sentinel_port.h"
 #include "server/node/declared_users.h"
 #include "server/options/declared_settings.h"
 #include "server/options/propagated_settings.h"
@@ -105,6 +106,7 @@ void LogOut(Server* server, Session* session) {
   session->login.cleared = 0;
   session->login.came_early = !server->knows_users;
   session->login.logged_in_early = false;
+  session->login.may_look_up = false;
   session->login.authenticated = server->users()->AreOpen(server->limits());
 }
 
@@ -229,6 +231,7 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
     return errors::Custom(kProtectedModeError);
   }
   const bool knows_users = KnowsUsers();
+  if (MayLookUp(*server_, *session) && IsLookup(command)) return Status::Ok();
   if (!knows_users && (RunsInCluster(command) || ClusterOptionsVersion(command, args) != 0) &&
       !ReadsStoredState(*server_, *session, command, args)) {
     if (!has_no_answer_) return Status(Code::kBusy);
@@ -310,8 +313,8 @@ void Permissions::CloseWhoLost() {
     const UserRef user = users.Find(session.login.user->name());
     return user == nullptr || user->id() != session.login.user->id();
   });
-  const auto may_listen = [&users](const Session& session, ChannelKind kind,
-                                   std::string_view channel) {
+  const auto may_listen = [&](const Session& session, ChannelKind kind, std::string_view channel) {
+    if (MayLookUp(*server_, session)) return true;
     const UserRef user =
         session.login.user == nullptr ? users.Default() : users.Find(session.login.user->name());
     return user != nullptr && user->AllowsChannel(channel, kind == ChannelKind::kPattern);
@@ -322,10 +325,11 @@ void Permissions::CloseWhoLost() {
 // Their passwords and rights were those of an older state, if of any.
 void Permissions::CloseWhoCameEarly() {
   const bool open = Current().AreOpen(server_->limits());
-  CloseAll([open](const Session& session) {
+  CloseAll([&](const Session& session) {
     const bool listens = session.listening.subscriptions() > 0 || session.listening.monitor ||
                          session.listening.tracking;
-    return session.login.logged_in_early || (session.login.came_early && listens && !open);
+    return session.login.logged_in_early || 
+           (session.login.came_early && listens && !open && !MayLookUp(*server_, session));
   });
 }
 

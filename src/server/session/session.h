@@ -93,6 +93,7 @@ class Session {
     bool came_early = false;
     // By a password that may have been taken away since: it has to log in again then.
     bool logged_in_early = false;
+    bool may_look_up = false;       // it has sent sentinel-password
     bool chooses_commands = false;  // over HTTP, where the server otherwise chooses them
     bool is_shard = false;       // it has proved to be another shard, and may send large messages
     bool must_be_shard = false;  // protected mode refuses its other commands

@@ -1,0 +1,51 @@
+#include "server/dispatch/sentinel_port.h"
+
+#include <algorithm>
+
+#include "acl/user.h"
+#include "commands/core/errors.h"
+
+namespace metastore::server {
+namespace {
+
+constexpr std::string_view kLookupCommands[] = {
+    "client|getname", "client|id",  "client|setinfo", "client|setname", "echo",      "info",
+    "ping",           "psubscribe", "punsubscribe",   "role",           "subscribe", "unsubscribe"};
+
+}  // namespace
+
+Status CheckOnSentinelPort(const Command& command) {
+  const commands::Handler& handler = command.spec->handler;
+  if (handler.read == nullptr && handler.write == nullptr &&
+      !command.spec->Has(commands::Trait::kReachesData)) {
+    return Status::Ok();
+  }
+  return commands::errors::Custom("ERR '" + command.full_name +
+                                  "' is not available on the Sentinel port; connect to the address "
+                                  "that SENTINEL GET-MASTER-ADDR-BY-NAME returns");
+}
+
+bool MayLookUp(Server& server, const Session& session) {
+  return session.identity.by_sentinel_port() &&
+         (session.login.may_look_up || server.config().settings()->sentinel_auth == "none");
+}
+
+bool IsLookup(const Command& command) {
+  if (command.full_name.starts_with("sentinel|")) {
+    return !command.spec->Has(commands::Trait::kMovesLeader);
+  }
+  return std::ranges::find(kLookupCommands, command.full_name) != std::end(kLookupCommands);
+}
+
+bool LogInForLookups(Server& server, Session* session, std::string_view password) {
+  if (!session->identity.by_sentinel_port()) return false;
+  const auto settings = server.config().settings();
+  // Hashes are compared, so that the time taken reveals nothing about the password.
+  const bool matches =
+      !settings->sentinel_password.empty() &&
+      commands::HashPassword(password) == commands::HashPassword(settings->sentinel_password);
+  session->login.may_look_up |= matches;
+  return matches;
+}
+
+}  // namespace metastore::server
