@@ -220,6 +220,17 @@ class AofTest(FormatsCase):
                                        "offset 27: the file ends within", [b"a"])
             self.assertIn(f"the last {len(tail)} bytes", output)
 
+    def test_zeros_after_an_rdb_file_are_padding_unless_it_begins_an_aof(self):
+        file = rdb(b"REDIS0011", string(b"a"))
+        self.assertEqual(self.loaded_by(REDIS, file + bytes(400))("KEYS *"), [b"a"])
+        self.clear()
+        self.assertIn("400 bytes follow the RDB file; they are zeros", self.load(file + bytes(400)))
+        self.assertEqual(self.call("KEYS *"), [b"a"])
+        self.assert_needs("--drop-unreadable-tail", file + bytes(400) + encode("SET b 1"),
+                          "are not commands", [b"a"])
+        base = rdb(b"REDIS0011", b"\xfa" + text(b"aof-base") + text(b"1"), string(b"a"))
+        self.assert_needs("--allow-truncated", base + bytes(400), "the file ends within", [b"a"])
+
     def test_commands_after_damage_are_dropped_only_by_their_own_option(self):
         tail = encode("MULTI", "SET b 1") + bytes(100) + encode("EXEC", "SET c 1")
         content = encode("SET a 1") + tail

@@ -42,13 +42,6 @@ Status CannotReplay(std::string_view command, const std::string& cause) {
   return Status::Corruption("the command " + rdb::QuoteName(command) + " " + cause);
 }
 
-// Takes the rest of the input.
-bool OnlyZerosAreLeft(rdb::Input& in) {
-  bool only_zeros = true;
-  for (uint8_t byte = 0; in.Byte(&byte);) only_zeros = only_zeros && byte == 0;
-  return only_zeros;
-}
-
 // Decides about the bytes from `valid_bytes` on, which begin with a `unit`. `damage` is the error
 // at which parsing stopped, if any. After a power cut, a file can have its new size, but zeros in
 // place of the last blocks.
@@ -81,6 +74,12 @@ bool MayReplaceDatabase(commands::Args args) {
 }
 
 }  // namespace
+
+bool OnlyZerosAreLeft(rdb::Input& in) {
+  bool only_zeros = true;
+  for (uint8_t byte = 0; in.Byte(&byte);) only_zeros = only_zeros && byte == 0;
+  return only_zeros;
+}
 
 AofReplay::AofReplay(const Options& options, TemporaryDirectory directory)
     : options_(options),

@@ -72,4 +72,7 @@ class AofReplay {
   int db_ = 0;
 };
 
+// Takes the rest of the input.
+bool OnlyZerosAreLeft(rdb::Input& in);
+
 }  // namespace metastore::migration

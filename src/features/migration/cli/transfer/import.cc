@@ -102,6 +102,7 @@ class InputReader final : public Inventory {
   }
 
   Status OnAuxiliary(std::string_view name, std::string_view value) override {
+    if (name == "aof-base" || name == "aof-preamble") is_aof_base_ = value == "1";
     if (name == "valkey-ver") named_rules_ = commands::RuleSet::kValkey;
     if (name == "redis-ver" && !named_rules_) named_rules_ = RulesOfRedis(value);
     return Status::Ok();
@@ -166,10 +167,28 @@ class InputReader final : public Inventory {
     if (is_first && rdb::StartsWithMagic(in)) {
       RETURN_IF_ERROR(ReadRdb(in));
       if (met_unknown_type_ || OnlyEndMarkIsLeft(in)) return in.source_status();
+      // In an AOF, zeros may stand where commands were lost.
+      std::string_view next;
+      if (!is_aof_base_ && in.Peek(1, &next) && next[0] == 0) return SkipPadding(in);
     }
     if (std::string_view next; !in.Peek(1, &next)) return in.source_status();
     if (replay_ == nullptr) RETURN_IF_ERROR(StartReplay());
     return replay_->Run(in, DroppableTail());
+  }
+
+  // A copy in whole blocks leaves zeros after the checksum.
+  Status SkipPadding(rdb::Input& in) {
+    const uint64_t end = in.offset();
+    const bool is_padding = OnlyZerosAreLeft(in);
+    RETURN_IF_ERROR(in.source_status());
+    const std::string rest =
+        fmt::format("at offset {}: {} bytes follow the RDB file", end, in.offset() - end);
+    if (!is_padding) {
+      return Tolerate(rest + " and are not commands", options_.drop_unreadable_tail,
+                      "--drop-unreadable-tail ignores them");
+    }
+    OnWarning(rest + "; they are zeros, and are ignored");
+    return Status::Ok();
   }
 
   Status StartReplay() {
@@ -213,6 +232,7 @@ class InputReader final : public Inventory {
   std::optional<commands::RuleSet> named_rules_;
   bool in_last_file_ = false;
   bool met_unknown_type_ = false;
+  bool is_aof_base_ = false;
 };
 
 Result<ShardLayout> LayoutOfTarget(const ImportOptions& options) {
