@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "cli/empty_member.h"
 #include "cli/restore_at_start.h"
+#include "cli/unused_directory.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
 #include "net/listener.h"
@@ -23,6 +24,8 @@ namespace metastore {
 namespace {
 
 constexpr int kJoinTimeoutMs = 30'000;
+// A member answers at once if it has nobody to add.
+constexpr int kGreetingTimeoutMs = 5000;
 constexpr int kJoinRetryMs = 1000;
 
 // Nodes that are started with the same list form the cluster of this name.
@@ -46,8 +49,9 @@ Result<net::JoinAnswer> AskUntilAnswered(const std::vector<std::string>& members
   std::string told;
   for (size_t i = 0;; ++i) {
     Result<net::JoinAnswer> answer =
-        net::AskToJoin(members[i % members.size()], own_url, credentials, kJoinTimeoutMs);
-    if (answer.code() != Code::kUnavailable) return answer;
+        net::AskToJoin(members[i % members.size()], own_url, credentials,
+                       own_url.empty() ? kGreetingTimeoutMs : kJoinTimeoutMs);
+    if (answer.code() != Code::kUnavailable || !wait->Sleep(0)) return answer;
     if (answer.status().message() != told) {
       told = answer.status().message();
       log::warn("{}; asking again", told);
@@ -141,6 +145,10 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
   founding->url = asks_for_id ? settings.peer_url : list[founding->id - 1];
   for (size_t i = 0; i < list.size() && !asks_for_id; ++i) founding->seeds[i + 1] = list[i];
   RETURN_IF_ERROR(UndoInterruptedRestore(settings));
+  const net::JoinCredentials credentials = CredentialsOf(settings, tls);
+  if (SaysOwnUrl(settings) && settings.restore_from.empty()) {
+    RETURN_IF_ERROR(DiscardUnusedDirectory(settings, ClusterName(list), credentials));
+  }
   Result<engine::Identity> known = engine::DataDirectory::Peek(settings.data_dir);
   if (known.ok()) {
     // Who names no cluster starts what the directory holds.
@@ -151,7 +159,6 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
   founding->joins = settings.joins();
   if (!settings.joins()) founding->cluster = ClusterName(list);
   if (!AwaitOwnNames(settings, founding->url, wait)) return Status::Ok();
-  const net::JoinCredentials credentials = CredentialsOf(settings, tls);
   if (!settings.restore_from.empty()) return RestoreOrJoin(settings, credentials, wait, founding);
   if (settings.replace_empty_member && SaysOwnUrl(settings)) {
     RETURN_IF_ERROR(CheckCanRun(settings, founding->url));

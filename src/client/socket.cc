@@ -224,8 +224,14 @@ Result<size_t> Socket::ReadUntil(char* to, size_t size, int64_t deadline_ms) {
     if (ssl_ != nullptr) ClearErrors();
     const int64_t received =
         ssl_ != nullptr ? SSL_read(ssl_, to, static_cast<int>(size)) : ::recv(fd_, to, size, 0);
+    has_received_ |= received > 0;
     if (received > 0) return static_cast<size_t>(received);
     const Result<int> events = RetryEvents(received, POLLIN, "read from");
+    if (!events.ok() && !has_received_) {
+      return Status::IoError(
+          events.status().message() + "; check the port, and whether it needs " +
+          (ssl_ == nullptr ? "TLS (rediss:// or https://)" : "a client certificate"));
+    }
     RETURN_IF_ERROR(events.status());
     const Result<bool> ready = Poll(*events, deadline_ms);
     RETURN_IF_ERROR(ready.status());

@@ -58,6 +58,7 @@ class Socket {
   const Cancelled cancelled_;
   int fd_ = -1;
   SSL* ssl_ = nullptr;
+  bool has_received_ = false;
 };
 
 }  // namespace metastore::client

@@ -284,7 +284,11 @@ void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {
                                                            : "GET, HEAD, PUT, DELETE"));
   }
   if (!valid) return Finish(400, "malformed percent-encoding or path");
-  if (key_.empty()) return Finish(400, "the key is empty");
+  if (key_.empty()) {
+    return Finish(
+        400,
+        "the key is empty; use /KEY for a key, or /-/status.txt for this metaStore node's status");
+  }
   if (is_put() && request_.content_range) {
     return Finish(400, "PUT does not support Content-Range; send the whole value");
   }

@@ -72,9 +72,14 @@ Verdict CheckMembers(const Nodes& members) {
   for (const Node& node : members) {
     if (node.Number("learner") == 0) ++voters;
     if (node.error.empty()) continue;
-    Report(node, "not examined: " + node.error,
-           "Start the node, or check the firewall, its password, bind and cluster-announce-ip.",
-           &verdict);
+    // A member announces its ports through the log.
+    const bool is_unknown = node.error == kNothingAnnounced;
+    Report(
+        node, "not examined: " + node.error,
+        is_unknown
+            ? "It does so once it has joined a leader. The alarms say whether it is missing."
+            : "Start the node, or check the firewall, its password, bind and cluster-announce-ip.",
+        &verdict);
   }
   if (voters < 3) {
     verdict.findings.push_back({"with fewer than three voters, one failure stops the cluster",

@@ -86,6 +86,7 @@ Result<Node> Examine(const client::Endpoint& endpoint) {
 Result<Node> ExamineMember(const std::string& id, const std::string& announced,
                            client::Endpoint endpoint) {
   const std::vector<std::string> words = SplitAtAny(announced, " ");
+  if (words.empty()) return Status::IoError(kNothingAnnounced);
   uint64_t port = 0;
   if (words.size() != 3 || !ParseUint64(words[endpoint.uses_tls ? 2 : 1], &port) || port == 0 ||
       port > UINT16_MAX) {

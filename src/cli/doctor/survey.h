@@ -14,6 +14,8 @@
 
 namespace metastore::doctor {
 
+inline constexpr char kNothingAnnounced[] = "it has announced no client port yet";
+
 struct Node {
   // Of INFO diagnosis. A missing field is 0.
   int64_t Number(const std::string& field) const;

@@ -29,7 +29,8 @@ Status ValidateHost(const std::string& host) {
                        !host.starts_with('-') && ("." + host + ".").find("..") == host.npos;
   if (is_name || (IsIpAddress(host) && host != "0.0.0.0" && host != "::")) return Status::Ok();
   return Status::InvalidArgument(
-      fmt::format("'{}' is not the name or IP address of a machine; give it without scheme or port",
+      fmt::format("'{}' is not the name or IP address of a machine; give it without scheme or "
+                  "port, and separate hosts with spaces",
                   PrintableAscii(host, kMaxHostBytes)));
 }
 

@@ -148,6 +148,11 @@ int CommandLine::Finish(const Status& status, int failure_code) const {
   if (std::fflush(stdout) == 0 && status.ok()) return 0;
   PrintNote("metaStore " + name_ + ": " +
             (status.ok() ? "cannot write standard output" : status.message()));
+  if (!hint_.empty()) {
+    PrintNote(hint_);
+  } else if (status.message().find("NOAUTH") != std::string::npos) {
+    PrintNote("The server needs a password; metaStore help " + name_ + " shows how to give it.");
+  }
   return failure_code;
 }
 

@@ -58,6 +58,8 @@ class CommandLine {
   // These print any error and return the exit code.
   int Refuse(const std::string& cause) const;
   int Finish(const Status& status, int failure_code = 1) const;
+  // A likely cause, which Finish prints after an error.
+  void SetHint(std::string hint) { hint_ = std::move(hint); }
 
   const Arguments& args() const { return args_; }
 
@@ -75,6 +77,7 @@ class CommandLine {
   const std::string usage_;
   const Arguments args_;
   std::string group_ = "Options";
+  std::string hint_;
   std::vector<Flag> flags_;
   std::vector<Operand> operands_;
 };

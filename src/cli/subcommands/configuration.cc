@@ -58,7 +58,16 @@ std::optional<int> ReadConfiguration(const std::vector<std::string>& args,
                                      std::unique_ptr<server::Config>* config) {
   std::string text;
   auto read = server::Config::FromFlags(args, &text, server::ProcessVariables());
-  if (!read.ok()) return RefuseConfiguration(read.status());
+  if (!read.ok()) {
+    const bool is_unknown_word =
+        !args.empty() && args[0].find_first_of("./") == std::string::npos &&
+        read.status().message().starts_with("cannot read " + args[0] + ":");
+    return RefuseConfiguration(
+        is_unknown_word
+            ? Status::InvalidArgument(read.status().message() +
+                                      "; if you meant a subcommand, metaStore help lists them")
+            : read.status());
+  }
   *config = std::move(*read);
   if (text.empty()) return std::nullopt;
   // The help of the options, unlike the version, follows the list of subcommands.

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <array>
+#include <cerrno>
 #include <cstdlib>
 #include <fstream>
 
@@ -50,7 +51,7 @@ std::string BoundHost(const server::Settings& node) {
 }  // namespace
 
 ServerFlags::ServerFlags(CommandLine* line, client::Protocol protocol, const std::string& side)
-    : protocol_(protocol), prefix_(side.empty() ? "--" : "--" + side + "-") {
+    : line_(line), protocol_(protocol), prefix_(side.empty() ? "--" : "--" + side + "-") {
   const bool is_http = protocol == client::Protocol::kHttp;
   line->BeginGroup(side.empty() ? "Connection options" : "Options for the " + side);
   const auto add = [&](const char* syntax, std::string* value, const char* help) {
@@ -116,13 +117,20 @@ Result<client::Endpoint> ServerFlags::ResolveOrLocal(bool accepts_expired) const
   if (is_given_ || !url.empty()) return endpoint;
   const std::vector<std::string> variables = server::ProcessVariables();
   std::vector<std::string> flags;
-  if (server::ReadEnvironment(variables).config_file.empty() &&
-      ::access(kInstalledConfig, R_OK) == 0) {
-    flags = {"--config", kInstalledConfig};
+  if (server::ReadEnvironment(variables).config_file.empty()) {
+    if (::access(kInstalledConfig, R_OK) == 0) {
+      flags = {"--config", kInstalledConfig};
+    } else if (errno == EACCES) {
+      line_->SetHint(std::string("The node's ports and password are in ") + kInstalledConfig +
+                     ", which this user may not read. Run the command with sudo, or give --url.");
+    }
   }
   std::string text;
   const auto config = server::Config::FromFlags(flags, &text, variables);
-  if (!config.ok()) return endpoint;
+  if (!config.ok()) {
+    line_->SetHint("The node's configuration was not used: " + config.status().message());
+    return endpoint;
+  }
   const server::Settings& node = *(*config)->settings();
   const bool is_http = protocol_ == client::Protocol::kHttp;
   const bool uses_tls = is_http ? node.tls_http : node.tls_port != 0;

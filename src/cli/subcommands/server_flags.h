@@ -27,6 +27,7 @@ class ServerFlags {
   std::string url;  // public, so that an operand can set it too
 
  private:
+  CommandLine* const line_;
   const client::Protocol protocol_;
   const std::string prefix_;
   bool is_given_ = false;

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <csignal>
 #include <cstring>
 
 #include "base/clock.h"
@@ -19,7 +20,11 @@ namespace metastore::net {
 namespace {
 
 constexpr size_t kMaxAnswerBytes = 1 << 20;
-constexpr timeval kConnectTimeout{2, 0};  // for each address
+constexpr timeval kConnectTimeout{2, 0};  // for each address, and for the TLS handshake
+constexpr timeval kStopCheckInterval{0, 200'000};
+constexpr char kNotAPeerPort[] =
+    "; check that this is a member's peer port, as listed in its --cluster, and that tls-cluster "
+    "is the same on both";
 
 struct Socket {
   int fd = -1;
@@ -39,13 +44,23 @@ Status Unreachable(const std::string& url, const std::string& why) {
   return {Code::kUnavailable, "no member of the cluster answers at " + url + ": " + why};
 }
 
+// A starting node blocks these signals, and takes them between its requests.
+bool IsStopPending() {
+  sigset_t pending;
+  return sigpending(&pending) == 0 &&
+         (sigismember(&pending, SIGTERM) == 1 || sigismember(&pending, SIGINT) == 1);
+}
+
+Status Stranger(const std::string& url, const std::string& why) {
+  return Unreachable(url, why + kNotAPeerPort);
+}
+
 Result<JoinAnswer> AskAt(const Address& address, const std::string& member_url, peer::Join join,
                          const JoinCredentials& credentials, int timeout_ms) {
   Socket socket;
   socket.fd = ::socket(address.bytes.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (socket.fd < 0) return Unreachable(member_url, std::strerror(errno));
-  timeval timeout{timeout_ms / 1000, timeout_ms % 1000 * 1000};
-  ::setsockopt(socket.fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
+  ::setsockopt(socket.fd, SOL_SOCKET, SO_RCVTIMEO, &kConnectTimeout, sizeof kConnectTimeout);
   ::setsockopt(socket.fd, SOL_SOCKET, SO_SNDTIMEO, &kConnectTimeout, sizeof kConnectTimeout);
   if (::connect(socket.fd, reinterpret_cast<const sockaddr*>(&address.bytes), address.length) !=
       0) {
@@ -56,9 +71,9 @@ Result<JoinAnswer> AskAt(const Address& address, const std::string& member_url, 
     socket.tls = credentials.tls->DialPeer(socket.fd);
     // The socket blocks, so whoever wants something more has waited for it long enough.
     const TlsStream::Handshake state = socket.tls->ShakeHands();
-    if (state == TlsStream::Handshake::kFailed) return Unreachable(member_url, WhyBroken(socket));
+    if (state == TlsStream::Handshake::kFailed) return Stranger(member_url, WhyBroken(socket));
     if (state != TlsStream::Handshake::kDone)
-      return Unreachable(member_url, "the connection timed out");
+      return Stranger(member_url, "the connection timed out");
   }
 
   PeerAuth auth(credentials.secrets, PeerAuth::Side::kDialler);
@@ -73,14 +88,17 @@ Result<JoinAnswer> AskAt(const Address& address, const std::string& member_url, 
     return Unreachable(member_url, "the connection broke");
   }
   const int64_t end_ns = SystemClock()->BootNs() + int64_t{timeout_ms} * 1'000'000;
+  ::setsockopt(socket.fd, SOL_SOCKET, SO_RCVTIMEO, &kStopCheckInterval, sizeof kStopCheckInterval);
   std::string input;
   for (;;) {
     char buffer[TlsStream::kLeastRoom];
     ssize_t got = Receive(socket.fd, socket.tls.get(), buffer, sizeof buffer);
-    if (got == 0) return Unreachable(member_url, "it closed the connection");
-    // TLS has things of its own to read.
-    if (got < 0 && errno == EAGAIN && SystemClock()->BootNs() < end_ns) continue;
-    if (got < 0) return Unreachable(member_url, WhyBroken(socket));
+    if (got == 0) return Stranger(member_url, "it closed the connection");
+    if (got < 0 && errno == EAGAIN) {
+      if (SystemClock()->BootNs() < end_ns && !IsStopPending()) continue;
+      return Stranger(member_url, "it accepts the connection and does not reply");
+    }
+    if (got < 0) return Stranger(member_url, WhyBroken(socket));
     input.append(buffer, static_cast<size_t>(got));
     std::string_view rest = input;
     size_t wanted;
@@ -103,7 +121,7 @@ Result<JoinAnswer> AskAt(const Address& address, const std::string& member_url, 
     peer::JoinAnswer message;
     if (!answer.ok() || answer->type != replica::wire::FrameType::kJoinAnswer ||
         !message.ParseFromArray(answer->body.data(), static_cast<int>(answer->body.size()))) {
-      return Unreachable(member_url, "it does not speak metaStore's peer protocol");
+      return Stranger(member_url, "it does not speak metaStore's peer protocol");
     }
     if (!auth.satisfied()) {
       return Status::InvalidArgument(member_url + " does not prove this node's cluster-secret");

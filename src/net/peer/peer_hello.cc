@@ -55,6 +55,12 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
     }
     refusal.set_other_history(own.has_history && HasHistory(hello) && hello.to() == options.id);
     if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});
+    if (!own.has_history && !HasHistory(hello)) {
+      refusal.set_reason(
+          "the two nodes have different lists in --cluster; restart the one with the wrong list. "
+          "All founders need the same URLs in the same order");
+      return refusal;
+    }
     refusal.set_reason(
         "it belongs to another cluster (founded separately, or made by "
         "new-cluster); to join, it needs --join and an empty data directory");
@@ -82,7 +88,8 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
     if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});
     refusal.set_reason(from +
                        " has another disk than before: it may have lost votes and entries that it "
-                       "promised; remove it from the cluster and add it again");
+                       "promised; remove it from the cluster and add it again" +
+ (own.has_history ? "" : ", or if no cluster is founded yet, empty all nodes' data directories"));
   } else {
     return std::nullopt;
   }

@@ -29,6 +29,24 @@ bool HistoryWatch::MayFound(const raft::Membership& founders, int64_t now_ns) co
   });
 }
 
+void HistoryWatch::LogAwaitedFounders(const raft::Membership& founders, int64_t now_ns) {
+  if (now_ns - started_ns_ < kFounderPatienceNs) return;
+  std::string awaited;
+  for (const raft::Peer& peer : founders.peers) {
+    const auto contact = contacts_.find(peer.id);
+    const bool has_answered = contact != contacts_.end();
+    if (has_answered && contact->second.has_history) return;
+    if (peer.id == self_ || (has_answered && contact->second.accepted)) continue;
+    awaited += fmt::format(
+        " Node {} ({}) {}.", peer.id, peer.url,
+        has_answered ? "answers, but the connection is refused; the log says why"
+                     : "is not reached; start it, or check its address and the errors above");
+  }
+  if (std::exchange(logged_wait_, awaited) == awaited || awaited.empty()) return;
+  log::warn("waiting to found a cluster, which needs {} of the nodes in --cluster.{}",
+            require_all_founders_ ? "all" : "a majority", awaited);
+}
+
 std::optional<Alarm> HistoryWatch::CurrentAlarm(bool log_is_empty, int64_t now_ns) const {
   if (now_ns < other_history_until_ns_) {
     return Alarm{
@@ -50,9 +68,11 @@ std::optional<Alarm> HistoryWatch::CurrentAlarm(bool log_is_empty, int64_t now_n
   return std::nullopt;
 }
 
-std::vector<Alarm> HistoryWatch::Alarms(bool log_is_empty, int64_t now_ns) {
+std::vector<Alarm> HistoryWatch::Alarms(const raft::Membership& founders, bool log_is_empty,
+                                        int64_t now_ns) {
   const std::optional<Alarm> alarm = CurrentAlarm(log_is_empty, now_ns);
   const bool was_alarmed = std::exchange(alarmed_, alarm.has_value());
+  if (!alarm && log_is_empty) LogAwaitedFounders(founders, now_ns);
   if (!alarm) return {};
   if (!was_alarmed) log::error("{}", alarm->message);
   return {*alarm};

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "raft/types.h"
@@ -28,9 +29,10 @@ class HistoryWatch {
 
   bool MayFound(const raft::Membership& founders, int64_t now_ns) const;
   // Logs an alarm when it is new.
-  std::vector<Alarm> Alarms(bool log_is_empty, int64_t now_ns);
+  std::vector<Alarm> Alarms(const raft::Membership& founders, bool log_is_empty, int64_t now_ns);
 
  private:
+  void LogAwaitedFounders(const raft::Membership& founders, int64_t now_ns);
   std::optional<Alarm> CurrentAlarm(bool log_is_empty, int64_t now_ns) const;
 
   const raft::NodeId self_;
@@ -41,6 +43,7 @@ class HistoryWatch {
   raft::NodeId other_history_peer_ = raft::kNoNode;
   int64_t other_history_until_ns_ = 0;
   bool alarmed_ = false;
+  std::string logged_wait_;
 };
 
 }  // namespace metastore::replica

@@ -413,7 +413,7 @@ void RaftRole::Publish() {
       reports_.MaxRequestBytes(membership(), driver_->stamper().CommandMemoryBytes(membership()));
   const raft::NodeStatus status = driver_->node().GetStatus();
   std::vector<raft::Index> copies = reports_.Copies(status, now_ns_, driver_->PeersBehind(status));
-  std::vector<Alarm> alarms = history_watch_.Alarms(status.last_index == 0, now_ns_);
+  std::vector<Alarm> alarms = history_watch_.Alarms(membership(), status.last_index == 0, now_ns_);
   if (apply_alarm_) alarms.push_back(*apply_alarm_);
   fitness_.AddAlarms(&alarms);
   info_.PublishFitness(fitness_.placements(), fitness_.state_healths(), fitness_.sick_peers(),

@@ -53,10 +53,17 @@ std::vector<MemberOverview> MembersOf(const replica::ReplicaInfo& info) {
   return members;
 }
 
-void AddClusterAlarms(Overview* overview) {
+void AddClusterAlarms(const Settings& settings, Overview* overview) {
   const replica::ReplicaInfo& info = overview->replica;
   std::vector<replica::Alarm>& alarms = overview->alarms;
-  if (info.leader == raft::kNoNode) {
+  if (info.term == 0 && !info.cluster->membership.voters.empty()) {
+    alarms.push_back(
+        {"no_leader",
+         fmt::format(
+             "This node waits to found a cluster, which needs {} of the nodes in --cluster, each "
+             "with the same list. Its log names those that are missing or refuse it.",
+             settings.require_all_founders ? "all" : "a majority")});
+  } else if (info.leader == raft::kNoNode) {
     alarms.push_back({"no_leader",
                       "This node knows no leader and cannot serve reads or writes. Start or "
                       "reconnect a majority of the voters."});
@@ -176,7 +183,7 @@ Overview CollectOverview(Server& server) {
   }
 
   overview.alarms = InfoForProbes(server).alarms;
-  AddClusterAlarms(&overview);
+  AddClusterAlarms(*settings, &overview);
   AddNodeAlarms(&overview);
   for (const auto section : {ServerSection, StatsSection, ClientsSection, MemorySection,
                              PersistenceSection, RaftSection}) {
