@@ -76,7 +76,8 @@ def failover_matrix():
 
 def first_programs():
     test = HERE.parent / "project/first_program_test.py"
-    equal(subprocess.call([sys.executable, test, "CurrentLibrariesTest"]), 0, "the exit status")
+    classes = ["CurrentLibrariesTest", "CurrentPasswordAndTlsTest"]
+    equal(subprocess.call([sys.executable, test, *classes]), 0, "the exit status")
 
 
 def main():

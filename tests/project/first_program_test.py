@@ -1,6 +1,6 @@
 """Runs the programs of docs/using/first-program.md on the page's ports, and kills their leader.
 
-CurrentLibrariesTest runs only as a part of `make clients-test`, which installs those libraries.
+The classes Current* run only as a part of `make clients-test`, which installs those libraries.
 client_matrix_test.py checks that the page shows the code of these programs.
 """
 
@@ -11,11 +11,13 @@ import subprocess
 import sys
 import unittest
 
+import redis
+
 from servers import HOST, ROOT, ask, end_on_signals
 from support import private_network
 from support.cases import ServersCase
 from support.clients import connect
-from support.programs import run, spawn
+from support.programs import checked_tool, command_line, run, spawn
 from support.waiting import by_role, until
 
 PAGE = ROOT / "docs/using/first-program.md"
@@ -23,6 +25,9 @@ PROGRAMS = ROOT / "examples/first_program"
 BUILD = ROOT / "build"
 PORTS = [12379, 6379, 12380, 22379, 6380, 22380, 32379, 6381, 32380]
 TIMEOUT_S = 120
+CONNECT, FAILOVER, SECURE, QUEUE, LOCK, RETRY = re.findall(r"^```python\n(.*?)^```",
+                                                           PAGE.read_text(), re.M | re.S)
+HOSTS = ["127.0.0.1", "127.0.0.2", "127.0.0.3"]  # in place of host1, host2 and host3
 
 # Runs the page's code, and then each line of its input among the same variables.
 PYTHON_SESSION = """
@@ -40,12 +45,7 @@ client.execute_command = lose_reply
 """
 
 
-class ProgramCase(ServersCase):
-    def setUp(self):
-        super().setUp()
-        self.servers.ports = lambda _count: PORTS
-        self.nodes = self.servers.metastore(3)
-
+class SessionCase(ServersCase):
     def start(self, *command, **options):
         self.program = spawn(self, ["timeout", str(TIMEOUT_S), *command], text=True, bufsize=1,
                              stdin=subprocess.PIPE, stdout=subprocess.PIPE, **options)
@@ -60,10 +60,15 @@ class ProgramCase(ServersCase):
     def execute(self, code):
         print(f"exec({code!r})", file=self.program.stdin)
 
+
+class ProgramCase(SessionCase):
+    def setUp(self):
+        super().setUp()
+        self.servers.ports = lambda _count: PORTS
+        self.nodes = self.servers.metastore(3)
+
     def check_python(self, **environment):
-        blocks = re.findall(r"^```python\n(.*?)^```", PAGE.read_text(), re.M | re.S)
-        _, _, queue, lock, _ = blocks
-        self.start(sys.executable, "-uc", PYTHON_SESSION, "".join(blocks),
+        self.start(sys.executable, "-uc", PYTHON_SESSION, CONNECT + FAILOVER + QUEUE + LOCK + RETRY,
                    env=os.environ | environment)
         self.expect("working on invoice:7", "20")
         leader, second, third = by_role(self.nodes)
@@ -72,12 +77,12 @@ class ProgramCase(ServersCase):
         self.assertEqual(store.exists("jobs", "jobs:worker-1"), 0)
 
         store.rpush("jobs:worker-1", "unfinished")
-        self.execute(queue)
+        self.execute(QUEUE)
         self.expect("working on unfinished")
 
         store.delete("invoice:7")
         self.assertTrue(store.execute_command("LOCK ACQUIRE billing other 60000"))
-        self.execute(lock + "print(token, client.get('invoice:7'))")
+        self.execute(LOCK + "print(token, client.get('invoice:7'))")
         self.expect("None None")
 
         add = "print(once('INCRBY', 'balance', 20))"
@@ -114,6 +119,50 @@ class FirstProgramTest(ProgramCase):
         self.check_python()
 
 
+class PasswordAndTlsCase(SessionCase):
+    """The nodes have the configuration that `metaStore init` writes on the first day."""
+
+    def setUp(self):
+        super().setUp()
+        self.home = self.servers.directory
+        checked_tool("init", *HOSTS, cwd=self.home)
+        self.nodes = {}
+        for host in HOSTS:
+            own = self.home / "cluster" / host
+            config = own / "metastore.conf"
+            config.write_text(re.sub("/(etc|var/lib)/metastore", str(own), config.read_text()))
+            self.nodes[host] = spawn(self, command_line("--config", config),
+                                     stdout=subprocess.DEVNULL)
+        for host in HOSTS:
+            until(lambda: self.connect(host).set("greeting", "hello"), ignoring=redis.RedisError)
+
+    def connect(self, host):
+        return redis.Redis(host, password=(self.home / "cluster/password").read_text().strip(),
+                           ssl=True, ssl_ca_certs=self.home / "cluster/ca.crt")
+
+    def check(self, **environment):
+        single = re.search(r"`(redis\.Redis\(.*?\))`", PAGE.read_text())[1]
+        code = f"import time, uuid, redis\n{SECURE}print({single}.get('greeting').decode())\n"
+        code = re.sub(r"host(\d)", lambda match: HOSTS[int(match[1]) - 1], code)
+        self.start(sys.executable, "-uc", PYTHON_SESSION, code + RETRY, cwd=self.home,
+                   env=os.environ | environment)
+        self.expect("20")
+        leader, _ = until(lambda: self.connect(HOSTS[0]).sentinel_get_master_addr_by_name("m"))
+        self.nodes[leader if isinstance(leader, str) else leader.decode()].kill()
+        self.execute("print(once('INCRBY', 'balance', 20))")
+        self.expect("40")
+
+
+class PasswordAndTlsTest(PasswordAndTlsCase):
+    def test_the_redis_py_of_debian_connects_and_follows_the_leader(self):
+        self.check()
+
+
+class CurrentPasswordAndTlsTest(PasswordAndTlsCase):
+    def test_the_current_redis_py_connects_and_follows_the_leader(self):
+        self.check(PYTHONPATH=str(BUILD / "clients-pip"))
+
+
 class CurrentLibrariesTest(ProgramCase):
     def test_the_current_redis_py(self):
         self.check_python(PYTHONPATH=str(BUILD / "clients-pip"))
@@ -138,7 +187,7 @@ def main():
         print(f"skip  first program: no network namespace, and ports of {HOST} are in use")
         return
     end_on_signals()
-    unittest.main(defaultTest="FirstProgramTest")
+    unittest.main(defaultTest=["FirstProgramTest", "PasswordAndTlsTest"])
 
 
 if __name__ == "__main__":
