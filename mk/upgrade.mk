@@ -66,3 +66,8 @@ upgrade-fixtures: test-deps
 	  tests/upgrade/make_version12_fixtures.py
 	$(patsubst METASTORE=%,METASTORE=$(RELEASE_a72d7106),$(PYTHON_TEST)) \
 	  tests/upgrade/make_version13_fixtures.py
+# A release cannot name its own commit, so its fixtures are written only if its binary is given.
+ifdef RELEASE_0_7_0
+	$(patsubst METASTORE=%,METASTORE=$(RELEASE_0_7_0),$(PYTHON_TEST)) \
+	  tests/upgrade/make_version14_fixtures.py
+endif

@@ -21,7 +21,6 @@
 #include "commands/script_locals.h"
 #include "commands/slots/script_slots.h"
 #include "engine/core/cluster_settings.h"
-#include "engine/core/machine_version.h"
 #include "engine/core/metered_view.h"
 #include "engine/core/released_versions.h"
 #include "engine/core/save_point.h"

@@ -9,7 +9,7 @@
 #include "base/coding.h"
 #include "base/parse.h"
 #include "commands/core/write_rules.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "machine/cleanup_job.h"
 #include "machine/shards/items.h"

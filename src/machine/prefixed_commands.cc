@@ -16,7 +16,7 @@
 #include "commands/core/needs_user.h"
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "machine/prefix.h"
 #include "machine/state_machine.h"
 

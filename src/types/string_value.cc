@@ -6,7 +6,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/memory_budget.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 
 namespace metastore::types {

@@ -56,7 +56,8 @@ class SentinelAuthTest(ServersCase):
             if name.decode() in LOOKUPS or words[0] == "shardlink":
                 continue
             command = " ".join(words + ["1"] * (abs(arity) - len(words)))
-            self.assertRegex(answer(self.ports[0], *login, command), "^AuthenticationError", name)
+            self.assertRegex(answer(self.ports[0], *login, command),
+                             "^AuthenticationError|^ExecAbortError.*NOAUTH", name)
 
     def test_lookups_need_a_user_by_default(self):
         self.start("--defaults", "0.7")

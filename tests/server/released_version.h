@@ -4,6 +4,6 @@
 
 namespace metastore::server {
 
-inline constexpr int kNewestReleased = 13;
+inline constexpr int kNewestReleased = 14;
 
 }  // namespace metastore::server

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "base/parse.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "types/core/name_index.h"
 
 namespace metastore::commands {

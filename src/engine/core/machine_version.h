@@ -17,17 +17,6 @@
 
 namespace metastore::engine {
 
-// Scripts run while the disk is nearly full, under the rules for maxmemory. A script that is
-// refused at its first write does not use up its ONCE token.
-inline constexpr uint8_t kLowDiskScripts = 14;
-// A command that changes bits of a long string reads and writes each row once.
-inline constexpr uint8_t kOpenRows = kLowDiskScripts;
-// An index of key names answers queries by prefix (types/core/name_index.h). SCAN with a pattern
-// has longer pages, and RANDOMKEY reads less.
-inline constexpr uint8_t kNameIndex = kLowDiskScripts;
-// A script may have Upstash's flag allow-key-locking, which has no effect here.
-inline constexpr uint8_t kKeyLockingFlag = kLowDiskScripts;
-
 inline constexpr uint8_t kNewestVersion = kLowDiskScripts;
 
 }  // namespace metastore::engine

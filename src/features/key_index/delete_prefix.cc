@@ -9,7 +9,7 @@
 #include "commands/core/glob_meter.h"
 #include "commands/core/notify.h"
 #include "commands/core/rows.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/slot_states.h"
 #include "features/key_index/key_index.h"
 #include "types/core/key_query.h"

@@ -4,7 +4,7 @@
 #include <string>
 
 #include "config/options.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/key_index/key_index.h"
 #include "machine/feature_spec.h"
 #include "replica/log_access.h"

@@ -3,7 +3,7 @@
 #include <memory>
 
 #include "base/parse.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "machine/cleanup_job.h"
 #include "types/core/name_index.h"
 #include "types/core/stored_keys.h"

@@ -328,7 +328,7 @@ void Permissions::CloseWhoCameEarly() {
   CloseAll([&](const Session& session) {
     const bool listens = session.listening.subscriptions() > 0 || session.listening.monitor ||
                          session.listening.tracking;
-    return session.login.logged_in_early || 
+    return session.login.logged_in_early ||
            (session.login.came_early && listens && !open && !MayLookUp(*server_, session));
   });
 }

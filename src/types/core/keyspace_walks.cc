@@ -5,7 +5,7 @@
 
 #include "base/algorithms/crc16.h"
 #include "base/memory_budget.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "types/core/key_query.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"

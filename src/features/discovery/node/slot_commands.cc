@@ -13,7 +13,7 @@
 #include "commands/core/key_scan.h"
 #include "config/config.h"
 #include "engine/core/cluster_settings.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/discovery/node/commands.h"
 #include "machine/shards/published.h"
 #include "machine/space_limit.h"
