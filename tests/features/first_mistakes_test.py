@@ -34,10 +34,12 @@ MISTAKES = [
     ("metaStore doctor 127.0.0.1:$TLS", "needs TLS"),
     ("metaStore doctor rediss://127.0.0.1:$TLS", "check the CA"),
     ("metaStore doctor rediss://127.0.0.1:$TLS --cacert other/ca.crt", "check the CA"),
-    ("metaStore doctor rediss://127.0.0.1:$TLS --cacert cluster/ca.key", "cannot load cluster/ca.key"),
+    ("metaStore doctor rediss://127.0.0.1:$TLS --cacert cluster/ca.key",
+     "cannot load cluster/ca.key"),
     (f"metaStore doctor rediss://localhost:$TLS {LOGIN}", "hostname mismatch"),
     ("metaStore doctor rediss://127.0.0.1:$TLS --cacert cluster/ca.crt", "needs a password"),
-    ("metaStore doctor rediss://:wrong@127.0.0.1:$TLS --cacert cluster/ca.crt", "refused the user or password"),
+    ("metaStore doctor rediss://:wrong@127.0.0.1:$TLS --cacert cluster/ca.crt",
+     "refused the user or password"),
     (f"metaStore doctor rediss://127.0.0.1:$HTTP {LOGIN}", "this is the HTTP port"),
     (f"metaStore doctor rediss://127.0.0.1:$PEER {LOGIN}", "check the port"),
     (f"metaStore doctor rediss://127.0.0.1:$CLOSED {LOGIN}", "Connection refused"),
@@ -47,19 +49,24 @@ MISTAKES = [
     ("metaStore status https://127.0.0.1:$HTTP --cacert cluster/ca.crt", "password is missing"),
     ("curl -sS --fail-with-body --cacert cluster/ca.crt https://127.0.0.1:$HTTP/"
      " -u default:$(cat cluster/password)", "/-/status.txt"),
-    ("curl -sS --fail-with-body --cacert cluster/ca.crt https://127.0.0.1:$HTTP/", "needs the password"),
+    ("curl -sS --fail-with-body --cacert cluster/ca.crt https://127.0.0.1:$HTTP/",
+     "needs the password"),
     ("metaStore check --from absent", "cannot open absent"),
     ("mkdir empty; metaStore check --from empty", "holds no backup"),
     ("metaStore check /mnt/backup", "unexpected argument"),
     ("metaStore restore --from absent --data-dir trial", "cannot open absent"),
-    ("metaStore restore --from backup --data-dir data1 --peer-url http://127.0.0.1:7021", "restore never overwrites"),
-    ("metaStore restore --from backup --data-dir trial --peer-url 127.0.0.1:7021", "not of the form http://HOST:PORT"),
+    ("metaStore restore --from backup --data-dir data1 --peer-url http://127.0.0.1:7021",
+     "restore never overwrites"),
+    ("metaStore restore --from backup --data-dir trial --peer-url 127.0.0.1:7021",
+     "not of the form http://HOST:PORT"),
     ("metaStore --data-dir data1 --redis-port $CLOSED", "in use by another process"),
-    ("metaStore --data-dir trial --redis-port $TLS --port $CLOSED", "Address already in use.*--redis-port|--redis-port.*Address already in use"),
+    ("metaStore --data-dir trial --redis-port $TLS --port $CLOSED",
+     "Address already in use.*--redis-port|--redis-port.*Address already in use"),
     ("metaStore cluster/127.0.0.1/node.crt", "node.crt:1: unknown option"),
     ("metaStore --config cluster", "not a regular file"),
     ("metaStore migrate redis://127.0.0.1:$CLOSED rediss://127.0.0.1:$TLS"
-     " --target-cacert cluster/ca.crt --target-password-file cluster/password", "cannot connect to 127.0.0.1"),
+     " --target-cacert cluster/ca.crt --target-password-file cluster/password",
+     "cannot connect to 127.0.0.1"),
     ({"cluster": "{1},http://127.0.0.2:{closed},{3}"}, "different lists in --cluster"),
     ({"cluster": "{2},{1},{3}"}, "different lists in --cluster"),
     ({"cluster": "{1},{2},http://127.0.0.3:{tls}"}, "already in use; see --tls-port"),
@@ -186,7 +193,8 @@ class FirstMistakesTest(unittest.TestCase):
         code, output = self.shell("""unshare --mount sh -ec '
             cp -L bin/metaStore program; chmod 755 .
             mount -t tmpfs tmpfs /etc; mkdir -m 750 /etc/metastore
-            exec unshare --net setpriv --reuid 65534 --regid 65534 --clear-groups ./program doctor'""")
+            exec unshare --net setpriv --reuid 65534 --regid 65534 --clear-groups \
+                ./program doctor'""")
         if os.geteuid() != 0 or output.startswith("unshare:"):
             self.skipTest("it needs root and namespaces")
         self.assertEqual(code, 2, output)
