@@ -144,9 +144,9 @@ class FirstMistakesTest(unittest.TestCase):
     def test_a_first_start_names_the_mistake_and_can_be_corrected(self):
         first = self.start(1)
         self.start(2)
-        self.await_log(1, r"found a cluster, which needs all.*--cluster\. Node 3 ", first)
+        self.await_log(1, r"not founded yet, and needs all.*--cluster\. Node 3 ", first)
         report = self.doctor()
-        self.assertIn("waits to found a cluster, which needs all", report)
+        self.assertIn("not founded yet, and needs all", report)
         self.assertNotRegex(report, "majority|Start the node")
         for changes, message in (row for row in MISTAKES if isinstance(row[0], dict)):
             node = self.start(3, changes)

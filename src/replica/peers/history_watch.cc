@@ -43,7 +43,7 @@ void HistoryWatch::LogAwaitedFounders(const raft::Membership& founders, int64_t 
                      : "is not reached; start it, or check its address and the errors above");
   }
   if (std::exchange(logged_wait_, awaited) == awaited || awaited.empty()) return;
-  log::warn("waiting to found a cluster, which needs {} of the nodes in --cluster.{}",
+  log::warn("the cluster is not founded yet, and needs {} of the nodes in --cluster.{}",
             require_all_founders_ ? "all" : "a majority", awaited);
 }
 

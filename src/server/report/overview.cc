@@ -59,10 +59,9 @@ void AddClusterAlarms(const Settings& settings, Overview* overview) {
   if (info.term == 0 && !info.cluster->membership.voters.empty()) {
     alarms.push_back(
         {"no_leader",
-         fmt::format(
-             "This node waits to found a cluster, which needs {} of the nodes in --cluster, each "
-             "with the same list. Its log names those that are missing or refuse it.",
-             settings.require_all_founders ? "all" : "a majority")});
+         fmt::format("The cluster is not founded yet, and needs {} of the nodes in --cluster, each "
+                     "with the same list. Its log names those that are missing or refuse it.",
+                     settings.require_all_founders ? "all" : "a majority")});
   } else if (info.leader == raft::kNoNode) {
     alarms.push_back({"no_leader",
                       "This node knows no leader and cannot serve reads or writes. Start or "
