@@ -187,7 +187,8 @@ int64_t Socket::Transmit(std::string_view bytes) {
 Result<size_t> Socket::WriteSome(std::string_view bytes) {
   const int64_t sent = Transmit(bytes);
   if (sent > 0) return static_cast<size_t>(sent);
-  RETURN_IF_ERROR(RetryEvents(sent, POLLOUT, "write to").status());
+  const Result<int> events = RetryEvents(sent, POLLOUT, "write to");
+  if (!events.ok()) return WithLikelyCause(events.status());
   return size_t{0};
 }
 
@@ -201,7 +202,7 @@ Status Socket::Write(std::string_view bytes) {
       continue;
     }
     const Result<int> events = RetryEvents(sent, POLLOUT, kAction);
-    RETURN_IF_ERROR(events.status());
+    if (!events.ok()) return WithLikelyCause(events.status());
     RETURN_IF_ERROR(Await(*events, kAction));
   }
   return Status::Ok();
@@ -227,12 +228,7 @@ Result<size_t> Socket::ReadUntil(char* to, size_t size, int64_t deadline_ms) {
     has_received_ |= received > 0;
     if (received > 0) return static_cast<size_t>(received);
     const Result<int> events = RetryEvents(received, POLLIN, "read from");
-    if (!events.ok() && !has_received_) {
-      return Status::IoError(
-          events.status().message() + "; check the port, and whether it needs " +
-          (ssl_ == nullptr ? "TLS (rediss:// or https://)" : "a client certificate"));
-    }
-    RETURN_IF_ERROR(events.status());
+    if (!events.ok()) return WithLikelyCause(events.status());
     const Result<bool> ready = Poll(*events, deadline_ms);
     RETURN_IF_ERROR(ready.status());
     if (!*ready) return size_t{0};
@@ -277,6 +273,13 @@ Result<int> Socket::RetryEvents(int64_t result, int events, std::string_view act
   }
   return Failure(
       action, system_error != 0 ? std::strerror(system_error) : "the server closed the connection");
+}
+
+Status Socket::WithLikelyCause(const Status& failure) const {
+  if (has_received_) return failure;
+  return Status::IoError(
+      failure.message() + "; check the port, and whether it needs " +
+      (ssl_ == nullptr ? "TLS (rediss:// or https://)" : "a client certificate"));
 }
 
 Status Socket::Failure(std::string_view action, std::string_view cause) const {

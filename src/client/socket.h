@@ -52,6 +52,8 @@ class Socket {
   Result<size_t> ReadUntil(char* to, size_t size, int64_t deadline_ms);
   // After a call that transferred nothing: the poll events to wait for, or the failure.
   Result<int> RetryEvents(int64_t result, int events, std::string_view action) const;
+  // For a connection that has ended. If the server never sent anything, it may be the wrong one.
+  Status WithLikelyCause(const Status& failure) const;
   Status Failure(std::string_view action, std::string_view cause) const;
 
   Endpoint endpoint_;
