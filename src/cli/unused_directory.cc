@@ -1,15 +1,14 @@
 #include "cli/unused_directory.h"
 
-#include <unistd.h>
-
 #include <algorithm>
+#include <filesystem>
+#include <optional>
 #include <vector>
 
 #include "base/log.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
 #include "engine/live_state.h"
-#include "replica/peers/known_peers.h"
 #include "wal/log_store.h"
 
 namespace metastore {
@@ -17,17 +16,33 @@ namespace {
 
 constexpr int kPeerAnswerTimeoutMs = 2000;
 
-// A damaged or lost log does not pass: it fails to open, or there is a state beside it.
-bool HasPromisedNothing(const server::Settings& settings) {
-  const std::string& path = settings.data_dir;
-  if (access((path + "/REPLACING").c_str(), F_OK) == 0) return false;
-  if (engine::CheckLiveStateReaches(path, 1).ok()) return false;
+bool IsAbsentOrEmpty(const std::string& path) {
+  std::error_code error;
+  return std::filesystem::is_empty(path, error) || error == std::errc::no_such_file_or_directory;
+}
+
+// The founders' URLs, if the node has promised nothing. Only a founder's own log proves that: one
+// without founders may replace a lost log, or belong to a node that a cluster has just added.
+std::optional<std::vector<std::string>> FoundersOfUnused(const std::string& path) {
+  std::error_code error;
+  if (std::filesystem::exists(path + "/REPLACING", error) ||
+      std::filesystem::is_symlink(path + "/db", error) ||
+      std::filesystem::is_symlink(path + "/raft", error)) {
+    return std::nullopt;
+  }
+  std::vector<std::string> urls;
+  if (IsAbsentOrEmpty(path + "/raft")) {
+    // A crash in the first start or in the deletion below leaves only the identity.
+    const bool is_bare = IsAbsentOrEmpty(path + "/db") && IsAbsentOrEmpty(path + "/raft.size");
+    return is_bare ? std::optional(urls) : std::nullopt;
+  }
+  if (engine::CheckLiveStateReaches(path, 1).ok()) return std::nullopt;
   const auto log = engine::LogStore::Open(
       {.directory = path, .physical_sector_bytes = engine::HasLargeSectors(path) ? 4096U : 512U});
-  if (!log.ok() || (*log)->hard_state().term > 0 || (*log)->last_index() > 0) return false;
-  // Without founders, it may be the log of a node that a cluster has just added.
-  return !(*log)->GetRecord(replica::kJoinedRecord) &&
-         (!(*log)->start_membership().voters.empty() || !settings.joins());
+  if (!log.ok() || (*log)->hard_state().term > 0 || (*log)->last_index() > 0) return std::nullopt;
+  const raft::Membership founders = (*log)->start_membership();
+  for (const raft::Peer& peer : founders.peers) urls.push_back(peer.url);
+  return urls.empty() ? std::nullopt : std::optional(urls);
 }
 
 // The others may have founded the cluster without this node, and then corrected its address.
@@ -49,10 +64,15 @@ Status DiscardUnusedDirectory(const server::Settings& settings, const std::strin
   const bool is_same_id = known->node_id == static_cast<uint64_t>(settings.id);
   if (is_same_id && known->cluster_id == cluster && !settings.joins()) return Status::Ok();
   const auto locked = engine::DataDirectory::OpenStopped(path);
-  if (!locked.ok() || !HasPromisedNothing(settings)) return Status::Ok();
-  const auto urls =
-      settings.join_url().empty() ? settings.cluster : std::vector{settings.join_url()};
-  if (is_same_id && IsFounded(known->cluster_id, urls, credentials)) return Status::Ok();
+  auto urls = locked.ok() ? FoundersOfUnused(path) : std::nullopt;
+  if (!urls) return Status::Ok();
+  for (const std::string& url :
+       settings.join_url().empty() ? settings.cluster : std::vector{settings.join_url()}) {
+    if (std::ranges::find(*urls, url) == urls->end()) urls->push_back(url);
+  }
+  // Beside its running cluster, the node may start afresh only as another member of that cluster.
+  const bool changes_member = !is_same_id && (settings.joins() || known->cluster_id == cluster);
+  if (!changes_member && IsFounded(known->cluster_id, *urls, credentials)) return Status::Ok();
   log::warn("{} was created for node {} of cluster {} and holds no data; starting afresh", path,
             known->node_id, known->cluster_id);
   // After a crash between these steps, the next start repeats them.

@@ -102,6 +102,12 @@ Status CheckTogether(const Settings& s) {
     if (port != 0 && port == s.sentinel_port) refuse("sentinel-port and " + both);
     if (port != 0 && port == s.balancer_port) refuse("balancer-port and " + both);
   }
+  const bool has_sentinel_password = !s.sentinel_password.empty();
+  if (s.sentinel_auth == "none" && has_sentinel_password) {
+    refuse("sentinel-auth none asks for no password; remove it or sentinel-password");
+  } else if (s.sentinel_port == 0 && (s.sentinel_auth == "none" || has_sentinel_password)) {
+    refuse("sentinel-auth and sentinel-password apply only to sentinel-port, which is not set");
+  }
   if (s.balancer_port != 0 && s.balancer_port == s.sentinel_port) {
     refuse("balancer-port and sentinel-port are both " + std::to_string(s.sentinel_port));
   }

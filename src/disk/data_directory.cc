@@ -124,7 +124,8 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::Open(const std::string& pa
       return Status::InvalidArgument(
           "data directory " + path + " belongs to node " + std::to_string(identity.node_id) +
           " of cluster " + identity.cluster_id + ", and this is node " + std::to_string(node_id) +
-          ". If the directory is a copy, give this node an empty --data-dir: no two nodes may run on copies of one directory. Otherwise correct --id");
+          ". If the directory is a copy, or its node never became a member, give this node an "
+          "empty --data-dir. Otherwise correct --id");
     }
     if (!cluster_id.empty() && identity.cluster_id != cluster_id) {
       return Status::InvalidArgument("data directory " + path + " belongs to cluster " +

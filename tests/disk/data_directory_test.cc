@@ -72,7 +72,9 @@ TEST_F(DataDirectoryTest, AnotherNodeOrClusterIsRefusedAndCountsNoRun) {
   ASSERT_TRUE(Open("c1", 2).ok());
   EXPECT_EQ(Open("c1", 1).status().message(),
             "data directory " + path_ +
-                " belongs to node 2 of cluster c1, and this is node 1. If the directory is a copy, give this node an empty --data-dir: no two nodes may run on copies of one directory. Otherwise correct --id");
+                " belongs to node 2 of cluster c1, and this is node 1. If the directory is a "
+                "copy, or its node never became a member, give this node an empty --data-dir. "
+                "Otherwise correct --id");
   EXPECT_EQ(Open("c2", 2).status().message(),
             "data directory " + path_ +
                 " belongs to cluster c1, not to cluster c2; choose another --data-dir");

@@ -73,6 +73,9 @@ MISTAKES = [
     ({"id": "2"}, "is another node running there"),
     ({"id": "2", "peer-listen": "127.0.0.3:{peer}"}, "node 2 has another disk"),
     ({"id": "4"}, "id 4 has no address"),
+    ({"sentinel-auth": "none"}, "apply only to sentinel-port"),
+    ({"sentinel-port": "{closed}", "sentinel-auth": "none", "sentinel-password": "lookup"},
+     "remove it or sentinel-password"),
     ({"cluster-secret": "another-secret-of-enough-length"}, "cluster-secret is missing or wrong"),
     ({"tls-cluster": "no"}, "needs tls-cluster yes"),
     ({"tls-ca-cert-file": "other/ca.crt"}, "the CA must be the same on every node"),
@@ -188,6 +191,43 @@ class FirstMistakesTest(unittest.TestCase):
             f" -p $TLS RAFT ADD 3 {self.urls[3]}")[0] == 0, poll_s=0.2)
         self.start(3)
         self.await_cluster()
+
+    def stop_once_it_serves(self, number, changes=()):
+        node = self.start(number, changes)
+        self.await_log(number, "serving Redis clients", node)
+        node.terminate()
+        node.wait()
+
+    def test_an_absent_founder_founds_nothing_beside_its_running_cluster(self):
+        self.stop_once_it_serves(3)
+        for number in (1, 2):
+            self.start(number, {"require-all-founders": "no"})
+        for number in (1, 2):
+            until(lambda: "leader" in self.log(number))
+        self.stop_once_it_serves(3, {"cluster": "{1},{2},{3},http://127.0.0.3:{closed}"})
+        self.assertNotIn("afresh", self.log(3))
+        self.await_log(3, "belongs to node 3", self.start(3, {"cluster": "{3}", "id": "1"}))
+        self.start(3)
+        self.await_cluster()
+
+    def test_a_state_without_a_log_is_kept_even_if_it_is_damaged(self):
+        node = self.start(1, {"cluster": "{1}"})
+        until(lambda: re.search("ok +backups?", self.doctor()), poll_s=0.2, explain=self.doctor)
+        node.terminate()
+        node.wait()
+        self.shell("rm -r data1/raft data1/raft.size data1/db/CURRENT")
+        tables = set(self.directory.glob("data1/db/*/*.sst"))
+        self.assertTrue(tables)
+        for _ in range(2):  # The first of these starts creates a new log.
+            self.assertEqual(self.start(1, {"cluster": "http://127.0.0.1:{closed}"}).wait(120), 1)
+            self.assertEqual(set(self.directory.glob("data1/db/*/*.sst")), tables)
+
+    def test_a_correction_that_was_interrupted_is_finished(self):
+        for deleted in ("db", "db raft.size", "db raft.size raft/*", "db raft.size raft"):
+            self.stop_once_it_serves(3, {"cluster": "{2},{1},{3}"})
+            self.shell(f"cd data3; rm -r {deleted}")
+            self.stop_once_it_serves(3)
+            self.assertIn("starting afresh", self.log(3), deleted)
 
     def test_doctor_without_sudo_names_the_file_that_it_may_not_read(self):
         code, output = self.shell("""unshare --mount sh -ec '
