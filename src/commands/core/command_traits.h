@@ -19,12 +19,14 @@ enum class Trait : uint8_t {
   kSendsSnapshot,    // reads every key, with the options that REPLCONF has set
   kReachesPeers,     // a subcommand that peers may ask this node to run for their clients
   kSetsOptions,      // takes pairs of option and value
+  kAwaitsReplicas,   // waits for the connection's earlier writes
 
   // Permissions.
   kNeedsUsers,      // on a node that has just started, waits until the users are known
   kDebugs,          // needs enable-debug-command; scripts get only its fixed replies
   kReachesData,     // reveals or changes data although its handler is local
   kMovesLeader,     // acts on the cluster although its handler is local
+  kLookup,          // Sentinel clients need it, so the Sentinel port's own login allows it
   kInternalToHttp,  // HTTP sends it for its clients, which need no permission for it
   kImportsKeys,     // a container whose subcommands write keys that their arguments do not name
   kReadsByPattern,  // reads keys through BY and GET patterns

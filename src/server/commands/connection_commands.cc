@@ -501,13 +501,13 @@ constexpr CommandSpec kClientSubcommands[] = {
               "Sets or returns whether this connection reads the node's own, possibly stale state.")
         .Since(engine::kBoundedWork),
     LocalSpec("getname", 2, kOwn, kAclConnection, ClientGetName, kGroup, "2.6.9", "O(1)",
-              "Returns the name that CLIENT SETNAME assigned, or null."),
+              "Returns the name that CLIENT SETNAME assigned, or null.").With(Trait::kLookup),
     LocalSpec(
         "getredir", 2, kOwn, kAclConnection, ClientGetRedir, kGroup, "6.0.0", "O(1)",
         "Returns the ID of the client that receives this connection's invalidation messages."),
     HelpSpec(kGroup, "5.0.0", kAclConnection),
     LocalSpec("id", 2, kOwn, kAclConnection, ClientId, kGroup, "5.0.0", "O(1)",
-              "Returns this connection's numeric ID."),
+              "Returns this connection's numeric ID.").With(Trait::kLookup),
     LocalSpec("import-source enabled(ON|OFF)", 3, kOwn, kAclConnection, ClientImportSource, kGroup,
               "8.1.0", "O(1)", "Accepts only OFF; use REPLICAOF to follow another server.")
         .Since(engine::kCurrentRedis),
@@ -556,10 +556,10 @@ constexpr CommandSpec kClientSubcommands[] = {
               "O(1)", "Turns replies to this connection on or off, or skips the next one."),
     LocalSpec("setinfo attr(LIB-NAME libname|LIB-VER libver)", 4, kOwn, kAclConnection,
               ClientSetInfo, kGroup, "7.2.0", "O(1)",
-              "Records the name or version of the client library.")
+              "Records the name or version of the client library.").With(Trait::kLookup)
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     LocalSpec("setname connection-name", 3, kOwn, kAclConnection, ClientSetName, kGroup, "2.6.9",
-              "O(1)", "Labels this connection with a name that CLIENT LIST shows.")
+              "O(1)", "Labels this connection with a name that CLIENT LIST shows.").With(Trait::kLookup)
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     LocalSpec("tracking status(ON|OFF) [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] "
               "[OPTOUT] [NOLOOP]",
@@ -580,12 +580,12 @@ constexpr CommandSpec kClientSubcommands[] = {
 constexpr CommandSpec kTable[] = {
     LocalSpec("ping [message]", -1, kFast, kAclConnection, Ping, kGroup, "1.0.0", "O(1)",
               "Replies with PONG, or with its argument.")
-        .With(Trait::kRepeatable, Trait::kWhileSubscribed, Trait::kSkippedInImport)
+        .With(Trait::kRepeatable, Trait::kWhileSubscribed, Trait::kSkippedInImport, Trait::kLookup)
         .InScripts(ScriptEcho)
         .Tips("request_policy:all_shards response_policy:all_succeeded"),
     LocalSpec("echo message", 2, kAnyTime | kFast, kAclConnection, Echo, kGroup, "1.0.0", "O(1)",
               "Replies with its argument.")
-        .With(Trait::kRepeatable)
+        .With(Trait::kRepeatable, Trait::kLookup)
         .InScripts(ScriptEcho),
     LocalSpec("hello [arguments(protover [AUTH auth(username password)] [SETNAME clientname])]", -1,
               kAlways | kAfterReplies, kAclConnection, Hello, kGroup, "6.0.0", "O(1)",

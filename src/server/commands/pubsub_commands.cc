@@ -162,14 +162,14 @@ constexpr CommandSpec kPubsubTable[] = {
 constexpr CommandSpec kTable[] = {
     Row("subscribe channel...", -2, Subscribe<ChannelKind::kPlain>, "2.0.0",
         "Subscribes to the given channels.")
-        .With(Trait::kNamesChannels),
+        .With(Trait::kNamesChannels, Trait::kLookup),
     Row("unsubscribe [channel...]", -1, Unsubscribe<ChannelKind::kPlain>, "2.0.0",
-        "Unsubscribes from the given channels, or from all."),
+        "Unsubscribes from the given channels, or from all.").With(Trait::kLookup),
     Row("psubscribe pattern...", -2, Subscribe<ChannelKind::kPattern>, "2.0.0",
         "Subscribes to all channels that match the given glob patterns.")
-        .With(Trait::kNamesPatterns),
+        .With(Trait::kNamesPatterns, Trait::kLookup),
     Row("punsubscribe [pattern...]", -1, Unsubscribe<ChannelKind::kPattern>, "2.0.0",
-        "Unsubscribes from the given patterns, or from all."),
+        "Unsubscribes from the given patterns, or from all.").With(Trait::kLookup),
     ShardRow("ssubscribe shardchannel...", -2, Subscribe<ChannelKind::kShard>, "7.0.0",
              "Subscribes to the given shard channels.")
         .With(Trait::kNamesChannels),

@@ -610,7 +610,7 @@ constexpr CommandSpec kModuleSubcommands[] = {
 constexpr CommandSpec kTable[] = {
     ContainerSpec("config", kGroup, "2.0.0", "Reads and changes options.", kConfigSubcommands),
     LocalSpec("info [section...]", -1, kAnyTime, kAclDangerous, Info, kGroup, "1.0.0", "O(1)",
-              "Reports this node's state and counters, by section.")
+              "Reports this node's state and counters, by section.").With(Trait::kLookup)
         .InScripts(ScriptInfo, engine::kCurrentRedis)
         .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
     LocalSpec("time", 1, kAnyTime | kFast, 0, Time, kGroup, "2.6.0", "O(1)",
@@ -621,7 +621,7 @@ constexpr CommandSpec kTable[] = {
               "1.0.0", "O(1) for each command.", "Streams every command that this node receives.")
         .With(Trait::kReachesData),
     LocalSpec("role", 1, kAdminFast, kAclAdmin | kAclDangerous, Role, kGroup, "2.8.12", "O(1)",
-              "Reports whether this node is the leader, and lists its peers."),
+              "Reports whether this node is the leader, and lists its peers.").With(Trait::kLookup),
     LocalSpec("bgrewriteaof", 1, kSaveFlags, 0, BgRewriteAof, kGroup, "1.0.0", "O(1)",
               "Has no effect, because the Raft log is truncated automatically."),
     LocalSpec("shutdown [save-selector(NOSAVE|SAVE)] [NOW@7.0.0] [FORCE@7.0.0] [ABORT@7.0.0] "

@@ -231,7 +231,9 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
     return errors::Custom(kProtectedModeError);
   }
   const bool knows_users = KnowsUsers();
-  if (MayLookUp(*server_, *session) && IsLookup(command)) return Status::Ok();
+  if (command.spec->Has(commands::Trait::kLookup) && MayLookUp(*server_, *session)) {
+return Status::Ok();
+}
   if (!knows_users && (RunsInCluster(command) || ClusterOptionsVersion(command, args) != 0) &&
       !ReadsStoredState(*server_, *session, command, args)) {
     if (!has_no_answer_) return Status(Code::kBusy);

@@ -1,18 +1,9 @@
 #include "server/dispatch/sentinel_port.h"
 
-#include <algorithm>
-
 #include "acl/user.h"
 #include "commands/core/errors.h"
 
 namespace metastore::server {
-namespace {
-
-constexpr std::string_view kLookupCommands[] = {
-    "client|getname", "client|id",  "client|setinfo", "client|setname", "echo",      "info",
-    "ping",           "psubscribe", "punsubscribe",   "role",           "subscribe", "unsubscribe"};
-
-}  // namespace
 
 Status CheckOnSentinelPort(const Command& command) {
   const commands::Handler& handler = command.spec->handler;
@@ -28,13 +19,6 @@ Status CheckOnSentinelPort(const Command& command) {
 bool MayLookUp(Server& server, const Session& session) {
   return session.identity.by_sentinel_port() &&
          (session.login.may_look_up || server.config().settings()->sentinel_auth == "none");
-}
-
-bool IsLookup(const Command& command) {
-  if (command.full_name.starts_with("sentinel|")) {
-    return !command.spec->Has(commands::Trait::kMovesLeader);
-  }
-  return std::ranges::find(kLookupCommands, command.full_name) != std::end(kLookupCommands);
 }
 
 bool LogInForLookups(Server& server, Session* session, std::string_view password) {

@@ -15,8 +15,6 @@ Status CheckOnSentinelPort(const Command& command);
 
 // Whether the client may send lookups and receive failover events, whatever its user may do.
 bool MayLookUp(Server& server, const Session& session);
-// The SENTINEL subcommands that change nothing, and what clients send to set up a connection.
-bool IsLookup(const Command& command);
 
 // False unless the client is on the Sentinel port and this is sentinel-password.
 bool LogInForLookups(Server& server, Session* session, std::string_view password);

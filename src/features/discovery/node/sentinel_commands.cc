@@ -253,36 +253,41 @@ Status Failover(LocalContext& ctx, Args, Writer&) {
 constexpr std::string_view kGroup = "sentinel";
 constexpr std::string_view kPerNode = "O(N) in the cluster's size.";
 
+constexpr CommandSpec LookupSpec(commands::Signature signature, int arity, commands::LocalHandler handler,
+ std::string_view since, std::string_view complexity, std::string_view summary) {
+  return LocalSpec(signature, arity, kAdmin, 0, handler, kGroup, since, complexity, summary).With(Trait::kLookup);
+}
+
 constexpr CommandSpec kSubcommands[] = {
-    LocalSpec("ckquorum master-name", 3, kAdmin, 0, CheckQuorum, kGroup, "2.8.4", kPerNode,
+    LookupSpec("ckquorum master-name", 3, CheckQuorum, "2.8.4", kPerNode,
               "Reports whether this node can reach a majority."),
     LocalSpec("failover master-name", 3, kAdmin | kNoMulti, 0, Failover, kGroup, "2.8.4", "O(1)",
               "Transfers leadership to another node.")
         .With(commands::Trait::kAudited)
         .With(Trait::kMovesLeader),
-    LocalSpec("get-master-addr-by-name master-name", 3, kAdmin, 0, GetMasterAddress, kGroup,
+    LookupSpec("get-master-addr-by-name master-name", 3, GetMasterAddress,
               "2.8.4", "O(1)", "Returns the leader's address."),
-    LocalSpec("get-primary-addr-by-name primary-name", 3, kAdmin, 0, GetMasterAddress, kGroup,
+    LookupSpec("get-primary-addr-by-name primary-name", 3, GetMasterAddress,
               "8.0.0", "O(1)", "Returns the leader's address.")
         .Since(engine::kCurrentRedis),
-    HelpSpec(kGroup, "6.2.0"),
-    LocalSpec("master master-name", 3, kAdmin, 0, Master, kGroup, "2.8.4", "O(1)",
+    HelpSpec(kGroup, "6.2.0").With(Trait::kLookup),
+    LookupSpec("master master-name", 3, Master, "2.8.4", "O(1)",
               "Returns the leader's address and state."),
-    LocalSpec("masters", 2, kAdmin, 0, Masters, kGroup, "2.8.4", "O(1)",
+    LookupSpec("masters", 2, Masters, "2.8.4", "O(1)",
               "Lists the leader under the name set by sentinel-master-name."),
-    LocalSpec("myid", 2, kAdmin, 0, MyId, kGroup, "6.2.0", "O(1)",
+    LookupSpec("myid", 2, MyId, "6.2.0", "O(1)",
               "Returns this node's 40-character ID."),
-    LocalSpec("primaries", 2, kAdmin, 0, Masters, kGroup, "8.0.0", "O(1)",
+    LookupSpec("primaries", 2, Masters, "8.0.0", "O(1)",
               "Lists the leader under the name set by sentinel-master-name.")
         .Since(engine::kCurrentRedis),
-    LocalSpec("primary primary-name", 3, kAdmin, 0, Master, kGroup, "8.0.0", "O(1)",
+    LookupSpec("primary primary-name", 3, Master, "8.0.0", "O(1)",
               "Returns the leader's address and state.")
         .Since(engine::kCurrentRedis),
-    LocalSpec("replicas master-name", 3, kAdmin, 0, Replicas, kGroup, "5.0.0", kPerNode,
+    LookupSpec("replicas master-name", 3, Replicas, "5.0.0", kPerNode,
               "Lists the followers with their addresses and state."),
-    LocalSpec("sentinels master-name", 3, kAdmin, 0, Sentinels, kGroup, "2.8.4", kPerNode,
+    LookupSpec("sentinels master-name", 3, Sentinels, "2.8.4", kPerNode,
               "Lists the other nodes, each of which also acts as a Sentinel."),
-    LocalSpec("slaves master-name", 3, kAdmin, 0, Replicas, kGroup, "2.8.0", kPerNode,
+    LookupSpec("slaves master-name", 3, Replicas, "2.8.0", kPerNode,
               "Lists the followers with their addresses and state."),
 };
 

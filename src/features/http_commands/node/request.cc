@@ -61,7 +61,7 @@ std::string_view Objection(const commands::CommandSpec* spec) {
   if (spec->Has(Trait::kSelects)) {
     return "ERR HTTP uses database 0; use key prefixes, or SELECT in a script";
   }
-  if (spec->name == "wait" || spec->name == "waitaof") {
+  if (spec->Has(Trait::kAwaitsReplicas)) {
     return "ERR this command needs a connection; use the reply to a write, which means that a "
            "majority has it";
   }
