@@ -89,7 +89,7 @@ TEST(LivenessSimulationTest, SplitVotesAndBackloggedLinksCauseNoErrors) {
 
 TEST(LivenessSimulationTest, ALeaderWhoseMessagesAreLostFindsNobodyElseAway) {
   CHECK_OK(log::SetLevel("critical"));
-  for (const uint64_t seed : {2835, 5401}) {
+  for (const uint64_t seed : {2835, 5401, 414818725}) {
     EXPECT_EQ(RunLivenessSimulation(seed).violations, std::set<std::string>()) << seed;
   }
   CHECK_OK(log::SetLevel("info"));

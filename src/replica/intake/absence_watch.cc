@@ -55,11 +55,13 @@ void AbsenceWatch::WatchPeer(raft::NodeId id, const LinkState& link, bool reache
   if (std::exchange(peer.is_silent, link.is_silent()) != link.is_silent()) {
     peer.due_ns = peer.is_silent ? 0 : std::max(peer.due_ns, now_ns + stall_ns_ + slack_ns);
   }
-  if (link.lets_lead()) peer.reached_ns = now_ns;
+  if (link.lets_lead() || !reaches_majority) peer.reached_ns = now_ns;
   // If only this node's messages are lost, the fault may be its own. The other members then report
-  // the same a moment later, and nothing is committed.
-  const bool others_are_served = reaches_majority && (now_ns - served_ns_ < stall_ns_ / 3 ||
-                                                      now_ns - peer.reached_ns > stall_ns_ / 2);
+  // the same a moment later, and nothing is committed that was sent after the stall began.
+  const bool has_committed =
+      now_ns - served_ns_ < std::min(stall_ns_ / 3, stall_ns_ - driver_->pace().round_ns());
+  const bool others_are_served =
+      reaches_majority && (has_committed || now_ns - peer.reached_ns > stall_ns_ / 2);
   const bool is_away = driver_->node().role() == raft::Role::kLeader && !link.lets_lead() &&
                        (link.stalled_in != 0 || others_are_served) &&
                        now_ns >= std::max(peer.due_ns, steady_since_ns_ + stall_ns_);

@@ -45,7 +45,7 @@ class AbsenceWatch {
     uint64_t count = 0;
     uint64_t counted_incarnation = 0;
     uint64_t heard_incarnation = 0;
-    int64_t reached_ns = 0;  // when its connections last worked
+    int64_t reached_ns = 0;  // when its connections last worked, or those of no majority did
     int64_t counted_ns = 0;
     int64_t due_ns = 0;     // no further absence is counted before then
     int64_t missed_ns = 0;  // when it fell silent, if this node has committed without it since
