@@ -1,5 +1,6 @@
 #include "config/loader.h"
 
+#include <fmt/ranges.h>
 #include <glob.h>
 #include <spdlog/fmt/fmt.h>
 

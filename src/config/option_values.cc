@@ -1,5 +1,6 @@
 #include "config/option_values.h"
 
+#include <fmt/ranges.h>
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>

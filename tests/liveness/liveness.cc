@@ -1,6 +1,7 @@
 #include "tests/liveness/liveness.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <numeric>

@@ -1,5 +1,6 @@
 // The routes that avoid the log: trials of writes, and reads on a View.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <set>
 

@@ -1,4 +1,6 @@
 // The arguments of FT.CREATE and FT.ALTER.
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <utility>
 

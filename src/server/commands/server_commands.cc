@@ -1,6 +1,7 @@
 // Commands about the server: CONFIG, INFO, ROLE, SHUTDOWN, MEMORY, DEBUG and so on. Those that
 // Redis has for things that are otherwise here (SAVE, MEMORY) answer what is true of this server in
 // the form that tools read.
+#include <fmt/ranges.h>
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>

@@ -2,6 +2,7 @@
 // full scan (oracle.h), while the derived state is missing, behind, complete, restored or too
 // large. SEEDS=n runs n seeds from TEST_SEED on, and SEARCH_ROUNDS makes each longer.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,6 +1,7 @@
 // Random writes and queries. Each answer is compared with a full scan that reads the keys with
 // ordinary commands and shares no code with the indexes. SEARCH_ROUNDS makes the run longer.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -2,6 +2,7 @@
 #include "server/session/blocked.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "tests/server/loop_test.h"
 

@@ -1,6 +1,7 @@
 #include "features/backup/state/plan.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>

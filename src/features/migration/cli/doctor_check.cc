@@ -1,4 +1,5 @@
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "client/remote.h"
 #include "features/migration/cli/compare/fingerprint.h"

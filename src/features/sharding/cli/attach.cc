@@ -1,6 +1,7 @@
 // `metaStore shard attach`: lets restored shards serve again, as a cluster of their own or within
 // the one that kept running. Each step can be repeated, so running it again completes it.
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <chrono>

@@ -1,6 +1,7 @@
 #include "features/migration/node/standby/expectations.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <vector>
