@@ -34,14 +34,14 @@ EFFECTS = {
     "changes": lambda client: client.exists("changes"),
     "eviction": lambda client: "evicted_keys" in client.info("stats"),
     "http_commands": lambda client: client.config_get("http-commands"),
-    "warming": lambda client: "warming" in thread_names(client),
+    # A lone node has no follower to warm.
+    "warming": lambda client: b"WarmingService" in binary_of(client),
 }
 OPTIONS = {"changes": "change-stream", "coordination": "once-retention", "eviction": "maxmemory"}
 
 
-def thread_names(client):
-    tasks = Path(f"/proc/{client.info('server')['process_id']}/task")
-    return {path.read_text().strip() for path in tasks.glob("*/comm")}
+def binary_of(client):
+    return Path(f"/proc/{client.info('server')['process_id']}/exe").read_bytes()
 
 
 def needs():
