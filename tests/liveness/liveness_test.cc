@@ -110,7 +110,7 @@ RetryResults RunRetrySeeds(uint64_t first, uint64_t count, bool is_unprotected) 
 }
 
 TEST(RetrySimulationTest, NoAbandonedAttemptTakesEffectBeyondTheBound) {
-  const uint64_t count = Setting("SEEDS", test::kSanitized ? 30 : 180);
+  const uint64_t count = Setting("SEEDS", test::kSanitized ? 33 : 220);
   for (const auto& [event, sum] : RunRetrySeeds(Setting("FIRST", 1), count, false)) {
     EXPECT_EQ(sum.violations, std::set<std::string>()) << event;
     if (event == "transfer") {
@@ -120,7 +120,7 @@ TEST(RetrySimulationTest, NoAbandonedAttemptTakesEffectBeyondTheBound) {
 }
 
 TEST(RetrySimulationTest, ItFindsLateAndDoubledWritesWithoutTheProtection) {
-  RetryResults results = RunRetrySeeds(1, 90, /*is_unprotected=*/true);
+  RetryResults results = RunRetrySeeds(1, 110, /*is_unprotected=*/true);
   for (const char* event : {"paused leader", "paused follower", "partition", "held forwards"}) {
     EXPECT_GT(results[event].late, 0) << event;
   }

@@ -14,9 +14,10 @@ namespace {
 // Once a later write is acknowledged, an attempt takes effect within this time or never.
 constexpr int64_t kLateBoundNs = 2 * kSecond;
 constexpr size_t kCallers = 8;
-constexpr std::array<std::string_view, 9> kRetryEvents = {
-    "paused leader", "paused follower", "partition", "held links",   "held forwards",
-    "hung disk",     "lost quorum",     "transfer",  "killed leader"};
+constexpr std::array<std::string_view, 11> kRetryEvents = {
+    "paused leader", "paused follower", "partition",   "held links",
+    "held forwards", "hung disk",       "lost quorum", "transfer",
+    "killed leader", "held appends",    "mixed stalls"};
 
 struct Attempt {
   size_t caller = 0;
@@ -117,11 +118,39 @@ class Retries final : public World {
         link(peer, to).held_until_ns.fill(until_ns);
       }
     }
+    if (event_ == "held appends" || event_ == "mixed stalls") {
+      HoldWhileOthersCommit(leader, follower, until_ns);
+    }
     const int64_t abandoned = result_.abandoned;
     Pass(ns);
     if (event_ == "lost quorum" && result_.abandoned > abandoned)
       Violate("an error comes too late");
     cut(false);
+  }
+
+  // Some connections that commits do not need stall, so that there may be no better leader. Then
+  // the leader no longer reaches `victim`, and clients move there.
+  void HoldWhileOthersCommit(raft::NodeId leader, raft::NodeId victim, int64_t until_ns) {
+    using enum wire::Channel;
+    const auto stalls = [&](raft::NodeId from, raft::NodeId to, wire::Channel channel) {
+      if (from == leader ? channel == kAppend : to == leader && channel == kRaft) return false;
+      if (event_ == "mixed stalls") return random.OneIn(3);
+      return from == victim ? to != leader : to == leader && channel == kForward;
+    };
+    for (raft::NodeId from = 1; from <= size(); ++from) {
+      for (raft::NodeId to = 1; to <= size(); ++to) {
+        for (const wire::Channel channel : {kRaft, kForward, kSnapshot, kAppend}) {
+          if (!stalls(from, to, channel)) continue;
+          link(from, to).held_until_ns[static_cast<size_t>(channel)] = until_ns;
+        }
+      }
+    }
+    Pass(Between(0, 700));
+    link(leader, victim).held_until_ns.fill(until_ns);
+    for (Caller& caller : callers_) {
+      if (caller.follows_sentinel) continue;
+      time.After(Between(0, 1500), [this, &caller, victim] { MoveTo(&caller, victim); });
+    }
   }
 
   void Send(size_t number, uint64_t write) {

@@ -49,6 +49,11 @@ struct LinkState {
     return (stalled_in & (BitOf(kRaft) | BitOf(kForward))) == 0 &&
            (stalled_out & (BitOf(kRaft) | BitOf(kAppend))) == 0;
   }
+  // The part of that which carries entries and their acknowledgements.
+  bool lets_commit() const {
+    using enum wire::Channel;
+    return (stalled_in & BitOf(kRaft)) == 0 && (stalled_out & BitOf(kAppend)) == 0;
+  }
   bool is_silent() const { return stalled_in == kAllChannels; }
 
   uint32_t stalled_in = kAllChannels;  // the channels from the peer that deliver nothing

@@ -41,8 +41,9 @@ void AbsenceWatch::Assess(const Links& links, int64_t stall_ns, int64_t now_ns) 
   is_cut_off_ = !raft::IsOnlyVoter(node.membership(), node.id()) && (!has_majority || disk_hangs_);
   // After a pause, the peers' messages may only be unread.
   driver_->SetCutOff(is_cut_off_ && has_served() && !was_paused_);
+  // The leader can acknowledge writes while other connections to that majority are stalled.
   const bool reaches_majority = raft::IsQuorum(node.membership(), [&](raft::NodeId id) {
-    return id == node.id() || links.at(id).lets_lead();
+    return id == node.id() || links.at(id).lets_commit();
   });
   for (const auto& [id, link] : links) WatchPeer(id, link, reaches_majority, now_ns);
 }
