@@ -45,11 +45,16 @@ std::optional<std::vector<std::string>> FoundersOfUnused(const std::string& path
   return urls.empty() ? std::nullopt : std::optional(urls);
 }
 
-// The others may have founded the cluster without this node, and then corrected its address.
-bool IsFounded(const std::string& cluster, const std::vector<std::string>& urls,
-               const net::JoinCredentials& credentials) {
+// The others may have founded the cluster without this node, and then corrected its address. A
+// peer that refuses this node's credentials may belong to that cluster.
+bool MayBeFounded(const std::string& cluster, const std::vector<std::string>& urls,
+                  const net::JoinCredentials& credentials) {
   return std::ranges::any_of(urls, [&](const std::string& url) {
     const auto answer = net::AskToReplace(url, {}, credentials, kPeerAnswerTimeoutMs);
+    if (answer.code() == Code::kInvalidArgument) {
+      log::warn("keeping the data directory, because {}", answer.status().message());
+      return true;
+    }
     return answer.ok() && answer->cluster == cluster && !answer->is_empty;
   });
 }
@@ -72,7 +77,7 @@ Status DiscardUnusedDirectory(const server::Settings& settings, const std::strin
   }
   // Beside its running cluster, the node may start afresh only as another member of that cluster.
   const bool changes_member = !is_same_id && (settings.joins() || known->cluster_id == cluster);
-  if (!changes_member && IsFounded(known->cluster_id, *urls, credentials)) return Status::Ok();
+  if (!changes_member && MayBeFounded(known->cluster_id, *urls, credentials)) return Status::Ok();
   log::warn("{} was created for node {} of cluster {} and holds no data; starting afresh", path,
             known->node_id, known->cluster_id);
   // After a crash between these steps, the next start repeats them.

@@ -207,6 +207,9 @@ class FirstMistakesTest(unittest.TestCase):
         self.stop_once_it_serves(3, {"cluster": "{1},{2},{3},http://127.0.0.3:{closed}"})
         self.assertNotIn("afresh", self.log(3))
         self.await_log(3, "belongs to node 3", self.start(3, {"cluster": "{3}", "id": "1"}))
+        self.await_log(3, "keeping the data directory", self.start(
+            3, {"cluster": "{3}", "id": "1", "cluster-secret": "another-secret-of-enough-length"}))
+        until(lambda: "belongs to node 3" in self.log(3), explain=lambda: self.log(3))
         self.start(3)
         self.await_cluster()
 
