@@ -100,6 +100,13 @@ class SentinelAuthTest(ServersCase):
         self.assertRegex(answer(self.nodes[0].port, "AUTH lookup", "PING"), "^AuthenticationError")
         self.assertNotIn(b"lookup", self.admin("CONFIG GET *"))
 
+    def test_its_own_password_counts_in_hello_while_the_default_user_is_open(self):
+        self.start("--sentinel-password", "lookup", password="")
+        with Client(servers.Server("", None, self.ports[0], 0, None, [])) as client:
+            client("HELLO 2 AUTH default lookup")
+            self.admin("ACL SETUSER default -@all")
+            self.assertEqual(client("PING"), b"PONG")
+
 
 if __name__ == "__main__":
     unittest.main()

@@ -22,7 +22,9 @@ Status ReadDiagnosis(client::Client* connection, Node* node) {
     if (colon != line.npos) node->fields[line.substr(0, colon)] = line.substr(colon + 1);
   }
   if (node->Number("node_id") != 0) return Status::Ok();
-  return Status::IoError(node->address + " is not a metaStore node, or its version is too old");
+  return Status::IoError(
+      node->address +
+      " is not a metaStore node, or its version is too old, or this is its Sentinel port");
 }
 
 Status ReadOptions(client::Client* connection, Node* node) {

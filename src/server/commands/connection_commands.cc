@@ -36,10 +36,10 @@ Status Authenticate(LocalContext& ctx, std::string_view command, std::string_vie
                     std::string_view password) {
   Server& server = ctx.server();
   UserRef user = server.users()->Authenticate(server.limits(), name, password);
+  const bool may_look_up =
+      name == commands::kDefaultUser && LogInForLookups(server, &ctx.session(), password);
   if (user == nullptr) {
-    if (name == commands::kDefaultUser && LogInForLookups(server, &ctx.session(), password)) {
-      return Status::Ok();
-    }
+    if (may_look_up) return Status::Ok();
     server.RecordRefusal(ctx.session(), "auth", ctx.in_transaction() ? "multi" : "toplevel",
                          std::string(command), name);
     return Error("WRONGPASS invalid username-password pair or user is disabled.");
