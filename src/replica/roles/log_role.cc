@@ -24,6 +24,10 @@ constexpr int64_t kBearableSyncNs = 2'000'000;
 constexpr int64_t kAskDiskNs = 1'000'000;
 // How often a log that waits for room looks for it.
 constexpr auto kRoomInterval = std::chrono::milliseconds(100);
+// A flush during a compaction can take the free space below the floor until the compaction's input
+// is deleted. The log writes through such a dip, within these limits.
+constexpr int64_t kMaxDipNs = 1'000'000'000;
+constexpr uint64_t kMaxDipBytes = 1 << 20;
 
 uint64_t BytesOf(const engine::LogWrite& write) {
   uint64_t bytes = 0;
@@ -103,7 +107,7 @@ void LogRole::Main() {
     std::vector<Task>& tasks = strand_.TakeAll();
     uint64_t bytes = 0;
     for (const Task& task : tasks) bytes += BytesOfTask(task);
-    if (waiting_.empty() && HasRoom(bytes)) {
+    if (waiting_.empty() && MayWrite(bytes)) {
       Do(tasks);
     } else {
       std::ranges::move(tasks, std::back_inserter(waiting_));
@@ -123,7 +127,7 @@ void LogRole::DoWhatFits() {
   for (Task& task : std::exchange(waiting_, {})) {
     bytes += BytesOfTask(task);
     const CompactTask* compact = std::get_if<CompactTask>(&task);
-    if ((waiting_.empty() && HasRoom(bytes)) || std::holds_alternative<ReleaseTask>(task) ||
+    if ((waiting_.empty() && MayWrite(bytes)) || std::holds_alternative<ReleaseTask>(task) ||
         std::holds_alternative<MaintainTask>(task) ||
         (compact != nullptr && compact->upto.index < first_unwritten)) {
       fitting.push_back(std::move(task));
@@ -156,7 +160,18 @@ bool LogRole::HasRoom(uint64_t bytes) {
     asked_disk_ns_.store(now_ns, std::memory_order_release);
   }
   const uint64_t free = free_disk_bytes_.load(std::memory_order_relaxed);
+  if (free >= floor) is_in_dip_.store(false, std::memory_order_relaxed);
   return free >= floor && free - floor >= bytes;
+}
+
+bool LogRole::MayWrite(uint64_t bytes) {
+  if (HasRoom(bytes)) return true;
+  if (!is_in_dip_.exchange(true)) {
+    dip_end_ns_ = clock_->BootNs() + kMaxDipNs;
+    dip_end_bytes_ = bytes_written_ + kMaxDipBytes;
+  }
+  return clock_->BootNs() < dip_end_ns_ && bytes_written_ + bytes <= dip_end_bytes_ &&
+         free_disk_bytes_ >= LogFloorBytes(options_.disk_reserve_bytes) / 2;
 }
 
 void LogRole::Do(std::vector<Task>& tasks) {

@@ -91,6 +91,8 @@ class LogRole {
   // rest: the space that is missing may be the log's own.
   void DoWhatFits();
   bool HasRoom(uint64_t bytes);
+  // The same, but true during a short dip of the free space too. The role's thread only.
+  bool MayWrite(uint64_t bytes);
   void Do(std::vector<Task>& tasks);
 
   const LogRoleOptions options_;
@@ -105,6 +107,9 @@ class LogRole {
   std::atomic<bool> waits_for_room_{false};
   std::atomic<uint64_t> free_disk_bytes_{0};
   std::atomic<int64_t> asked_disk_ns_{INT64_MIN / 2};  // for them
+  std::atomic<bool> is_in_dip_{false};
+  int64_t dip_end_ns_ = 0;
+  uint64_t dip_end_bytes_ = 0;  // of bytes_written_
   std::atomic<bool> stopping_{false};
   std::atomic<uint64_t> syncs_{0};
   PublishedHistogram sync_latency_;
