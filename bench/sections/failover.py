@@ -13,7 +13,7 @@ from page import Page, number
 
 TITLE = "Failover"
 EVENTS = {"SIGKILL of the leader": (signal.SIGKILL, 15),
-          "SIGSTOP of the leader": (signal.SIGSTOP, 3),
+          "SIGSTOP of the leader": (signal.SIGSTOP, 15),
           "SIGTERM of the leader": (signal.SIGTERM, 3)}
 # Longer than an election timeout, for which a node that has just started refuses to vote.
 STEADY_S = (0.7, 0.9)
