@@ -416,7 +416,7 @@ class LintTest(unittest.TestCase):
         for values, named in (({"tls": {"enabled": True}}, "tls.existingSecret"),
                               ({"replicas": 0}, "replicas"), ({"replica": 3}, "replica"),
                               ({"config": {"id": 1}}, "config.id"),
-                              ({"defaults": "0.7"}, "defaults"),
+                              ({"defaults": "0.1"}, "defaults"),
                               ({"config": {"defaults": "0.6"}}, "config.defaults"),
                               ({"image": {"digest": "latest"}}, "digest"),
                               ({"s3": {"backupPath": "bucket"}}, "backup.enabled"),
