@@ -91,7 +91,8 @@ def endless_script(cluster, random, name):
         def answered():
             assert call(random.choice(cluster.nodes), "PING") == "PONG"
             if killer:
-                checked(call(killer, "SCRIPT", "KILL"), "NOTBUSY")
+                # The kill can meet another client's script, which has ended on a faster node.
+                checked(call(killer, "SCRIPT", "KILL"), "NOTBUSY", "has already completed")
             return select.select([wire.socket], [], [], 0)[0]
 
         until(answered, "the end of an endless script")
