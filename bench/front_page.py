@@ -3,13 +3,15 @@
 
 import re
 import statistics
+import textwrap
 from collections.abc import Iterator, Sequence
 from pathlib import Path
 
-from page import between_markers, table, wrap
+from page import between_markers, table
 
 ROOT = Path(__file__).resolve().parents[1]
 SECTIONS = ("applications", "majority", "queues", "failover", "partition")
+README_COLUMNS = 160
 
 Row = dict[str, str]  # cells by their column's title
 
@@ -36,24 +38,33 @@ def ratios(of_rows: Sequence[Row], *columns: str) -> list[tuple[float, str]]:
             for row in of_rows for column in columns]
 
 
+def application_rows(results: str) -> tuple[list[Row], list[Row]]:
+    """The ratios of the real libraries and of the generator, whose tables have the same header."""
+    of_libraries, _, of_callers = results.partition("### Callers on one connection")
+    title = "Throughput / Redis"
+    return (rows(of_libraries, title),
+            [{**row, title: f"100 callers, {row[title]}"} for row in rows(of_callers, title)])
+
+
 def throughput_rows(results: str) -> Iterator[list[str]]:
-    """Only real libraries count, because the loads from a generator would flatter the mean."""
-    libraries = rows(results, "Throughput / Redis") if rows(results, "Library", "Load") else []
-    majority = [row for row in rows(results, "Calls or jobs per second")
-                if " callers, " not in row["Calls or jobs per second"]]
+    """The mean covers only real libraries. The worst case also covers the generator's loads."""
+    libraries, callers = application_rows(results)
+    majority = rows(results, "Calls or jobs per second")
+    real_majority = [row for row in majority if " callers, " not in row["Calls or jobs per second"]]
     queues = [row for row in rows(results, "Queue", "Nodes", "Redis, jobs/s")
               if row["Nodes"] == "3"]
-    for subject, measured in (
-            ("Client libraries on one node, against one Redis", ratios(libraries, "One node")),
+    for subject, real, every, columns in (
+            ("Client libraries on one node, against one Redis",
+             libraries, libraries + callers, ["One node"]),
             ("Client libraries on three nodes, against one Redis",
-             ratios(libraries, "Leader", "Follower", "One node down")),
+             libraries, libraries + callers, ["Leader", "Follower", "One node down"]),
             ("Job queues on three nodes, against a Redis that does not wait for its two replicas",
-             ratios(queues, "Ratio")),
+             queues, queues, ["Ratio"]),
             ("Libraries and queues on three nodes, against a Redis that waits for a replica",
-             ratios(majority, "Ratio"))):
-        if measured:
-            mean = statistics.geometric_mean(ratio for ratio, _ in measured)
-            worst, name = min(measured)
+             real_majority, majority, ["Ratio"])):
+        if real:
+            mean = statistics.geometric_mean(ratio for ratio, _ in ratios(real, *columns))
+            worst, name = min(ratios(every, *columns))
             yield [subject, f"{mean:.0%} of its throughput", f"{worst:.0%} ({name})"]
 
 
@@ -70,11 +81,19 @@ def conditions(results: str) -> str:
     runs = {row["Section"].strip("`"): row for row in rows(results, "Section", "Date")}
     shown = {name: runs[name] for name in SECTIONS if name in runs}
     machines = " or ".join(dict.fromkeys(row["Machine"] for row in shown.values()))
-    text = f"""Redis syncs every write in these comparisons, and a percentage is the geometric mean
-        of the loads. All servers and clients shared {machines}."""
+    builds = " or ".join(dict.fromkeys(row["Build"] for row in shown.values()))
+    syncs = " or ".join(dict.fromkeys(re.findall(
+        r"^\| `(?:applications|majority)` \|[^|]* with syncs of ([\d.]+ ms)", results, re.M)))
+    text = f"""Redis syncs every write. A typical percentage is the geometric mean of real programs,
+        and the worst case includes a generator's 100 callers on one connection. All servers and
+        clients shared {machines}. The build is {builds}"""
+    text += "." if builds == "plain" else ", unlike that of `make run`."
+    if syncs:
+        text += f" The library rows use simulated syncs of {syncs}."
+    text += " The pauses are those of a plain client of a follower."
     if doubtful := [name for name, row in shown.items() if row["Warning"]]:
         text += f" **From a quick run or a busy machine: {', '.join(doubtful)}.**"
-    return wrap(text)
+    return textwrap.fill(" ".join(text.split()), README_COLUMNS, break_on_hyphens=False)
 
 
 def updated(readme: str, results: str) -> str:

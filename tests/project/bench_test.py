@@ -1,5 +1,6 @@
 """The rounds of the benchmark, and publishing some of its sections. No server is started."""
 
+import re
 import sys
 import tempfile
 import unittest
@@ -116,12 +117,12 @@ class FrontPageTest(unittest.TestCase):
         self.readme.write_text("".join(f"<!-- make bench: {name} -->\n<!-- end -->\n"
                                        for name in ("demo", "performance")))
 
-    def publish(self, name, figures, warning=""):
+    def publish(self, name, figures, warning="", build="plain"):
         """Returns the README."""
         section = Page()
         SECTIONS[name].render(figures, section)
         page = ResultsPage(self.directory, {key: one.TITLE for key, one in SECTIONS.items()})
-        page.replace(name, section, ["x"] * 6 + [warning])
+        page.replace(name, section, ["x", "x", build, "x", "x", "x", warning])
         page.write("Conditions.", self.readme)
         return self.readme.read_text()
 
@@ -133,6 +134,26 @@ class FrontPageTest(unittest.TestCase):
                                          get=(9, 9, 9, 9))
         self.assertRegex(text, r"one node.* 100% of its throughput \| 50% \(Redisson's lock\)")
         self.assertRegex(text, r"three nodes.* 50% of its throughput \| 6% \(Redisson's lock\)")
+
+    def test_a_load_from_a_generator_can_be_the_worst_case_but_is_not_in_the_mean(self):
+        text = self.publish_applications(spring=(1, 1, 1, 1), get=(0.5, 1, 0.25, 1))
+        self.assertRegex(text, r"one node.* 100% of its throughput \| 50% \(100 callers, GET\)")
+        self.assertRegex(text, r"three nodes.* 100% of its throughput \| 25% \(100 callers, GET\)")
+
+    def test_the_worst_case_at_equal_durability_includes_the_generator(self):
+        results = ("| Calls or jobs per second | Ratio |\n| --- | --: |\n"
+                   "| Celery | 2.00 |\n| 100 callers, GET | 0.50 |\n")
+        (row,) = front_page.throughput_rows(results)
+        self.assertEqual(row[1:], ["200% of its throughput", "50% (100 callers, GET)"])
+
+    def test_the_build_and_the_sync_time_are_those_of_the_results(self):
+        figures = application_figures({"spring": (1, 1, 1, 1)})
+        self.assertRegex(self.publish("applications", figures), r"build\sis\splain\.")
+        self.publish("applications", figures, build="profile-guided")
+        results = (self.directory / "results.md").read_text().replace("of 1 ms", "of 2.5 ms")
+        text = " ".join(front_page.conditions(results).split())
+        self.assertIn("The build is profile-guided, unlike that of `make run`.", text)
+        self.assertIn("simulated syncs of 2.5 ms.", text)
 
     def test_loads_from_a_generator_are_not_shown_as_libraries(self):
         self.assertNotIn("libraries", self.publish_applications(get=(1, 1, 1, 1)))
@@ -155,6 +176,17 @@ class FrontPageTest(unittest.TestCase):
                            for name in ("README.md", "docs/bench/results.md"))
         self.assertEqual(readme, front_page.updated(readme, results), "run bench/front_page.py")
         self.assertEqual(len(front_page.rows(readme, "Measure", "Typical", "Worst case")), 6)
+
+    def test_the_remarks_below_the_table_match_the_figures(self):
+        readme, clients = ((front_page.ROOT / name).read_text()
+                           for name in ("README.md", "docs/using/clients.md"))
+        for percentage in re.findall(r"The (\d+%) needs", readme):
+            self.assertIn(f"| {percentage} of its throughput", readme, "update the remark")
+        libraries = front_page.rows(clients, "Library", "Leader killed, s")
+        for column, event in (("Leader killed, s", "kill"), ("Leader hung, s", "hang")):
+            pauses = [front_page.figures(row[column])[0] for row in libraries
+                      if not row[column].startswith("stuck")]
+            self.assertIn(f"{min(pauses)} to {max(pauses)} s after a {event}", readme)
 
 
 class ApplicationsTest(unittest.TestCase):
