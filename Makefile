@@ -21,8 +21,11 @@ include mk/clients.mk mk/migrate.mk mk/first_day.mk mk/model.mk mk/instructions.
 include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk mk/backup.mk mk/transfer.mk
 include mk/guest.mk mk/release.mk
 
+# dist/ may also hold files of the user.
 clean:
-	rm -rf build dist metaStore
+	rm -rf build
+	rm -f metaStore dist/metastore_[0-9]*_*.deb dist/metastore-[0-9]*-linux-*.tar.gz dist/metastore-image.tar
+	@rmdir dist 2>/dev/null || true
 
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)
 # Last, because it may stop $(shell) from running commands.

@@ -8,5 +8,5 @@ object-storage-test: $(BUILD)/metaStore $(OBJECT_STORAGE_TOOLS)/bin/weed
 	PATH="$(OBJECT_STORAGE_TOOLS)/bin:$$PATH" $(PYTHON_TEST) tests/features/object_storage.py
 
 $(OBJECT_STORAGE_TOOLS)/bin/weed:
-	micromamba create -q -y -p $(OBJECT_STORAGE_TOOLS) --override-channels -c conda-forge \
+	$(call conda_install,$(OBJECT_STORAGE_TOOLS)) \
 	  seaweedfs rclone

@@ -9,7 +9,7 @@ deploy-test: $(BUILD)/metaStore $(DEPLOY_TOOLS)/bin/dockerfile-utils
 	PATH="$(DEPLOY_TOOLS)/bin:$$PATH" $(PYTHON_TEST) tests/deploy/deploy_test.py
 
 $(DEPLOY_TOOLS)/bin/dockerfile-utils:
-	micromamba create -q -y -p $(DEPLOY_TOOLS) --override-channels -c conda-forge \
+	$(call conda_install,$(DEPLOY_TOOLS)) \
 	  kubernetes-helm docker-compose
 	npm install --global --prefix $(DEPLOY_TOOLS) dockerfile-utils@0.16.3
 
@@ -28,5 +28,5 @@ kubernetes-test: $(BUILD)/metaStore $(KUBERNETES_TOOLS)/bin/kube-apiserver
 	$(KUBERNETES_TEST) --guest $(STEPS)
 
 $(KUBERNETES_TOOLS)/bin/kube-apiserver:
-	micromamba create -q -y -p $(KUBERNETES_TOOLS) --override-channels -c conda-forge \
+	$(call conda_install,$(KUBERNETES_TOOLS)) \
 	  kubernetes-server=1.34.3 kubernetes-client=1.34.3 kubernetes-helm etcd coredns rclone

@@ -3,6 +3,7 @@
 FIRST_DAY_DIR ?= build/first-day
 .PHONY: first-day-root first-day-test runbook-test
 first-day-root:
+	@tools/claim_directory.sh FIRST_DAY_DIR "$(FIRST_DAY_DIR)"
 	$(call install_packages,debootstrap systemd-container iproute2 python3-redis redis-server)
 	+@$(AGAIN) deb DIST_DIR="$(FIRST_DAY_DIR)"
 	tests/first_day/make_root.sh "$(FIRST_DAY_DIR)"

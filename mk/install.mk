@@ -36,9 +36,11 @@ image:
 PLATFORM_DIR ?= build/platform
 DEBIAN13_GOALS ?= test
 PLATFORM := PLATFORM_DIR="$(PLATFORM_DIR)" tests/platform/run.sh
+CLAIM_PLATFORM_DIR := tools/claim_directory.sh PLATFORM_DIR "$(PLATFORM_DIR)"
 .PHONY: platform-deps package-test deb-test dist-test git-install-test
 .PHONY: platform-test debian13-test rocksdb11-test snapshot-exchange-test
 platform-deps:
+	@$(CLAIM_PLATFORM_DIR)
 	$(call install_packages,$(BUILD_PACKAGES) $(TEST_PACKAGES) debootstrap git iproute2 lintian patchelf \
 	  systemd systemd-container)
 
@@ -61,12 +63,14 @@ rocksdb11-test: platform-deps
 	$(PLATFORM) rocksdb11
 # Uses the servers that the two targets above have built.
 snapshot-exchange-test: $(SERVER)
+	@$(CLAIM_PLATFORM_DIR)
 	$(PLATFORM) snapshot_exchange $<
 
 ## conda-test: Builds with conda-forge's compiler and libraries and upstream's Lua, and runs the golden
 ##   logs. It needs micromamba.
 .PHONY: conda-test
 conda-test:
+	@$(CLAIM_PLATFORM_DIR)
 	$(call install_packages,g++ git pkgconf libhnswlib-dev libstemmer-dev)
 	PLATFORM_DIR="$(PLATFORM_DIR)" tests/platform/conda_build.sh
 

@@ -40,3 +40,7 @@ bench-deps:
 	$(call install_packages,$(BUILD_PACKAGES) $(BENCH_PACKAGES))
 lint-deps:
 	$(call install_packages,$(BUILD_PACKAGES) $(TEST_PACKAGES) $(BENCH_PACKAGES) $(LINT_PACKAGES))
+
+# Installs into the environment $(1), which may be the user's: `micromamba create -y` would erase it.
+conda_install = micromamba $(if $(wildcard $(1)/conda-meta),install,create) -q -y -p $(1) \
+  --override-channels -c conda-forge

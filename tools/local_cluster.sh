@@ -17,6 +17,11 @@ is_running() {
   [[ -f $files$1.pid ]] && grep -qszxF "$files$1.log" "/proc/$(<"$files$1.pid")/cmdline"
 }
 
+is_foreign_pid_file() {
+  local file=$files$1.pid
+  [[ -L $file ]] || { [[ -e $file ]] && ! [[ -f $file && $(<"$file") =~ ^[0-9]*$ ]]; }
+}
+
 is_healthy() (
   exec 3<>"/dev/tcp/127.0.0.1/${1}2380" &&
     printf 'GET /-/health HTTP/1.0\r\nHost: 127.0.0.1\r\n\r\n' >&3 &&
@@ -36,15 +41,17 @@ stop() {
       fi
       sleep 0.05
     done
-    rm -f "$files$id.pid"
+    is_foreign_pid_file "$id" || rm -f "$files$id.pid"
   done
 }
 
 # Indexed by the ids of the nodes that this run started.
 pids=()
 old_log_bytes=()
+old_output_bytes=()
 
 new_log() { tail -c "+$((${old_log_bytes[$1]:-0} + 1))" "$files$1.log"; }
+new_output() { tail -c "+$((${old_output_bytes[$1]:-0} + 1))" "$files$1.out"; }
 
 use_shards() {
   target=shards
@@ -66,9 +73,10 @@ command_of() {
 launch() {
   local command
   read -ra command < <(command_of "$1")
-  touch "$files$1.log"
+  touch "$files$1.log" "$files$1.out"
   old_log_bytes[$1]=$(wc -c <"$files$1.log")
-  nohup "${command[@]}" --log-file "$files$1.log" </dev/null >"$files$1.out" 2>&1 &
+  old_output_bytes[$1]=$(wc -c <"$files$1.out")
+  nohup "${command[@]}" --log-file "$files$1.log" </dev/null >>"$files$1.out" 2>&1 &
   pids[$1]=$!
   echo $! >"$files$1.pid"
 }
@@ -81,7 +89,7 @@ is_ready() {
 fail() {
   echo "node $1 $2. Its last output:"
   new_log "$1" | tail -n 5
-  tail -n 5 "$files$1.out"
+  new_output "$1" | tail -n 5
   stop "${!pids[@]}"
   echo "The cluster was not started. It needs ports 6379 to 6381 and those in the Procfile;"
   echo "stop a single node or a Redis server that uses them, then run 'make $target' again."
@@ -90,6 +98,12 @@ fail() {
 
 start() {
   local id started deadline=$((SECONDS + TIMEOUT_S))
+  for id in "${IDS[@]}"; do
+    if is_foreign_pid_file "$id"; then
+      echo "$files$id.pid is not a pid file. Move it, then run 'make $target' again." >&2
+      exit 1
+    fi
+  done
   mkdir -p "$data"
   for id in "${IDS[@]}"; do
     if is_running "$id"; then echo "node $id is already running"; else launch "$id"; fi

@@ -119,6 +119,32 @@ class ObjectStorageTest(BackupCase):
         self.assertIn("deleting nothing", self.shell(UPLOAD))
         self.assertGreater(names_in(self.download()), uploaded)
 
+    def test_an_upload_deletes_only_what_a_node_wrote(self):
+        (node,) = self.start_archiving()
+        await_archive(node)
+        self.servers.stop([node])
+        (manifest,) = self.store.rglob("*.manifest")
+        repository = manifest.parents[1].relative_to(self.store)
+        own = names_in(self.store)
+        expired = {"backups/0000000000-20200101T000000Z.manifest", "files/7-0123abcd-000001.sst",
+                   "files/7-0123abcd-000002.blob", "log/0000000000000001-0000000000000001-1.log",
+                   *(f"files/1{path.name}" for path in own if path.parent.name == "files")}
+        foreign = {"backups/0-notes.txt", "backups/nightly.msb", "files/2024-20240101-report.pdf",
+                   "files/7-0123abcd-000001.sst.bak", "files/old/7-0123abcd-000001.sst",
+                   "log/upload.log"}
+        for name in expired | foreign:
+            path = self.directory / "earlier" / repository / name
+            path.parent.mkdir(parents=True, exist_ok=True)
+            path.write_text("text")
+        self.shell("rclone copy earlier store:backups/scheduled")
+        self.shell(UPLOAD)
+        kept = own | {repository / name for name in foreign}
+        self.assertEqual(names_in(self.download()), kept)
+
+        manifest.rename(manifest.with_name("notes.txt"))
+        self.assertIn("holds no backup", self.shell(UPLOAD, succeeds=False))
+        self.assertEqual(names_in(self.download()), kept)
+
 
 if __name__ == "__main__":
     if not private_network.enter():

@@ -147,6 +147,66 @@ class InstallTest(unittest.TestCase):
         self.assertIn("PKG_CONFIG_PATH", result.stdout)
 
 
+class UsersFilesTest(unittest.TestCase):
+    """Make runs in a scratch checkout."""
+
+    def setUp(self):
+        self.tree = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in ("Makefile", "mk", "tools", "src"):
+            (self.tree / name).symlink_to(ROOT / name)
+
+    def make(self, *arguments):
+        # An empty install_packages keeps a broken guard from installing anything.
+        return make("-C", self.tree, "PREBUILT=/bin/true", "install_packages=", *arguments,
+                    UNITY="")
+
+    def create(self, *names):
+        for name in names:
+            (self.tree / name).parent.mkdir(parents=True, exist_ok=True)
+            (self.tree / name).touch()
+
+    def test_clean_removes_only_the_packages_from_dist(self):
+        self.create("dist/metastore_0.7.0-1_amd64.deb", "dist/metastore-0.7.0-linux-x86_64.tar.gz",
+                    "dist/metastore-image.tar", "dist/metastore-data.tar.gz", "build/a.o")
+        self.assertEqual(self.make("clean").returncode, 0)
+        self.assertEqual(os.listdir(self.tree / "dist"), ["metastore-data.tar.gz"])
+        (self.tree / "dist/metastore-data.tar.gz").unlink()
+        self.assertEqual(self.make("clean").returncode, 0)
+        self.assertEqual(sorted(os.listdir(self.tree)), ["Makefile", "mk", "src", "tools"])
+
+    def test_clean_keeps_a_directory_with_the_name_of_the_binary(self):
+        self.create("metaStore/mine")
+        self.make("clean")
+        self.assertTrue((self.tree / "metaStore/mine").exists())
+
+    def test_a_working_directory_with_other_files_is_refused(self):
+        self.create("mine/released/notes")
+        for goal, variable in (("runbook-test", "FIRST_DAY_DIR"), ("dist-test", "PLATFORM_DIR"),
+                               ("conda-test", "PLATFORM_DIR"),
+                               ("snapshot-exchange-test", "PLATFORM_DIR")):
+            result = self.make(goal, f"{variable}=mine", "AGAIN=false")
+            self.assertNotEqual(result.returncode, 0)
+            self.assertIn(f"Set {variable} to a new or empty directory", result.stdout)
+        self.assertEqual([path.name for path in (self.tree / "mine").rglob("*")],
+                         ["released", "notes"])
+
+    def test_a_working_directory_that_was_new_or_is_under_build_is_used_again(self):
+        self.create("build/platform/earlier")
+        for directory in ("new one", "new one", "build/platform"):
+            result = self.make("platform-deps", f"PLATFORM_DIR={directory}")
+            self.assertEqual(result.returncode, 0, result.stdout)
+            self.create(f"{directory}/roots")
+
+    def test_tools_are_added_to_an_existing_conda_environment(self):
+        self.create("mine/conda-meta/history")
+        for variable, program in (("OBJECT_STORAGE_TOOLS", "weed"),
+                                  ("KUBERNETES_TOOLS", "kube-apiserver"),
+                                  ("DEPLOY_TOOLS", "dockerfile-utils")):
+            for prefix, verb in (("mine", "install"), ("new", "create")):
+                result = self.make("--dry-run", f"{variable}={prefix}", f"{prefix}/bin/{program}")
+                self.assertIn(f"micromamba {verb} ", result.stdout)
+
+
 class NotificationTest(unittest.TestCase):
     def setUp(self):
         self.running = self.enterContext(Servers())

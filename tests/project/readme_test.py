@@ -173,6 +173,12 @@ class ReadmeTest(unittest.TestCase):
         self.assertEqual(self.shell("make cluster").count("already running"), 3)
         self.shell("make stop-cluster")
 
+    def test_make_cluster_destroys_no_file_of_the_user(self):
+        self.shell("mkdir data; echo mine | tee data/1.out data/2.pid")
+        self.assertIn("data/2.pid is not a pid file", self.shell("make cluster", exit_code=2))
+        self.shell("make stop-cluster; mv data/2.pid moved; make cluster; make stop-cluster")
+        self.assertEqual(self.shell("head -qn 1 moved data/1.out"), "mine\nmine\n")
+
     def test_make_cluster_keeps_using_the_directories_of_the_release(self):
         self.shell("make cluster; redis-cli set k v; make stop-cluster")
         self.shell("mv data/cluster/* data; rmdir data/cluster")

@@ -10,6 +10,11 @@
 set -euo pipefail
 export LC_ALL=C
 
+# The names that a node creates. No other file counts as a backup, and no other is deleted.
+MANIFEST='backups/[0-9]{10}-[0-9]{8}T[0-9]{6}Z\.manifest'
+FILE='files/[0-9]+-[0-9a-f]{8}-([0-9]{6,}\.(sst|blob|log)|(MANIFEST|OPTIONS)-[0-9]{6,}|CURRENT)'
+SEGMENT='log/[0-9]{16}-[0-9]{16}-[0-9]+\.log'
+
 fail() {
   echo "upload.sh: $1" >&2
   exit 1
@@ -19,10 +24,14 @@ list() {
   (cd "$1" && find "$2" -mindepth 1 ! -name '*.tmp') | sort
 }
 
+only() {
+  grep -Ex "$1" || [ $? = 1 ]
+}
+
 upload() {
   local from=$1 to=$2 manifest
   # Manifests are listed first, because the node writes them after their files.
-  list "$from" backups >"$work/manifests"
+  list "$from" backups | only "$MANIFEST" >"$work/manifests"
   [ -s "$work/manifests" ] || return 0
   list "$from" files >"$work/data"
   [ ! -d "$from/log" ] || list "$from" log >>"$work/data"
@@ -41,7 +50,8 @@ upload() {
   # Tells `metaStore doctor` that these backups have a copy elsewhere.
   touch "$from/UPLOADED" || echo "upload.sh: metaStore doctor will not know of this upload" >&2
 
-  sort "$work/manifests" "$work/data" | comm -13 - "$work/remote" >"$work/expired"
+  sort "$work/manifests" "$work/data" | comm -13 - "$work/remote" |
+    only "$MANIFEST|$FILE|$SEGMENT" >"$work/expired"
   # Retention removes the lowest numbers. After a volume is replaced the numbers start again, and
   # the remote holds the only copy of the earlier backups.
   local oldest_kept newest_expired
