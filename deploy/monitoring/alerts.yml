@@ -165,6 +165,12 @@ groups:
         annotations:
           summary: The last backup failed.
           description: Fix the cause given in the log. Scheduled backups retry; BGSAVE does not.
+      - alert: MetaStoreStaleRdbFile
+        expr: metastore_alarm{name="stale_rdb_file"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: A backup job may be copying an RDB file that is never renewed.
+          description: Follow the remedy shown by metaStore status.
       - alert: MetaStoreLogArchiveFailing
         expr: metastore_log_archive_failed == 1
         for: 2m

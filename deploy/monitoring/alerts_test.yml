@@ -544,6 +544,20 @@ tests:
               description: Run metaStore doctor, also with --slow-commands and --hot-keys.
   - interval: 1m
     input_series:
+      - series: metastore_alarm{name="standby_failed",instance="good"}
+        values: 1+0x40
+      - series: metastore_alarm{name="stale_rdb_file",instance="bad"}
+        values: 1+0x40
+    alert_rule_test:
+      - alertname: MetaStoreStaleRdbFile
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, name: stale_rdb_file}
+            exp_annotations:
+              summary: A backup job may be copying an RDB file that is never renewed.
+              description: Follow the remedy shown by metaStore status.
+  - interval: 1m
+    input_series:
       - series: metastore_alarm{name="standby_missing",namespace="good",job="db"}
         values: _x27 1+0x10
       - series: metastore_alarm{name="standby_missing",namespace="bad",job="db",instance="1"}

@@ -4,8 +4,6 @@
 // committed addition, and zero before.
 #include "cli/empty_member.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <atomic>
 #include <functional>
@@ -20,6 +18,7 @@
 #include "cli/early_responder.h"
 #include "cli/own_address.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 #include "net/peer/peer_transport.h"
 #include "replica/peer.pb.h"
 #include "replica/peers/known_peers.h"
@@ -41,21 +40,21 @@ struct Progress {
   raft::Position added = {};
 };
 
-std::string ProgressPath(const std::string& data_dir) { return data_dir + "/REPLACING"; }
-
 Result<Progress> ReadProgress(const std::string& data_dir) {
-  const Result<std::string> text = engine::ReadSmallFile(ProgressPath(data_dir), kMaxProgressBytes);
   Progress progress;
+  if (CheckOwn(data_dir, engine::Part::kReplacing).code() == Code::kAlreadyExists) return progress;
+  const std::string path = PathOf(data_dir, engine::Part::kReplacing);
+  const Result<std::string> text = engine::ReadSmallFile(path, kMaxProgressBytes);
   if (text.code() == Code::kNotFound) return progress;
   if (!text.ok()) return text.status();
   std::istringstream in(*text);
   if (in >> progress.learner >> progress.added.term >> progress.added.index) return progress;
-  return Status::Corruption(ProgressPath(data_dir) + " is damaged; empty the data directory");
+  return Status::Corruption(path + " is damaged; empty the data directory");
 }
 
 Status WriteProgress(const std::string& data_dir, const Progress& progress) {
-  return engine::WriteFileAtomically(
-      ProgressPath(data_dir),
+  return WriteOwn(
+      data_dir, engine::Part::kReplacing,
       fmt::format("{:d} {} {}\n", progress.learner, progress.added.term, progress.added.index));
 }
 
@@ -244,8 +243,8 @@ Status FinishReplacement(const std::string& data_dir, engine::LogStore* log) {
 }
 
 Status ForgetReplacement(const std::string& data_dir) {
-  if (access(ProgressPath(data_dir).c_str(), F_OK) != 0) return Status::Ok();
-  RETURN_IF_ERROR(engine::RemoveTree(ProgressPath(data_dir)));
+  if (!HasOwn(data_dir, engine::Part::kReplacing)) return Status::Ok();
+  RETURN_IF_ERROR(RemoveOwn(data_dir, engine::Part::kReplacing));
   return engine::SyncDirectory(data_dir);
 }
 

@@ -43,6 +43,7 @@
 #include "disk/damage.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
+#include "disk/storage.h"
 #include "engine/engine.h"
 #include "engine/live_state.h"
 #include "machine/feature_spec.h"
@@ -87,7 +88,7 @@ constexpr int64_t kAllFiles = 16'384;
 int Fail(const Status& status, int exit_code = 1) {
   std::fprintf(stderr, "metaStore: %s\n", status.message().c_str());
   log::error("{}", status.message());
-  return exit_code;
+  return engine::storage::MayPass(status.message()) ? 1 : exit_code;
 }
 
 // FNV-1a: what peers compare.
@@ -271,9 +272,10 @@ Status OpenDirectory(Node* node) {
   auto directory = engine::DataDirectory::Open(settings.data_dir, node->founding.cluster, id);
   RETURN_IF_ERROR(directory.status());
   node->directory = std::move(*directory);
+  engine::storage::Pin(settings.data_dir);
+  engine::TidyDirectory(settings.data_dir);
   if (node->config->loaded().records_defaults) {
-    const std::string path = settings.data_dir + "/" + std::string(server::kDefaultsFile);
-    RETURN_IF_ERROR(engine::WriteFileAtomically(path, settings.defaults + "\n"));
+    RETURN_IF_ERROR(WriteOwn(settings.data_dir, engine::Part::kDefaults, settings.defaults + "\n"));
   }
   // After the directory's lock, so that a second start cannot take the file from a running node.
   node->pid_file.emplace(settings.pidfile);
@@ -404,7 +406,7 @@ Status OpenTransport(Node* node, StartupWait* wait) {
   options.disk_incarnation = identity.disk_incarnation;
   options.tick_ns = kTickMs * 1'000'000;
   options.tls = node->peer_tls();
-  node->peer_secrets.Open(settings.data_dir + "/REVOKED", settings.cluster_secrets);
+  node->peer_secrets.Open(settings.data_dir, settings.cluster_secrets);
   if (!node->repair->lacks_state()) RefreshPeerSecrets(node);
   options.current_secrets = [node] {
     return node->peer_secrets.InForce(node->config->settings()->cluster_secrets);
@@ -660,13 +662,19 @@ int Main(const std::vector<std::string>& flags) {
 
   log::info("metaStore {}, pid {}", kVersion, getpid());
   for (const std::string& warning : node.config->loaded().warnings) log::warn("{}", warning);
-  engine::DropCachedPages(node.settings->data_dir + "/IDENTITY");
+  const std::string identity = PathOf(node.settings->data_dir, engine::Part::kIdentity);
+  if (access(identity.c_str(), F_OK) == 0 || errno == EIO) {
+    engine::storage::Pin(node.settings->data_dir);
+  }
+  RestartAfterOutage(*node.settings, &node.tls);
+  engine::DropCachedPages(identity);
   StartupWait wait(node.signals);
   status = SetOwnId(&node, &wait);
   if (wait.interrupted()) return 0;
   if (!status.ok()) return Fail(status, cli::kExitBadFlags);
   status = OpenNode(&node, &wait);
   if (wait.interrupted()) return 0;
+  if (!status.ok()) RestartAfterOutage(*node.settings, &node.tls);
   if (!status.ok()) return Fail(WithRemedyForDamage(status));
   if (!node.repair->lacks_state()) return Serve(&node, &certificates);
   status = node.repair->FetchState(node.replica.get(), &wait);

@@ -20,6 +20,7 @@
 #include "base/parse.h"
 #include "cli/first_member.h"
 #include "disk/data_directory.h"
+#include "disk/storage.h"
 #include "machine/membership_change.h"
 #include "net/peer/resolver.h"
 
@@ -194,6 +195,8 @@ void WarnOfAddress(const std::string& what, std::string_view options) {
 void StartupWait::Report(const std::string& reason) {
   const int64_t now_ns = SystemClock()->BootNs();
   if (reason == reason_ && now_ns < repeat_at_ns_) return;
+  // Its advice may rest on files that cannot be read at the moment.
+  if (engine::storage::IsAwaited()) return;
   reason_ = reason;
   repeat_at_ns_ = now_ns + kRepeatReportNs;
   log::warn("waiting: {}", reason);

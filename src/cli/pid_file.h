@@ -12,6 +12,7 @@
 
 #include "base/log.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 
 namespace metastore {
 
@@ -19,6 +20,10 @@ class PidFile {
  public:
   explicit PidFile(const std::string& path) {
     if (path.empty()) return;
+    if (HasOwn(path, engine::Shape::kAnyFile) && !HasOwn(path, engine::Shape::kNumbers)) {
+      log::warn("pidfile {} holds other text than a process ID; continuing without it", path);
+      return;
+    }
     const int fd = ::open(path.c_str(),
                           O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0644);
     struct stat file = {};
@@ -30,7 +35,7 @@ class PidFile {
     if (fd >= 0) ::close(fd);
   }
   ~PidFile() {
-    if (!written_path_.empty()) ::unlink(written_path_.c_str());
+    if (!written_path_.empty()) (void)RemoveOwn(written_path_, engine::Shape::kNumbers);
   }
   PidFile(const PidFile&) = delete;
   PidFile& operator=(const PidFile&) = delete;

@@ -19,6 +19,8 @@
 namespace metastore {
 namespace {
 
+using engine::Part;
+
 constexpr int kPollMs = 20;
 constexpr char kOwnBinary[] = "/proc/self/exe";
 // An element of restore-from that chooses a shard.
@@ -39,21 +41,16 @@ std::vector<std::string> SourceArguments(const server::Settings& settings) {
   return arguments;
 }
 
-std::string MarkPath(const server::Settings& settings) { return settings.data_dir + "/RESTORED"; }
-
 std::string MarkText(const server::Settings& settings) {
   std::string text;
   for (const std::string& argument : SourceArguments(settings)) text += argument + "\n";
   return text;
 }
 
-std::string ProgressMarkPath(const server::Settings& settings) {
-  return settings.data_dir + "/" + engine::kRestoringMark;
-}
-
 // The restoring process inherits the descriptor, and with it the lock.
 Result<int> LockProgressMark(const server::Settings& settings) {
-  const std::string path = ProgressMarkPath(settings);
+  RETURN_IF_ERROR(CheckOwn(settings.data_dir, Part::kRestoring));
+  const std::string path = PathOf(settings.data_dir, Part::kRestoring);
   const int fd = ::open(path.c_str(), O_RDWR | O_CREAT, 0600);  // NOLINT(android-cloexec-open)
   if (fd < 0) return engine::ErrnoStatus("create", path, errno);
   if (::flock(fd, LOCK_EX | LOCK_NB) == 0) return fd;
@@ -81,7 +78,7 @@ Result<pid_t> Spawn(std::vector<std::string> arguments) {
 }  // namespace
 
 Status UndoInterruptedRestore(const server::Settings& settings) {
-  if (::access(ProgressMarkPath(settings).c_str(), F_OK) != 0) return Status::Ok();
+  if (!HasOwn(settings.data_dir, Part::kRestoring)) return Status::Ok();
   if (settings.restore_from.empty()) {
     return Status::InvalidArgument(
         "a restore into " + settings.data_dir +
@@ -91,16 +88,13 @@ Status UndoInterruptedRestore(const server::Settings& settings) {
   RETURN_IF_ERROR(mark.status());
   ::close(*mark);
   log::info("discarding what an interrupted restore has written");
-  for (const char* name : {"IDENTITY", engine::kBackupMark, engine::kNewClusterMark, "raft", "db",
-                           "LOCK", "RESTORED", engine::kRestoringMark}) {
-    RETURN_IF_ERROR(engine::RemoveTree(settings.data_dir + "/" + name));
-  }
-  return Status::Ok();
+  return RemoveParts(settings.data_dir, engine::kRestore);
 }
 
 Status CheckWasRestored(const server::Settings& settings) {
   const std::string expected = MarkText(settings);
-  const Result<std::string> mark = engine::ReadSmallFile(MarkPath(settings), expected.size());
+  const Result<std::string> mark =
+      engine::ReadSmallFile(PathOf(settings.data_dir, Part::kRestored), expected.size());
   if (mark.ok() && *mark == expected) return Status::Ok();
   return Status::InvalidArgument(
       "data directory " + settings.data_dir +
@@ -116,8 +110,8 @@ Status RestoreFirstMember(const server::Settings& settings, StartupWait* wait) {
   log::info("restoring {}", settings.restore_from.front());
   RETURN_IF_ERROR(engine::CreateDirectories(settings.data_dir));
   // The mark allows the next start to delete, so it must never stand beside older data.
-  for (const char* name : {"raft", "db"}) {
-    if (::access((settings.data_dir + "/" + name).c_str(), F_OK) == 0)
+  for (const Part part : {Part::kLog, Part::kState}) {
+    if (::access(PathOf(settings.data_dir, part).c_str(), F_OK) == 0)
       return CheckWasRestored(settings);
   }
   const Result<int> mark = LockProgressMark(settings);
@@ -134,7 +128,7 @@ Status RestoreFirstMember(const server::Settings& settings, StartupWait* wait) {
   if (ended < 0) return engine::ErrnoStatus("wait for", "the restore", errno);
   if (outcome == 0) return Status::Ok();
   // Unless it was killed, it has removed what it wrote.
-  if (WIFEXITED(outcome)) RETURN_IF_ERROR(engine::RemoveTree(ProgressMarkPath(settings)));
+  if (WIFEXITED(outcome)) RETURN_IF_ERROR(RemoveOwn(settings.data_dir, Part::kRestoring));
   if (wait->interrupted()) {
     log::info("the restore was interrupted, and begins again at the next start");
     return Status::Ok();
@@ -145,8 +139,8 @@ Status RestoreFirstMember(const server::Settings& settings, StartupWait* wait) {
 }
 
 Status MarkRestored(const server::Settings& settings) {
-  RETURN_IF_ERROR(engine::WriteFileAtomically(MarkPath(settings), MarkText(settings)));
-  RETURN_IF_ERROR(engine::RemoveTree(ProgressMarkPath(settings)));
+  RETURN_IF_ERROR(WriteOwn(settings.data_dir, Part::kRestored, MarkText(settings)));
+  RETURN_IF_ERROR(RemoveOwn(settings.data_dir, Part::kRestoring));
   return engine::SyncDirectory(settings.data_dir);
 }
 

@@ -14,6 +14,8 @@
 namespace metastore {
 namespace {
 
+using engine::Part;
+
 constexpr int kPeerAnswerTimeoutMs = 2000;
 
 bool IsAbsentOrEmpty(const std::string& path) {
@@ -24,16 +26,15 @@ bool IsAbsentOrEmpty(const std::string& path) {
 // The founders' URLs, if the node has promised nothing. Only a founder's own log proves that: one
 // without founders may replace a lost log, or belong to a node that a cluster has just added.
 std::optional<std::vector<std::string>> FoundersOfUnused(const std::string& path) {
-  std::error_code error;
-  if (std::filesystem::exists(path + "/REPLACING", error) ||
-      std::filesystem::is_symlink(path + "/db", error) ||
-      std::filesystem::is_symlink(path + "/raft", error)) {
+  if (HasOwn(path, Part::kReplacing) || !CheckOwn(path, Part::kState).ok() ||
+      !CheckOwn(path, Part::kLog).ok()) {
     return std::nullopt;
   }
   std::vector<std::string> urls;
-  if (IsAbsentOrEmpty(path + "/raft")) {
+  if (IsAbsentOrEmpty(PathOf(path, Part::kLog))) {
     // A crash in the first start or in the deletion below leaves only the identity.
-    const bool is_bare = IsAbsentOrEmpty(path + "/db") && IsAbsentOrEmpty(path + "/raft.size");
+    const bool is_bare = IsAbsentOrEmpty(PathOf(path, Part::kState)) &&
+                         IsAbsentOrEmpty(PathOf(path, Part::kLogSize));
     return is_bare ? std::optional(urls) : std::nullopt;
   }
   if (engine::CheckLiveStateReaches(path, 1).ok()) return std::nullopt;
@@ -80,12 +81,10 @@ Status DiscardUnusedDirectory(const server::Settings& settings, const std::strin
   if (!changes_member && MayBeFounded(known->cluster_id, *urls, credentials)) return Status::Ok();
   log::warn("{} was created for node {} of cluster {} and holds no data; starting afresh", path,
             known->node_id, known->cluster_id);
-  // After a crash between these steps, the next start repeats them.
-  for (const char* name : {"/db", "/raft.size", "/raft", "/IDENTITY"}) {
-    RETURN_IF_ERROR(engine::RemoveTree(path + name));
-    RETURN_IF_ERROR(engine::SyncDirectory(path));
-  }
-  return Status::Ok();
+  // After a crash between these steps, the next start repeats them. The size record goes first,
+  // because without its log it would report a loss.
+  if (HasOwn(path, Part::kLogSize)) RETURN_IF_ERROR(RemoveOwn(path, Part::kLogSize));
+  return RemoveParts(path, engine::kUnused);
 }
 
 }  // namespace metastore

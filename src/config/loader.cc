@@ -14,6 +14,7 @@
 #include "base/parse.h"
 #include "config/option_values.h"
 #include "config/text_file.h"
+#include "disk/layout.h"
 
 namespace metastore::server {
 namespace {
@@ -213,7 +214,7 @@ Status Loader::TakeOption(const OptionSpec& option, const Directive& directive,
     if (in_file()) return Bad("'" + name + "': " + set.message());
     return Bad(fmt::format("--{} '{}': {}", name, Visible(value), set.message()));
   }
-  if (is_redis && name == "dir") dir_ = value;
+  if (is_redis && name == "dir") loaded_.redis_dir = value;
   places_[option.name] = place;
   loaded_.from_environment.erase(&option);
   loaded_.given[&option] = in_file();
@@ -226,6 +227,7 @@ Status Loader::TakeRedisOption(const Directive& directive, const std::string& pl
   const std::string value = Joined(directive.words);
   const Treatment treatment = TreatmentOf(name, value);
   if (treatment.kind == kUnknown) return UnknownOption(name);
+  if (name == "dbfilename") loaded_.dbfilename = value;
   if (name == kMinReplicas || name == "min-slaves-to-write") {
     if (!ParseInt64(value, &min_replicas_)) return Bad("'" + name + "' takes a number");
     places_[kMinReplicas] = place;
@@ -259,7 +261,7 @@ Status Loader::TakeRedisOption(const Directive& directive, const std::string& pl
 Status Loader::Include(const std::string& pattern) {
   if (in_file() && open_files_.back().empty()) return Bad("'include' is valid only in a file");
   // Redis's place comes first, then the directory of the including file.
-  const std::string first = fs::path(dir_) / pattern;
+  const std::string first = fs::path(loaded_.redis_dir) / pattern;
   Result<std::vector<std::string>> paths = Matches(first);
   if (paths.ok() && paths->empty() && in_file()) {
     std::error_code error;
@@ -308,9 +310,9 @@ void Loader::ChooseDefaults() {
   const Result<Settings> node = Complete(loaded_.settings);
   if (!node.ok()) return;
   const fs::path directory = node->data_dir;
-  const std::string path = directory / kDefaultsFile;
+  const std::string path = engine::PathOf(directory, engine::Part::kDefaults);
   std::error_code error;
-  if (fs::exists(path, error)) {
+  if (fs::exists(path, error) || error == std::errc::io_error) {
     const Result<std::string> text = ReadTextFile(path);
     std::string_view rest = text.ok() ? *text : std::string_view();
     const Status set =
@@ -319,9 +321,10 @@ void Loader::ChooseDefaults() {
     return;
   }
   // An empty node that enters a cluster, or restores one, may belong to an old deployment.
-  loaded_.records_defaults = !fs::exists(directory / "IDENTITY", error) && !node->joins() &&
-                             !node->replace_empty_member && node->restore_from.empty() &&
-                             node->cluster_slots != "assigned";
+  loaded_.records_defaults =
+      !fs::exists(engine::PathOf(directory, engine::Part::kIdentity), error) && !node->joins() &&
+      !node->replace_empty_member && node->restore_from.empty() &&
+      node->cluster_slots != "assigned";
   if (!loaded_.records_defaults) loaded_.settings.defaults = option->default_value;
 }
 
@@ -336,10 +339,10 @@ void Loader::ApplyDefaults(std::string_view version) {
 void Loader::FinishRedisDialect() {
   Settings& settings = loaded_.settings;
   for (const OptionSpec& option : Options()) {
-    if (dir_.empty() || !IsRelativeToDir(option)) continue;
+    if (loaded_.redis_dir.empty() || !IsRelativeToDir(option)) continue;
     auto& path = option.In<std::string>(settings);
     std::error_code error;
-    if (!path.empty()) path = fs::absolute(fs::path(dir_) / path, error);
+    if (!path.empty()) path = fs::absolute(fs::path(loaded_.redis_dir) / path, error);
   }
   if (IsSet("port")) return;
   if (settings.redis_port == 0 && !settings.tls_http) {

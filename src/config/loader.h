@@ -19,8 +19,6 @@ namespace metastore::server {
 
 inline constexpr size_t kMaxIncludeDepth = 16;
 inline constexpr size_t kMaxConfigFiles = 1000;
-// A file in the data directory that holds a value of `defaults`.
-inline constexpr std::string_view kDefaultsFile = "defaults";
 
 // A line of a file, or a flag.
 struct Directive {
@@ -43,6 +41,9 @@ struct Loaded {
   std::vector<std::string> warnings;
   // A new data directory must record `defaults` (see Loader::ChooseDefaults).
   bool records_defaults = false;
+  // Where Redis would write its RDB file under this configuration.
+  std::string redis_dir;
+  std::string dbfilename = "dump.rdb";
 };
 
 class Loader {
@@ -100,7 +101,6 @@ class Loader {
   std::set<std::string> ignored_;
   std::vector<std::string> open_files_;
   size_t files_read_ = 0;
-  std::string dir_;  // Redis's working directory
   bool tls_replication_ = false;
   int64_t min_replicas_ = 0;
 };

@@ -8,11 +8,12 @@
 #include "base/last_words.h"
 #include "base/log.h"
 #include "disk/file.h"
+#include "disk/layout.h"
+#include "disk/storage.h"
 
 namespace metastore::engine {
 namespace {
 
-constexpr char kMarker[] = "/DAMAGED";
 constexpr size_t kMaxMarkerBytes = 64 << 10;
 constexpr useconds_t kRereadDelayUs = 200'000;
 
@@ -30,11 +31,15 @@ void DropCachedPages(const std::string& path) {
 }
 
 Status ConfirmDamage(const std::string& path, const std::function<Status()>& attempt) {
-  Status first = attempt();
-  if (first.code() != Code::kCorruption) return first;
+  Status status = attempt();
+  if (status.code() != Code::kCorruption) return status;
   ::usleep(kRereadDelayUs);
-  DropCachedPages(path);
-  return attempt();
+  storage::AwaitIfUnavailable();
+  do {
+    DropCachedPages(path);
+    status = attempt();
+  } while (status.code() == Code::kCorruption && storage::AwaitIfUnavailable());
+  return status;
 }
 
 Damage& Damage::OfProcess() {
@@ -46,23 +51,29 @@ Damage& Damage::OfProcess() {
 std::string Damage::Open(const std::string& data_directory) {
   const MutexLock lock(mutex_);
   directory_ = data_directory;
-  const Result<std::string> text = ReadSmallFile(directory_ + kMarker, kMaxMarkerBytes);
+  // A foreign file may have kept the last run from writing a marker.
+  if (!CheckOwn(directory_, engine::Part::kDamaged).ok()) return "the marker is unreadable";
+  const Result<std::string> text =
+      ReadSmallFile(PathOf(directory_, engine::Part::kDamaged), kMaxMarkerBytes);
   if (text.code() == Code::kNotFound) return "";
   return text.ok() && !text->empty() ? *text : "the marker is unreadable";
 }
 
 void Damage::Report(Part part, const std::string& finding) {
+  storage::ExitIfMoved();
   const MutexLock lock(mutex_);
   if (directory_.empty() || Has(part)) return;
   log::error("this node is damaged: {}", finding);
-  if (part == kState) WriteMarker(finding);
+  if (part == kState) WriteMarker(kFoundPrefix + finding);
   findings_[part] = finding;
   known_[part] = true;
 }
 
 Status Damage::VerifyState(const std::function<Status()>& attempt) {
   std::string state;
-  if (const MutexLock lock(mutex_); !directory_.empty()) state = directory_ + "/db";
+  if (const MutexLock lock(mutex_); !directory_.empty()) {
+    state = PathOf(directory_, engine::Part::kState);
+  }
   Status status = Has(kState) ? attempt() : ConfirmDamage(state, attempt);
   if (status.code() == Code::kCorruption) Report(kState, status.message());
   return status;
@@ -74,7 +85,7 @@ void Damage::Clear(Part part) {
   known_[part] = false;
   if (part != kState || directory_.empty()) return;
   // The next start verifies a marker that stays, and drops it then.
-  const Status removed = RemoveTree(directory_ + kMarker);
+  const Status removed = RemoveOwn(directory_, engine::Part::kDamaged);
   if (!removed.ok()) log::warn("{}", removed.message());
 }
 
@@ -86,20 +97,25 @@ std::string Damage::Finding(Part part) const {
 void Damage::Stop(const std::string& failure) {
   // In a dry run, CheckFailed throws, and the real run repeats the read.
   if (!DryRun::active()) {
+    const bool is_outage = storage::IsUnavailable();
     const MutexLock lock(mutex_);
-    if (!directory_.empty() && !Has(kState)) WriteMarker(kFatalPrefix + failure);
+    const bool is_suspect = !directory_.empty() && !is_outage;
+    if (is_suspect && !Has(kState)) WriteMarker(kFatalPrefix + failure);
     if (const auto restart = restart_.load()) {
       log::error("{}", failure);
       restart();
     }
-    if (!directory_.empty()) CheckFailed(__FILE__, __LINE__, failure + kDamageRemedy);
+    if (is_suspect) CheckFailed(__FILE__, __LINE__, failure + kDamageRemedy);
   }
   CheckFailed(__FILE__, __LINE__, failure);
 }
 
 void Damage::WriteMarker(const std::string& text) {
-  const Status written = WriteFileAtomically(directory_ + kMarker, text + "\n");
+  const Status written = WriteOwn(directory_, engine::Part::kDamaged, text + "\n");
   if (written.ok()) return;
+  if (written.code() == Code::kAlreadyExists || storage::MayPass(written.message())) {
+    return log::warn("{}", written.message());
+  }
   EndProcess(kExitBadDisk, text + ". The node cannot record this (" + written.message() +
                                "); replace its disk, and add it again with an empty directory");
 }

@@ -22,13 +22,15 @@ inline constexpr int kExitBadDisk = 4;
 inline constexpr char kDamageRemedy[] =
     ". Nothing has been deleted. Replace this member if another has a good copy, or else restore a "
     "backup with `metaStore restore` (docs/operating/repair.md)";
-// Begins the marker if the damage has stopped the process before any verification.
+// The first begins the marker if the damage has stopped the process before any verification.
 inline constexpr char kFatalPrefix[] = "fatal: ";
+inline constexpr char kFoundPrefix[] = "found: ";
 
 // Removes the files at `path` from the page cache, which can be bad while the disk is good.
 void DropCachedPages(const std::string& path);
 // Runs `attempt`, which reads the files at `path`. Its kCorruption counts only if it recurs
 // after a pause and DropCachedPages, so a passing error or a bad page in the cache is no damage.
+// The storage must also work before and after that second attempt; otherwise the call waits for it.
 Status ConfirmDamage(const std::string& path, const std::function<Status()>& attempt);
 
 class Damage {

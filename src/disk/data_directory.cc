@@ -9,6 +9,7 @@
 #include <fmt/core.h>
 #include <sys/file.h>
 #include <sys/random.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -42,8 +43,14 @@ bool ValidClusterId(const std::string& id) {
          id.find_first_of(std::string_view(" \t\r\n\0", 5)) == std::string::npos;
 }
 
-bool HasBackupMark(const std::string& path) {
-  return ReadSmallFile(path + "/" + kBackupMark, kMaxIdentityBytes).ok();
+Result<std::string> ReadIdentity(const std::string& path, Part part = Part::kIdentity) {
+  return ReadSmallFile(PathOf(path, part), kMaxIdentityBytes);
+}
+
+bool HasBackupMark(const std::string& path) { return HasOwn(path, Part::kBackupMark); }
+
+bool HasLog(const std::string& path) {
+  return ListDirectory(PathOf(path, Part::kLog)).ok() && HasOwn(path, Part::kLogSize);
 }
 
 std::string LacksIdentity(const std::string& path) {
@@ -75,7 +82,7 @@ Result<Identity> DecodeIdentity(const std::string& text) {
 }
 
 Result<std::unique_ptr<DataDirectory>> DataDirectory::Lock(const std::string& path) {
-  std::string lock_path = path + "/LOCK";
+  std::string lock_path = PathOf(path, Part::kLock);
   int fd = ::open(lock_path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644);
   if (fd < 0) return ErrnoStatus("open", lock_path, errno);
   std::unique_ptr<DataDirectory> directory(new DataDirectory(path, fd));
@@ -97,10 +104,10 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::Lock(const std::string& pa
 Status DataDirectory::BeginRun() {
   // Whoever made the directory, a moment ago perhaps, may not have synced its name.
   const std::string parent = path_ + "/..";
-  if (::access((path_ + "/raft").c_str(), F_OK) != 0 && ::access(parent.c_str(), R_OK) == 0)
+  if (::access(PathOf(path_, Part::kLog).c_str(), F_OK) != 0 && ::access(parent.c_str(), R_OK) == 0)
     RETURN_IF_ERROR(SyncDirectory(parent));
   ++identity_.run;
-  return WriteFileAtomically(path_ + "/IDENTITY", EncodeIdentity(identity_));
+  return WriteOwn(path_, Part::kIdentity, EncodeIdentity(identity_));
 }
 
 Result<std::unique_ptr<DataDirectory>> DataDirectory::Open(const std::string& path,
@@ -134,10 +141,11 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::Open(const std::string& pa
     }
   } else if (read.code() == Code::kNotFound) {
     // Without our log it may be another program's directory, which a repair must not move.
-    if (ListDirectory(path + "/db").ok() || ListDirectory(path + "/raft").ok()) {
+    for (const Part part : {Part::kState, Part::kLog}) {
+      if (struct stat about = {}; ::lstat(PathOf(path, part).c_str(), &about) != 0) continue;
       return Status::InvalidArgument(
-          LacksIdentity(path) +
-          ". Nothing has been deleted. If it belongs to another program, choose another "
+          LacksIdentity(path) + ". Nothing has been deleted. If " + PathOf(path, part) +
+          " belongs to another program, choose another "
           "--data-dir. Otherwise replace this member, or restore a backup");
     }
     if (cluster_id.empty()) return Status::NotFound();
@@ -153,14 +161,12 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::Open(const std::string& pa
 
 Result<std::unique_ptr<DataDirectory>> DataDirectory::OpenStopped(const std::string& path) {
   const auto read = [&path] {
-    Result<std::string> text = ReadSmallFile(path + "/IDENTITY", kMaxIdentityBytes);
-    return text.code() == Code::kNotFound
-               ? ReadSmallFile(path + "/" + kBackupMark, kMaxIdentityBytes)
-               : text;
+    Result<std::string> text = ReadIdentity(path);
+    return text.code() == Code::kNotFound ? ReadIdentity(path, Part::kBackupMark) : text;
   };
   // Before a LOCK is put beside what is no node's.
   if (Result<std::string> text = read(); !text.ok()) return text.status();
-  if (HasBackupMark(path) && ReadSmallFile(path + "/../IDENTITY", kMaxIdentityBytes).ok()) {
+  if (HasBackupMark(path) && ReadIdentity(path + "/..").ok()) {
     return Status::InvalidArgument(path +
                                    " is where its node writes the next backup: copy it to another "
                                    "place first");
@@ -189,14 +195,14 @@ Status DataDirectory::EnterNewCluster() {
 
 Status DataDirectory::EndBackup() {
   if (!is_backup_) return Status::Ok();
-  RETURN_IF_ERROR(RemoveTree(path_ + "/" + kBackupMark));
+  RETURN_IF_ERROR(RemoveOwn(path_, Part::kBackupMark));
   return SyncDirectory(path_);
 }
 
 Status DataDirectory::MarkBackup(const std::string& path, const std::string& backup) {
-  Result<std::string> text = ReadSmallFile(path + "/IDENTITY", kMaxIdentityBytes);
+  Result<std::string> text = ReadIdentity(path);
   if (!text.ok()) return text.status();
-  return WriteFileAtomically(backup + "/" + kBackupMark, *text);
+  return WriteOwn(backup, Part::kBackupMark, *text);
 }
 
 Result<Identity> DataDirectory::Peek(const std::string& path) {
@@ -206,16 +212,20 @@ Result<Identity> DataDirectory::Peek(const std::string& path) {
         path + " is a backup; create a cluster from it first: metaStore new-cluster --data-dir " +
         path);
   }
-  Result<std::string> text = ReadSmallFile(path + "/IDENTITY", kMaxIdentityBytes);
-  if (text.code() == Code::kNotFound && ListDirectory(path + "/raft").ok() &&
-      ::access((path + "/raft.size").c_str(), F_OK) == 0) {
+  // Beside our log, whatever is in this file is a damaged identity.
+  if (const Status own = CheckOwn(PathOf(path, Part::kIdentity), Shape::kIdentity);
+      own.code() == Code::kAlreadyExists && !HasLog(path)) {
+    return Status::InvalidArgument(own.message());
+  }
+  Result<std::string> text = ReadIdentity(path);
+  if (text.code() == Code::kNotFound && HasLog(path)) {
     return Status::Corruption(LacksIdentity(path));
   }
   if (!text.ok()) return text.status();
   Result<Identity> identity = DecodeIdentity(*text);
   if (identity.ok()) return identity;
-  return Status::Corruption("the identity file " + path +
-                            "/IDENTITY is damaged: " + identity.status().message());
+  return Status::Corruption("the identity file " + PathOf(path, Part::kIdentity) +
+                            " is damaged: " + identity.status().message());
 }
 
 DataDirectory::~DataDirectory() { ::close(lock_fd_); }

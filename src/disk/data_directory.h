@@ -1,10 +1,6 @@
 // DataDirectory: a node's directory on disk, locked against a second process, and the identity
-// that ties it to one node of one cluster.
-//
-//   LOCK      held while the process runs (flock, so it goes with the process)
-//   IDENTITY  text: the cluster, the node, the disk's incarnation, the number of starts
-//   raft/     LogStore
-//   db/       Engine
+// that ties it to one node of one cluster. layout.h names its files. The lock is an flock, so it
+// goes with the process.
 #pragma once
 
 #include <cstdint>
@@ -12,6 +8,7 @@
 #include <string>
 
 #include "base/status.h"
+#include "disk/layout.h"
 
 namespace metastore::engine {
 
@@ -71,14 +68,6 @@ class DataDirectory {
   Identity identity_;
   bool is_backup_ = false;
 };
-
-// The name of the identity in a backup. It goes when the backup has become a node's directory.
-inline constexpr char kBackupMark[] = "BACKUP";
-// An empty file that new-cluster leaves until the node has taken over the cluster-wide options of
-// its former cluster (server/options/declared_settings.h).
-inline constexpr char kNewClusterMark[] = "NEW_CLUSTER";
-// Exists while a starting node restores a backup into the directory (cli/restore_at_start.h).
-inline constexpr char kRestoringMark[] = "RESTORING";
 
 std::string EncodeIdentity(const Identity& identity);
 Result<Identity> DecodeIdentity(const std::string& text);

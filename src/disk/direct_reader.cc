@@ -1,7 +1,6 @@
 #include "disk/direct_reader.h"
 
 #include <fcntl.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -17,10 +16,8 @@ DirectReader::~DirectReader() {
 
 Status DirectReader::Open(const std::string& path) {
   path_ = path;
-  fd_ = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  struct stat about = {};
-  if (fd_ < 0 || ::fstat(fd_, &about) != 0) return ReadFailure(path, errno);
-  size_ = static_cast<uint64_t>(about.st_size);
+  fd_ = OpenToRead(path, &size_);
+  if (fd_ < 0) return ReadFailure(path, errno);
   is_direct_ = !rules_.uses_cache && ::fcntl(fd_, F_SETFL, O_DIRECT) == 0;
   return Status::Ok();
 }

@@ -10,6 +10,9 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <utility>
+
+#include "disk/storage.h"
 
 namespace metastore::engine {
 namespace {
@@ -29,6 +32,26 @@ Status SyncPath(const std::string& path, int flags) {
 
 bool IsDamage(int error) { return std::ranges::count(kDamageErrors, error) > 0; }
 
+Result<std::string> ReadUpTo(const std::string& path, size_t max_bytes, bool must_fit) {
+  uint64_t file_bytes = 0;
+  const int fd = OpenToRead(path, &file_bytes);
+  if (fd < 0) {
+    if (errno == ENOENT) return Status::NotFound();
+    return IsDamage(errno) ? ReadFailure(path, errno) : ErrnoStatus("open", path, errno);
+  }
+  if (must_fit && file_bytes > max_bytes) {
+    ::close(fd);
+    return Status::Corruption(path + " is longer than expected");
+  }
+  std::string bytes(std::min<uint64_t>(file_bytes, max_bytes), '\0');
+  const int64_t size = ReadAt(fd, 0, bytes.data(), bytes.size());
+  const int error = errno;
+  ::close(fd);
+  if (size < 0) return ReadFailure(path, error);
+  bytes.resize(static_cast<size_t>(size));
+  return bytes;
+}
+
 }  // namespace
 
 Status ReadFailure(const std::string& path, int error) {
@@ -37,11 +60,13 @@ Status ReadFailure(const std::string& path, int error) {
 }
 
 Status ErrnoStatus(std::string_view what, const std::string& path, int error) {
+  if (error == ENOENT) storage::ExitIfMoved();
   Code code = error == ENOSPC || error == EDQUOT ? Code::kNoSpace : Code::kIoError;
   return {code, "cannot " + std::string(what) + " " + path + ": " + std::strerror(error)};
 }
 
 Status CreateDirectories(const std::string& path) {
+  storage::ExitIfMoved();
   std::error_code error;
   std::vector<std::string> parents;  // those that get a new entry
   for (std::filesystem::path at = std::filesystem::absolute(path, error);
@@ -99,6 +124,30 @@ Status Rename(const std::string& from, const std::string& to) {
 Status SyncFile(const std::string& path) { return SyncPath(path, O_RDONLY); }
 Status SyncDirectory(const std::string& path) { return SyncPath(path, O_RDONLY | O_DIRECTORY); }
 
+int OpenNameless(const std::string& directory) {
+  int fd = ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  if (fd >= 0) return fd;
+  // Not every file system supports O_TMPFILE.
+  std::string path = directory + "/spill-XXXXXX";
+  fd = ::mkostemp(path.data(), O_CLOEXEC);
+  if (fd >= 0) ::unlink(path.c_str());
+  return fd;
+}
+
+int OpenToRead(const std::string& path, uint64_t* size) {
+  int fd = -1, error = 0;
+  struct stat about = {};
+  storage::RetryAfterOutage([&] {
+    fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    error = fd >= 0 && ::fstat(fd, &about) == 0 ? 0 : errno;
+    if (error != 0 && fd >= 0) ::close(std::exchange(fd, -1));
+    return error == EIO;
+  });
+  *size = static_cast<uint64_t>(about.st_size);
+  errno = error;
+  return fd;
+}
+
 bool WriteAt(int fd, uint64_t offset, std::string_view bytes) {
   while (!bytes.empty()) {
     const ssize_t n = ::pwrite(fd, bytes.data(), bytes.size(), static_cast<off_t>(offset));
@@ -121,38 +170,34 @@ int64_t ReadAt(int fd, uint64_t offset, char* out, size_t size) {
     if (n > 0 || errno == EINTR) continue;
     if (!IsDamage(errno) || ++retries > kMaxRetries) return -1;
     ::usleep(kRetryDelayUs);
+    if (storage::AwaitIfUnavailable()) retries = 0;
   }
   return static_cast<int64_t>(done);
 }
 
 Result<std::string> ReadSmallFile(const std::string& path, size_t max_bytes) {
-  int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
-  if (fd < 0) {
-    if (errno == ENOENT) return Status::NotFound();
-    return IsDamage(errno) ? ReadFailure(path, errno) : ErrnoStatus("open", path, errno);
-  }
-  struct stat info;
-  if (::fstat(fd, &info) != 0 || static_cast<uint64_t>(info.st_size) > max_bytes) {
-    ::close(fd);
-    return Status::Corruption(path + " is longer than expected");
-  }
-  std::string bytes(static_cast<size_t>(info.st_size), '\0');
-  const int64_t size = ReadAt(fd, 0, bytes.data(), bytes.size());
-  const int error = errno;
-  ::close(fd);
-  if (size < 0) return ReadFailure(path, error);
-  bytes.resize(static_cast<size_t>(size));
-  return bytes;
+  return ReadUpTo(path, max_bytes, /*must_fit=*/true);
+}
+
+Result<std::string> ReadFileHead(const std::string& path, size_t max_bytes) {
+  return ReadUpTo(path, max_bytes, /*must_fit=*/false);
 }
 
 Status WriteFileAtomically(const std::string& path, std::string_view bytes) {
-  std::string temporary = path + ".tmp";
-  int fd = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
+  storage::ExitIfMoved();
+  std::string temporary = path;
+  int fd = -1;
+  do {  // A file that is already there may be somebody else's.
+    temporary += ".tmp";
+    fd = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+  } while (fd < 0 && errno == EEXIST);
   if (fd < 0) return ErrnoStatus("create", temporary, errno);
   const int error = WriteAt(fd, 0, bytes) && ::fsync(fd) == 0 ? 0 : errno;
   ::close(fd);
-  if (error != 0) return ErrnoStatus("write", temporary, error);
-  RETURN_IF_ERROR(Rename(temporary, path));
+  const Status moved =
+      error == 0 ? Rename(temporary, path) : ErrnoStatus("write", temporary, error);
+  if (!moved.ok()) ::unlink(temporary.c_str());
+  RETURN_IF_ERROR(moved);
   // Nobody can say now which of the two a crash would leave.
   CHECK_OK(SyncDirectory(Parent(path)));
   return Status::Ok();

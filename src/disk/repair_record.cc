@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <sstream>
+#include <utility>
 
 #include "disk/file.h"
+#include "disk/layout.h"
 
 namespace metastore::engine {
 namespace {
@@ -18,8 +20,8 @@ bool IsWithinADay(int64_t time_s, int64_t now_s) {
 
 }  // namespace
 
-RepairRecord::RepairRecord(const std::string& data_directory) : path_(data_directory + "/REPAIRS") {
-  const Result<std::string> text = ReadSmallFile(path_, kMaxBytes);
+RepairRecord::RepairRecord(std::string data_directory) : directory_(std::move(data_directory)) {
+  const Result<std::string> text = ReadSmallFile(PathOf(directory_, Part::kRepairs), kMaxBytes);
   std::istringstream in(text.ok() ? *text : "");
   for (int64_t time_s = 0; in >> time_s;) times_s_.push_back(time_s);
 }
@@ -33,7 +35,7 @@ Status RepairRecord::Add(int64_t now_s) {
   times_s_.push_back(now_s);
   std::string text;
   for (const int64_t time_s : times_s_) text += std::to_string(time_s) + "\n";
-  return WriteFileAtomically(path_, text);
+  return WriteOwn(directory_, Part::kRepairs, text);
 }
 
 }  // namespace metastore::engine

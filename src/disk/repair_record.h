@@ -12,14 +12,14 @@ namespace metastore::engine {
 class RepairRecord {
  public:
   // A file that is missing or unreadable counts as empty.
-  explicit RepairRecord(const std::string& data_directory);
+  explicit RepairRecord(std::string data_directory);
 
   int64_t CountLastDay(int64_t now_s) const;
   // Adds a repair to the file, and drops those that no longer count.
   Status Add(int64_t now_s);
 
  private:
-  const std::string path_;
+  const std::string directory_;
   std::vector<int64_t> times_s_;
 };
 

@@ -47,15 +47,9 @@ bool SpilledBytes::ReadCached(size_t from, std::span<char> to) const {
 }
 
 Result<std::shared_ptr<SpillFile>> SpillFile::Open(const std::string& directory) {
-  int fd = ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, S_IRUSR | S_IWUSR);
+  const int fd = engine::OpenNameless(directory);
   if (fd < 0) {
-    // Not every file system supports O_TMPFILE.
-    std::string path = directory + "/spill-XXXXXX";
-    fd = ::mkostemp(path.data(), O_CLOEXEC);
-    if (fd < 0) {
-      return Status::IoError("cannot create a temporary file in " + directory + ": " + LastError());
-    }
-    ::unlink(path.c_str());
+    return Status::IoError("cannot create a temporary file in " + directory + ": " + LastError());
   }
   return std::make_shared<SpillFile>(fd);
 }

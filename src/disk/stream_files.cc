@@ -132,7 +132,7 @@ Result<TemporaryDirectory> TemporaryDirectory::Create(const std::string& parent)
   const char* variable = std::getenv("TMPDIR");
   const std::string fallback = variable != nullptr && *variable != '\0' ? variable : "/tmp";
   const std::string& in = parent.empty() ? fallback : parent;
-  std::string path = in + "/metastore-XXXXXX";
+  std::string path = in + "/" + kTemporaryPrefix + "XXXXXX";
   if (::mkdtemp(path.data()) == nullptr) return ErrnoStatus("create a directory in", in, errno);
   return TemporaryDirectory(std::move(path));
 }

@@ -15,6 +15,8 @@ namespace metastore {
 inline constexpr size_t kChunkBytes = 256 << 10;
 // Ends the name of a file that is still being written.
 inline constexpr std::string_view kTemporarySuffix = ".tmp";
+// Begins the name of a TemporaryDirectory.
+inline constexpr char kTemporaryPrefix[] = "metastore-";
 
 // Returns the next bytes, which stay valid until the next call. Empty: the end.
 using ByteSource = std::function<Result<std::string_view>()>;

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "disk/file.h"
+#include "disk/layout.h"
 #include "engine/blob_files.h"
 #include "engine/flush/stamps.h"
 #include "engine/generation.h"
@@ -170,11 +171,11 @@ class StoppedNodeImpl final : public StoppedNode {
   Status Lock() {
     if (!IsDirectory(path_)) return Status(Code::kNotFound, "there is no directory " + path_);
     bool any = false;
-    for (const char* part : {"IDENTITY", "raft", "db"}) {
-      any |= ::access((path_ + "/" + part).c_str(), F_OK) == 0;
+    for (const Part part : {Part::kIdentity, Part::kLog, Part::kState}) {
+      any |= ::access(PathOf(path_, part).c_str(), F_OK) == 0;
     }
     if (!any) return Status(Code::kNotFound, path_ + " is not a node's data directory");
-    std::string lock = path_ + "/LOCK";
+    std::string lock = PathOf(path_, Part::kLock);
     lock_fd_ = ::open(lock.c_str(), O_RDONLY | O_CLOEXEC);
     // Without the file no process holds it.
     if (lock_fd_ < 0) return errno == ENOENT ? Status::Ok() : ErrnoStatus("open", lock, errno);
@@ -185,11 +186,9 @@ class StoppedNodeImpl final : public StoppedNode {
                   "data directory " + path_ + " is in use by another process; stop that one first");
   }
 
-  bool is_backup() const override {
-    return ReadSmallFile(path_ + "/" + kBackupMark, kMaxIdentityBytes).ok();
-  }
+  bool is_backup() const override { return HasOwn(path_, Part::kBackupMark); }
   std::optional<Identity> CheckIdentity() override {
-    const std::string file = path_ + "/" + (is_backup() ? kBackupMark : "IDENTITY");
+    const std::string file = PathOf(path_, is_backup() ? Part::kBackupMark : Part::kIdentity);
     Result<std::string> text = ReadSmallFile(file, kMaxIdentityBytes);
     if (!text.ok()) {
       findings_->Add("identity", text.code() == Code::kNotFound ? file + " is missing"
@@ -222,7 +221,7 @@ class StoppedNodeImpl final : public StoppedNode {
 };
 
 bool StoppedNodeImpl::OpenDatabase() {
-  const std::string db = path_ + "/db";
+  const std::string db = PathOf(path_, Part::kState);
   if (!IsDirectory(db)) return false;
   Result<uint64_t> current = ReadCurrentGeneration(db);
   if (!current.ok()) {

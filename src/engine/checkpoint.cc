@@ -19,6 +19,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 
 namespace metastore::engine {
 namespace {
@@ -209,7 +210,7 @@ class Sink final : public CheckpointSink {
     RETURN_IF_ERROR(CreateDirectories(directory_));
     Result<std::string> old = ReadSmallFile(record, kMaxManifestBytes);
     if (!old.ok() || *old != manifest) {
-      RETURN_IF_ERROR(RemoveTree(directory_));
+      RETURN_IF_ERROR(RemoveOwn(directory_, Shape::kDatabase));
       RETURN_IF_ERROR(CreateDirectories(directory_));
       RETURN_IF_ERROR(WriteFileAtomically(record, manifest));
     } else {
@@ -221,14 +222,14 @@ class Sink final : public CheckpointSink {
       if (size.code() == Code::kNotFound) break;
       if (!size.ok()) return size.status();
       if (*size > files_[position_.file].size) {
-        RETURN_IF_ERROR(RemoveTree(Path(position_.file)));
+        RETURN_IF_ERROR(RemoveOwn(Path(position_.file), Shape::kAnyFile));
         break;
       }
       position_.offset = *size;
       if (*size < files_[position_.file].size) break;
     }
     for (uint32_t n = position_.file + 1; n < files_.size(); ++n) {
-      RETURN_IF_ERROR(RemoveTree(Path(n)));
+      RETURN_IF_ERROR(RemoveOwn(Path(n), Shape::kAnyFile));
     }
     return CreateEmptyFiles();
   }
@@ -271,12 +272,12 @@ class Sink final : public CheckpointSink {
       if (!crc.ok()) return crc.status();
       if (*crc != files_[n].crc) {
         // Fetched again by the next attempt, which goes on from here.
-        RETURN_IF_ERROR(RemoveTree(Path(n)));
+        RETURN_IF_ERROR(RemoveOwn(Path(n), Shape::kAnyFile));
         return Status::Corruption("the snapshot's file " + Path(n) + " is damaged");
       }
       RETURN_IF_ERROR(SyncFile(Path(n)));
     }
-    RETURN_IF_ERROR(RemoveTree(directory_ + "/" + std::string(kSinkManifest)));
+    RETURN_IF_ERROR(RemoveOwn(directory_ + "/" + std::string(kSinkManifest), Shape::kAnyFile));
     return SyncDirectory(directory_);
   }
 
@@ -302,7 +303,7 @@ class Sink final : public CheckpointSink {
           files_.begin(), files_.end(), name,
           [](const ManifestFile& file, const std::string& n) { return file.name < n; });
       bool known = name == kSinkManifest || (at != files_.end() && at->name == name);
-      if (!known) RETURN_IF_ERROR(RemoveTree(directory_ + "/" + name));
+      if (!known) RETURN_IF_ERROR(RemoveOwnEntry(directory_, Shape::kDatabase, name));
     }
     return Status::Ok();
   }

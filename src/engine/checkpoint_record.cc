@@ -100,7 +100,11 @@ Status VerifyCheckpoint(const std::string& directory, std::string_view suspicion
     return std::pair(suspicion.find(name) != std::string_view::npos, name.ends_with(".blob"));
   });
   for (const std::string& name : *names) {
-    RETURN_IF_ERROR(VerifyCheckpointFile(directory, name, rules));
+    Status verified = VerifyCheckpointFile(directory, name, rules);
+    if (verified.ok()) continue;
+    // If this is the live database, a compaction may have replaced the file meanwhile.
+    const Result<std::vector<std::string>> now = ListLiveFiles(directory);
+    if (!now.ok() || std::ranges::count(*now, name) > 0) return verified;
   }
   return Status::Ok();
 }

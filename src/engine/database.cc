@@ -17,10 +17,12 @@
 #include "base/last_words.h"
 #include "base/log.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 #include "engine/blob_files.h"
 #include "engine/flush/full_disk_files.h"
 #include "engine/hash_memtable.h"
 #include "engine/manifest_check.h"
+#include "engine/outage_files.h"
 #include "engine/read_watch.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/reads/lookup_cost.h"
@@ -193,7 +195,7 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
   }
   database->files_ = std::make_shared<FullDiskFiles>(wide.env->GetFileSystem(), path);
   database->write_buffer_ = wide.write_buffer_manager;
-  database->env_ = NewWatchedEnv(database->files_);
+  database->env_ = NewWatchedEnv(WaitOutOutages(database->files_));
   wide.env = database->env_.get();
   std::vector<rocksdb::ColumnFamilyHandle*> handles;
   rocksdb::Status status = CreateMissingFamilies(wide, path, descriptors);
@@ -233,7 +235,7 @@ Database::~Database() {
   if (!status.ok()) log::warn("closing the database {}: {}", path_, status.ToString());
   db_.reset();
   if (remove_on_close_) {
-    Status removed = RemoveTree(path_);
+    Status removed = RemoveOwn(path_, Shape::kDatabase);
     // The next start removes it.
     if (!removed.ok()) log::warn("cannot remove the old generation: {}", removed.ToString());
   }

@@ -15,6 +15,7 @@
 #include "base/check.h"
 #include "base/mailbox.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 #include "engine/blob_files.h"
 #include "engine/cache_shares.h"
 #include "engine/commit/batch_writer.h"
@@ -367,9 +368,12 @@ class EngineImpl final : public Engine {
   Status Install(const std::string& directory) override {
     CHECK(txn_.empty());
     uint64_t generation = generation_ + 1;
-    std::string db = options_.directory + "/db";
+    std::string db = PathOf(options_.directory, Part::kState);
     std::string path = db + "/" + GenerationName(generation);
-    RETURN_IF_ERROR(RemoveTree(path));
+    while (CheckOwn(path, Shape::kDatabase).code() == Code::kAlreadyExists) {
+      path = db + "/" + GenerationName(++generation);
+    }
+    RETURN_IF_ERROR(RemoveOwn(path, Shape::kDatabase));
     RETURN_IF_ERROR(Rename(directory, path));
     // Opened before it is named: a checkpoint that RocksDB does not accept changes nothing.
     Result<std::unique_ptr<Database>> opened = Database::Open(path, database_options_);
@@ -381,7 +385,8 @@ class EngineImpl final : public Engine {
     if (!named.ok()) {
       if (opened.ok()) opened->reset();
       // After a full disk the caller tries again.
-      RETURN_IF_ERROR(named.code() == Code::kNoSpace ? Rename(path, directory) : RemoveTree(path));
+      RETURN_IF_ERROR(named.code() == Code::kNoSpace ? Rename(path, directory)
+                                                     : RemoveOwn(path, Shape::kDatabase));
       return named;
     }
     database_->RemoveOnClose();
@@ -591,7 +596,7 @@ Status CheckNew(const std::string& db, const std::vector<std::string>& names) {
 }  // namespace
 
 Result<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
-  std::string db = options.directory + "/db";
+  std::string db = PathOf(options.directory, Part::kState);
   RETURN_IF_ERROR(CreateDirectories(db));
   Result<uint64_t> current = ReadCurrentGeneration(db);
   if (!current.ok()) return current.status();
@@ -606,7 +611,7 @@ Result<std::unique_ptr<Engine>> Engine::Open(const EngineOptions& options) {
   }
   for (const std::string& name : *names) {
     bool live = name == "CURRENT" || (*current != 0 && name == GenerationName(*current));
-    if (!live) RETURN_IF_ERROR(RemoveTree(db + "/" + name));
+    if (!live) RETURN_IF_ERROR(RemoveOwnEntry(db, Shape::kGenerations, name));
   }
 
   DatabaseOptions database_options;

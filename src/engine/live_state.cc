@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "disk/file.h"
+#include "disk/layout.h"
 #include "engine/checkpoint_record.h"
 #include "engine/core/system_keys.h"
 #include "engine/generation.h"
@@ -33,7 +34,7 @@ Result<std::string> FollowCurrent(const std::string& directory) {
 }  // namespace
 
 Result<std::string> FindLiveState(const std::string& data_directory) {
-  Result<std::string> live = FollowCurrent(data_directory + "/db");
+  Result<std::string> live = FollowCurrent(PathOf(data_directory, Part::kState));
   RETURN_IF_ERROR(live.status());
   RETURN_IF_ERROR(FollowCurrent(*live).status());
   // RocksDB accepts any content of this file, and creates a missing one.
@@ -56,7 +57,7 @@ Status CheckLiveStateReaches(const std::string& data_directory, uint64_t index) 
 }
 
 Status ReplaceLiveState(const std::string& data_directory, const std::string& checkpoint) {
-  const std::string db = data_directory + "/db";
+  const std::string db = PathOf(data_directory, Part::kState);
   RETURN_IF_ERROR(CreateDirectories(db));
   const Result<std::vector<std::string>> names = ListDirectory(db);
   RETURN_IF_ERROR(names.status());

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "disk/damage.h"
 #include "disk/file.h"
+#include "disk/storage.h"
 
 namespace metastore::engine {
 namespace {
@@ -36,6 +37,7 @@ bool FoundNoSpace(const rocksdb::Status& status) {
 
 Status FromRocks(const rocksdb::Status& status, const std::string& what) {
   if (status.ok()) return Status::Ok();
+  storage::ExitIfMoved();
   std::string message = what + ": " + status.ToString();
   if (FoundNoSpace(status)) return {Code::kNoSpace, message};
   if (status.IsTryAgain() || status.IsBusy()) return {Code::kBusy, message};
@@ -47,6 +49,7 @@ Status FromRocks(const rocksdb::Status& status, const std::string& what) {
 void StopOnFailure(const std::string& where, const rocksdb::Status& status) {
   const std::string failure =
       "the state machine's database failed " + where + ": " + status.ToString();
+  storage::ExitIfMoved();
   if (FoundDamage(status)) Damage::OfProcess().Stop(failure);
   CheckFailed(__FILE__, __LINE__, failure);
 }

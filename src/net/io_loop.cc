@@ -682,7 +682,7 @@ void IoLoops::Stop(int64_t grace_ms) {
   for (auto& loop : loops_) loop->BeginStop(grace_ms);
   for (auto& loop : loops_) loop->Join();
   server_->disk_readers().AwaitIdle();
-  if (!options_.unix_socket.empty()) ::unlink(options_.unix_socket.c_str());
+  if (!options_.unix_socket.empty()) RemoveUnusedSocket(options_.unix_socket);
 }
 
 }  // namespace metastore::net

@@ -111,6 +111,20 @@ Result<std::vector<int>> OpenListeningSockets(const std::vector<std::string>& bi
   return sockets;
 }
 
+void RemoveUnusedSocket(const std::string& path) {
+  struct stat old = {};
+  if (::lstat(path.c_str(), &old) != 0 || !S_ISSOCK(old.st_mode)) return;
+  struct sockaddr_un address = {};
+  address.sun_family = AF_UNIX;
+  path.copy(address.sun_path, sizeof address.sun_path - 1);
+  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  if (::connect(fd, reinterpret_cast<struct sockaddr*>(&address), sizeof address) != 0 &&
+      errno != EAGAIN) {
+    ::unlink(path.c_str());
+  }
+  ::close(fd);
+}
+
 Result<int> OpenUnixSocket(const std::string& path, mode_t mode, int backlog) {
   struct sockaddr_un address = {};
   address.sun_family = AF_UNIX;
@@ -118,8 +132,7 @@ Result<int> OpenUnixSocket(const std::string& path, mode_t mode, int backlog) {
     return Status::IoError("cannot listen on " + path + ": the path is too long for a socket");
   }
   path.copy(address.sun_path, path.size());
-  struct stat old = {};
-  if (::lstat(path.c_str(), &old) == 0 && S_ISSOCK(old.st_mode)) ::unlink(path.c_str());
+  RemoveUnusedSocket(path);
   int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (fd >= 0 && ::bind(fd, reinterpret_cast<struct sockaddr*>(&address), sizeof address) == 0 &&
       (mode == 0 || ::chmod(path.c_str(), mode) == 0) && ::listen(fd, backlog) == 0) {

@@ -29,8 +29,9 @@ std::string AddressText(const struct sockaddr_storage& address);
 Result<std::vector<int>> OpenListeningSockets(const std::vector<std::string>& bind, int* port,
                                               int backlog);
 
-// Takes the place of a socket that stands at the path, as Redis does: it outlives a node that is
-// killed.
+// Leaves the path alone unless it is a socket on which no server listens.
+void RemoveUnusedSocket(const std::string& path);
+// Replaces such a socket, because it outlives a node that is killed.
 Result<int> OpenUnixSocket(const std::string& path, mode_t mode, int backlog);
 
 // Whether the peer has closed the connection or its sending half, even if input is unread.

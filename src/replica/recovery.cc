@@ -7,6 +7,7 @@
 
 #include "base/log.h"
 #include "disk/damage.h"
+#include "disk/layout.h"
 #include "engine/checkpoint_record.h"
 #include "engine/core/system_keys.h"
 #include "engine/live_state.h"
@@ -38,7 +39,8 @@ Result<raft::SnapshotMetadata> DescribeCheckpoint(const std::string& directory) 
 Result<std::unique_ptr<engine::LogStore>> OpenLog(engine::LogStoreOptions options) {
   Result<std::unique_ptr<engine::LogStore>> opened = Status::NotFound();
   const auto open = [&] { return (opened = engine::LogStore::Open(options)).status(); };
-  const Status damage = engine::ConfirmDamage(options.directory + "/raft", open);
+  const Status damage =
+      engine::ConfirmDamage(engine::PathOf(options.directory, engine::Part::kLog), open);
   if (damage.code() != Code::kCorruption) return opened;
   const Result<std::string> live = engine::FindLiveState(options.directory);
   const Result<raft::SnapshotMetadata> flushed = live.ok() ? DescribeCheckpoint(*live) : damage;

@@ -11,6 +11,7 @@
 #include "base/queue_bytes.h"
 #include "base/strand.h"
 #include "disk/damage.h"
+#include "disk/layout.h"
 #include "engine/reads/hung_reads.h"
 #include "machine/cluster_topology.h"
 #include "machine/presence/status.h"
@@ -77,16 +78,17 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
              .after_turn = [this] { Advance(); },
              .latency_events = &latency_events()},
             log, clock),
-        apply_role_({.node = options.driver.raft.id,
-                     .incarnation = options.driver.incarnation,
-                     .snapshot_directory = options.directory + "/snapshot/in",
-                     .master_name = options.master_name,
-                     .master_by_tls = options.master_by_tls,
-                     .own_clients = options.own_clients,
-                     .find_command = options.find_command,
-                     .scripts = &scripts_,
-                     .after_turn = [this] { Advance(); }},
-                    engine, clock, &interest(), this),
+        apply_role_(
+            {.node = options.driver.raft.id,
+             .incarnation = options.driver.incarnation,
+             .snapshot_directory = engine::PathOf(options.directory, engine::Part::kSnapshotIn),
+             .master_name = options.master_name,
+             .master_by_tls = options.master_by_tls,
+             .own_clients = options.own_clients,
+             .find_command = options.find_command,
+             .scripts = &scripts_,
+             .after_turn = [this] { Advance(); }},
+            engine, clock, &interest(), this),
         worker_({.directory = options.directory,
                  .disk_reserve_bytes = options.disk_reserve_bytes,
                  .log_flush_bytes = options.log_flush_bytes,
@@ -589,14 +591,14 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   SnapshotSender sender_{engine_,
                          transport_,
                          &worker_,
-                         options_.directory + "/snapshot/out",
+                         engine::PathOf(options_.directory, engine::Part::kSnapshotOut),
                          options_.snapshot_bytes_per_second,
                          [this](raft::NodeId peer, bool ok, raft::Index index) {
                            role_.published().OnSnapshotSent(ok);
                            driver().OnSnapshotSent(peer, ok, index);
                          }};
   SnapshotReceiver receiver_{
-      transport_, &worker_, options_.directory + "/snapshot/in",
+      transport_, &worker_, engine::PathOf(options_.directory, engine::Part::kSnapshotIn),
       [this](const auto& snapshot) { return driver().OnSnapshotReceived(snapshot); }};
   FreshnessProbe freshness_probe_{&freshness(), &role_.gate(), &apply_role_,
                                   [this](auto done) { RequestOwnRead(std::move(done)); }};

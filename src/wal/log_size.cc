@@ -3,6 +3,7 @@
 #include "base/algorithms/crc32c.h"
 #include "base/coding.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 
 namespace metastore::engine {
 namespace {
@@ -10,8 +11,8 @@ namespace {
 constexpr size_t kRecordBytes = 16;
 
 // Number 0 if there is no valid record.
-SegmentFile ReadLogSize(const std::string& log_directory) {
-  const Result<std::string> record = ReadSmallFile(LogSizePath(log_directory), kRecordBytes);
+SegmentFile ReadLogSize(const std::string& directory) {
+  const Result<std::string> record = ReadSmallFile(PathOf(directory, Part::kLogSize), kRecordBytes);
   if (!record.ok() || record->size() != kRecordBytes) return {};
   const SegmentFile file{ReadBig32(record->data()), ReadBig64(record->data() + 4)};
   return EncodeLogSize(file) == *record ? file : SegmentFile();
@@ -25,8 +26,6 @@ Status Lost(const std::string& path, const std::string& how) {
 
 }  // namespace
 
-std::string LogSizePath(const std::string& log_directory) { return log_directory + ".size"; }
-
 std::string EncodeLogSize(SegmentFile newest) {
   std::string record;
   PutBig32(&record, newest.number);
@@ -35,9 +34,10 @@ std::string EncodeLogSize(SegmentFile newest) {
   return record;
 }
 
-Status CheckLogSize(const std::string& log_directory, const LogFiles& log,
+Status CheckLogSize(const std::string& data_directory, const LogFiles& log,
                     uint64_t least_file_bytes) {
-  const SegmentFile recorded = ReadLogSize(log_directory);
+  const std::string log_directory = PathOf(data_directory, Part::kLog);
+  const SegmentFile recorded = ReadLogSize(data_directory);
   const SegmentFile newest = log.needed.empty() ? SegmentFile() : log.needed.back();
   if (newest.number < recorded.number) {
     return Lost(SegmentPath(log_directory, recorded.number), "is missing or truncated");

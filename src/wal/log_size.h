@@ -17,11 +17,10 @@ namespace metastore::engine {
 // The first write to a file extends it to this size, unless segments are configured smaller.
 inline constexpr uint64_t kFirstSegmentBytes = 1 << 20;
 
-std::string LogSizePath(const std::string& log_directory);
 std::string EncodeLogSize(SegmentFile newest);
 
 // kCorruption if `log` ends before what was once durable.
-Status CheckLogSize(const std::string& log_directory, const LogFiles& log,
+Status CheckLogSize(const std::string& data_directory, const LogFiles& log,
                     uint64_t least_file_bytes = kFirstSegmentBytes);
 
 }  // namespace metastore::engine

@@ -27,6 +27,8 @@
 #include "base/mutex.h"
 #include "disk/damage.h"
 #include "disk/file.h"
+#include "disk/layout.h"
+#include "disk/storage.h"
 #include "wal/log_codec.h"
 #include "wal/log_files.h"
 #include "wal/log_segment.h"
@@ -73,7 +75,7 @@ class LogStoreImpl final : public LogStore {
  public:
   explicit LogStoreImpl(const LogStoreOptions& options)
       : directory_(options.directory),
-        path_(directory_ + "/raft"),
+        path_(PathOf(directory_, Part::kLog)),
         segment_bytes_(options.segment_bytes),
         physical_sector_bytes_(options.physical_sector_bytes) {}
   ~LogStoreImpl() override {
@@ -203,14 +205,17 @@ Status LogStoreImpl::Open(const std::optional<raft::SnapshotMetadata>& flushed) 
   RETURN_IF_ERROR(CreateDirectories(path_));
   Result<LogFiles> files = ReadLogFiles(path_, flushed);
   if (!files.ok()) return files.status();
-  RETURN_IF_ERROR(CheckLogSize(path_, *files, std::min(kFirstSegmentBytes, segment_bytes_)));
-  // Overwriting a part of an unreadable block would fail.
-  const int renew = ReadSmallFile(LogSizePath(path_), kPageBytes).ok() ? 0 : O_TRUNC;
-  size_fd_ = ::open(LogSizePath(path_).c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | renew, 0644);
-  if (size_fd_ < 0) return ErrnoStatus("open", LogSizePath(path_), errno);
+  RETURN_IF_ERROR(CheckLogSize(directory_, *files, std::min(kFirstSegmentBytes, segment_bytes_)));
+  // The log works without its size record, so a foreign file in that place does not stop it.
+  if (CheckOwn(directory_, Part::kLogSize).code() != Code::kAlreadyExists) {
+    const std::string size_path = PathOf(directory_, Part::kLogSize);
+    // Overwriting a part of an unreadable block would fail.
+    const int renew = ReadSmallFile(size_path, kPageBytes).ok() ? 0 : O_TRUNC;
+    size_fd_ = ::open(size_path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC | renew, 0644);
+    if (size_fd_ < 0) return ErrnoStatus("open", size_path, errno);
+  }
   if (files->unfinished) {
-    const std::string path = SegmentPath(path_, *files->unfinished);
-    if (::unlink(path.c_str()) != 0) return ErrnoStatus("remove", path, errno);
+    RETURN_IF_ERROR(RemoveOwn(SegmentPath(path_, *files->unfinished), Shape::kAnyFile));
   }
   hard_state_ = files->hard_state;
   membership_ = std::move(files->membership);
@@ -266,8 +271,8 @@ Status LogStoreImpl::Repair(const LogFiles& files) {
 Status LogStoreImpl::RecordSize() {
   const std::string record = EncodeLogSize({current_->number, current_->bytes});
   // A node must be able to start on a full disk, and an older record is still true.
-  if (engine::WriteAt(size_fd_, 0, record) || errno == ENOSPC) return Status::Ok();
-  return ErrnoStatus("write", LogSizePath(path_), errno);
+  if (size_fd_ < 0 || engine::WriteAt(size_fd_, 0, record) || errno == ENOSPC) return Status::Ok();
+  return ErrnoStatus("write", PathOf(directory_, Part::kLogSize), errno);
 }
 
 void LogStoreImpl::SetBytes(Segment* segment, uint64_t bytes) {
@@ -313,6 +318,7 @@ Status LogStoreImpl::Begin() {
 Status LogStoreImpl::StartSegment() {
   const uint32_t number = current_ ? current_->number + 1 : 1;
   uint64_t bytes = 0;
+  storage::ExitIfMoved();
   if (current_) RETURN_IF_ERROR(RetireSegments());
   if (!spare_.empty()) {
     RETURN_IF_ERROR(Rename(SegmentPath(path_, spare_.front().number), SegmentPath(path_, number)));
@@ -322,6 +328,8 @@ Status LogStoreImpl::StartSegment() {
   Result<SharedSegment> opened = Persist([&] { return OpenSegment(path_, number, O_CREAT); });
   if (!opened.ok()) return opened.status();
   const SharedSegment segment = std::move(*opened);
+  // Writes reach files by their descriptors, so this proves where all of this file's will go.
+  storage::ExitIfMoved();
   RETURN_IF_ERROR(SyncDirectory(path_));
   segment->bytes = bytes;
   segment->capacity =
@@ -425,7 +433,7 @@ Status LogStoreImpl::RetireSegments(size_t max_spares) {
       ++i;
       continue;
     }
-    if (::unlink(path.c_str()) != 0 && errno != ENOENT) return ErrnoStatus("remove", path, errno);
+    RETURN_IF_ERROR(RemoveOwnEntry(path_, Shape::kSegments, path.substr(path_.size() + 1)));
     disk_bytes_ -= spare_[i].bytes;
     spare_.erase(spare_.begin() + static_cast<ptrdiff_t>(i));
   }

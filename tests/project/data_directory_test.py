@@ -1,4 +1,4 @@
-"""The table in docs/operating/memory.md must name everything in a node's data directory."""
+"""The table in docs/operating/memory.md must be that of src/disk/layout.cc, and be complete."""
 
 import fnmatch
 import re
@@ -7,13 +7,44 @@ import unittest
 from servers import ROOT, ask, end_on_signals
 from support.cases import ServersCase
 from support.clients import info, run
+from support.layout import PARTS
 from support.waiting import until
 
 PAGE = (ROOT / "docs/operating/memory.md").read_text()
 SECTION = PAGE.split("## The data directory")[1].split("\n## ")[0]
-PATTERNS = [name.rstrip("/").replace("TIME", "*")
-            for cell in re.findall(r"^\| (`.*?) \|", SECTION, re.M)
-            for name in re.findall("`(.*?)`", cell)]
+ROWS = {name.rstrip("/").removesuffix("TIME"): (writer, set(re.findall(r"\w[\w ]*\w", handling)))
+        for names, writer, handling in re.findall(r"^\| (`.*?) \| (\w+) \|.*\|(.*)\|$", SECTION, re.M)
+        for name in re.findall("`(.*?)`", names)}
+PATTERNS = [name.split("/")[0] + "*" * name.endswith("-") for name in ROWS]
+WORDS = {"kDisposable": "disposable", "kScratch": "scratch", "kUnused": "reset",
+         "kRestore": "undone", "kSetAside": "set aside", "kCopied": "copied"}
+# These remove, replace or truncate a path without the layout, and why that is safe.
+OTHER_WRITERS = {
+    "disk/file.cc": "the primitives",
+    "disk/file.h": "their declarations",
+    "disk/layout.cc": "the owner",
+    "disk/spill_file.cc": "a file without a name",
+    "disk/stream_files.cc": "its own temporary files, and an output that the user has named",
+    "cli/init/bundle.cc": "a directory that it has just created, and the rename that was asked for",
+    "cli/pid_file.h": "the file that the option names, if it holds a number",
+    "config/config_file.cc": "CONFIG REWRITE and ACL SAVE",
+    "net/listener.cc": "a socket on which nothing listens",
+    "wal/log_store.cc": "its size record after CheckOwn, and its own spare files",
+    "engine/engine.cc": "a received snapshot, to a free generation",
+    "engine/live_state.cc": "the same",
+    "features/backup/node/backup.cc": "the folders of SAVE after CheckOwn",
+    "features/backup/node/checkpoint.cc": "within its own temporary directory",
+    "features/backup/cli/download_shards.cc": "the archives that this run has written",
+    "features/eviction/usage_file.cc": "after CheckOwn",
+    "features/search/derived/checkpoint.cc": "after CheckOwn",
+}
+DESTROYS = re.compile(r"RemoveTree\(|remove_all|::unlink|::rename|(?<!types::)(?<!void )\bRename\(|"
+                      r"O_TRUNC|truncate\(|ofstream|(std|filesystem|fs)::remove\([\w.()]*\)")
+
+
+def sources():
+    return {str(path.relative_to(ROOT / "src")): path.read_text()
+            for path in (ROOT / "src").rglob("*") if path.suffix in (".cc", ".h")}
 
 
 def unlisted(names):
@@ -36,14 +67,21 @@ class DataDirectoryTest(ServersCase):
         self.assertLess({"IDENTITY", "DECLARED_USERS", "SCRUB", "USAGE", "backup"}, names)
         self.assertEqual(unlisted(names), [])
 
-    def test_the_files_that_appear_only_after_a_fault_or_a_restore_are_listed(self):
-        formats = (ROOT / "src/disk/README.md").read_text().split("```")[1]
-        names = set(re.findall(r"^[^\s/]+", formats, re.M)) - {"page"}
-        source = "".join(path.read_text() for folder in ("cli", "disk")
-                         for path in (ROOT / "src" / folder).rglob("*") if path.is_file())
-        names |= set(re.findall(r'(?:data_dir\w* \+ "/|Mark\[\] = ")([\w.]+)"', source))
-        self.assertLess({"DAMAGED", "RESTORED", "RESTORING"}, names)
-        self.assertEqual(unlisted(names - {"BACKUP"}), [])  # That one is inside backup/.
+    def test_the_manual_has_the_table_of_the_source(self):
+        self.assertGreater(len(PARTS), 20)
+        self.assertEqual(ROWS, {part.name: (part.writer, {WORDS[flag] for flag in part.flags})
+                                for part in PARTS})
+
+    def test_only_the_layout_spells_the_names(self):
+        # A checkpoint has a db of its own, and RocksDB has its own IDENTITY and LOCK.
+        names = "|".join(re.escape(part.name) for part in PARTS
+                         if part.name not in ("db", "IDENTITY", "LOCK"))
+        spelled = re.compile(rf'"(\{{}})?/({names})[/"]|(data_dir|directory)_? \+ "/(db|IDENTITY|LOCK)')
+        self.assertEqual([name for name, text in sources().items() if spelled.search(text)], [])
+
+    def test_other_code_destroys_no_path(self):
+        self.assertEqual({name for name, text in sources().items() if DESTROYS.search(text)},
+                         set(OTHER_WRITERS))
 
 
 if __name__ == "__main__":

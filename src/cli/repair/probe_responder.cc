@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "disk/storage.h"
 #include "net/http_key.h"
 #include "net/http_response.h"
 #include "net/listener.h"
@@ -70,7 +71,9 @@ void ProbeResponder::Answer(int fd) const {
   }
   const std::string_view target = std::string_view(head).substr(head.find(' ') + 1);
   const std::string_view route = target.substr(0, target.find_first_of(" ?"));
-  net::HttpResponse response = net::HttpResponse::Text(503, "not ready: repairing damage");
+  net::HttpResponse response = net::HttpResponse::Text(
+      503, engine::storage::IsAwaited() ? "not ready: the storage is unavailable"
+                                        : "not ready: repairing damage");
   if (route == net::kLiveRoute) response = net::HttpResponse::Text(200, "live");
   if (route == net::kMayStopRoute) response = net::HttpResponse::Text(200, "may stop");
   response.AddHeader("Connection", "close");

@@ -1,6 +1,6 @@
-// ProbeResponder: serves the HTTP port while a damaged node serves no clients. It passes the
-// liveness probe, so that an orchestrator lets a long repair finish. It always allows a stop,
-// so that an operator can replace the volume, and it answers the rest with 503.
+// ProbeResponder: serves the HTTP port while a node waits for a repair or for its storage. It
+// passes the liveness probe, so that an orchestrator lets a long wait finish. It always allows a
+// stop, so that an operator can replace the volume, and it answers the rest with 503.
 #pragma once
 
 #include <vector>

@@ -12,6 +12,7 @@
 #include "base/last_words.h"
 #include "base/log.h"
 #include "disk/file.h"
+#include "disk/storage.h"
 
 namespace metastore {
 namespace {
@@ -42,6 +43,7 @@ void PrepareRestart(char** argv) {
 
 void RestartProcess() {
   if (!is_restarting.exchange(true)) {
+    engine::storage::ExitIfMoved();
     log::info("restarting");
     // The main thread does it. The new process inherits the priority of the thread that calls exec,
     // and that of a script's thread is low.

@@ -15,16 +15,20 @@
 #include "disk/data_directory.h"
 #include "disk/file.h"
 #include "disk/repair_record.h"
+#include "disk/storage.h"
 #include "engine/checkpoint_record.h"
 #include "engine/core/released_versions.h"
 #include "engine/live_state.h"
 #include "raft/membership.h"
 #include "replica/roles/disk_room.h"
+#include "wal/log_files.h"
 
 namespace metastore {
 namespace {
 
+namespace storage = engine::storage;
 using engine::Damage;
+using engine::Part;
 using replica::PeerInfo;
 using replica::StateHealth;
 
@@ -34,6 +38,7 @@ constexpr int64_t kQuietNs = 3'000'000'000;
 // A fault that is no damage would restart the process for ever. Once such restarts have used up
 // repairs-per-day, it aborts the process instead for this long.
 constexpr int64_t kFalseAlarmNs = 600'000'000'000;
+constexpr int64_t kRecheckIntervalNs = 2'000'000'000;
 
 int64_t WallSeconds() { return SystemClock()->WallMs() / 1000; }
 
@@ -98,6 +103,13 @@ Status CheckLogIsNotLost(const engine::LogStore& log, const std::string& directo
       " has a state and the Raft log has no term: it is lost, and this node's votes with it");
 }
 
+void RestartAfterOutage(const server::Settings& settings, const net::TlsCredentials* tls) {
+  if (!storage::IsUnavailable()) return;
+  const ProbeResponder probes(settings, tls);
+  storage::AwaitIfUnavailable();
+  RestartProcess();
+}
+
 SelfRepair::SelfRepair(std::shared_ptr<const server::Settings> settings,
                        const net::TlsCredentials* tls)
     : settings_(std::move(settings)), tls_(tls) {}
@@ -110,7 +122,9 @@ bool SelfRepair::MayReplaceMember(const Status& failure) const {
 }
 
 Status SelfRepair::ReplaceMember(const Status& failure, StartupWait* wait, Founding* founding) {
+  RestartAfterOutage(*settings_, tls_);
   ExitIfRepairedTooOften(failure.message());
+  is_log_unreadable_ = storage::MayPass(failure.message());
   log::error("{}. This node cannot vote, and asks the leader to replace it", failure.message());
   probes_.emplace(*settings_, tls_);
   if (!AwaitOwnNames(*settings_, founding->url, wait)) return Status::Ok();
@@ -118,17 +132,12 @@ Status SelfRepair::ReplaceMember(const Status& failure, StartupWait* wait, Found
   const net::TlsCredentials* peer_tls = settings_->tls_cluster ? tls_ : nullptr;
   RETURN_IF_ERROR(FoundOrReplace(*settings_, CredentialsOf(*settings_, peer_tls), wait, founding));
   if (wait->interrupted()) return Status::Ok();
-  const std::string& directory = settings_->data_dir;
-  const std::string aside = fmt::format("{}/damaged-{}", directory, SystemClock()->WallMs());
-  RETURN_IF_ERROR(engine::CreateDirectories(aside));
-  // After a crash between these steps, the next start still finds the damage or an empty log.
-  for (const char* name : {"/db", "/DAMAGED", "/raft", "/raft.size", "/IDENTITY"}) {
-    if (access((directory + name).c_str(), F_OK) != 0) continue;
-    RETURN_IF_ERROR(engine::Rename(directory + name, aside + name));
-    RETURN_IF_ERROR(engine::SyncDirectory(directory));
-  }
-  log::warn("the former files of this node are in {}; delete them once it is ready", aside);
-  return RecordRepair();
+  is_log_unreadable_ = false;
+  const Result<std::string> aside = engine::SetAside(settings_->data_dir, SystemClock()->WallMs());
+  RETURN_IF_ERROR(aside.status());
+  log::warn("the former files of this node are in {}; delete them once it is ready", *aside);
+  RecordRepair();
+  return Status::Ok();
 }
 
 void SelfRepair::Start(const engine::LogStore& log, raft::NodeId id) {
@@ -139,9 +148,6 @@ void SelfRepair::Start(const engine::LogStore& log, raft::NodeId id) {
   // lost, and the node's votes with it.
   is_enabled_ = settings_->repairs_per_day > 0 && !raft::IsOnlyVoter(members, id) &&
                 log.hard_state().term > 0;
-  if (const Status removed = engine::RemoveTree(scratch_directory()); !removed.ok()) {
-    log::warn("{}", removed.message());
-  }
   const std::string marker = Damage::OfProcess().Open(settings_->data_dir);
   if (!marker.empty()) Examine(marker);
   // A new member has no term yet, but it has one before it reads any data.
@@ -154,23 +160,19 @@ void SelfRepair::Examine(const std::string& suspicion) {
   if (Damage::OfProcess().Has(Damage::kState)) return;
   if (!probes_) probes_.emplace(*settings_, tls_);
   log::info("verifying the files of the state");
-  const std::string& directory = settings_->data_dir;
-  engine::DropCachedPages(directory + "/db");
+  engine::DropCachedPages(PathOf(settings_->data_dir, Part::kState));
   Status verified = Status::Corruption(suspicion);
-  verified = Damage::OfProcess().VerifyState([&] {
-    const Result<std::string> live = engine::FindLiveState(directory);
-    // The second attempt starts with the file that the first has found.
-    verified = live.ok() ? engine::VerifyCheckpoint(*live, verified.message()) : live.status();
-    return verified.ok() ? engine::CheckLiveStateReaches(directory, log_start_) : verified;
-  });
+  // The second attempt starts with the file that the first has found.
+  verified =
+      Damage::OfProcess().VerifyState([&] { return verified = VerifyState(verified.message()); });
   if (verified.code() != Code::kCorruption) {
     log::warn("nothing is repaired, because {}",
               verified.ok() ? "all files match their checksums" : verified.message());
     // Any other finding was verified, and a compaction has deleted its file since. A fatal one may
-    // have the same cause, or be faulty memory or a bug, so it counts as a repair.
-    if (suspicion.starts_with(engine::kFatalPrefix)) {
-      const bool is_counted =
-          verified.ok() && is_enabled_ && HasRepairsLeft() && RecordRepair().ok();
+    // have the same cause, or be faulty memory or a bug, so it counts as a repair. An EIO that has
+    // passed does not.
+    if (suspicion.starts_with(engine::kFatalPrefix) && !storage::MayPass(suspicion)) {
+      const bool is_counted = verified.ok() && is_enabled_ && HasRepairsLeft() && RecordRepair();
       if (!is_counted || !HasRepairsLeft()) {
         restarts_from_ns_ = SystemClock()->BootNs() + kFalseAlarmNs;
       }
@@ -182,11 +184,51 @@ void SelfRepair::Examine(const std::string& suspicion) {
   lacks_state_ = is_enabled_;
 }
 
+Status SelfRepair::VerifyState(const std::string& suspicion) const {
+  const Result<std::string> live = engine::FindLiveState(settings_->data_dir);
+  RETURN_IF_ERROR(live.status());
+  const auto pace = [this](uint64_t) {
+    return Status(is_exiting_ ? Code::kUnavailable : Code::kOk);
+  };
+  RETURN_IF_ERROR(engine::VerifyCheckpoint(*live, suspicion, {.pace = pace}));
+  return engine::CheckLiveStateReaches(settings_->data_dir, log_start_);
+}
+
+void SelfRepair::Recheck() {
+  const std::string& directory = settings_->data_dir;
+  storage::ExitIfMoved();
+  // This read bypasses the page cache, and waits if it meets an outage.
+  if (engine::DirectReader file({}); file.Open(PathOf(directory, Part::kIdentity)).ok()) {
+    (void)file.Read(0, 1);
+  }
+  if (SystemClock()->BootNs() < recheck_at_ns_) return;
+  if (is_log_unreadable_) {
+    Status read = engine::DataDirectory::Peek(directory).status();
+    if (read.ok()) read = engine::ReadLogFiles(PathOf(directory, Part::kLog)).status();
+    // Once the leader has been asked, it may have removed the member that these files belong to.
+    if (!storage::MayPass(read.message()) && !HasOwn(directory, Part::kReplacing) &&
+        is_log_unreadable_) {
+      log::warn("the log and the identity can be read again");
+      RestartProcess();
+    }
+  } else if (const std::string finding = Damage::OfProcess().Finding(Damage::kState);
+             storage::MayPass(finding)) {
+    const Status verified = VerifyState(last_failure_ + finding);
+    last_failure_ = verified.message();
+    if (verified.ok()) {
+      log::warn("the files of the state can be read again, and match their checksums");
+      Damage::OfProcess().Clear(Damage::kState);
+    }
+  }
+  recheck_at_ns_ = SystemClock()->BootNs() + kRecheckIntervalNs;
+}
+
 Status SelfRepair::FetchState(replica::OwnedReplica* replica, StartupWait* wait) {
   RETURN_IF_ERROR(replica->Start());
   log::warn("this node serves no clients until it has a snapshot; it still votes and replicates");
   const int64_t report_from_ns = SystemClock()->BootNs() + kQuietNs;
   while (wait->Sleep(kSnapshotPollMs)) {
+    if (!Damage::OfProcess().Has(Damage::kState)) RestartProcess();  // see Recheck
     const replica::ReplicaInfo info = replica->Info();
     if (std::ranges::count(info.snapshots, replica::SnapshotProgress::Phase::kInstalling,
                            &replica::SnapshotProgress::phase) > 0) {
@@ -197,9 +239,9 @@ Status SelfRepair::FetchState(replica::OwnedReplica* replica, StartupWait* wait)
   replica->Stop();
   if (wait->interrupted()) return Status::Ok();
   const std::string& directory = settings_->data_dir;
-  RETURN_IF_ERROR(engine::ReplaceLiveState(directory, directory + "/snapshot/in"));
+  RETURN_IF_ERROR(engine::ReplaceLiveState(directory, PathOf(directory, Part::kSnapshotIn)));
   Damage::OfProcess().Clear(Damage::kState);
-  RETURN_IF_ERROR(RecordRepair());
+  RecordRepair();
   log::warn("replaced the damaged state with the leader's snapshot");
   RestartProcess();
 }
@@ -232,6 +274,7 @@ std::string_view SelfRepair::FindObstacle(const replica::ReplicaInfo& info,
 
 void SelfRepair::BeginExit() {
   is_exiting_ = true;
+  storage::StopWaiting();
   AllowRestart(false);
 }
 
@@ -242,7 +285,8 @@ void SelfRepair::AllowRestart(bool is_enabled) {
 
 void SelfRepair::ExitIfRepairedTooOften(const std::string& finding) const {
   if (HasRepairsLeft()) return;
-  EndProcess(engine::kExitBadDisk,
+  // After EIO, the supervisor's restarts read the file again.
+  EndProcess(storage::MayPass(finding) ? EXIT_FAILURE : engine::kExitBadDisk,
              fmt::format("{}. This node has reached repairs-per-day ({}), so its disk or memory is "
                          "probably faulty; replace the machine, or raise that option",
                          finding, settings_->repairs_per_day));
@@ -253,8 +297,10 @@ bool SelfRepair::HasRepairsLeft() const {
          settings_->repairs_per_day;
 }
 
-Status SelfRepair::RecordRepair() const {
-  return engine::RepairRecord(settings_->data_dir).Add(WallSeconds());
+bool SelfRepair::RecordRepair() const {
+  const Status added = engine::RepairRecord(settings_->data_dir).Add(WallSeconds());
+  if (!added.ok()) log::warn("the repair is not counted: {}", added.message());
+  return added.ok();
 }
 
 }  // namespace metastore

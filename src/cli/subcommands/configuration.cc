@@ -1,12 +1,14 @@
 #include "cli/subcommands/configuration.h"
 
 #include <cstdio>
+#include <cstdlib>
 
 #include "cli/subcommands/command_line.h"
 #include "cli/subcommands/table.h"
 #include "config/loader.h"
 #include "config/option_values.h"
 #include "config/text_file.h"
+#include "disk/storage.h"
 #include "net/tls.h"
 
 namespace metastore::cli {
@@ -32,7 +34,8 @@ int RefuseConfiguration(const Status& status) {
   for (std::string_view rest = message; !rest.empty();) {
     std::fprintf(stderr, "metaStore: %s\n", std::string(server::TakeLine(&rest)).c_str());
   }
-  return kExitBadFlags;
+  // A supervisor restarts the node only after the first of these.
+  return engine::storage::MayPass(message) ? EXIT_FAILURE : kExitBadFlags;
 }
 
 int RunCheckConfig(CommandLine* line) {

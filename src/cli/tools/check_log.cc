@@ -7,6 +7,7 @@
 #include <cerrno>
 
 #include "disk/file.h"
+#include "disk/layout.h"
 #include "wal/log_files.h"
 #include "wal/log_segment.h"
 #include "wal/log_size.h"
@@ -48,9 +49,9 @@ class LogFileReader {
 
 std::optional<StoppedLog> CheckLog(const std::string& data_dir, Findings* findings,
                                    const StoppedNode::Progress& progress, const VisitEntry& visit) {
-  const std::string path = data_dir + "/raft";
+  const std::string path = PathOf(data_dir, Part::kLog);
   Result<LogFiles> files = ReadLogFiles(path);
-  if (const Status whole = files.ok() ? CheckLogSize(path, *files) : Status::Ok(); !whole.ok())
+  if (const Status whole = files.ok() ? CheckLogSize(data_dir, *files) : Status::Ok(); !whole.ok())
     files = whole;
   if (!files.ok()) {
     findings->Add("file", files.status().message());

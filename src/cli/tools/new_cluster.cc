@@ -73,8 +73,7 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
   alone.voters = {identity.node_id};
   alone.peers = {peer};
 
-  RETURN_IF_ERROR(
-      engine::WriteFileAtomically(options.data_dir + "/" + engine::kNewClusterMark, ""));
+  RETURN_IF_ERROR(engine::WriteOwn(options.data_dir, engine::Part::kNewCluster, ""));
   // Before it can lead: the members that it had must not follow it.
   RETURN_IF_ERROR((*directory)->EnterNewCluster());
   RETURN_IF_ERROR(RecordAddition(at, /*has_entered=*/true, log->get()));

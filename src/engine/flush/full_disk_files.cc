@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "disk/storage.h"
 
 namespace metastore::engine {
 namespace {
@@ -117,6 +118,7 @@ IOStatus FullDiskFiles::NewWritableFile(const std::string& path,
                                         const rocksdb::FileOptions& options,
                                         std::unique_ptr<rocksdb::FSWritableFile>* file,
                                         IODebugContext* dbg) {
+  storage::ExitIfMoved();
   const bool is_of_flush = std::exchange(thread_flushes, false);
   // CURRENT, which names the manifest, is written as a temporary file.
   const bool is_manifest = path.starts_with(database_path_ + "/MANIFEST") ||

@@ -58,7 +58,9 @@ void UsageFile::Save() {
   if (changes == saved_changes_ || !table_->is_needed()) return;
   const std::string temporary = path_ + ".tmp";
   int64_t bytes = 0;
-  Status status = Write(temporary, &bytes);
+  Status status = engine::CheckOwn(path_, engine::Shape::kBinary);
+  if (status.ok()) status = engine::RemoveOwn(temporary, engine::Shape::kBinary);
+  if (status.ok()) status = Write(temporary, &bytes);
   if (status.ok()) status = engine::Rename(temporary, path_);
   due_ms_ = NowMs() + bytes * 1000 / kUsageSaveBytesPerSecond;
   const bool was_failing = std::exchange(failing_, !status.ok());
@@ -66,7 +68,7 @@ void UsageFile::Save() {
     saved_changes_ = changes;
     return;
   }
-  ::unlink(temporary.c_str());
+  (void)engine::RemoveOwn(temporary, engine::Shape::kBinary);
   if (!was_failing) log::warn("the access records of keys are not saved: {}", status.message());
 }
 

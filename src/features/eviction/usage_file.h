@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/status.h"
 #include "base/ticker.h"
+#include "disk/layout.h"
 #include "features/eviction/usage_table.h"
 
 namespace metastore::eviction {
@@ -24,7 +25,7 @@ class UsageFile {
  public:
   // The pointers outlive the object.
   UsageFile(const std::string& data_directory, UsageTable* table, const Clock* clock)
-      : path_(data_directory + "/USAGE"), table_(table), clock_(clock) {}
+      : path_(engine::PathOf(data_directory, engine::Part::kUsage)), table_(table), clock_(clock) {}
 
   // Merges the file into the table, up to the first damaged page.
   void Load();

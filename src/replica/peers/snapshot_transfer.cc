@@ -6,6 +6,8 @@
 
 #include "base/log.h"
 #include "disk/damage.h"
+#include "disk/file.h"
+#include "disk/layout.h"
 #include "engine/checkpoint_record.h"
 #include "replica/peer.pb.h"
 #include "replica/recovery.h"
@@ -24,8 +26,7 @@ constexpr int64_t kMaxBurstNs = 20'000'000;
 constexpr int64_t kCatchUpNs = 60'000'000'000;
 
 void Remove(const std::string& directory) {
-  std::error_code ignored;  // what stays is removed at the next start
-  std::filesystem::remove_all(directory, ignored);
+  (void)engine::RemoveOwn(directory, engine::Shape::kDatabase);  // the next start reports the rest
 }
 
 }  // namespace
@@ -37,9 +38,7 @@ SnapshotSender::SnapshotSender(engine::Engine* engine, Transport* transport, Wor
       worker_(worker),
       directory_(std::move(directory)),
       bytes_per_second_(bytes_per_second),
-      done_(std::move(done)) {
-  Remove(directory_);
-}
+      done_(std::move(done)) {}
 
 void SnapshotSender::Start(raft::NodeId peer, raft::Term term, raft::Index applied,
                            int64_t now_ns) {
@@ -58,9 +57,8 @@ void SnapshotSender::Start(raft::NodeId peer, raft::Term term, raft::Index appli
 }
 
 void SnapshotSender::MakeCheckpoint(std::shared_ptr<Transfer> transfer) {
-  std::error_code error;
-  std::filesystem::create_directories(directory_, error);
   const Status status = engine::Damage::OfProcess().VerifyState([&] {
+    RETURN_IF_ERROR(engine::CreateDirectories(directory_));
     Remove(transfer->directory);
     RETURN_IF_ERROR(engine_->Checkpoint(transfer->directory));
     // The chunks are read through the page cache too.

@@ -17,8 +17,8 @@
 #include "config/config_file.h"
 #include "config/loader.h"
 #include "config/text_file.h"
-#include "disk/data_directory.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 #include "engine/core/system_keys.h"
 #include "machine/shards/copy.h"
 
@@ -45,7 +45,11 @@ std::string WithChecksum(const std::string& lines) {
 }
 
 // The lines after the checksum. A record of those versions has none, and starts with a digest.
-Result<std::string> ReadRecord(const std::string& path) {
+Result<std::string> ReadRecord(const std::string& directory) {
+  const std::string path = engine::PathOf(directory, engine::Part::kDeclaredUsers);
+  const Status own = engine::CheckOwn(directory, engine::Part::kDeclaredUsers);
+  if (own.code() == Code::kAlreadyExists)
+    return Status::Corruption(path + " is damaged or foreign");
   Result<std::string> text = engine::ReadSmallFile(path, kMaxTextFileBytes);
   if (!text.ok() || text->empty()) return text;
   const size_t digest_end = text->find_first_not_of("0123456789abcdef", 1);
@@ -147,8 +151,8 @@ Status DeclaredUsers::Open(const Config& config, bool log_is_empty, Origin origi
   const MutexLock files(files_mutex_);
   MutexLock lock(mutex_);
   retry_ns_ = settings->request_timeout_ms * 1'000'000;
-  record_path_ = settings->data_dir + "/DECLARED_USERS";
-  const Result<std::string> text = ReadRecord(record_path_);
+  directory_ = settings->data_dir;
+  const Result<std::string> text = ReadRecord(directory_);
   if (text.code() == Code::kCorruption) {
     // A wrong record would reset or delete users of the whole cluster.
     log::warn("{}; the declared users count as those of a new member", text.status().message());
@@ -160,9 +164,9 @@ Status DeclaredUsers::Open(const Config& config, bool log_is_empty, Origin origi
   Changes changes;
   changes.origin = origin;
   // A backup has no record, and the members that join its cluster share its configuration.
-  const std::string mark = settings->data_dir + "/" + engine::kNewClusterMark;
-  const bool is_restored = log_is_empty ? !settings->restore_from.empty()
-                                        : !text.ok() && ::access(mark.c_str(), F_OK) == 0;
+  const bool is_restored =
+      log_is_empty ? !settings->restore_from.empty()
+                   : !text.ok() && engine::HasOwn(directory_, engine::Part::kNewCluster);
   if (log_is_empty || (is_restored && settings->restore_users == "backup")) {
     Digests initial;
     for (const auto& [name, line] : declared) {
@@ -326,7 +330,8 @@ void DeclaredUsers::WriteRecord(const Digests& record) {
   if (record == record_) return;
   std::string text;
   for (const auto& [name, digest] : record) text += fmt::format("{} {}\n", digest, name);
-  const Status written = engine::WriteFileAtomically(record_path_, WithChecksum(text));
+  const Status written =
+      engine::WriteOwn(directory_, engine::Part::kDeclaredUsers, WithChecksum(text));
   if (written.ok()) {
     record_ = record;
   } else {

@@ -79,7 +79,7 @@ class DeclaredUsers {
 
   // Held while waiting for the disk, so an I/O thread takes it only before it serves the cluster.
   Mutex files_mutex_;
-  std::string record_path_ GUARDED_BY(files_mutex_);
+  std::string directory_ GUARDED_BY(files_mutex_);
   Digests record_ GUARDED_BY(files_mutex_);
   Mutex mutex_;  // taken after files_mutex_
   std::optional<Digests> unrecorded_ GUARDED_BY(mutex_);

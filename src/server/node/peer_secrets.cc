@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 
 namespace metastore::server {
 
@@ -25,8 +26,10 @@ void PeerSecrets::Refresh(const engine::View& view, const std::vector<std::strin
   std::string copy;
   for (const std::string& mark : revocations.marks()) copy += mark + "\n";
   if (const MutexLock lock(mutex_); copy_ == copy) return;
-  const Status written = engine::WriteFileAtomically(path_, copy);
-  if (!written.ok()) return log::warn("{}", written.message());
+  const Status written = engine::WriteOwn(directory_, engine::Part::kRevoked, copy);
+  if (!written.ok()) log::warn("{}", written.message());
+  // The next call tries again, unless a foreign file is in the way.
+  if (!written.ok() && written.code() != Code::kAlreadyExists) return;
   const MutexLock lock(mutex_);
   copy_ = copy;
 }
@@ -45,10 +48,11 @@ void PeerSecrets::Apply(const commands::Revocations& revocations,
   revoked_ = std::move(revoked);
 }
 
-void PeerSecrets::Open(std::string path, const std::vector<std::string>& configured) {
+void PeerSecrets::Open(std::string data_directory, const std::vector<std::string>& configured) {
   constexpr size_t kMaxCopyBytes = 1 << 20;
-  path_ = std::move(path);
-  const Result<std::string> copy = engine::ReadSmallFile(path_, kMaxCopyBytes);
+  directory_ = std::move(data_directory);
+  const Result<std::string> copy =
+      engine::ReadSmallFile(engine::PathOf(directory_, engine::Part::kRevoked), kMaxCopyBytes);
   if (!copy.ok()) return;
   std::istringstream lines(*copy);
   std::vector<std::string> marks;

@@ -28,13 +28,13 @@ class PeerSecrets {
   void Refresh(const engine::View& view, const std::vector<std::string>& configured);
   // Before Refresh, which copies the revocations to this file for a start without the state. The
   // copy is in force until the first Refresh.
-  void Open(std::string path, const std::vector<std::string>& configured);
+  void Open(std::string data_directory, const std::vector<std::string>& configured);
   std::vector<std::string> InForce(std::vector<std::string> configured) const;
 
  private:
   void Apply(const commands::Revocations& revocations, const std::vector<std::string>& configured);
 
-  std::string path_;
+  std::string directory_;
   mutable Mutex mutex_;
   std::string copy_ GUARDED_BY(mutex_);
   std::vector<std::string> revoked_ GUARDED_BY(mutex_);

@@ -8,8 +8,8 @@
 #include "config/config.h"
 #include "config/loader.h"
 #include "config/option_values.h"
-#include "disk/data_directory.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 #include "engine/core/propagated_names.h"
 #include "machine/settings_item.h"
 
@@ -47,8 +47,7 @@ uint8_t ClusterOptionsVersion(const Command& command, commands::Args args) {
 DeclaredSettings::DeclaredSettings(const Config* config, raft::NodeId node)
     : config_(config),
       node_(node),
-      mark_path_(config->settings()->data_dir + "/" + engine::kNewClusterMark),
-      inherits_(engine::ReadSmallFile(mark_path_, 0).code() != Code::kNotFound) {
+      inherits_(engine::HasOwn(config->settings()->data_dir, engine::Part::kNewCluster)) {
   for (const auto& [option, in_file] : config->loaded().given) {
     if (!IsDeclarable(*option)) continue;
     declared_.emplace(option->name, FormatValue(*option, config->loaded().settings));
@@ -134,7 +133,7 @@ bool DeclaredSettings::DropInherited(replica::Replica* replica, const engine::Vi
   }
   inherits_ = false;
   submit_at_ns_ = 0;
-  Status removed = engine::RemoveTree(mark_path_);
+  Status removed = engine::RemoveOwn(config_->settings()->data_dir, engine::Part::kNewCluster);
   if (removed.ok()) removed = engine::SyncDirectory(config_->settings()->data_dir);
   if (!removed.ok()) log::warn("{}", removed.message());
   return true;

@@ -51,7 +51,6 @@ class DeclaredSettings {
 
   const Config* const config_;
   const raft::NodeId node_;
-  const std::string mark_path_;
   std::atomic<bool> stored_{false};
   Mutex mutex_;
   engine::SettingValues declared_ GUARDED_BY(mutex_);

@@ -13,6 +13,7 @@
 #include "config/loader.h"
 #include "config/memory_total.h"
 #include "config/options.h"
+#include "disk/layout.h"
 #include "server/report/overview.h"
 #include "server/report/strain.h"
 
@@ -66,7 +67,9 @@ void DiagnosisSection(const Source& s, Report* out) {
   out->Field("disk_size_bytes", overview.disk_size_bytes);
   out->Field("disk_free_bytes", overview.disk_free_bytes);
   out->Field("disk_reserve_bytes", settings->disk_reserve_bytes);
-  out->Field("lacks_rwf_nowait", RefusesNowaitReads(settings->data_dir + "/IDENTITY") ? 1 : 0);
+  out->Field(
+      "lacks_rwf_nowait",
+      RefusesNowaitReads(engine::PathOf(settings->data_dir, engine::Part::kIdentity)) ? 1 : 0);
   out->Field("data_bytes", overview.engine().sst_bytes + overview.engine().blob_bytes);
   out->Field("resident_bytes", overview.memory().resident_bytes);
   out->Field("memory_limit_bytes", NodeMemory(*settings));

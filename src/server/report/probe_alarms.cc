@@ -1,6 +1,7 @@
 #include "server/report/probe_alarms.h"
 
 #include "disk/damage.h"
+#include "disk/storage.h"
 #include "engine/core/cluster_settings.h"
 #include "machine/shards/published.h"
 #include "server/node/server.h"
@@ -34,6 +35,11 @@ replica::ReplicaInfo InfoForProbes(Server& server) {
                            "assigned and no shard map. "
                            "If other shards are running, restore a later backup of this one. "
                            "Otherwise set cluster-slots even."});
+  }
+  if (engine::storage::IsAwaited()) {
+    info.alarms.push_back({"storage_unavailable",
+                           "The storage is unavailable: no file of the data directory can be "
+                           "written and read. The node serves again when its volume is back."});
   }
   const engine::Damage& damage = engine::Damage::OfProcess();
   if (damage.Has(engine::Damage::kState)) {

@@ -56,14 +56,14 @@ Status ClaimTarget(const std::string& directory) {
   Result<std::vector<std::string>> names = engine::ListDirectory(directory);
   if (!names.ok()) return names.status();
   std::erase(*names, kLostAndFound);
-  std::erase(*names, engine::kRestoringMark);
+  std::erase(*names, NameOf(engine::Part::kRestoring));
   if (!names->empty()) {
     return Status::InvalidArgument(directory +
                                    " is not empty; restore never overwrites data, so "
                                    "choose a new --data-dir");
   }
   // This fails for a concurrent restore, and no node starts on data without an identity.
-  const std::string db = directory + "/db";
+  const std::string db = PathOf(directory, engine::Part::kState);
   return ::mkdir(db.c_str(), 0777) == 0 ? Status::Ok() : engine::ErrnoStatus("create", db, errno);
 }
 
@@ -90,9 +90,10 @@ Result<Rebuilt> Rebuild(const Catalog& catalog, const RestoreSource& source,
     return Status::InvalidArgument(base->name + " is from a newer metaStore; use that version");
   }
   const std::string generation = engine::GenerationName(1);
-  RETURN_IF_ERROR(engine::CreateDirectories(directory + "/db/" + generation));
-  RETURN_IF_ERROR(Unpack(*base, directory + "/db/" + generation));
-  RETURN_IF_ERROR(engine::WriteFileAtomically(directory + "/db/CURRENT", generation + "\n"));
+  const std::string db = PathOf(directory, engine::Part::kState);
+  RETURN_IF_ERROR(engine::CreateDirectories(db + "/" + generation));
+  RETURN_IF_ERROR(Unpack(*base, db + "/" + generation));
+  RETURN_IF_ERROR(engine::WriteFileAtomically(db + "/CURRENT", generation + "\n"));
 
   const Result<std::unique_ptr<engine::Engine>> opened = OpenEngine(directory);
   if (!opened.ok()) return opened.status();
@@ -112,9 +113,8 @@ Result<Rebuilt> Rebuild(const Catalog& catalog, const RestoreSource& source,
         fmt::format("{} is not a backup of shard {}, or the point is before that shard was added",
                     base->name, *source.shard));
   }
-  RETURN_IF_ERROR(
-      engine::WriteFileAtomically(directory + "/" + engine::kBackupMark,
-                                  engine::EncodeIdentity(CatchUpWithSession(state, identity))));
+  RETURN_IF_ERROR(WriteOwn(directory, engine::Part::kBackupMark,
+                           engine::EncodeIdentity(CatchUpWithSession(state, identity))));
 
   std::string summary = fmt::format("Unpacked {} ({}).", base->name, manifest.Describe());
   if (!catalog.choice.empty()) summary.insert(0, catalog.choice + "\n");
@@ -135,9 +135,7 @@ Result<std::string> Restore(const RestoreSource& source, replica::NewClusterOpti
   RETURN_IF_ERROR(ClaimTarget(directory));
   Result<std::string> report = RestoreClaimed(*catalog, source, std::move(target), restored_map);
   if (report.ok()) return report;
-  for (const char* name :
-       {"IDENTITY", engine::kBackupMark, engine::kNewClusterMark, "raft", "db", "LOCK"}) {
-    if (engine::RemoveTree(directory + "/" + name).ok()) continue;
+  if (!RemoveParts(directory, engine::kRestore).ok()) {
     return Status(report.code(),
                   report.status().message() + "; remove what is left in " + directory);
   }

@@ -10,6 +10,7 @@
 #include <set>
 
 #include "disk/file.h"
+#include "disk/layout.h"
 #include "features/backup/state/plan.h"
 
 namespace metastore::backup {
@@ -108,7 +109,7 @@ Result<std::string> RestoreShards(const ShardSources& sources, RestoreSource sou
       RestoreNeeded(sources, std::move(source), directory, peer_urls, &restored);
   if (report.ok()) return report;
   for (const auto& [id, path] : restored) {
-    if (engine::RemoveTree(path).ok()) continue;
+    if (RemoveParts(path, engine::kRestore).ok() && ::rmdir(path.c_str()) == 0) continue;
     return Status(report.code(), report.status().message() + "; remove what is left in " + path);
   }
   if (!existed) ::rmdir(directory.c_str());

@@ -16,6 +16,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "base/task_pool.h"
+#include "disk/layout.h"
 #include "engine/engine.h"
 #include "features/backup/node/control.h"
 #include "replica/replica.h"
@@ -28,8 +29,8 @@ class Backups {
   using Done = std::function<void(const Status&)>;
 
   // `changes` counts the writes that this run has applied.
-  Backups(std::string data_directory, engine::Engine* engine, const Clock* clock,
-          std::function<uint64_t()> changes);
+  Backups(std::string data_directory, std::string backup_dir, engine::Engine* engine,
+          const Clock* clock, std::function<uint64_t()> changes);
 
   // False: one is being made, and `done` never runs. Otherwise the caller asks for a permission to
   // read: a node that has just started, or was away, has not applied all that is acknowledged.
@@ -50,11 +51,14 @@ class Backups {
  private:
   Status WriteFiles();
   Status FailIfCancelled() const;
+  // Fails unless all three folders below may be replaced.
+  Status CheckFolders() const;
 
   const std::string data_directory_;
-  const std::string backup_ = data_directory_ + "/backup";
-  const std::string fresh_ = backup_ + ".new";
-  const std::string old_ = backup_ + ".old";
+  const std::string backup_dir_;  // the option
+  const std::string backup_ = PathOf(data_directory_, engine::Part::kSave);
+  const std::string fresh_ = PathOf(data_directory_, engine::Part::kNewSave);
+  const std::string old_ = PathOf(data_directory_, engine::Part::kOldSave);
   engine::Engine* const engine_;
   const Clock* const clock_;
   const std::function<uint64_t()> changes_;

@@ -49,11 +49,11 @@ BackupService::BackupService(BackupServiceOptions options, const Clock* clock)
             .lendable_bytes = options_.disk_reserve_bytes,
             .free_bytes = replica::FreeDiskBytes,
             .read_barrier = options_.host.read_barrier},
-      saves_(options_.directory, node_.engine, clock, options_.host.changes) {}
+      saves_(options_.directory, options_.backup.directory, node_.engine, clock,
+             options_.host.changes) {}
 
 void BackupService::Start() {
   saves_.Tidy();
-  WarnIfFailed(engine::RemoveTree(StagingDirectory(options_.directory)));
   download_job_.Start([this] { downloads_.Run(); });
   if (!options_.backup.directory.empty()) schedule_job_.Start([this] { scheduler_.Run(); });
   if (options_.backup.archives_log) archive_job_.Start([this] { archiver_.Run(); });
@@ -154,8 +154,8 @@ void BackupService::WatchDisk() {
 
 std::string BackupService::HeldSpaceMessage() const {
   return "The disk is nearly full, and the last SAVE holds " + FormatSize(held_bytes_) +
-         " that the node no longer uses. Remove " + options_.directory +
-         "/backup or run SAVE again.";
+         " that the node no longer uses. Remove " +
+         PathOf(options_.directory, engine::Part::kSave) + " or run SAVE again.";
 }
 
 BackupInfo BackupService::Summary() const {

@@ -13,7 +13,7 @@ namespace metastore::backup {
 namespace {
 
 bool IsSingleBackup(const std::string& path) {
-  return !IsDirectory(path) || Exists(path + "/" + engine::kBackupMark);
+  return !IsDirectory(path) || Exists(PathOf(path, engine::Part::kBackupMark));
 }
 
 Result<Backup> OpenSingleBackup(const std::string& path) {

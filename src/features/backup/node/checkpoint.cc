@@ -20,9 +20,10 @@ namespace {
 constexpr size_t kMaxMarkBytes = 8192;
 
 Result<std::string> CurrentGeneration(const std::string& data_directory) {
-  const Result<uint64_t> number = engine::ReadCurrentGeneration(data_directory + "/db");
+  const std::string db = PathOf(data_directory, engine::Part::kState);
+  const Result<uint64_t> number = engine::ReadCurrentGeneration(db);
   if (!number.ok()) return number.status();
-  return data_directory + "/db/" + engine::GenerationName(*number);
+  return db + "/" + engine::GenerationName(*number);
 }
 
 Result<Manifest> Describe(const std::string& checkpoint, const engine::Identity& identity) {
@@ -90,7 +91,7 @@ Result<Backup> TakeCheckpoint(engine::Engine* engine, const std::string& data_di
   const std::string checkpoint = staging->path() + "/db";
   Result<Manifest> manifest = Status::NotFound();
   RETURN_IF_ERROR(engine::Damage::OfProcess().VerifyState([&] {
-    RETURN_IF_ERROR(engine::RemoveTree(checkpoint));
+    RETURN_IF_ERROR(RemoveOwn(checkpoint, engine::Shape::kDatabase));
     RETURN_IF_ERROR(engine->Checkpoint(checkpoint));
     RETURN_IF_ERROR(engine::ListLiveFiles(checkpoint).status());
     manifest = Describe(checkpoint, *identity);
@@ -109,14 +110,14 @@ Result<Backup> TakeCheckpoint(engine::Engine* engine, const std::string& data_di
                     "the backup was cancelled because it kept deleted data on a nearly full disk; "
                     "try again");
     }));
-    RETURN_IF_ERROR(engine::RemoveTree(checkpoint + "/" + file.name));
+    RETURN_IF_ERROR(RemoveOwn(checkpoint + "/" + file.name, engine::Shape::kAnyFile));
     return source;
   };
   return Backup{checkpoint, std::move(*manifest), open};
 }
 
 Result<Backup> OpenSavedBackup(const std::string& directory) {
-  const std::string mark = directory + "/" + engine::kBackupMark;
+  const std::string mark = PathOf(directory, engine::Part::kBackupMark);
   const Result<std::string> text = engine::ReadSmallFile(mark, kMaxMarkBytes);
   if (!text.ok()) return text.status();
   const Result<engine::Identity> identity = engine::DecodeIdentity(*text);
@@ -154,9 +155,10 @@ Status DropStagedCheckpoints(const std::string& data_directory, uint64_t min_hel
   for (const std::string& name : *names) {
     const std::string checkpoint = staging + "/" + name + "/db";
     if (HeldBytes(checkpoint, data_directory) < min_held_bytes) continue;
+    if (!name.starts_with(kTemporaryPrefix)) continue;
     // Renamed first, so that its backup cannot take a partial listing for the whole.
     RETURN_IF_ERROR(engine::Rename(checkpoint, checkpoint + ".dropped"));
-    RETURN_IF_ERROR(engine::RemoveTree(checkpoint + ".dropped"));
+    RETURN_IF_ERROR(RemoveOwn(checkpoint + ".dropped", engine::Shape::kDatabase));
   }
   return Status::Ok();
 }

@@ -14,7 +14,7 @@ namespace metastore::backup {
 
 // Holds the checkpoints of the backups in progress.
 inline std::string StagingDirectory(const std::string& data_directory) {
-  return data_directory + "/backup.tmp";
+  return PathOf(data_directory, engine::Part::kStaging);
 }
 
 // Reads the file of the running node, and reports its damage to engine::Damage.

@@ -14,6 +14,7 @@ struct BackupInfo {
   int64_t started_ms = 0;  // of the one being made; 0: none is
   int64_t last_ms = 0;     // when the last one was ready; before the first: when the node started
   int64_t last_took_ms = -1;  // -1: there was none
+  int64_t asked_ms = 0;       // when the last one was asked for; 0: none was in this run
   bool last_failed = false;
   int64_t stored_ms = 0;  // when the one on disk was made, also by an earlier run; 0: there is none
   uint64_t changes_since = 0;  // applied writes that changed data, since last_ms

@@ -54,7 +54,8 @@ void LogArchiver::Run() {
     due_ns = now_ns + (failed ? std::min(kRetryNs, interval_ns) : interval_ns);
   }
   Status last = CatchUp();
-  if (last.ok() && !archiving_mark_.empty()) last = engine::RemoveTree(archiving_mark_);
+  if (last.ok() && !archiving_mark_.empty())
+    last = RemoveOwn(archiving_mark_, engine::Shape::kEmpty);
   job_->Report(last);
 }
 

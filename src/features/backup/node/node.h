@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/status.h"
+#include "disk/layout.h"
 #include "engine/engine.h"
 #include "wal/log_store.h"
 
@@ -30,7 +31,9 @@ struct Node {
   uint64_t Headroom() const {
     uint64_t taken = 0;
     std::error_code error;
-    for (std::filesystem::directory_iterator file(data_directory + "/raft", error), end;
+    for (std::filesystem::directory_iterator
+             file(PathOf(data_directory, engine::Part::kLog), error),
+         end;
          !error && file != end; file.increment(error)) {
       std::error_code deleted;
       const uintmax_t size = file->file_size(deleted);

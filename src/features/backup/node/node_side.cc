@@ -1,8 +1,12 @@
 #include "features/backup/node/node_side.h"
 
+#include <sys/stat.h>
+
 #include <algorithm>
+#include <filesystem>
 
 #include "config/config.h"
+#include "config/loader.h"
 #include "features/backup/node/backup_service.h"
 #include "features/backup/node/options.h"
 #include "replica/threaded_replica.h"
@@ -61,6 +65,23 @@ void AddFields(const BackupInfo& info, int64_t now_ms, server::Report* out) {
   out->Field("log_archive_index", info.archived_index).Gauge("Last entry in the log archive.");
 }
 
+// A job from the time of Redis sends BGSAVE and then copies the RDB file, which nothing renews.
+void AddStaleRdbAlarm(const server::Config& config, int64_t saved_ms, server::Report* report) {
+  const server::Loaded& loaded = config.loaded();
+  std::vector<std::filesystem::path> places = {config.settings()->data_dir};
+  if (loaded.dialect == server::Dialect::kRedis) places.emplace_back(loaded.redis_dir);
+  for (const std::filesystem::path& place : places) {
+    const std::string path = place / loaded.dbfilename;
+    struct stat file = {};
+    if (::stat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) continue;
+    if (file.st_mtim.tv_sec * 1000 + file.st_mtim.tv_nsec / 1'000'000 >= saved_ms) continue;
+    return report->alarms.push_back(
+        {"stale_rdb_file", "SAVE and BGSAVE do not write " + path +
+                               ", so a job that copies it gets old data. Change that job "
+                               "(docs/operating/migration.md), and move the file away."});
+  }
+}
+
 }  // namespace
 
 std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts) {
@@ -99,6 +120,9 @@ void Describe(server::Server& server, server::Report* report) {
     report->alarms.push_back(
         {"backup_failed",
          "The last backup failed. Fix the cause given in the log and run BGSAVE."});
+  }
+  if (const int64_t saved_ms = info.asked_ms != 0 ? info.asked_ms : info.stored_ms; saved_ms != 0) {
+    AddStaleRdbAlarm(server.config(), saved_ms, report);
   }
   report->alarms.insert(report->alarms.end(), info.alarms.begin(), info.alarms.end());
 }

@@ -12,6 +12,7 @@
 #include "base/text/operator_text.h"
 #include "disk/damage.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 
 namespace metastore::backup {
 namespace {
@@ -20,6 +21,7 @@ using Names = std::vector<std::string>;
 
 constexpr std::string_view kManifestKind = "manifest";
 constexpr size_t kNumberDigits = 10;
+constexpr std::string_view kManifestName = "%%%%%%%%%%-#T%%%%%%Z.manifest";
 // backup-dir, cluster, node.
 constexpr int kMaxDepth = 2;
 
@@ -30,12 +32,34 @@ Result<Names> ListIfPresent(const std::string& directory) {
   return names;
 }
 
+// For a path whose name is ours. A folder or a link of that name is not.
+Status RemoveFile(const std::string& path) {
+  return HasOwn(path, engine::Shape::kAnyFile) ? RemoveOwn(path, engine::Shape::kAnyFile)
+                                               : Status::Ok();
+}
+
+// Whether StoredName can give this name.
+bool IsStoredName(std::string_view name) {
+  constexpr size_t kCrcBytes = 10;  // with the two dashes
+  return engine::MatchesName("#-???????\?-", name.substr(0, name.find('-') + kCrcBytes)) &&
+         engine::ShapeOfEntry(engine::Shape::kDatabase, name.substr(name.find('-') + kCrcBytes));
+}
+
+// Whether it is the file of an OutputFile that was writing a part of a repository.
+bool IsTemporaryName(std::string_view name) {
+  constexpr size_t kSuffixBytes = 7 + kTemporarySuffix.size();
+  const std::string_view stem = name.substr(0, name.size() - kSuffixBytes);
+  return engine::MatchesName(".??????.tmp", name.substr(stem.size())) &&
+         (stem == "segment" || engine::MatchesName(kManifestName, stem) ||
+          engine::ShapeOfEntry(engine::Shape::kDatabase, stem));
+}
+
 Status RemoveIf(const std::string& directory,
                 const std::function<bool(const std::string&)>& remove) {
   const Result<Names> names = ListIfPresent(directory);
   if (!names.ok()) return names.status();
   for (const std::string& name : *names) {
-    if (remove(name)) RETURN_IF_ERROR(engine::RemoveTree(directory + "/" + name));
+    if (remove(name)) RETURN_IF_ERROR(RemoveFile(directory + "/" + name));
   }
   return Status::Ok();
 }
@@ -145,10 +169,8 @@ Result<Names> Repository::Manifests() const {
   const std::string directory = path_ + "/backups/";
   Result<Names> names = ListIfPresent(directory);
   if (!names.ok()) return names;
-  std::erase_if(*names, [](const std::string& name) {
-    return !name.ends_with(kManifestSuffix) ||
-           name.find_first_not_of("0123456789") != kNumberDigits;
-  });
+  std::erase_if(*names,
+                [](const std::string& name) { return !engine::MatchesName(kManifestName, name); });
   for (std::string& name : *names) name = directory + name;
   return names;
 }
@@ -256,7 +278,7 @@ Status Repository::DropNewestLog(uint64_t bytes) const {
   if (!segments->empty()) segments->pop_back();  // it tells the archiver where to resume
   for (uint64_t freed = 0; freed < bytes && !segments->empty(); segments->pop_back()) {
     freed += FileBytes(segments->back().path);
-    RETURN_IF_ERROR(engine::RemoveTree(segments->back().path));
+    RETURN_IF_ERROR(RemoveFile(segments->back().path));
   }
   return Status::Ok();
 }
@@ -282,17 +304,18 @@ Status Repository::Prune(size_t keep, int64_t interval_ms, int64_t since_ms) con
     span_ms = std::abs(newest_ms - manifest->taken_ms);
   }
   // Manifests go first, so that a crash leaves none without its files.
-  for (const std::string& path : *expired) RETURN_IF_ERROR(engine::RemoveTree(path));
+  for (const std::string& path : *expired) RETURN_IF_ERROR(RemoveFile(path));
   if (!expired->empty()) RETURN_IF_ERROR(engine::SyncDirectory(path_ + "/backups"));
   RETURN_IF_ERROR(RemoveTemporaryFiles(path_ + "/backups"));
-  RETURN_IF_ERROR(
-      RemoveIf(path_ + "/files", [&](const std::string& name) { return !needed.contains(name); }));
+  RETURN_IF_ERROR(RemoveIf(path_ + "/files", [&](const std::string& name) {
+    return IsTemporaryName(name) || (IsStoredName(name) && !needed.contains(name));
+  }));
 
   const Result<std::vector<Segment>> segments = Segments();
   if (!segments.ok()) return segments.status();
   // The last segment tells the archiver where to resume.
   for (size_t i = 0; i + 1 < segments->size() && (*segments)[i].last <= oldest_index; ++i) {
-    RETURN_IF_ERROR(engine::RemoveTree((*segments)[i].path));
+    RETURN_IF_ERROR(RemoveFile((*segments)[i].path));
   }
   return Status::Ok();
 }
@@ -312,8 +335,7 @@ Result<Backup> OpenStoredBackup(const std::string& manifest_path) {
 }
 
 Status RemoveTemporaryFiles(const std::string& directory) {
-  return RemoveIf(directory,
-                  [](const std::string& name) { return name.ends_with(kTemporarySuffix); });
+  return RemoveIf(directory, IsTemporaryName);
 }
 
 }  // namespace metastore::backup

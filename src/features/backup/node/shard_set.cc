@@ -6,8 +6,8 @@
 #include <utility>
 #include <vector>
 
-#include "base/glob.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 #include "features/backup/node/frames.h"
 #include "machine/fields.h"
 
@@ -17,8 +17,8 @@ namespace {
 constexpr std::string_view kShardSetKind = "shard manifest";
 
 bool IsArchiveOfShard(std::string_view name) {
-  return GlobMatch("shard-[0-9]*-[0-9]*.msb", name, /*ignore_case=*/false) &&
-         name.find('/') == std::string_view::npos;
+  // The stamp is in milliseconds, which tells it from the dates in names that people choose.
+  return engine::MatchesName("shard-#-%%%%%%%%%%%%%.msb", name);
 }
 
 }  // namespace
@@ -70,7 +70,7 @@ Status ShardSet::Write() const {
   for (const std::string& name : *names) {
     const auto is_it = [&name](const auto& archive) { return archive.second == name; };
     if (!IsArchiveOfShard(name) || std::ranges::any_of(archives, is_it)) continue;
-    RETURN_IF_ERROR(engine::RemoveTree(directory + "/" + name));
+    RETURN_IF_ERROR(RemoveOwn(directory + "/" + name, engine::Shape::kAnyFile));
   }
   return Status::Ok();
 }

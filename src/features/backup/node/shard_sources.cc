@@ -51,7 +51,8 @@ Result<ShardSources> ShardSources::Find(const std::vector<std::string>& from,
     }
     if (set.code() != Code::kNotFound) return set.status();
     // A single backup chooses its own repositories.
-    if (!IsDirectory(path) || Exists(path + "/" + engine::kBackupMark)) return ShardSources{from};
+    if (!IsDirectory(path) || Exists(PathOf(path, engine::Part::kBackupMark)))
+      return ShardSources{from};
     const Result<std::vector<Repository>> found = Repository::FindAll(path);
     if (!found.ok() || found->empty()) return ShardSources{from};
     repositories.insert(repositories.end(), found->begin(), found->end());

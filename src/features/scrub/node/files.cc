@@ -57,20 +57,21 @@ Status File::Verify(const engine::ReadRules& rules) const {
 // The checkpoint is deleted at once, because its links would keep deleted data on the disk.
 Status ListStateFiles(engine::Engine* engine, const std::string& data_directory,
                       std::vector<File>* files) {
-  const std::string scratch = ScratchOf(data_directory);
-  RETURN_IF_ERROR(engine::RemoveTree(scratch));
+  const std::string scratch = PathOf(data_directory, engine::Part::kScrubScratch);
+  RETURN_IF_ERROR(RemoveOwn(data_directory, engine::Part::kScrubScratch));
   RETURN_IF_ERROR(engine::CreateDirectories(scratch));
   Status status = engine->Checkpoint(scratch + "/db");
   if (status.ok()) status = ListCheckpoint(scratch + "/db", data_directory, files);
-  const Status removed = engine::RemoveTree(scratch);
+  const Status removed = RemoveOwn(data_directory, engine::Part::kScrubScratch);
   return status.ok() ? removed : status;
 }
 
 Status ListLogFiles(const std::string& data_directory, std::vector<File>* files) {
-  const std::string log = data_directory + "/raft";
+  const std::string log = PathOf(data_directory, engine::Part::kLog);
   const Result<std::vector<std::string>> names = engine::ListDirectory(log);
   RETURN_IF_ERROR(names.status());
-  files->push_back({Damage::kIdentity, data_directory, "IDENTITY"});
+  files->push_back(
+      {Damage::kIdentity, data_directory, std::string(NameOf(engine::Part::kIdentity))});
   for (const std::string& name : *names) {
     const std::optional<uint32_t> segment = engine::SegmentNumber(name);
     if (segment)

@@ -32,9 +32,4 @@ Status ListStateFiles(engine::Engine* engine, const std::string& data_directory,
 // Adds IDENTITY and the log's files. Spare files count, because the log reuses their sectors.
 Status ListLogFiles(const std::string& data_directory, std::vector<File>* files);
 
-// Holds a checkpoint during ListStateFiles, and after a crash.
-inline std::string ScratchOf(const std::string& data_directory) {
-  return data_directory + "/scrub.tmp";
-}
-
 }  // namespace metastore::scrub

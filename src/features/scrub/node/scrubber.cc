@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "config/config.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 #include "replica/part.h"
 #include "replica/threaded_replica.h"
 
@@ -36,7 +37,8 @@ Scrubber::Scrubber(const server::NodeParts& parts)
       node_id_(static_cast<uint32_t>(parts.replica.MakePartHost().id)),
       saved_ns_(server_.clock().BootNs()) {
   Progress stored;
-  const Result<std::string> text = engine::ReadSmallFile(directory_ + "/SCRUB", kMaxRecordBytes);
+  const Result<std::string> text =
+      engine::ReadSmallFile(PathOf(directory_, engine::Part::kScrub), kMaxRecordBytes);
   std::istringstream record(text.ok() ? *text : "");
   record >> stored.created_s >> stored.started_s >> stored.completed_s >> stored.position >>
       stored.failed;
@@ -51,8 +53,6 @@ Scrubber::Scrubber(const server::NodeParts& parts)
 }
 
 void Scrubber::Start() {
-  const Status removed = engine::RemoveTree(ScratchOf(directory_));
-  if (!removed.ok()) log::warn("{}", removed.message());
   ticker_.emplace("scrub", kTickInterval, [this] { Tick(); });
 }
 
@@ -175,8 +175,7 @@ Status Scrubber::Verify(const File& file) {
 
 void Scrubber::RepairIdentity() {
   if (!Damage::OfProcess().Has(Damage::kIdentity) || !identity_.ok()) return;
-  if (!engine::WriteFileAtomically(directory_ + "/IDENTITY", EncodeIdentity(*identity_)).ok())
-    return;
+  if (!WriteOwn(directory_, engine::Part::kIdentity, EncodeIdentity(*identity_)).ok()) return;
   Damage::OfProcess().Clear(Damage::kIdentity);
   log::warn("wrote the file IDENTITY again");
 }
@@ -206,7 +205,7 @@ void Scrubber::Save() {
   const std::string record = fmt::format("{} {} {} {} {:d}\n", p.created_s, p.started_s,
                                          p.completed_s, p.position, p.failed);
   if (std::exchange(saved_, record) == record) return;
-  const Status written = engine::WriteFileAtomically(directory_ + "/SCRUB", record);
+  const Status written = WriteOwn(directory_, engine::Part::kScrub, record);
   if (!written.ok()) log::warn("cannot store the position of the scrub: {}", written.message());
 }
 

@@ -7,6 +7,7 @@
 #include "base/mutex.h"
 #include "base/parse.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 #include "features/search/derived/checkpoint.h"
 
 namespace metastore::search {
@@ -112,7 +113,7 @@ void Follower::ListIndexes(const engine::View& view, int64_t now_ms) {
     uint64_t id = 0;
     if (ParseUint64(name, &id) && (ids.contains(id) || engine::EntryOf(id) > AppliedIndex(view)))
       continue;
-    (void)engine::RemoveTree(options_.directory + "/" + name);
+    (void)engine::RemoveOwnEntry(options_.directory, engine::Shape::kCheckpoints, name);
   }
 }
 

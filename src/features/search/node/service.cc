@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/ticker.h"
 #include "config/config.h"
+#include "disk/layout.h"
 #include "features/search/arguments.h"
 #include "features/search/derived/follower.h"
 #include "features/search/index_trees.h"
@@ -72,7 +73,7 @@ class Service final : public server::NodeService {
  public:
   explicit Service(const server::NodeParts& parts)
       : server_(parts.server),
-        follower_({server_.config().settings()->data_dir + "/search"}),
+        follower_({engine::PathOf(server_.config().settings()->data_dir, engine::Part::kSearch)}),
         idle_watch_(&parts.replica, parts.new_lane()) {
     server_.Provide(this);
   }

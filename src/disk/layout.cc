@@ -1,0 +1,254 @@
+#include "disk/layout.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <cstdio>
+
+#include "base/log.h"
+#include "disk/damage.h"
+#include "disk/file.h"
+#include "disk/storage.h"
+
+namespace metastore::engine {
+namespace {
+
+struct Row {
+  Part part;
+  std::string_view name;
+  Shape shape;
+  std::string_view writer;
+  unsigned flags;
+};
+
+using enum Part;
+// tests/project/data_directory_test.py compares this table with the manual's. The order matters
+// after a crash between two removals or moves: the next start must still find the damage that
+// caused a replacement, and the marks of an unfinished restore.
+constexpr Row kRows[] = {
+    {kState, "db", Shape::kGenerations, "engine", kSetAside | kUnused | kRestore | kCopied},
+    {kDamaged, "DAMAGED", Shape::kFinding, "repair", kSetAside},
+    {kLog, "raft", Shape::kSegments, "log", kSetAside | kUnused | kRestore},
+    {kLogSize, "raft.size", Shape::kBinary, "log", kSetAside | kUnused | kRestore},
+    {kIdentity, "IDENTITY", Shape::kAnyFile, "start", kSetAside | kUnused | kRestore | kCopied},
+    {kBackupMark, "BACKUP", Shape::kIdentity, "restore", kRestore},
+    {kNewCluster, "NEW_CLUSTER", Shape::kEmpty, "restore", kRestore},
+    {kRestored, "RESTORED", Shape::kArguments, "restore", kRestore},
+    {kLock, "LOCK", Shape::kEmpty, "start", kRestore},
+    {kRestoring, "RESTORING", Shape::kEmpty, "restore", kRestore},
+    {kReplacing, "REPLACING", Shape::kNumbers, "start", 0},
+    {kDefaults, "defaults", Shape::kNumbers, "start", 0},
+    {kDeclaredUsers, "DECLARED_USERS", Shape::kDigests, "users", 0},
+    {kRevoked, "REVOKED", Shape::kDigests, "users", 0},
+    {kRepairs, "REPAIRS", Shape::kNumbers, "repair", 0},
+    {kScrub, "SCRUB", Shape::kNumbers, "scrub", kDisposable},
+    {kUsage, "USAGE", Shape::kBinary, "eviction", kDisposable},
+    {kSearch, "search", Shape::kCheckpoints, "search", kDisposable},
+    {kSave, "backup", Shape::kSave, "SAVE", kDisposable},
+    {kNewSave, "backup.new", Shape::kSave, "SAVE", 0},
+    {kOldSave, "backup.old", Shape::kSave, "SAVE", 0},
+    {kStaging, "backup.tmp", Shape::kStages, "backup", kScratch},
+    {kScrubScratch, "scrub.tmp", Shape::kStage, "scrub", kScratch},
+    {kSnapshotIn, "snapshot/in", Shape::kDatabase, "snapshot", 0},
+    {kSnapshotOut, "snapshot/out", Shape::kGenerations, "snapshot", kScratch},
+    {kRepairScratch, "repair", Shape::kSave, "repair", kScratch},
+    {kFormerFiles, "damaged-", Shape::kSave, "repair", kDisposable},
+};
+static_assert(std::ranges::all_of(kRows, [](const Row& row) {
+  return &row == &kRows[static_cast<size_t>(row.part)];
+}));
+
+// The entries of each kind of folder. A name that a release has used must stay here.
+constexpr struct {
+  Shape folder;
+  std::string_view names;
+  Shape entry;
+} kEntries[] = {
+    {Shape::kDatabase,
+     "#.sst #.blob #.log #.dbtmp CURRENT IDENTITY LOCK LOG LOG.old.# MANIFEST-# OPTIONS-# "
+     "OPTIONS-#.dbtmp SNAPSHOT-MANIFEST SNAPSHOT-MANIFEST.tmp",
+     Shape::kAnyFile},
+    {Shape::kGenerations, "CURRENT CURRENT.tmp", Shape::kAnyFile},
+    {Shape::kGenerations, "%%%%%# %%%%%#.tmp", Shape::kDatabase},
+    {Shape::kSegments, "%%%%%#.log", Shape::kAnyFile},
+    {Shape::kCheckpoints, "# #.tmp", Shape::kBinary},
+    {Shape::kSave, "BACKUP BACKUP.tmp", Shape::kAnyFile},
+    {Shape::kSave, "db", Shape::kGenerations},
+    {Shape::kStage, "db db.tmp db.dropped", Shape::kDatabase},
+    {Shape::kStages, "metastore-??????", Shape::kStage},
+};
+
+const Row& RowOf(Part part) { return kRows[static_cast<size_t>(part)]; }
+
+bool Matches(std::string_view pattern, std::string_view name) {
+  for (const char wanted : pattern) {
+    const size_t digits = std::min(name.find_first_not_of("0123456789"), name.size());
+    const bool is_number = wanted == '#' || wanted == '%';
+    if (is_number ? digits == 0 : name.empty() || (wanted != '?' && wanted != name[0]))
+      return false;
+    name.remove_prefix(wanted == '#' ? digits : 1);
+  }
+  return name.empty();
+}
+
+// A damaged file is still ours, so it may be short or zeroed, and one of eight bytes may be wrong.
+bool IsMadeOf(std::string_view head, std::string_view alphabet) {
+  const auto is_wrong = [alphabet](char c) { return c != 0 && alphabet.find(c) == alphabet.npos; };
+  return std::ranges::count_if(head, is_wrong) <= (head.size() >= 8 ? 1 : 0);
+}
+
+bool BeginsAs(Shape shape, std::string_view head) {
+  const auto has = [head](std::string_view text) { return head.find(text) != head.npos; };
+  switch (shape) {
+    case Shape::kNumbers:
+      return IsMadeOf(head, "0123456789 .-\n");
+    case Shape::kDigests:
+      return IsMadeOf(head.substr(0, 64), "0123456789abcdef?!r \n");
+    case Shape::kBinary:  // Each begins with a big-endian number whose first byte is zero.
+      return head.empty() || head[0] == 0 || head.substr(1, 2) == std::string_view("\0\0", 2);
+    case Shape::kFinding:  // Releases up to 0.7.0 write most findings without a prefix.
+      return head.starts_with(kFatalPrefix) || head.starts_with(kFoundPrefix) ||
+             IsMadeOf(head, "") ||
+             ((has("/db") || has("/snapshot/")) && head.find('\n') >= head.size() - 1);
+    case Shape::kArguments:
+      return head.empty() || head.starts_with("--from\n") || head.starts_with("--shard\n");
+    case Shape::kIdentity:
+      return IsMadeOf(head.substr(0, 18), "metastore-identity");
+    default:
+      return head.empty();
+  }
+}
+
+Status Foreign(const std::string& path) {
+  return {Code::kAlreadyExists,
+          path + " was not written by metaStore and is left alone; move it if the path is needed"};
+}
+
+// kNotFound if there is nothing at the path.
+Status Examine(const std::string& path, Shape shape) {
+  constexpr size_t kHeadBytes = 4096;
+  struct stat about = {};
+  if (::lstat(path.c_str(), &about) != 0) {
+    return errno == ENOENT ? Status::NotFound() : ErrnoStatus("examine", path, errno);
+  }
+  if (shape >= Shape::kDatabase) return S_ISDIR(about.st_mode) ? Status::Ok() : Foreign(path);
+  if (!S_ISREG(about.st_mode)) return Foreign(path);
+  if (shape == Shape::kAnyFile) return Status::Ok();
+  const Result<std::string> head = ReadFileHead(path, kHeadBytes);
+  // Only its name is known of a file with a bad sector, and that file must be replaceable.
+  if (!head.ok()) return head.code() == Code::kCorruption ? Status::Ok() : head.status();
+  return BeginsAs(shape, *head) ? Status::Ok() : Foreign(path);
+}
+
+// Visits all that is ours, and returns the first failure.
+Status Walk(const std::string& path, std::optional<Shape> shape, bool removes) {
+  Status result = shape ? Examine(path, *shape) : Foreign(path);
+  if (result.ok() && shape >= Shape::kDatabase) {
+    const Result<std::vector<std::string>> names = ListDirectory(path);
+    result = names.status();
+    for (const std::string& name : names.ok() ? *names : std::vector<std::string>()) {
+      const Status entry = Walk(path + "/" + name, ShapeOfEntry(*shape, name), removes);
+      if (result.ok()) result = entry;
+    }
+  }
+  if (result.ok() && removes && std::remove(path.c_str()) != 0 && errno != ENOENT) {
+    return ErrnoStatus("remove", path, errno);
+  }
+  return result.code() == Code::kNotFound ? Status::Ok() : result;
+}
+
+Status UnlessForeign(Status status) {
+  return status.code() == Code::kAlreadyExists ? Status::Ok() : std::move(status);
+}
+
+}  // namespace
+
+std::string_view NameOf(Part part) { return RowOf(part).name; }
+
+std::string PathOf(const std::string& directory, Part part) {
+  return directory + "/" + std::string(NameOf(part));
+}
+
+bool MatchesName(std::string_view patterns, std::string_view name) {
+  const size_t space = patterns.find(' ');
+  return Matches(patterns.substr(0, space), name) ||
+         (space != patterns.npos && MatchesName(patterns.substr(space + 1), name));
+}
+
+std::optional<Shape> ShapeOfEntry(Shape folder, std::string_view name) {
+  for (const auto& rule : kEntries) {
+    if (rule.folder == folder && MatchesName(rule.names, name)) return rule.entry;
+  }
+  return std::nullopt;
+}
+
+bool HasOwn(const std::string& path, Shape shape) { return Examine(path, shape).ok(); }
+
+bool HasOwn(const std::string& directory, Part part) {
+  return HasOwn(PathOf(directory, part), RowOf(part).shape);
+}
+
+Status CheckOwn(const std::string& path, Shape shape) { return Walk(path, shape, false); }
+
+Status CheckOwn(const std::string& directory, Part part) {
+  return CheckOwn(PathOf(directory, part), RowOf(part).shape);
+}
+
+Status RemoveOwn(const std::string& path, Shape shape) {
+  storage::ExitIfMoved();
+  return Walk(path, shape, /*removes=*/true);
+}
+
+Status RemoveOwn(const std::string& directory, Part part) {
+  return RemoveOwn(PathOf(directory, part), RowOf(part).shape);
+}
+
+Status RemoveOwnEntry(const std::string& folder, Shape shape, const std::string& name) {
+  const std::optional<Shape> entry = ShapeOfEntry(shape, name);
+  return entry ? UnlessForeign(RemoveOwn(folder + "/" + name, *entry)) : Status::Ok();
+}
+
+Status WriteOwn(const std::string& directory, Part part, std::string_view bytes) {
+  RETURN_IF_ERROR(CheckOwn(directory, part));
+  // A crash may have left it. If it is foreign, the write uses another name.
+  const Shape draft = part == kIdentity ? Shape::kIdentity : RowOf(part).shape;
+  (void)RemoveOwn(PathOf(directory, part) + ".tmp", draft);
+  return WriteFileAtomically(PathOf(directory, part), bytes);
+}
+
+Status RemoveParts(const std::string& directory, PartFlag flag) {
+  for (const Row& row : kRows) {
+    if ((row.flags & flag) == 0) continue;
+    RETURN_IF_ERROR(UnlessForeign(RemoveOwn(directory, row.part)));
+    RETURN_IF_ERROR(SyncDirectory(directory));
+  }
+  return Status::Ok();
+}
+
+Result<std::string> SetAside(const std::string& directory, int64_t now_ms) {
+  std::string aside = PathOf(directory, kFormerFiles) + std::to_string(now_ms);
+  if (::mkdir(aside.c_str(), 0777) != 0) return ErrnoStatus("create directory", aside, errno);
+  for (const Row& row : kRows) {
+    const std::string path = PathOf(directory, row.part);
+    // An operator may have linked the state or the log to another disk. The link then moves.
+    const bool is_in_use =
+        row.shape >= Shape::kDatabase ? ListDirectory(path).ok() : HasOwn(directory, row.part);
+    if ((row.flags & kSetAside) == 0 || !is_in_use) continue;
+    RETURN_IF_ERROR(Rename(path, PathOf(aside, row.part)));
+    RETURN_IF_ERROR(SyncDirectory(directory));
+  }
+  return aside;
+}
+
+void TidyDirectory(const std::string& directory) {
+  for (const Row& row : kRows) {
+    const std::string path = PathOf(directory, row.part);
+    // Nothing shows who made an empty folder.
+    const Result<std::vector<std::string>> names = ListDirectory(path);
+    const bool removes = (row.flags & kScratch) != 0 && names.ok() && !names->empty();
+    const Status tidied = Walk(path, row.shape, removes);
+    if (!tidied.ok()) log::warn("{}: {}", row.writer, tidied.message());
+  }
+}
+
+}  // namespace metastore::engine
