@@ -23,6 +23,14 @@ crowds-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore
 	CELLS='$(or $(CELLS),.)' $(PYTHON_TEST) tests/features/crowds_test.py
 
+.PHONY: storage-crossing-test
+## storage-crossing-test: Crosses foreign files with all that removes files, and outages of the
+##   storage with what happens during them.
+storage-crossing-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore preloads
+	CELLS=all $(PYTHON_TEST) tests/features/foreign_files_crossing_test.py
+	CELLS=all WORKERS=16 $(PYTHON_TEST) tests/features/outage_crossing_test.py
+
 .PHONY: damage-crossing-test
 ## damage-crossing-test: Crosses the files of a data directory with damages, roles and next events.
 ##   CELLS selects cells by a regular expression.

@@ -328,6 +328,10 @@ Status OpenStorage(Node* node) {
   log::info("Starting with RocksDB persistent storage");
   engine::LogStore* const log = node->log_store.get();
   SelfRepair& repair = *node->repair;
+  // An operator may have given the log or the state a volume of its own.
+  for (const engine::Part part : {engine::Part::kLog, engine::Part::kState}) {
+    engine::storage::PinIfElsewhere(node->settings->data_dir, part);
+  }
   repair.Start(*log, node->founding.id);
   Status opened = OpenEngine(node);
   if (!opened.ok() && opened.code() != Code::kNoSpace && log->hard_state().term > 0) {
@@ -653,7 +657,7 @@ int Main(const std::vector<std::string>& flags) {
                 node.settings->log_format == "json" ? log::Format::kJson : log::Format::kText);
   if (!status.ok()) {
     std::fprintf(stderr, "metaStore: %s\n", status.message().c_str());
-    return cli::kExitBadFlags;
+    return engine::storage::MayPass(status.message()) ? 1 : cli::kExitBadFlags;
   }
   CertificateWatch certificates(*node.settings);
   status = node.tls.Load(*node.settings);
@@ -666,7 +670,7 @@ int Main(const std::vector<std::string>& flags) {
   if (access(identity.c_str(), F_OK) == 0 || errno == EIO) {
     engine::storage::Pin(node.settings->data_dir);
   }
-  RestartAfterOutage(*node.settings, &node.tls);
+  AwaitStorage(*node.settings, &node.tls);
   engine::DropCachedPages(identity);
   StartupWait wait(node.signals);
   status = SetOwnId(&node, &wait);
@@ -674,7 +678,7 @@ int Main(const std::vector<std::string>& flags) {
   if (!status.ok()) return Fail(status, cli::kExitBadFlags);
   status = OpenNode(&node, &wait);
   if (wait.interrupted()) return 0;
-  if (!status.ok()) RestartAfterOutage(*node.settings, &node.tls);
+  if (!status.ok() && AwaitStorage(*node.settings, &node.tls)) RestartProcess();
   if (!status.ok()) return Fail(WithRemedyForDamage(status));
   if (!node.repair->lacks_state()) return Serve(&node, &certificates);
   status = node.repair->FetchState(node.replica.get(), &wait);

@@ -205,6 +205,7 @@ void StartupWait::Report(const std::string& reason) {
 bool StartupWait::Sleep(int ms) {
   const timespec timeout{ms / 1000, int64_t{ms % 1000} * 1'000'000};
   interrupted_ = interrupted_ || sigtimedwait(&signals_, nullptr, &timeout) > 0;
+  if (interrupted_) engine::storage::StopWaiting();
   return !interrupted_;
 }
 

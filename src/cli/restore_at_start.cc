@@ -111,8 +111,9 @@ Status RestoreFirstMember(const server::Settings& settings, StartupWait* wait) {
   RETURN_IF_ERROR(engine::CreateDirectories(settings.data_dir));
   // The mark allows the next start to delete, so it must never stand beside older data.
   for (const Part part : {Part::kLog, Part::kState}) {
-    if (::access(PathOf(settings.data_dir, part).c_str(), F_OK) == 0)
-      return CheckWasRestored(settings);
+    if (::access(PathOf(settings.data_dir, part).c_str(), F_OK) != 0) continue;
+    log::warn("{} already exists", PathOf(settings.data_dir, part));
+    return CheckWasRestored(settings);
   }
   const Result<int> mark = LockProgressMark(settings);
   RETURN_IF_ERROR(mark.status());

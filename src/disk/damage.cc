@@ -113,11 +113,12 @@ void Damage::Stop(const std::string& failure) {
 void Damage::WriteMarker(const std::string& text) {
   const Status written = WriteOwn(directory_, engine::Part::kDamaged, text + "\n");
   if (written.ok()) return;
-  if (written.code() == Code::kAlreadyExists || storage::MayPass(written.message())) {
-    return log::warn("{}", written.message());
-  }
-  EndProcess(kExitBadDisk, text + ". The node cannot record this (" + written.message() +
-                               "); replace its disk, and add it again with an empty directory");
+  if (storage::MayPass(written.message())) return log::warn("{}", written.message());
+  const char* const remedy = written.code() == Code::kAlreadyExists
+                                 ? ""
+                                 : "; replace its disk, and add it again with an empty directory";
+  EndProcess(kExitBadDisk,
+             text + ". The node cannot record this (" + written.message() + ")" + remedy);
 }
 
 }  // namespace metastore::engine

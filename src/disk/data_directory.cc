@@ -213,7 +213,7 @@ Result<Identity> DataDirectory::Peek(const std::string& path) {
         path);
   }
   // Beside our log, whatever is in this file is a damaged identity.
-  if (const Status own = CheckOwn(PathOf(path, Part::kIdentity), Shape::kIdentity);
+  if (const Status own = CheckOwn(path, Part::kIdentity);
       own.code() == Code::kAlreadyExists && !HasLog(path)) {
     return Status::InvalidArgument(own.message());
   }

@@ -6,6 +6,7 @@
 #include <cstdio>
 
 #include "base/log.h"
+#include "base/text/encodings.h"
 #include "disk/damage.h"
 #include "disk/file.h"
 #include "disk/storage.h"
@@ -30,7 +31,7 @@ constexpr Row kRows[] = {
     {kDamaged, "DAMAGED", Shape::kFinding, "repair", kSetAside},
     {kLog, "raft", Shape::kSegments, "log", kSetAside | kUnused | kRestore},
     {kLogSize, "raft.size", Shape::kBinary, "log", kSetAside | kUnused | kRestore},
-    {kIdentity, "IDENTITY", Shape::kAnyFile, "start", kSetAside | kUnused | kRestore | kCopied},
+    {kIdentity, "IDENTITY", Shape::kIdentity, "start", kSetAside | kUnused | kRestore | kCopied},
     {kBackupMark, "BACKUP", Shape::kIdentity, "restore", kRestore},
     {kNewCluster, "NEW_CLUSTER", Shape::kEmpty, "restore", kRestore},
     {kRestored, "RESTORED", Shape::kArguments, "restore", kRestore},
@@ -71,7 +72,7 @@ constexpr struct {
     {Shape::kGenerations, "CURRENT CURRENT.tmp", Shape::kAnyFile},
     {Shape::kGenerations, "%%%%%# %%%%%#.tmp", Shape::kDatabase},
     {Shape::kSegments, "%%%%%#.log", Shape::kAnyFile},
-    {Shape::kCheckpoints, "# #.tmp", Shape::kBinary},
+    {Shape::kCheckpoints, "# #.tmp", Shape::kCheckpoint},
     {Shape::kSave, "BACKUP BACKUP.tmp", Shape::kAnyFile},
     {Shape::kSave, "db", Shape::kGenerations},
     {Shape::kStage, "db db.tmp db.dropped", Shape::kDatabase},
@@ -105,7 +106,10 @@ bool BeginsAs(Shape shape, std::string_view head) {
     case Shape::kDigests:
       return IsMadeOf(head.substr(0, 64), "0123456789abcdef?!r \n");
     case Shape::kBinary:  // Each begins with a big-endian number whose first byte is zero.
-      return head.empty() || head[0] == 0 || head.substr(1, 2) == std::string_view("\0\0", 2);
+      return head.empty() || head[0] == 0 || head.substr(1, 2) == std::string_view("\0\0", 2) ||
+             (head.size() == 16 && !IsUtf8(head));  // a garbled raft.size
+    case Shape::kCheckpoint:
+      return IsMadeOf(head.substr(0, 8), "\1\2");
     case Shape::kFinding:  // Releases up to 0.7.0 write most findings without a prefix.
       return head.starts_with(kFatalPrefix) || head.starts_with(kFoundPrefix) ||
              IsMadeOf(head, "") ||
@@ -211,8 +215,7 @@ Status RemoveOwnEntry(const std::string& folder, Shape shape, const std::string&
 Status WriteOwn(const std::string& directory, Part part, std::string_view bytes) {
   RETURN_IF_ERROR(CheckOwn(directory, part));
   // A crash may have left it. If it is foreign, the write uses another name.
-  const Shape draft = part == kIdentity ? Shape::kIdentity : RowOf(part).shape;
-  (void)RemoveOwn(PathOf(directory, part) + ".tmp", draft);
+  (void)RemoveOwn(PathOf(directory, part) + ".tmp", RowOf(part).shape);
   return WriteFileAtomically(PathOf(directory, part), bytes);
 }
 
@@ -231,8 +234,10 @@ Result<std::string> SetAside(const std::string& directory, int64_t now_ms) {
   for (const Row& row : kRows) {
     const std::string path = PathOf(directory, row.part);
     // An operator may have linked the state or the log to another disk. The link then moves.
-    const bool is_in_use =
-        row.shape >= Shape::kDatabase ? ListDirectory(path).ok() : HasOwn(directory, row.part);
+    // Beside our log, an identity counts as ours however garbled it is.
+    const bool is_in_use = row.shape >= Shape::kDatabase
+                               ? ListDirectory(path).ok()
+                               : HasOwn(path, row.part == kIdentity ? Shape::kAnyFile : row.shape);
     if ((row.flags & kSetAside) == 0 || !is_in_use) continue;
     RETURN_IF_ERROR(Rename(path, PathOf(aside, row.part)));
     RETURN_IF_ERROR(SyncDirectory(directory));
@@ -243,10 +248,12 @@ Result<std::string> SetAside(const std::string& directory, int64_t now_ms) {
 void TidyDirectory(const std::string& directory) {
   for (const Row& row : kRows) {
     const std::string path = PathOf(directory, row.part);
-    // Nothing shows who made an empty folder.
+    // Nothing shows who made an empty folder, and only a person puts a backup in these.
     const Result<std::vector<std::string>> names = ListDirectory(path);
-    const bool removes = (row.flags & kScratch) != 0 && names.ok() && !names->empty();
-    const Status tidied = Walk(path, row.shape, removes);
+    const bool removes =
+        (row.flags & kScratch) != 0 && names.ok() && !names->empty() && !HasOwn(path, kBackupMark);
+    const bool may_be_link = (row.flags & kSetAside) != 0 && names.ok();
+    const Status tidied = Walk(may_be_link ? path + "/." : path, row.shape, removes);
     if (!tidied.ok()) log::warn("{}: {}", row.writer, tidied.message());
   }
 }

@@ -64,6 +64,7 @@ enum class Shape : uint8_t {
   kNumbers,
   kDigests,
   kBinary,
+  kCheckpoint,
   kFinding,
   kArguments,
   kIdentity,

@@ -12,7 +12,6 @@
 #include "base/log.h"
 #include "disk/damage.h"
 #include "disk/file.h"
-#include "disk/layout.h"
 
 namespace metastore::engine::storage {
 namespace {
@@ -20,10 +19,15 @@ namespace {
 constexpr useconds_t kProbeIntervalUs = 250'000;
 constexpr size_t kProbeBytes = 4096;
 
-// The path is never freed, because RocksDB's threads may use it until the process exits. The open
-// descriptor keeps a new directory from getting the same inode number.
-std::atomic<const std::string*> pinned_path = nullptr;
-std::atomic<int> pinned_fd = -1;
+// The open descriptor keeps a new directory from getting the same inode number.
+struct Place {
+  const std::string path;
+  const int fd;
+  const Place* const next;
+};
+
+// Never freed, because RocksDB's threads may use them until the process exits.
+std::atomic<const Place*> places = nullptr;
 std::atomic<int> waiting_threads = 0;
 std::atomic<bool> is_stopping = false;
 
@@ -46,6 +50,11 @@ int TryNewFile(const std::string& directory) {
   return error;
 }
 
+bool FailsToRead(const std::string& path) {
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+  return (fd < 0 ? errno : ReadAndClose(fd)) == EIO;
+}
+
 // During the start, no thread may be there to take the signal.
 bool IsAskedToStop() {
   sigset_t pending;
@@ -55,46 +64,55 @@ bool IsAskedToStop() {
 
 }  // namespace
 
-void Pin(const std::string& data_directory) {
-  if (pinned_fd < 0) pinned_fd = ::open(data_directory.c_str(), O_PATH | O_CLOEXEC);
-  if (pinned_path == nullptr) pinned_path = new std::string(data_directory);
+void Pin(const std::string& directory) {
+  if (const Place* last = places; last != nullptr && last->path == directory && last->fd >= 0)
+    return;
+  places = new Place{directory, ::open(directory.c_str(), O_PATH | O_CLOEXEC), places};
+}
+
+void PinIfElsewhere(const std::string& data_directory, Part part) {
+  const std::string path = PathOf(data_directory, part);
+  struct stat own = {}, parent = {};
+  if (::lstat(path.c_str(), &own) != 0 || ::stat(data_directory.c_str(), &parent) != 0) return;
+  if (S_ISLNK(own.st_mode) || own.st_dev != parent.st_dev) Pin(path);
 }
 
 void ExitIfMoved() {
-  const std::string* const path = pinned_path;
-  if (path == nullptr) return;
-  // If an outage has prevented the pin, only a missing identity shows the change.
-  const int fd = pinned_fd;
-  struct stat named = {}, pinned = {};
-  const bool has_moved =
-      ::stat((fd >= 0 ? *path : PathOf(*path, Part::kIdentity)).c_str(), &named) != 0
-          ? errno == ENOENT || errno == ENOTDIR
-          : ::fstat(fd, &pinned) == 0 &&
-                (named.st_dev != pinned.st_dev || named.st_ino != pinned.st_ino);
-  if (!has_moved) return;
-  EndProcess(kExitBadDisk, *path +
-                               " is no longer the data directory that this node opened; mount its "
-                               "volume or move it back, and start the node again");
+  for (const Place* place = places; place != nullptr; place = place->next) {
+    struct stat named = {}, pinned = {};
+    if (::fstat(place->fd, &pinned) != 0) continue;
+    const bool has_moved = ::stat(place->path.c_str(), &named) != 0
+                               ? errno == ENOENT || errno == ENOTDIR
+                               : named.st_dev != pinned.st_dev || named.st_ino != pinned.st_ino;
+    if (!has_moved) continue;
+    EndProcess(kExitBadDisk, place->path +
+                                 " is no longer the data directory that this node opened; mount "
+                                 "its volume or move it back, and start the node again");
+  }
 }
 
 bool IsUnavailable() {
-  const std::string* const path = pinned_path;
-  if (path == nullptr) return false;
   ExitIfMoved();
-  int error = TryNewFile(*path);
-  if (error != 0 && error != EIO) {
-    // A full or read-only disk takes no new file, so an old one decides.
-    const int fd = ::open(PathOf(*path, Part::kIdentity).c_str(), O_RDONLY | O_CLOEXEC);
-    error = fd < 0 ? errno : ReadAndClose(fd);
+  for (const Place* place = places; place != nullptr; place = place->next) {
+    const int error = TryNewFile(place->path);
+    // A full or read-only disk takes no new file, so two old ones decide.
+    if (error == EIO || (error != 0 && FailsToRead(PathOf(place->path, Part::kIdentity)) &&
+                         FailsToRead(PathOf(place->path, Part::kLogSize)))) {
+      return true;
+    }
   }
-  return error == EIO;
+  return false;
+}
+
+bool SeemsUnavailable(const std::string& data_directory) {
+  ExitIfMoved();
+  return FailsToRead(PathOf(data_directory, Part::kIdentity)) && IsUnavailable();
 }
 
 bool AwaitIfUnavailable() {
   if (!IsUnavailable()) return false;
   if (waiting_threads++ == 0) {
-    log::error("the storage is unavailable: no file in {} can be written and read; trying again",
-               *pinned_path);
+    log::error("the storage is unavailable: no new file can be written and read; trying again");
   }
   do {
     if (IsAskedToStop()) EndProcess(EXIT_SUCCESS, "stopped while the storage was unavailable");

@@ -9,17 +9,22 @@
 #include <string>
 #include <string_view>
 
+#include "disk/layout.h"
+
 namespace metastore::engine::storage {
 
-// Ties this process to the directory that the path names now. Call it before other threads use
-// the directory. Once it has succeeded, further calls do nothing.
-void Pin(const std::string& data_directory);
-// Exits with kExitBadDisk if the path names another directory, or none. A supervisor must not
+// Ties this process to the directory that the path names now. Main thread.
+void Pin(const std::string& directory);
+// Pins that folder if it is a link or a mount point. Any other that is missing is mere damage.
+void PinIfElsewhere(const std::string& data_directory, Part part);
+// Exits with kExitBadDisk if a pinned path names another directory, or none. A supervisor must not
 // restart the node, because it would begin a second history in an empty mount point.
 void ExitIfMoved();
 
 // Tries a new file, which takes a sync.
 bool IsUnavailable();
+// The same, but it first reads an old file, and tries nothing more if that works.
+bool SeemsUnavailable(const std::string& data_directory);
 // Blocks while IsUnavailable, and returns whether it had to. A request to stop ends the process.
 bool AwaitIfUnavailable();
 // Whether a thread is blocked there. It does not touch the disk.

@@ -210,6 +210,11 @@ class Sink final : public CheckpointSink {
     RETURN_IF_ERROR(CreateDirectories(directory_));
     Result<std::string> old = ReadSmallFile(record, kMaxManifestBytes);
     if (!old.ok() || *old != manifest) {
+      // The old record proves that its files are ours, even if a newer RocksDB has named them.
+      const Result<std::vector<ManifestFile>> listed = DecodeManifest(old.ok() ? *old : "");
+      for (size_t i = 0; listed.ok() && i < listed->size(); ++i) {
+        RETURN_IF_ERROR(RemoveOwn(directory_ + "/" + (*listed)[i].name, Shape::kAnyFile));
+      }
       RETURN_IF_ERROR(RemoveOwn(directory_, Shape::kDatabase));
       RETURN_IF_ERROR(CreateDirectories(directory_));
       RETURN_IF_ERROR(WriteFileAtomically(record, manifest));

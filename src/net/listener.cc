@@ -119,7 +119,7 @@ void RemoveUnusedSocket(const std::string& path) {
   path.copy(address.sun_path, sizeof address.sun_path - 1);
   const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   if (::connect(fd, reinterpret_cast<struct sockaddr*>(&address), sizeof address) != 0 &&
-      errno != EAGAIN) {
+      errno == ECONNREFUSED) {
     ::unlink(path.c_str());
   }
   ::close(fd);

@@ -43,8 +43,6 @@ TEST_F(LayoutTest, NoPartRemovesOrOverwritesAForeignFileFolderOrLink) {
     const auto part = static_cast<Part>(row);
     const std::string name(NameOf(part));
     for (const std::string kind : {"file", "folder", "link"}) {
-      // DataDirectory::Peek judges this file by the log beside it.
-      if (part == Part::kIdentity && kind == "file") continue;
       SCOPED_TRACE(name + " " + kind);
       Put(kind == "folder" ? name + "/notes" : name);
       if (kind == "link") {

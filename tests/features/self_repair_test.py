@@ -445,7 +445,7 @@ class NoRepairTest(DamageCase):
             return node
 
         fatal = "fatal: a read has failed\n"
-        node = start_with(fatal, start_with("a table that was compacted since\n", self.first, 0), 1)
+        node = start_with(fatal, start_with("found: a table that was compacted\n", self.first, 0), 1)
         damage_value(node, KEY)
         read_damaged(node, "GET", KEY)
         await_repair(node, count=2)

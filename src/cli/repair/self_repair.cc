@@ -103,11 +103,11 @@ Status CheckLogIsNotLost(const engine::LogStore& log, const std::string& directo
       " has a state and the Raft log has no term: it is lost, and this node's votes with it");
 }
 
-void RestartAfterOutage(const server::Settings& settings, const net::TlsCredentials* tls) {
-  if (!storage::IsUnavailable()) return;
+bool AwaitStorage(const server::Settings& settings, const net::TlsCredentials* tls) {
+  if (!storage::IsUnavailable()) return false;
   const ProbeResponder probes(settings, tls);
   storage::AwaitIfUnavailable();
-  RestartProcess();
+  return true;
 }
 
 SelfRepair::SelfRepair(std::shared_ptr<const server::Settings> settings,
@@ -122,11 +122,11 @@ bool SelfRepair::MayReplaceMember(const Status& failure) const {
 }
 
 Status SelfRepair::ReplaceMember(const Status& failure, StartupWait* wait, Founding* founding) {
-  RestartAfterOutage(*settings_, tls_);
+  if (AwaitStorage(*settings_, tls_)) RestartProcess();
   ExitIfRepairedTooOften(failure.message());
   is_log_unreadable_ = storage::MayPass(failure.message());
   log::error("{}. This node cannot vote, and asks the leader to replace it", failure.message());
-  probes_.emplace(*settings_, tls_);
+  AnswerProbes();
   if (!AwaitOwnNames(*settings_, founding->url, wait)) return Status::Ok();
   founding->joins = true;  // so it never founds a cluster
   const net::TlsCredentials* peer_tls = settings_->tls_cluster ? tls_ : nullptr;
@@ -156,9 +156,19 @@ void SelfRepair::Start(const engine::LogStore& log, raft::NodeId id) {
   AllowRestart(is_enabled_ || (is_new_member && settings_->repairs_per_day > 0));
 }
 
+void SelfRepair::AnswerProbes() {
+  has_http_port_ = true;
+  if (!probes_) probes_.emplace(*settings_, tls_);
+}
+
+void SelfRepair::BeginServing() {
+  has_http_port_ = true;
+  probes_.reset();
+}
+
 void SelfRepair::Examine(const std::string& suspicion) {
   if (Damage::OfProcess().Has(Damage::kState)) return;
-  if (!probes_) probes_.emplace(*settings_, tls_);
+  AnswerProbes();
   log::info("verifying the files of the state");
   engine::DropCachedPages(PathOf(settings_->data_dir, Part::kState));
   Status verified = Status::Corruption(suspicion);
@@ -196,10 +206,10 @@ Status SelfRepair::VerifyState(const std::string& suspicion) const {
 
 void SelfRepair::Recheck() {
   const std::string& directory = settings_->data_dir;
-  storage::ExitIfMoved();
-  // This read bypasses the page cache, and waits if it meets an outage.
-  if (engine::DirectReader file({}); file.Open(PathOf(directory, Part::kIdentity)).ok()) {
-    (void)file.Read(0, 1);
+  if (storage::SeemsUnavailable(directory)) {
+    // The next start answers probes while it waits.
+    if (!has_http_port_) RestartProcess();
+    storage::AwaitIfUnavailable();
   }
   if (SystemClock()->BootNs() < recheck_at_ns_) return;
   if (is_log_unreadable_) {

@@ -26,9 +26,9 @@ namespace metastore {
 Status WithRemedyForDamage(const Status& failure);
 // kCorruption if the log is empty although the data directory has a state.
 Status CheckLogIsNotLost(const engine::LogStore& log, const std::string& directory);
-// For a start: if the storage is unavailable, it answers probes until the storage is back, and then
-// restarts the process, because nothing that was read meanwhile can be trusted.
-void RestartAfterOutage(const server::Settings& settings, const net::TlsCredentials* tls);
+// For a start: if the storage is unavailable, it answers probes until the storage is back. It
+// then returns true, and no failure from before the call can be trusted.
+bool AwaitStorage(const server::Settings& settings, const net::TlsCredentials* tls);
 
 class SelfRepair {
  public:
@@ -55,7 +55,7 @@ class SelfRepair {
   Status FetchState(replica::OwnedReplica* replica, StartupWait* wait);
 
   // Frees the HTTP port for the server.
-  void BeginServing() { probes_.reset(); }
+  void BeginServing();
   // Call it regularly while the node serves. It raises SIGHUP when wants_restart() becomes true.
   void Watch(const replica::ReplicaInfo& info, const engine::Engine& state,
              bool has_refused_tls_files);
@@ -71,6 +71,7 @@ class SelfRepair {
   void Recheck();
   // Starts with the files that `suspicion` names.
   Status VerifyState(const std::string& suspicion) const;
+  void AnswerProbes();
   void ExitIfRepairedTooOften(const std::string& finding) const;
   // False if it cannot be recorded, which is logged.
   bool RecordRepair() const;
@@ -87,6 +88,7 @@ class SelfRepair {
   std::atomic<raft::Index> log_start_ = 0;
   std::atomic<bool> is_exiting_ = false;
   std::atomic<bool> wants_restart_ = false;
+  std::atomic<bool> has_http_port_ = false;
   std::atomic<bool> is_log_unreadable_ = false;  // or the identity, while it asks for a replacement
   // Recheck's thread.
   std::string last_failure_;

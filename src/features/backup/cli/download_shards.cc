@@ -139,8 +139,10 @@ Status ClaimDirectory(const std::string& directory) {
   RETURN_IF_ERROR(engine::CreateDirectories(directory));
   const Result<std::vector<std::string>> names = engine::ListDirectory(directory);
   if (!names.ok()) return names.status();
-  if (std::ranges::all_of(*names, IsOfShardSet)) return Status::Ok();
-  return Status::InvalidArgument(directory + " holds other files; choose a new --output");
+  const auto other = std::ranges::find_if_not(*names, IsOfShardSet);
+  if (other == names->end()) return Status::Ok();
+  return Status::InvalidArgument(directory + " holds other files, such as " + *other +
+                                 "; choose a new --output");
 }
 
 }  // namespace

@@ -58,8 +58,9 @@ Status ClaimTarget(const std::string& directory) {
   std::erase(*names, kLostAndFound);
   std::erase(*names, NameOf(engine::Part::kRestoring));
   if (!names->empty()) {
-    return Status::InvalidArgument(directory +
-                                   " is not empty; restore never overwrites data, so "
+    return Status::InvalidArgument(directory + " is not empty (it has " + directory + "/" +
+                                   names->front() +
+                                   "); restore never overwrites data, so "
                                    "choose a new --data-dir");
   }
   // This fails for a concurrent restore, and no node starts on data without an identity.

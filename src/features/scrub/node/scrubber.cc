@@ -175,7 +175,10 @@ Status Scrubber::Verify(const File& file) {
 
 void Scrubber::RepairIdentity() {
   if (!Damage::OfProcess().Has(Damage::kIdentity) || !identity_.ok()) return;
-  if (!WriteOwn(directory_, engine::Part::kIdentity, EncodeIdentity(*identity_)).ok()) return;
+  if (!engine::WriteFileAtomically(PathOf(directory_, engine::Part::kIdentity),
+                                   EncodeIdentity(*identity_))
+           .ok())
+    return;
   Damage::OfProcess().Clear(Damage::kIdentity);
   log::warn("wrote the file IDENTITY again");
 }

@@ -83,8 +83,8 @@ std::optional<Snapshot> DecodeCheckpoint(std::string_view in, const Definition& 
 Status SaveCheckpoint(const std::string& path, const Definition& definition,
                       const Snapshot& snapshot) {
   const std::string draft = path + ".tmp";
-  RETURN_IF_ERROR(engine::CheckOwn(path, engine::Shape::kBinary));
-  RETURN_IF_ERROR(engine::RemoveOwn(draft, engine::Shape::kBinary));
+  RETURN_IF_ERROR(engine::CheckOwn(path, engine::Shape::kCheckpoint));
+  RETURN_IF_ERROR(engine::RemoveOwn(draft, engine::Shape::kCheckpoint));
   std::ofstream file(draft, std::ios::binary);
   const std::unique_ptr<XXH3_state_t, decltype(&XXH3_freeState)> checksum(XXH3_createState(),
                                                                           XXH3_freeState);
