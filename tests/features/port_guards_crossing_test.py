@@ -645,9 +645,10 @@ class PortGuardsCrossingTest(unittest.TestCase):
         self.assertTrue(cells)
         by_node = collections.defaultdict(list)
         for cell in cells:
-            by_node[cell.transport, cell.row.sentinel].append(cell)
-        with concurrent.futures.ProcessPoolExecutor(int(os.environ.get("WORKERS", 3))) as pool:
-            failed = sum(pool.map(failures_among, by_node.values()), [])
+            by_node[cell.transport, cell.row.sentinel, type(cell.row)].append(cell)
+        longest_first = sorted(by_node.values(), key=len, reverse=True)
+        with concurrent.futures.ProcessPoolExecutor(int(os.environ.get("WORKERS", 4))) as pool:
+            failed = sum(pool.map(failures_among, longest_first), [])
         print(f"{len(failed)} of {len(cells)} cells failed")
         self.assertEqual(failed, [])
 
