@@ -124,7 +124,7 @@ void PrintOptions() {
             << "# Options\n\n"
                "Set an option with a flag (`--name value`) or in a file (`--config FILE`); see\n"
                "[conf/metastore.conf](../../conf/metastore.conf). A new deployment should set\n"
-               "[`defaults 0.7`](running.md#recommended-defaults).\n\n";
+               "[`defaults 0.8`](running.md#recommended-defaults).\n\n";
   PrintOptionIndex();
   std::cout
       << "The column CONFIG SET shows whether an option can change while the node runs:\n\n"

@@ -218,6 +218,12 @@ class Scripting::Caller final : public Host {
     const NamedCommand command = Find(args);
     const bool local = command.spec != nullptr && RunsAsScriptLocal(*command.spec, args, view_);
     std::string refusal = Refusal(command.spec, local, args);
+    if (refusal.empty() && command.spec->handler.write != nullptr && write_ != nullptr &&
+        IsAdministrative(*command.spec) && RulesOf(write_->txn()).is_over_http) {
+      refusal = kAdminOverHttpError;
+      if (write_->own())
+        write_->events().Deny(ObjectOf({commands::Denial::kCommand}, command, args), "command");
+    }
     if (refusal.empty() && user_ != nullptr) refusal = Denial(command, args);
     if (refusal.empty()) refusal = slots_.Check(command, args).message();
     ScriptTrace& trace = scripting_->trace_;

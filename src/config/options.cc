@@ -24,8 +24,8 @@ constexpr OptionSpec kOptions[] = {
      "name."},
     {"cluster", kList, &Settings::cluster, kDefaultPeerUrl, kAny, kAtStart,
      "Peer URLs (http://host:port) of members 1 to n; use the same list on every node."},
-    {"defaults", kChoice, &Settings::defaults, "0.5", OneOf("0.5 0.6 0.7"), kAtStart,
-     "Unset options get the defaults of this release; use 0.7 in a new deployment."},
+    {"defaults", kChoice, &Settings::defaults, "0.5", OneOf("0.5 0.6 0.7 0.8"), kAtStart,
+     "Unset options get the defaults of this release; use 0.8 in a new deployment."},
     {"data-dir", kText, &Settings::data_dir, "", kAny, kAtStart,
      "Directory for the log and the data; empty means data/<id>.", "dir"},
     {"bind", kList, &Settings::bind, "127.0.0.1", kAny, kAtStart,
@@ -69,6 +69,8 @@ constexpr OptionSpec kOptions[] = {
      kAtStart, "Whether clients may run DEBUG; local: only through loopback or the Unix socket."},
     {"http-allowed-hosts", kList, &Settings::http_allowed_hosts, "", kAny, kAtRunTime,
      "Values of the Host header that HTTP serves, as host or host:port; empty: any."},
+    {"http-own-hosts-only", kBool, &Settings::http_own_hosts_only, "no", kAny, kAtRunTime,
+     "Without a password or http-allowed-hosts, refuse browsers that use a foreign host name."},
     {"http-allowed-origins", kList, &Settings::http_allowed_origins, "", kAny, kAtRunTime,
      "Foreign origins that may change state over HTTP, as scheme://host[:port]; *: any. "
      "If empty, any origin may PUT and DELETE keys."},
@@ -336,6 +338,7 @@ constexpr std::pair<std::string_view, NewerDefault> kNewerDefaults[] = {
     {"enable-debug-command", {"0.6", "no"}},  {"client-scope", {"0.6", "cluster"}},
     {"cluster-slots", {"0.6", "leader"}},     {"cluster-keyspace-events", {"0.6", "own"}},
     {"shutdown-notice", {"0.6", "3000"}},     {"http-commands", {"0.7", "yes"}},
+    {"http-own-hosts-only", {"0.8", "yes"}},
 };
 
 // The first option of each topic, and its title.

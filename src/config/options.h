@@ -121,7 +121,7 @@ std::span<const FixedOption> FixedOptions();
 std::string_view TopicStartedBy(const OptionSpec& option);
 
 // The value of `defaults` for new deployments.
-inline constexpr std::string_view kRecommendedDefaults = "0.7";
+inline constexpr std::string_view kRecommendedDefaults = "0.8";
 // The default that replaces an option's default_value from some version of `defaults` on.
 struct NewerDefault {
   std::string_view since;

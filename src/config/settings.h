@@ -63,6 +63,7 @@ struct Settings : engine::ClusterSettings {
   std::string enable_debug_command;
   std::vector<std::string> http_allowed_hosts;
   std::vector<std::string> http_allowed_origins;
+  bool http_own_hosts_only = false;
   bool http_members_at_root = false;
 
   // Where it listens.

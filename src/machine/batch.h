@@ -58,9 +58,9 @@ struct WatchedKey {
 // Gathers the commands of one loop turn. io role.
 class BatchBuilder {
  public:
-  // `user`: see Item::user.
+  // Item describes the last two.
   void Add(ItemKind kind, int protocol, int db, commands::Args args,
-           std::optional<std::string_view> user = {});
+           std::optional<std::string_view> user = {}, bool is_over_http = false);
   // `commands` are the items of another builder, which is empty then.
   void AddTransaction(int protocol, const std::vector<WatchedKey>& watched, BatchBuilder* commands);
   uint32_t count() const { return count_; }

@@ -19,7 +19,8 @@ constexpr size_t kLargeBatchBytes = 64 << 10;
 constexpr size_t kFullBatchBytes = 1 << 20;
 constexpr size_t kMaxExpectedBytes = 16 << 10;
 constexpr size_t kMaxArgHeadBytes = 10;
-constexpr uint8_t kHasUser = 0x80;
+constexpr uint8_t kHasUser = 0x80;   // in the kind
+constexpr uint8_t kOverHttp = 0x80;  // in the protocol
 
 Status Bad(const char* what) { return Status::Corruption(std::string("proposal: ") + what); }
 
@@ -31,10 +32,10 @@ bool TakeHeader(std::string_view* in, BatchHeader* header) {
 }  // namespace
 
 void BatchBuilder::Add(ItemKind kind, int protocol, int db, commands::Args args,
-                       std::optional<std::string_view> user) {
+                       std::optional<std::string_view> user, bool is_over_http) {
   if (count_ == 0) body_.reserve(expected_bytes_);
   body_.push_back(static_cast<char>(static_cast<uint8_t>(kind) | (user ? kHasUser : 0)));
-  body_.push_back(static_cast<char>(protocol));
+  body_.push_back(static_cast<char>(protocol | (is_over_http ? kOverHttp : 0)));
   body_.push_back(static_cast<char>(db));
   if (user) PutBytes(&body_, *user);
   PutVarint(&body_, args.size());
@@ -170,6 +171,8 @@ Status TakeItem(std::string_view* in, Item* item) {
   if (!IsCommandKind(ItemKind{kind}) && Features().Find(ItemKind{kind}) == nullptr) {
     return Bad("unknown kind of item");
   }
+  item->is_over_http = (protocol & kOverHttp) != 0;
+  protocol &= static_cast<uint8_t>(~kOverHttp);
   if (protocol != 2 && protocol != 3) return Bad("unknown protocol");
   if (db >= engine::kDatabases) return Bad("database out of range");
   if (argc > rest.size()) return Bad("more arguments than bytes");

@@ -65,6 +65,7 @@ struct Item {
   // the state gives to this user when the item is applied.
   std::optional<std::string_view> user = {};
   std::vector<std::string_view> args;
+  bool is_over_http = false;  // set only for what may run a script, from state machine 15
 };
 
 // Reads an item off the front of *in, and reuses item->args: kNotFound at the end of *in,

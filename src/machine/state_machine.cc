@@ -452,7 +452,9 @@ void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec,
   engine::Txn& txn = engine_->txn();
   resp::Writer reply(out, item.protocol);
   const size_t start = out->size();
-  if (commands::RulesOf(txn).follows_source && (spec.flags & commands::kWrite) != 0) {
+  commands::WriteRules& rules = commands::RulesOf(txn);
+  rules.is_over_http = item.is_over_http;
+  if (rules.follows_source && (spec.flags & commands::kWrite) != 0) {
     write_status_ = commands::errors::ReadOnly();
     return commands::WriteError(write_status_, reply);
   }

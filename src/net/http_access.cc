@@ -1,5 +1,7 @@
 #include "net/http_access.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <string>
 #include <vector>
@@ -29,6 +31,29 @@ bool IsAllowedHost(const std::vector<std::string>& allowed, std::string_view hos
   const size_t colon = host.find_last_not_of("0123456789");
   return colon != std::string_view::npos && host[colon] == ':' &&
          IsListed(allowed, host.substr(0, colon));
+}
+
+// A page's GET to its own origin has no Origin, but every browser sends the other two.
+bool IsFromBrowser(const HttpRequest& request) {
+  return request.origin ||
+         (request.accept_language && request.user_agent.value_or("").starts_with("Mozilla/"));
+}
+
+// DNS rebinding needs a name that somebody else controls, so every IP address is safe.
+bool IsOwnHost(const server::Settings& settings, const std::string& host) {
+  const std::string name = host.substr(0, host.find(':'));
+  if (host.starts_with('[') || name.find_first_not_of("0123456789.") == std::string::npos)
+    return true;
+  char machine[256] = {};
+  ::gethostname(machine, sizeof machine - 1);
+  std::vector<std::string> own = settings.cluster;
+  own.push_back(settings.peer_url);
+  for (std::string& url : own) {
+    if (const size_t at = url.find("://"); at != std::string::npos) url.erase(0, at + 3);
+    url.resize(std::min(url.find_first_of(":/"), url.size()));
+  }
+  own.insert(own.end(), {"localhost", machine, settings.cluster_announce_ip});
+  return name.ends_with(".localhost") || IsListed(own, name);
 }
 
 // HTTP/1.0 does not require the header, and an absolute target takes its place.
@@ -105,6 +130,12 @@ HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpR
       target.authority.empty() ? request.host.value_or("") : std::string(target.authority);
   if (!IsAllowedHost(settings->http_allowed_hosts, host)) {
     return Refuse(403, "this Host is not allowed; add it to http-allowed-hosts");
+  }
+  if (settings->http_own_hosts_only && settings->http_allowed_hosts.empty() &&
+      IsFromBrowser(request) && server.users()->AreOpen(server.limits()) &&
+      !IsOwnHost(*settings, host)) {
+    return Refuse(
+        403, "this Host is not the node's own; add it to http-allowed-hosts, or set a password");
   }
   const bool foreign = !request.is_read() && request.origin &&
                        !IsSameOrigin(*request.origin, host, peer.uses_tls) &&

@@ -96,6 +96,7 @@ void HttpConnection::ShakeHands() {
 void HttpConnection::Receive() {
   if (state_ == State::kLingering || state_ == State::kWatching) {
     const ssize_t n = ::recv(fd_, loop_->receive_buffer(), kReceiveBytes, 0);
+    discarded_ms_ = http_->NowMs();
     if (n == 0 || (n < 0 && !ShouldRetry())) Close();
     return;
   }
@@ -156,7 +157,10 @@ size_t HttpConnection::Parse(std::string_view bytes) {
   std::string_view rest = bytes;
   while (state_ == State::kReceiving) {
     std::string_view piece;
-    switch (parser_.Next(&rest, &piece)) {
+    const HttpParser::Event event = parser_.Next(&rest, &piece);
+    if (event != HttpParser::Event::kError) CheckSize();
+    if (state_ != State::kReceiving) break;
+    switch (event) {
       case HttpParser::Event::kNeedMore:
         SetReading(true);
         if (tls_ != nullptr && tls_->ended() && backlog_.empty()) {
@@ -172,7 +176,11 @@ size_t HttpConnection::Parse(std::string_view bytes) {
         if (request().has_body) Admit();
         break;
       case HttpParser::Event::kBody:
-        if (!keeps_body_) break;
+        if (body_rule_.refuse == nullptr) break;
+        // Growing in steps would copy a large body while it already fills much of the memory.
+        if (body_.room() < piece.size() && body_.size() >= parser_.remaining_bytes() / 8) {
+          body_.Reserve(piece.size() + parser_.remaining_bytes());
+        }
         body_.Append(piece);
         http_->AddBuffered(piece.size() - std::min(piece.size(), reserved_bytes_));
         reserved_bytes_ -= std::min(piece.size(), reserved_bytes_);
@@ -203,8 +211,26 @@ void HttpConnection::Admit() {
     return Schedule();
   }
   state_ = State::kReceiving;
-  keeps_body_ = !is_status && (request().method == "PUT" || request().method == "POST");
+  body_rule_ = RuleForBody(loop_, http_, peer_, request(), access);
   owes_continue_ = request().expect.has_value();
+  CheckSize();
+}
+
+void HttpConnection::CheckSize() {
+  SetHeadBytes(parser_.held_bytes());
+  if (head_bytes_ > 0 && http_->large_head_bytes() > QueueBytes(kMaxHttpBacklogBytes) / 4) {
+    return Refuse(HttpResponse::Text(503, "too many requests have large headers; retry"));
+  }
+  if (body_rule_.refuse == nullptr) return;
+  // A short body is refused by its exchange, which keeps the connection open.
+  const uint64_t most = std::max<uint64_t>(body_rule_.max_bytes, kWaitingRequestBytes);
+  if (parser_.body_bytes() <= most && !(owes_continue_ && body_rule_.max_bytes == 0)) return;
+  Refuse(body_rule_.refuse(parser_.body_bytes()));
+}
+
+void HttpConnection::SetHeadBytes(size_t bytes) {
+  if (bytes <= kSmallHttpHeadBytes) bytes = 0;
+  http_->large_head_bytes() += bytes - std::exchange(head_bytes_, bytes);
 }
 
 void HttpConnection::Refuse(HttpResponse response) {
@@ -374,6 +400,9 @@ bool HttpConnection::Spill() {
 
 void HttpConnection::EndResponse() {
   SetReading(true);
+  std::exchange(parser_, {});  // an assignment would keep the memory of its strings
+  body_rule_ = {};
+  SetHeadBytes(0);
   if (!keep_alive_) {
     if (!has_unread_request_) return Close();
     state_ = State::kLingering;
@@ -382,7 +411,6 @@ void HttpConnection::EndResponse() {
     return;
   }
   state_ = State::kReceiving;
-  parser_ = HttpParser();
   if (input_.empty() && backlog_.empty() && (tls_ == nullptr || !tls_->ended())) return;
   // The socket will not report what has been received already.
   Schedule();
@@ -417,7 +445,9 @@ void HttpConnection::CheckTimeouts() {
   if (state_ == State::kHandshake || peer_.lacks_certificate) {
     timeout_ms = kHttpHandshakeTimeoutMs;
   }
-  if (state_ == State::kLingering) timeout_ms = kHttpLingerMs;
+  if (state_ == State::kLingering && http_->NowMs() - discarded_ms_ >= kHttpLingerMs) {
+    timeout_ms = kHttpLingerMs;
+  }
   if (http_->NowMs() - progress_ms_ >= timeout_ms) Close();
 }
 
@@ -439,6 +469,7 @@ void HttpConnection::Close() {
   SetWriting(false);
   exchange_.reset();
   DropBody();
+  SetHeadBytes(0);
   SetUnsent(0);
   loop_->http_backlog_bytes() -= backlog_.bytes();
   backlog_.Clear();

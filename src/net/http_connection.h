@@ -27,10 +27,11 @@ inline constexpr int64_t kHttpHandshakeTimeoutMs = 3000;
 // At the limit of connections, one that has waited this long for a request may be closed. A client
 // that was active more recently is likely to be sending its next request, which would fail.
 inline constexpr int64_t kHttpYieldMs = 1000;
-// The rest of a refused request is discarded for this long. Closing with unread input resets the
-// connection, and the client might lose the response.
+// The rest of a refused request is discarded until the client pauses for this long. Closing with
+// unread input resets the connection, and the client might lose the response.
 inline constexpr int64_t kHttpLingerMs = 5000;
-// Requests that are read ahead, for all connections together.
+// Requests that are read ahead, for all connections together. Large heads may take a quarter of
+// that.
 inline constexpr size_t kMaxHttpBacklogBytes = 64 << 20;
 
 class HttpConnection final : public HttpCaller, public WatchConnection {
@@ -102,6 +103,9 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   // Returns the number of bytes consumed.
   size_t Parse(std::string_view bytes);
   void Admit();
+  // Refuses a request whose head or announced body has become too large.
+  void CheckSize();
+  void SetHeadBytes(size_t bytes);
   // Responds without reading the rest of the request.
   void Refuse(HttpResponse response);
   void FollowExchange();
@@ -138,7 +142,9 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   int64_t head_ns_ = 0;  // when the request's head was complete; 0 before that
   InputBuffer body_;
   size_t reserved_bytes_ = 0;  // by ReserveBody, and still to come
-  bool keeps_body_ = false;
+  BodyRule body_rule_;
+  size_t head_bytes_ = 0;     // counted in HttpServer::large_head_bytes
+  int64_t discarded_ms_ = 0;  // when input last came while it lingers
   bool owes_continue_ = false;
   bool has_unread_request_ = false;
   std::unique_ptr<HttpExchange> exchange_;

@@ -660,11 +660,13 @@ void HttpExchange::FinishWithError(std::string_view reply) {
 
 bool HttpExchange::Require(std::initializer_list<std::string_view> command) {
   response_ = CheckPermission(*access_.user, command);
-  if (response_) {
-    loop_->server().audit().Denied({access_.user->name(), caller_->peer().address}, "command",
-                                   *command.begin());
-  }
+  if (response_) AuditDenial(*command.begin());
   return !response_;
+}
+
+void HttpExchange::AuditDenial(std::string_view command) {
+  loop_->server().audit().Denied({access_.user->name(), caller_->peer().address}, "command",
+                                 command);
 }
 
 void HttpExchange::FinishProbe(bool read_succeeded) {

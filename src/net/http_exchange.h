@@ -69,6 +69,7 @@ class HttpExchange {
   std::string_view token() const { return token_; }
   server::Session& OpenSession();
   void CloseSession();
+  void AuditDenial(std::string_view command);
   void Finish(HttpResponse response) { response_ = std::move(response); }
   void Finish(int status, std::string_view line = "") { Finish(HttpResponse::Text(status, line)); }
   // An HttpExtension overrides these three for keys in other groups.

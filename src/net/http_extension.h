@@ -6,8 +6,10 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string_view>
 
+#include "net/http_body_rule.h"
 #include "net/keys/watch.h"
 #include "server/session/session.h"
 
@@ -46,6 +48,8 @@ class HttpExtension {
                                               HttpExchange* /*exchange*/) {
     return nullptr;
   }
+  // Likewise.
+  virtual std::optional<BodyRule> RuleForBody(const HttpTarget& /*target*/) { return {}; }
   // Whether other groups have some of the keys.
   virtual bool IsSplit() { return false; }
   // Those that it serves without a connection.

@@ -16,6 +16,7 @@ struct KnownField {
 
 constexpr KnownField kKnownFields[] = {
     {"accept", &HttpRequest::accept, true},
+    {"accept-language", &HttpRequest::accept_language, true},
     {"authorization", &HttpRequest::authorization, false},
     {"connection", &HttpRequest::connection, true},
     {"content-length", &HttpRequest::content_length, false},
@@ -29,6 +30,7 @@ constexpr KnownField kKnownFields[] = {
     {"origin", &HttpRequest::origin, false},
     {"transfer-encoding", &HttpRequest::transfer_encoding, true},
     {"upstash-encoding", &HttpRequest::upstash_encoding, true},
+    {"user-agent", &HttpRequest::user_agent, true},
 };
 
 constexpr std::string_view kMethods[] = {"GET",     "PUT",   "HEAD",  "DELETE", "POST",
@@ -82,8 +84,10 @@ HttpParser::Event HttpParser::Next(std::string_view* input, std::string_view* pi
     line_.append(input->substr(0, length));
     input->remove_prefix(length);
     if (line_.back() != '\n') continue;
+    if (state_ <= State::kFields) head_bytes_ = header_bytes_;
     const Event event = ParseLine(line_);
     line_.clear();
+    if (line_.capacity() > kSmallHttpHeadBytes) line_.shrink_to_fit();
     if (event != Event::kNeedMore) return event;
   }
 }

@@ -15,6 +15,8 @@ namespace metastore::net {
 
 // Applies to the head, to each chunk header and to the trailer.
 inline constexpr size_t kMaxHttpHeaderBytes = 128 << 10;
+// Larger heads share a limit.
+inline constexpr size_t kSmallHttpHeadBytes = 8 << 10;
 inline constexpr uint64_t kMaxHttpBodyBytes = uint64_t{512} << 20;
 
 // The request line and the fields that the server uses. Repeated list fields are joined by commas.
@@ -30,6 +32,7 @@ struct HttpRequest {
   bool keep_alive = false;
   bool has_body = false;
   Field accept;
+  Field accept_language;
   Field authorization;
   Field connection;
   Field content_length;
@@ -43,6 +46,7 @@ struct HttpRequest {
   Field origin;
   Field transfer_encoding;
   Field upstash_encoding;
+  Field user_agent;
 };
 
 // Parses one request.
@@ -62,6 +66,10 @@ class HttpParser {
   const HttpRequest& request() const { return request_; }
   // What is announced of the body or of its current chunk, and has not arrived.
   uint64_t remaining_bytes() const { return remaining_bytes_; }
+  // The announced length, or that of the chunks so far.
+  uint64_t body_bytes() const { return body_bytes_; }
+  // What the head and the line that is being read hold in memory, at most.
+  size_t held_bytes() const { return head_bytes_ + line_.size(); }
   // After kError: the request line was a command in the Redis protocol.
   bool saw_redis_command() const { return saw_redis_command_; }
   int error_status() const { return error_status_; }
@@ -90,7 +98,8 @@ class HttpParser {
   HttpRequest request_;
   State state_ = State::kRequestLine;
   std::string line_;
-  size_t header_bytes_ = 0;
+  size_t header_bytes_ = 0;  // of the head, the chunk header or the trailer
+  size_t head_bytes_ = 0;
   uint64_t body_bytes_ = 0;
   uint64_t remaining_bytes_ = 0;
   bool saw_redis_command_ = false;

@@ -152,6 +152,13 @@ std::unique_ptr<HttpRoute> HttpServer::NewRoute(const HttpTarget& target, HttpEx
   return nullptr;
 }
 
+std::optional<BodyRule> HttpServer::RuleOfExtensions(const HttpTarget& target) {
+  for (const auto& extension : extensions_) {
+    if (auto rule = extension->RuleForBody(target)) return rule;
+  }
+  return std::nullopt;
+}
+
 size_t HttpServer::Sum(size_t (HttpExtension::*count)() const) const {
   size_t sum = 0;
   for (const auto& extension : extensions_) sum += std::invoke(count, extension);
@@ -211,8 +218,23 @@ size_t HttpServer::MaxBufferedBytes() const {
   return server::HttpBodyBytes(loop_->dispatcher().limits().client_memory_bytes);
 }
 
+void HttpServer::AddBuffered(size_t bytes) {
+  if (bytes == 0) return;
+  loop_->AddMemory(buffered_bytes_, buffered_bytes_ + bytes);
+  loop_->input_turns().http_bytes = buffered_bytes_ += bytes;
+}
+
+bool HttpServer::IsMemoryShort() const {
+  return buffered_bytes_ > MaxBufferedBytes() || loop_->IsMemoryShort(/*quarters=*/3, 0);
+}
+
 bool HttpServer::MayReceive(const HttpConnection& connection) const {
-  return !IsMemoryShort() || !connection.has_body() || LargestBody() == &connection;
+  if (!IsMemoryShort() || !connection.has_body()) return true;
+  // The node has memory for one request of the largest size, not for one on each port.
+  const uint64_t of_resp = loop_->input_turns().exempt_bytes;
+  return LargestBody() == &connection &&
+         (of_resp == 0 || connection.body().size() <= MaxBufferedBytes() ||
+          of_resp + buffered_bytes_ <= loop_->server().replica().intake().max_request_bytes);
 }
 
 // Half of what is left, so that slow clients leave memory for smaller bodies.

@@ -67,11 +67,13 @@ class HttpServer {
   void OnClosed(uint64_t connection_id);
   void AnswerChange(uint64_t connection_id, const Status& result);
   bool MayReceive(const HttpConnection& connection) const;
-  bool IsMemoryShort() const { return buffered_bytes_ > MaxBufferedBytes(); }
+  bool IsMemoryShort() const;
   // For the rest of a body that would otherwise wait for the largest one, whose client may be slow.
   size_t ReservableBytes() const;
-  void AddBuffered(size_t bytes) { buffered_bytes_ += bytes; }
-  void RemoveBuffered(size_t bytes) { buffered_bytes_ -= bytes; }
+  // These also charge the memory of all clients.
+  void AddBuffered(size_t bytes);
+  void RemoveBuffered(size_t bytes) { AddBuffered(-bytes); }
+  size_t& large_head_bytes() { return large_head_bytes_; }
   bool TakeGetSlot(const HttpExchange* exchange);
   void ReleaseGetSlot(const HttpExchange* exchange) { std::erase(gets_, exchange); }
   // Those that wait for a slot time out only while the holders get no values either.
@@ -82,6 +84,7 @@ class HttpServer {
   void OnWatcherDrained(uint64_t id);
   std::unique_ptr<HttpExchange> NewExchange(HttpCaller* caller);
   std::unique_ptr<HttpRoute> NewRoute(const HttpTarget& target, HttpExchange* exchange);
+  std::optional<BodyRule> RuleOfExtensions(const HttpTarget& target);
   size_t max_connections() const { return max_connections_; }
   // Whether other Raft groups have some of the keys.
   bool IsSplit() const { return std::ranges::any_of(extensions_, &HttpExtension::IsSplit); }
@@ -122,6 +125,7 @@ class HttpServer {
   std::vector<std::unique_ptr<HttpConnection>> closed_;  // until the next Retry
   std::vector<uint64_t> scheduled_;                      // each connection at most once
   size_t buffered_bytes_ = 0;
+  size_t large_head_bytes_ = 0;
   std::vector<const HttpExchange*> gets_;
   int64_t get_served_ms_ = 0;
   // Last, because their exchanges use the members above.

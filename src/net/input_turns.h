@@ -62,7 +62,10 @@ class InputTurns {
 
   // The memory of that client, if it does not count against maxmemory-clients. The client sets it.
   std::atomic<uint64_t> exempt_bytes{0};
-  // That client sets it when the node has had to wait for its bytes.
+  // The HTTP bodies in memory. They count against maxmemory-clients up to their own limit, but no
+  // client is closed for them.
+  std::atomic<uint64_t> http_bytes{0};
+  // The first client sets it when the node has had to wait for its bytes.
   std::atomic<bool> first_is_slow{false};
 
  private:

@@ -423,8 +423,9 @@ bool IoLoop::IsMemoryNearlyFull() const {
 bool IoLoop::IsMemoryShort(uint64_t quarters, uint64_t more_bytes) const {
   role_.Assert();
   const uint64_t limit = dispatcher_.limits().client_memory_bytes;
-  return limit > 0 &&
-         memory_.total() + more_bytes > limit / 4 * quarters + input_turns_->exempt_bytes;
+  const uint64_t of_http = input_turns_->http_bytes;
+  const uint64_t exempt = input_turns_->exempt_bytes + of_http - std::min(of_http, limit / 4);
+  return limit > 0 && memory_.total() + more_bytes > limit / 4 * quarters + exempt;
 }
 
 void IoLoop::LimitMemory() {
@@ -433,9 +434,10 @@ void IoLoop::LimitMemory() {
   const server::Limits& limits = dispatcher_.limits();
   if (limits.client_memory_bytes == 0 || memory_.total() <= limits.client_memory_bytes) return;
   // The client whose turn it is has a limit of its own.
-  const auto is_over = [&] {
-    return memory_.total() > limits.client_memory_bytes + input_turns_->exempt_bytes;
+  const auto allowed = [&] {
+    return limits.client_memory_bytes + input_turns_->exempt_bytes + input_turns_->http_bytes;
   };
+  const auto is_over = [&] { return memory_.total() > allowed(); };
   for (CountShared(); is_over(); CountShared()) {
     const LargestClient largest = FindLargestClient([&](const server::Session& client) {
       const bool is_exempt = client.id() == input_turns_->first() && input_turns_->exempt_bytes > 0;
@@ -445,9 +447,7 @@ void IoLoop::LimitMemory() {
     // Another loop may have closed a client in the meantime.
     if (found == connections_.end() || !is_over()) return;
     if (found->second->Spill()) continue;
-    if (TotalFor(found->second.get(), memory_) <=
-        limits.client_memory_bytes + input_turns_->exempt_bytes)
-      return;
+    if (TotalFor(found->second.get(), memory_) <= allowed()) return;
     log::warn(
         "client {} {} closed: clients exceed maxmemory-clients and it holds the most, {} bytes",
         largest.id, found->second->session()->identity.peer_address, largest.bytes);

@@ -138,7 +138,7 @@ class DefaultsTest(unittest.TestCase):
         mine = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "mine"},
                 "data": {"password": "YQ==", "cluster-secret": "Yg=="}}
         for objects in (render_beside([], {}), render_beside([mine], OWN_SECRET)):
-            self.assertEqual(self.version(objects), "0.7")
+            self.assertEqual(self.version(objects), "0.8")
             self.assertFalse(variables_of(objects).keys() & {"METASTORE_ANNOUNCE_ROLE",
                                                              "METASTORE_REQUIRE_ALL_FOUNDERS"})
 
@@ -204,7 +204,7 @@ class PackageTest(unittest.TestCase):
         self.assertEqual(self.isolated(
             f"put 2; grep ^defaults {self.CONFIG}; stat -c '%U %a' /etc/metastore {self.CONFIG}; "
             "dpkg --purge metastore >&2; test ! -e /etc/metastore"),
-            "defaults 0.7\nmetastore 750\nmetastore 640\n")
+            "defaults 0.8\nmetastore 750\nmetastore 640\n")
 
 
 class LintTest(unittest.TestCase):
@@ -732,7 +732,7 @@ class ImageTest(RunningTest):
                                             ("new", "0.6", "0.6", "cluster")):
             node = Container(self.network, name, name, {"METASTORE_REQUIREPASS": "word"})
             self.nodes.append(node)
-            for value in (first, "0.7"):
+            for value in (first, "0.8"):
                 node.env["METASTORE_DEFAULT_DEFAULTS"] = value
                 node.start()
                 self.until(lambda: self.write(node))

@@ -119,10 +119,10 @@ class DefaultsTest(ServersCase):
 
     def test_doctor_suggests_it_without_a_finding(self):
         reports = []
-        for flags in ([], ["--defaults", "0.7"]):
+        for flags in ([], ["--defaults", "0.8"]):
             self.restart("--protected-mode", "yes", *flags)
             reports.append(cli("doctor", f"{servers.HOST}:{self.port}").stdout)
-        suggestion = re.search("^ok +defaults .*consider defaults 0.7.*", reports[0], re.M)[0]
+        suggestion = re.search("^ok +defaults .*consider defaults 0.8.*", reports[0], re.M)[0]
         self.assertEqual([name for name in NEW if name not in suggestion], ["protected-mode"])
         self.assertNotIn("defaults", reports[1])
 
@@ -143,9 +143,9 @@ class DefaultsTest(ServersCase):
         overrides = "require-all-founders yes\nprotected-mode yes\nenable-debug-command no\n"
         for path in (bundle / "a/metastore.conf", bundle / "b/metastore.conf"):
             text = path.read_text()
-            self.assertIn("\ndefaults 0.7\n", text)
+            self.assertIn("\ndefaults 0.8\n", text)
             self.assertEqual([name for name in NEW if name in text], [])
-            path.write_text(text.replace("defaults 0.7\n", overrides))
+            path.write_text(text.replace("defaults 0.8\n", overrides))
         cli("init", "--add-to", bundle, "c")
         text = (bundle / "c/metastore.conf").read_text()
         self.assertIn(overrides, text)

@@ -75,16 +75,57 @@ class FormatTest(CommandsCase):
         script = "#!lua flags=allow-key-locking\nreturn {1, {}, {{'a'}}}"
         self.assertEqual(post(node, ["EVAL", script, 0]), one([1, [], [["a"]]]))
 
+    def test_a_bad_argument_fails_only_its_command_of_a_pipeline(self):
+        self.start()
+        for count, argument in enumerate((b"null", b"[]", b'[1, [{"a": ["b"]}]]', b'{"a": 1}',
+                                          b"1e999", b"-" + b"9" * 400)):
+            body = b'[["INCR", "n"], ["SET", "k", %s, "NX"], ["INCR", "n"]]' % argument
+            status, (first, bad, last) = post(self.node, body, PIPELINE)
+            self.assertEqual((status, [first, last]), ok(2 * count + 1, 2 * count + 2))
+            self.assertIn("an argument must be", bad["error"])
+        self.assertEqual(self.client.keys(), [b"n"])
+
+    def test_half_of_a_surrogate_pair_is_stored_as_valid_text(self):
+        self.start()
+        for sent, stored in (("\ud83d", "\ufffd"), ("a\ude00b", "a\ufffdb"), ("\\ud83d", "\\ud83d"),
+                             ("\ud83d\ud83d\ude00\ude00", "\ufffd\U0001f600\ufffd")):
+            self.assertEqual(post(self.node, [["SET", "k", sent], ["PING"]], PIPELINE),
+                             ok("OK", "PONG"))
+            self.assertEqual(self.client.get("k"), stored.encode())
+
+    def test_base64_covers_a_status_within_an_array(self):
+        self.start()
+        script = "return {redis.call('SET', KEYS[1], 'v')}"
+        self.assertEqual(post(self.node, ["EVAL", script, 1, "k"], Upstash_Encoding="base64"),
+                         one(["T0s="]))
+
+    def test_administrative_commands_are_refused_in_scripts_too_and_logged(self):
+        self.start()
+        self.client.set("foo", "kept")
+        script = ["EVAL", "return redis.call(unpack(ARGV))", 0, "CLUSTER", "FLUSHSLOT", 12182]
+        self.assert_refused(post(self.node, ["CONFIG", "SET", "requirepass", "hush"]), 400, "admin")
+        self.assert_refused(post(self.node, script), 400, "administrative")
+        self.assert_refused(post(self.node, script, Idempotency_Key="t"), 400, "administrative")
+        for route in PIPELINE, TRANSACTION:
+            self.assertIn("administrative", post(self.node, [script], route)[1][0]["error"])
+        self.assertEqual(self.client.get("foo"), b"kept")
+        until(lambda: "cluster|flushslot" in self.node.output.read_text())
+        self.assertRegex(self.node.output.read_text(), r"config\|set")
+        self.assertNotIn("hush", self.node.output.read_text())
+        self.assertEqual(self.client.execute_command(*script), b"OK")
+
     def test_a_malformed_request_runs_nothing(self):
         self.start()
         write = b'["INCR", "n"]'
         for tail, text in ((b", [", "not valid JSON"), (b", []]", "empty"), (b", 1]", "an array"),
-                           (b', ["GET", null]]', "an argument"), (b"]\0", "not valid JSON"),
+                           (b"]\0", "not valid JSON"),
                            (b", " + b"[" * 100_000, "an argument"),
                            (b',["PING"]' * 10_000 + b"]", "over 10000 commands"),
                            (b',["DEL"' + b",1" * 2**20 + b"]]", "over 1048576 arguments")):
             for route in PIPELINE, TRANSACTION:
                 self.assert_refused(post(self.node, b"[" + write + tail, route), 400, text)
+        self.assert_refused(post(self.node, [["INCR", "n"], ["GET", None]], TRANSACTION), 400,
+                            "an argument")
         for route in "/incr/n", "?_token=secret":
             self.assert_refused(post(self.node, write, route), 400, "belongs in the body")
         self.assert_refused(post(self.node, [["INCR", "n"]], PIPELINE, Idempotency_Key="t"), 400,

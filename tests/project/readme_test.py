@@ -186,9 +186,9 @@ class ReadmeTest(unittest.TestCase):
 
     def test_only_new_directories_get_the_recommended_defaults(self):
         ask_defaults = "redis-cli config get defaults"
-        self.assertIn('"0.7"', self.shell(f"make cluster; {ask_defaults}; make stop-cluster"))
+        self.assertIn('"0.8"', self.shell(f"make cluster; {ask_defaults}; make stop-cluster"))
         for command, version in (("./metaStore", "0.5"), ("make run", "0.5"),
-                                 ("make run ARGS='--data-dir new'", "0.7")):
+                                 ("make run ARGS='--data-dir new'", "0.8")):
             self.start_server(command, [])
             self.assertIn(f'"{version}"', self.shell(ask_defaults), command)
             self.shell("redis-cli shutdown")

@@ -148,7 +148,7 @@ class ScenarioRun {
     } else {
       const ItemKind kind = IsWrite(words) ? ItemKind::kWrite : ItemKind::kRead;
       kinds_.insert(kind);
-      (in_multi_ ? queued_ : batch_).Add(kind, protocol, db, ViewsOf(words), user_);
+      (in_multi_ ? queued_ : batch_).Add(kind, protocol, db, ViewsOf(words), user_, is_over_http_);
     }
   }
 
@@ -167,6 +167,8 @@ class ScenarioRun {
       now_ms_ += std::stoll(words[1]);
     } else if (name == "user") {
       user_ = words.size() > 1 ? std::optional(words[1]) : std::nullopt;
+    } else if (name == "http") {
+      is_over_http_ = words.size() > 1;
     } else if (name == "begin" || name == "end") {
       shares_entry_ = name == "begin";
     } else if (name == "hold") {
@@ -456,6 +458,7 @@ class ScenarioRun {
                                              {"script-steps", 100'000'000},
                                              {"script-memory", 256 << 20}};
   std::optional<std::string> user_;
+  bool is_over_http_ = false;
   std::map<std::string, std::string> saved_;
   std::map<std::pair<uint64_t, uint64_t>, uint64_t> sequences_;
   int64_t now_ms_ = 1'700'000'000'000;

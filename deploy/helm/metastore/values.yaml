@@ -7,8 +7,8 @@ shards: 1
 # Whether each installation and upgrade with several shards evens out their data.
 rebalance: true
 
-# The version of the defaults, "0.5", "0.6" or "0.7"; see docs/operating/kubernetes.md#defaults-and-roles.
-# Empty means 0.7 for a new release, while an installed one keeps what it has. Set it if you deploy
+# The version of the defaults, "0.5" to "0.8"; see docs/operating/kubernetes.md#defaults-and-roles.
+# Empty means 0.8 for a new release, while an installed one keeps what it has. Set it if you deploy
 # with `helm template`, which cannot tell them apart and uses 0.5.
 defaults: ""
 

@@ -16,7 +16,7 @@ struct Plan {
   std::vector<std::string> shared_names;  // in every certificate, such as a load balancer's
   std::string more_options;               // lines for the end of each configuration
   // The lines that select the recommended options.
-  std::string defaults = "defaults 0.7\nhttp-members-at-root no";
+  std::string defaults = "defaults 0.8\nhttp-members-at-root no";
   // Paths on the nodes.
   std::string config_dir = "/etc/metastore";
   std::string data_dir = "/var/lib/metastore/data";

@@ -17,6 +17,14 @@ inline bool NeedsDiskSpace(const CommandSpec& spec) {
   return (spec.flags & kDenyOom) != 0 && !spec.Has(Trait::kMovesElement);
 }
 
+inline constexpr std::string_view kAdminOverHttpError =
+    "ERR administrative commands are refused over HTTP; use the Redis port";
+
+inline bool IsAdministrative(const CommandSpec& spec) {
+  return (spec.flags & kAdmin) != 0 || (spec.categories & kAclAdmin) != 0 ||
+         spec.Has(Trait::kReachesData);
+}
+
 // Runs each single write command in place of its caller, also within scripts and transactions.
 class WriteRecorder {
  public:
@@ -42,6 +50,8 @@ struct WriteRules {
   bool refused_script = false;
   // With low_disk: the log is about to stop, so no script may leave more data than it found.
   bool near_floor = false;
+  // The running script came over HTTP, which refuses administrative commands.
+  bool is_over_http = false;
   // Set while slots are copied to another shard.
   WriteRecorder* recorder = nullptr;
 };

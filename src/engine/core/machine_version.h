@@ -17,6 +17,9 @@
 
 namespace metastore::engine {
 
-inline constexpr uint8_t kNewestVersion = kLowDiskScripts;
+// An item says that it came over HTTP, and its script may then call no administrative command.
+inline constexpr uint8_t kHttpScripts = 15;
+
+inline constexpr uint8_t kNewestVersion = kHttpScripts;
 
 }  // namespace metastore::engine

@@ -24,6 +24,10 @@ class Extension final : public net::HttpExtension {
     if (!target.is_commands()) return nullptr;
     return std::make_unique<CommandRequest>(loop_, http_, exchange, totals_);
   }
+  std::optional<net::BodyRule> RuleForBody(const net::HttpTarget& target) override {
+    if (!target.is_commands()) return std::nullopt;
+    return BodyRuleOf(loop_, /*is_forwarded=*/false);
+  }
 
  private:
   net::IoLoop* const loop_;

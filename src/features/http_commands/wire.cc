@@ -5,6 +5,9 @@
 #include <rapidjson/reader.h>
 
 #include <algorithm>
+#include <charconv>
+#include <cmath>
+#include <cstring>
 
 #include "base/parse.h"
 #include "base/text/encodings.h"
@@ -12,13 +15,59 @@
 
 namespace metastore::http_commands {
 
-// The parser stops as soon as a method returns false, so its recursion ends at the third array.
+namespace {
+
+// The parser recurses for each level.
+constexpr int kMaxDepth = 200;
+
+// The code unit of the escape \uXXXX at the start of the text, or 0.
+unsigned EscapedUnit(std::string_view text) {
+  unsigned unit = 0;
+  if (text.size() < 6 || !text.starts_with("\\u")) return 0;
+  return std::from_chars(&text[2], &text[5] + 1, unit, 16).ptr == &text[5] + 1 ? unit : 0;
+}
+
+// Overwrites two things that are valid JSON, but that the library refuses or stores as invalid
+// UTF-8: half of a surrogate pair, and on request a number beyond a double. Offsets do not change.
+std::string Sanitized(std::string_view json, bool drops_large_numbers) {
+  std::string text(json);
+  bool is_in_string = false;
+  for (size_t at = 0; at < text.size(); ++at) {
+    if (text[at] == '"') {
+      is_in_string = !is_in_string;
+    } else if (text[at] == '\\') {
+      const unsigned half = EscapedUnit(json.substr(at)) & 0xfc00;
+      if (half == 0xd800 && (EscapedUnit(json.substr(at + 6)) & 0xfc00) == 0xdc00) {
+        at += 6;
+      } else if (half == 0xd800 || half == 0xdc00) {
+        text.replace(at + 2, 4, "fffd");
+      }
+      ++at;
+    } else if (!is_in_string && drops_large_numbers && std::strchr("-123456789", text[at])) {
+      char* end = nullptr;
+      const bool is_large = std::abs(std::strtod(&text[at], &end)) >= 1e308;
+      const size_t size = std::max<size_t>(end - &text[at], 1);
+      if (is_large && size >= 4) text.replace(at, size, fmt::format("{:{}}", "null", size));
+      at += size - 1;
+    }
+  }
+  return text;
+}
+
+}  // namespace
+
+// The parser stops as soon as a method returns false.
 class CommandList::Reader : public rapidjson::BaseReaderHandler<rapidjson::UTF8<>, Reader> {
  public:
-  Reader(CommandList* list, const rapidjson::MemoryStream* stream, bool is_list)
-      : list_(*list), stream_(*stream), command_depth_(is_list ? 2 : 1) {}
+  Reader(CommandList* list, const rapidjson::MemoryStream* stream, bool is_list, bool is_pipeline)
+      : list_(*list),
+        stream_(*stream),
+        command_depth_(is_list ? 2 : 1),
+        is_pipeline_(is_pipeline) {}
 
   bool Default() {
+    is_valid_ = false;
+    if (is_pipeline_ && depth_ >= command_depth_ && depth_ < kMaxDepth) return true;
     return Fail(depth_ >= command_depth_ ? "an argument must be a string, a number or a boolean"
                 : command_depth_ == 1    ? R"(the body must be an array such as ["GET", "key"])"
                                          : R"(the body must be an array such as [["GET", "key"]])");
@@ -27,15 +76,24 @@ class CommandList::Reader : public rapidjson::BaseReaderHandler<rapidjson::UTF8<
   bool String(const char* text, rapidjson::SizeType size, bool /*copy*/) {
     return Add({text, size});
   }
+  bool StartObject() { return Default() && ++depth_ > 0; }
+  bool EndObject(rapidjson::SizeType /*size*/) { return --depth_ > 0; }
   bool StartArray() {
-    if (depth_ == command_depth_) return Default();
+    if (depth_ >= command_depth_) return StartObject();
     if (++depth_ == command_depth_) begin_ = Offset() - 1;
     return true;
   }
   bool EndArray(rapidjson::SizeType size) {
+    if (depth_ > command_depth_) return EndObject(size);
     if (size == 0) return Fail("an array is empty");
     if (depth_-- != command_depth_) return true;
-    list_.commands_.push_back({static_cast<uint32_t>(list_.ends_.size()), begin_, Offset()});
+    if (!is_valid_) {
+      list_.ends_.resize(list_.size() == 0 ? 0 : list_.commands_.back().args_end);
+      list_.bytes_.resize(list_.ends_.empty() ? 0 : list_.ends_.back());
+      list_.ends_.push_back(static_cast<uint32_t>(list_.bytes_.size()));
+    }
+    list_.commands_.push_back({static_cast<uint32_t>(list_.ends_.size()), begin_, Offset(),
+                               std::exchange(is_valid_, true)});
     return list_.size() <= kMaxCommands || Fail(fmt::format("over {} commands", kMaxCommands));
   }
 
@@ -57,20 +115,29 @@ class CommandList::Reader : public rapidjson::BaseReaderHandler<rapidjson::UTF8<
   CommandList& list_;
   const rapidjson::MemoryStream& stream_;
   const int command_depth_;
+  const bool is_pipeline_;
+  bool is_valid_ = true;  // the command that is being read
   int depth_ = 0;
   uint32_t begin_ = 0;
 };
 
-Result<CommandList> CommandList::Parse(std::string_view json, bool is_list) {
+Result<CommandList> CommandList::Parse(std::string_view json, bool is_list, bool is_pipeline) {
   CommandList list;
+  std::string sanitized;
+  if (json.find("\\ud") != json.npos || json.find("\\uD") != json.npos) {
+    json = sanitized = Sanitized(json, /*drops_large_numbers=*/false);
+  }
   rapidjson::MemoryStream stream(json.data(), json.size());
-  Reader handler(&list, &stream, is_list);
+  Reader handler(&list, &stream, is_list, is_pipeline);
   // A number keeps its digits, so that nothing is rounded.
   const rapidjson::ParseResult result =
       rapidjson::Reader().Parse<rapidjson::kParseNumbersAsStringsFlag>(stream, handler);
   // The library takes a zero byte for the end.
   if (!result.IsError() && stream.Tell() == json.size()) return list;
   if (result.Code() == rapidjson::kParseErrorNumberTooBig) {
+    if (const std::string dropped = Sanitized(json, is_pipeline); dropped != json) {
+      return Parse(dropped, is_list, is_pipeline);
+    }
     handler.problem = "a number above 1e308 must be sent as a string";
   }
   return Status::InvalidArgument(fmt::format("ERR {}, at byte {}; nothing was run", handler.problem,
@@ -134,7 +201,9 @@ bool AppendResult(std::string_view reply, bool base64, size_t max_bytes, std::st
       if (!AppendText(line, /*base64=*/false, max_bytes, json)) return false;
       *json += '}';
     } else if (type == '+') {
-      if (!AppendText(line, base64 && line != "OK", max_bytes, json)) return false;
+      // Upstash's JavaScript library decodes every string within an array.
+      const bool is_plain = line == "OK" && left.empty();
+      if (!AppendText(line, base64 && !is_plain, max_bytes, json)) return false;
     } else {
       if (!AppendText(reply.substr(0, size), base64, max_bytes, json)) return false;
       reply.remove_prefix(size + 2);

@@ -14,12 +14,18 @@ namespace metastore::http_commands {
 inline constexpr size_t kMaxCommands = 10'000;
 inline constexpr size_t kMaxArguments = 1 << 20;  // of all commands together
 
+inline constexpr std::string_view kBadArgumentError =
+    "ERR an argument must be a string, a boolean or a number below 1e308";
+
 // The commands of a request. They take little more memory than their text.
 class CommandList {
  public:
   // `json` is one command, or with `is_list` an array of commands. It has less than 4 GB. The
-  // message of an error quotes nothing from it.
-  static Result<CommandList> Parse(std::string_view json, bool is_list);
+  // message of an error quotes nothing from it. Half of a surrogate pair becomes U+FFFD. With
+  // `is_pipeline`, an argument of the wrong type makes only its command invalid.
+  static Result<CommandList> Parse(std::string_view json, bool is_list, bool is_pipeline = false);
+  // An invalid command has one empty word.
+  bool IsValid(size_t command) const { return commands_[command].is_valid; }
 
   size_t size() const { return commands_.size(); }
   // Appends the words of a command, of which there is at least one.
@@ -33,6 +39,7 @@ class CommandList {
     uint32_t args_end;
     uint32_t text_begin;
     uint32_t text_end;
+    bool is_valid;
   };
 
   std::string bytes_;

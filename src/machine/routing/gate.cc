@@ -62,7 +62,7 @@ void Gate::Answer(const Item& item, const Demand& demand, Verdict verdict,
   replica::BatchReply::End end;
   if (fenced_) {
     replica::BatchBuilder again;
-    again.Add(item.kind, item.protocol, item.db, item.args, item.user);
+    again.Add(item.kind, item.protocol, item.db, item.args, item.user, item.is_over_http);
     reply->bytes += again.Take();
     end.routed = Routed::kHeld;
   } else if (verdict == Verdict::kMoved) {

@@ -45,6 +45,12 @@ Status Subscribe(LocalContext& ctx, Args args, Writer& reply) {
   if (kKind == ChannelKind::kShard && ctx.in_transaction()) {
     return errors::Custom("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client");
   }
+  // Only the Sentinel port lets such a client subscribe. All of Sentinel's events fit.
+  constexpr uint64_t kMaxAnonymousBytes = 32 << 10;
+  if (!ctx.session().login.authenticated &&
+      ctx.session().usage.standing_bytes + ArgumentBytes(args) > kMaxAnonymousBytes) {
+    return errors::Custom("ERR too many subscriptions for a client without a user; log in first");
+  }
   for (std::string_view channel : args.subspan(1)) {
     ctx.pubsub().Subscribe(&ctx.session(), kKind, channel);
     reply.Push(3);

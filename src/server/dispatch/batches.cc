@@ -8,6 +8,7 @@
 #include "commands/core/keys.h"
 #include "commands/core/needs_user.h"
 #include "commands/core/notify.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/released_versions.h"
 #include "machine/logged_reads.h"
 #include "machine/prefix.h"
@@ -37,6 +38,11 @@ std::optional<std::string_view> UserFor(const Session& session, const Command& c
 // A prefix may stand before a script.
 bool MayRunScript(const Command& command) {
   return (command.spec->flags & commands::kRunsScript) != 0 || replica::IsPrefix(*command.spec);
+}
+
+bool IsScriptOverHttp(const Session& session, const Command& command, replica::Replica& replica) {
+  return session.kind() == SessionKind::kHttp && MayRunScript(command) &&
+         replica.interest().machine_version() >= engine::kHttpScripts;
 }
 
 bool MayRunScript(const Batches::Target& target) {
@@ -71,7 +77,8 @@ void Batches::Add(commands::Args args, Target&& target, Delay delay) {
   }
   if (!Open(bytes, &target, delay)) return;
   builder_.Add(target.read ? ItemKind::kRead : ItemKind::kWrite, session.protocol, session.db, args,
-               UserFor(session, *target.command));
+               UserFor(session, *target.command),
+               IsScriptOverHttp(session, *target.command, *replica_));
   Added(bytes, std::move(target));
 }
 
@@ -83,7 +90,8 @@ void Batches::Add(const Transaction& transaction, Target&& target) {
     if (!queued.in_log()) continue;
     const bool read = queued.kind == Transaction::Kind::kRead;
     items.Add(read ? ItemKind::kRead : ItemKind::kWrite, protocol, queued.db, queued.args,
-              UserFor(*target.session, *queued.command));
+              UserFor(*target.session, *queued.command),
+              IsScriptOverHttp(*target.session, *queued.command, *replica_));
   }
   // One that only reads is here because of the size of its replies.
   if (!Open(transaction.bytes(), transaction.writes() > 0 ? &target : nullptr)) return;
@@ -120,7 +128,7 @@ void Batches::AddWait(const replica::WaitRequest& request, Target&& target) {
 void Batches::AddAgain(const replica::Item& item, uint64_t bytes, Target&& target, Delay delay) {
   Answered(target);
   if (!Open(bytes, &target, delay)) return;
-  builder_.Add(item.kind, item.protocol, item.db, item.args, item.user);
+  builder_.Add(item.kind, item.protocol, item.db, item.args, item.user, item.is_over_http);
   Count(bytes, std::move(target), &open_);
   if (builder_.count() >= kMaxBatchItems) Close();
 }

@@ -78,12 +78,16 @@ void PubSub::OnReached(uint64_t report) {
   node_->AddAheadOfLog(-1);
 }
 
+PubSub::Channels& PubSub::ChannelsFor(const Session& session, ChannelKind kind) {
+  return (session.identity.by_sentinel_port() ? sentinel_channels_ : channels_)[IndexOf(kind)];
+}
+
 void PubSub::Subscribe(Session* session, ChannelKind kind, std::string_view name) {
   const auto [client, is_new] = clients_.try_emplace(session);
   if (is_new) interest_->AddMessages(1);
   OfClient& own = client->second[IndexOf(kind)];
   if (own.contains(name)) return;
-  Channels& channels = channels_[IndexOf(kind)];
+  Channels& channels = ChannelsFor(*session, kind);
   auto it = channels.find(name);
   if (it == channels.end()) {
     auto channel = std::make_unique<Channel>();
@@ -99,7 +103,7 @@ void PubSub::Subscribe(Session* session, ChannelKind kind, std::string_view name
 }
 
 void PubSub::Remove(ChannelKind kind, const Subscription& subscription) {
-  Channels* const channels = &channels_[IndexOf(kind)];
+  Channels* const channels = &ChannelsFor(*subscription.session, kind);
   Channel* channel = subscription.channel;
   std::vector<Subscription*>& all = channel->subscriptions;
   all[subscription.position] = all.back();
@@ -204,8 +208,6 @@ size_t PubSub::SendTo(const Channel& channel, const Event& event,
   size_t bytes = 0;
   for (const Subscription* subscription : channel.subscriptions) {
     if (subscription->from_report > reached_report_) continue;
-    if (subscription->session->identity.by_sentinel_port() && event.kind != EventKind::kSentinel)
-      continue;
     bytes += Push(subscription->session, event.origin, resp2, resp3);
   }
   return bytes;
@@ -217,16 +219,24 @@ size_t PubSub::Handle(const Event& event) {
     CloseAll();
     return 0;
   }
+  if (event.kind == EventKind::kSentinel) {
+    return Deliver(channels_, event) + Deliver(sentinel_channels_, event);
+  }
+  const bool is_message =
+      event.kind == EventKind::kMessage || event.kind == EventKind::kShardMessage;
+  return is_message ? Deliver(channels_, event) : 0;
+}
+
+size_t PubSub::Deliver(const std::array<Channels, kChannelKinds>& all, const Event& event) {
   const bool shard = event.kind == EventKind::kShardMessage;
-  if (!shard && event.kind != EventKind::kMessage && event.kind != EventKind::kSentinel) return 0;
   const std::string_view name = event.key;
   size_t bytes = 0;
-  const Channels& channels = channels_[IndexOf(shard ? ChannelKind::kShard : ChannelKind::kPlain)];
+  const Channels& channels = all[IndexOf(shard ? ChannelKind::kShard : ChannelKind::kPlain)];
   if (const auto it = channels.find(name); it != channels.end()) {
     bytes += SendTo(*it->second, event, {shard ? "smessage" : "message", name, event.message});
   }
   if (shard) return bytes;
-  for (const auto& [pattern, channel] : channels_[IndexOf(ChannelKind::kPattern)]) {
+  for (const auto& [pattern, channel] : all[IndexOf(ChannelKind::kPattern)]) {
     if (!GlobMatch(pattern, name)) continue;
     bytes += SendTo(*channel, event, {"pmessage", pattern, name, event.message});
   }

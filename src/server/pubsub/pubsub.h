@@ -90,6 +90,8 @@ class PubSub : public EventListener {
     OfClient::node_type node;
   };
 
+  Channels& ChannelsFor(const Session& session, ChannelKind kind);
+  size_t Deliver(const std::array<Channels, kChannelKinds>& all, const engine::Event& event);
   // `parts` of a push, the first one its type.
   size_t SendTo(const Channel& channel, const engine::Event& event,
                 std::initializer_list<std::string_view> parts);
@@ -107,6 +109,8 @@ class PubSub : public EventListener {
   const PushMessage push_;
   std::function<void(Session*)> on_change_;
   std::array<Channels, kChannelKinds> channels_;
+  // Those of the Sentinel port get only failover events, so no other message is compared with them.
+  std::array<Channels, kChannelKinds> sentinel_channels_;
   std::unordered_map<const Session*, Client> clients_;
   std::deque<Ending> endings_;
   uint64_t changes_at_ = 0;

@@ -136,7 +136,7 @@ its annotation, which is on objects that outlive the StatefulSet; older charts w
 {{- else if $installed -}}
 {{- get ($installed.metadata.annotations | default dict) "metastore/defaults" | default "0.5" -}}
 {{- else if and .Release.IsInstall (include "metastore.secretData" . | fromJson) -}}
-0.7
+0.8
 {{- else -}}
 0.5
 {{- end -}}

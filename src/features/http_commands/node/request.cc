@@ -10,6 +10,7 @@
 #include "commands/blocking.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
+#include "commands/core/write_rules.h"
 #include "config/config.h"
 #include "config/memory_total.h"
 #include "machine/prefix.h"
@@ -44,13 +45,16 @@ const commands::CommandSpec* SpecOf(commands::Args args) {
   return spec == nullptr ? nullptr : commands::FindSubcommand(spec, args);
 }
 
+// Such as "config|set". It has no text of the client's, whose arguments may be secrets.
+std::string FullNameOf(commands::Args args, const commands::CommandSpec& spec) {
+  const commands::CommandSpec* outer = replica::SkipPrefixes(&args, server::FindCommandSpec);
+  return outer == &spec ? std::string(spec.name) : fmt::format("{}|{}", outer->name, spec.name);
+}
+
 // Why this route does not run the command. Empty: it does.
 std::string_view Objection(const commands::CommandSpec* spec) {
   if (spec == nullptr) return "";
-  if ((spec->flags & commands::kAdmin) != 0 || (spec->categories & commands::kAclAdmin) != 0 ||
-      spec->Has(Trait::kReachesData)) {
-    return "ERR administrative commands are refused over HTTP; use the Redis port";
-  }
+  if (commands::IsAdministrative(*spec)) return commands::kAdminOverHttpError;
   if ((spec->categories & commands::kAclTransaction) != 0) {
     return "ERR this command needs a connection; use /-/commands/multi-exec for a transaction, "
            "and IFREV instead of WATCH";
@@ -99,6 +103,21 @@ std::string_view DecidingReply(std::string_view replies) {
 
 }  // namespace
 
+net::BodyRule BodyRuleOf(net::IoLoop* loop, bool is_forwarded) {
+  // The node that has forwarded a request has checked its own option.
+  if (!is_forwarded && !loop->server().config().settings()->Of<OptionValues>().is_on) {
+    return {0, [](uint64_t) {
+              return HttpResponse::Text(
+                  404, "ERR this route is off; set http-commands yes on this node");
+            }};
+  }
+  const uint64_t most = server::HttpBodyBytes(loop->dispatcher().limits().client_memory_bytes);
+  return {most, [most](uint64_t) {
+            return HttpResponse::Text(
+                413, fmt::format("ERR the body exceeds {} bytes; nothing was run", most));
+          }};
+}
+
 CommandRequest::CommandRequest(net::IoLoop* loop, net::HttpServer* http,
                                net::HttpExchange* exchange, std::shared_ptr<Totals> totals)
     : loop_(*loop),
@@ -143,11 +162,8 @@ void CommandRequest::Advance() {
 std::optional<HttpResponse> CommandRequest::Read() {
   const net::HttpRequest& request = caller_.request();
   const net::HttpTarget target = net::SplitTarget(request.target);
-  // The node that has forwarded a request has checked its own option.
-  if (caller_.forwarding() == nullptr &&
-      !loop_.server().config().settings()->Of<OptionValues>().is_on) {
-    return HttpResponse::Text(404, "ERR this route is off; set http-commands yes on this node");
-  }
+  const net::BodyRule rule = BodyRuleOf(&loop_, caller_.forwarding() != nullptr);
+  if (rule.max_bytes == 0) return rule.refuse(0);
   const std::string_view path = target.route().substr(net::kCommandsRoute.size());
   if (path == "/pipeline") form_ = Form::kPipeline;
   if (path == "/multi-exec" ||
@@ -164,11 +180,9 @@ std::optional<HttpResponse> CommandRequest::Read() {
                               "ERR Idempotency-Key needs a single command or multi-exec, and "
                               "conditions need IFREV");
   }
-  if (caller_.body().size() > MaxBytes()) {
-    return HttpResponse::Text(
-        413, fmt::format("ERR the body exceeds {} bytes; nothing was run", MaxBytes()));
-  }
-  Result<CommandList> commands = CommandList::Parse(caller_.body(), form_ != Form::kCommand);
+  if (caller_.body().size() > rule.max_bytes) return rule.refuse(caller_.body().size());
+  Result<CommandList> commands =
+      CommandList::Parse(caller_.body(), form_ != Form::kCommand, form_ == Form::kPipeline);
   if (!commands.ok()) return HttpResponse::Text(400, commands.status().message());
   commands_ = std::move(*commands);
   return std::nullopt;
@@ -182,6 +196,9 @@ std::optional<HttpResponse> CommandRequest::Plan() {
     commands_.AppendArgs(i, &args_);
     const commands::CommandSpec* spec = SpecOf(args_);
     may_write_ |= spec != nullptr && spec->handler.write != nullptr;
+    if (spec != nullptr && commands::IsAdministrative(*spec) && caller_.forwarding() == nullptr) {
+      exchange_.AuditDenial(FullNameOf(args_, *spec));
+    }
     if (!is_pipeline && !Objection(spec).empty()) return HttpResponse::Text(400, Objection(spec));
   }
   if (const std::optional<int64_t> wait_ms =
@@ -244,6 +261,7 @@ void CommandRequest::Send() {
     if (!dispatcher.MayServe(session_)) return;
     const commands::Args args = ArgsToSend(sent_);
     std::string_view objection = is_pipeline ? Objection(SpecOf(args)) : "";
+    if (is_pipeline && !commands_.IsValid(sent_)) objection = kBadArgumentError;
     if (is_pipeline && objection.empty() && WaitMs(args)) {
       objection = "ERR a command that blocks needs a request of its own";
     }

@@ -24,6 +24,9 @@ struct OptionValues {
   bool is_on = false;
 };
 
+// No body is allowed while the route is off.
+net::BodyRule BodyRuleOf(net::IoLoop* loop, bool is_forwarded);
+
 class CommandRequest;
 
 // What the requests of a node share.
