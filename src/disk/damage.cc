@@ -51,8 +51,7 @@ Damage& Damage::OfProcess() {
 std::string Damage::Open(const std::string& data_directory) {
   const MutexLock lock(mutex_);
   directory_ = data_directory;
-  // A foreign file may have kept the last run from writing a marker.
-  if (!CheckOwn(directory_, engine::Part::kDamaged).ok()) return "the marker is unreadable";
+  if (CheckOwn(directory_, engine::Part::kDamaged).code() == Code::kAlreadyExists) return "";
   const Result<std::string> text =
       ReadSmallFile(PathOf(directory_, engine::Part::kDamaged), kMaxMarkerBytes);
   if (text.code() == Code::kNotFound) return "";

@@ -179,7 +179,14 @@ bool MatchesName(std::string_view patterns, std::string_view name) {
          (space != patterns.npos && MatchesName(patterns.substr(space + 1), name));
 }
 
+std::string_view WithoutDraftSuffix(std::string_view name) {
+  constexpr std::string_view kSuffix = ".??????.tmp";
+  const std::string_view stem = name.substr(0, name.size() - kSuffix.size());
+  return Matches(kSuffix, name.substr(stem.size())) ? stem : name;
+}
+
 std::optional<Shape> ShapeOfEntry(Shape folder, std::string_view name) {
+  if (folder == Shape::kDatabase) name = WithoutDraftSuffix(name);  // a restore leaves those
   for (const auto& rule : kEntries) {
     if (rule.folder == folder && MatchesName(rule.names, name)) return rule.entry;
   }

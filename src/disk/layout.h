@@ -83,6 +83,8 @@ std::string PathOf(const std::string& directory, Part part);
 // `patterns` are separated by spaces. `#` is a run of digits, `%` one digit, and `?` any character.
 bool MatchesName(std::string_view patterns, std::string_view name);
 
+// The final name of a file that an OutputFile is still writing. Other names do not change.
+std::string_view WithoutDraftSuffix(std::string_view name);
 // Nothing if metaStore creates no such name in a folder of that shape.
 std::optional<Shape> ShapeOfEntry(Shape folder, std::string_view name);
 

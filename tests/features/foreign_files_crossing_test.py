@@ -50,9 +50,9 @@ NAMES = [*TABLE, "snapshot", *DRAFTS]
 # These get a second shared run, because a foreign thing at another name would shield them.
 SHIELDED = {"snapshot", "backup.old", *DRAFTS}
 KINDS = ("file", "folder", "file-link", "folder-link", "inside", "inside-state")
-# The target of a link has names that a node would take for its own if it followed the link.
-LINKED_FILES = ("notes.txt", "1", "CURRENT", "000007.sst", "db/CURRENT", "db/000001/000007.sst",
-                "in/000007.sst", "out/4294967297/000007.sst")
+# The target of a link has names that a node would take for its own if it followed the link. It
+# does follow one at `snapshot`, which must be on the volume of the state.
+LINKED_FILES = ("notes.txt", "1", "CURRENT", "000007.sst", "db/CURRENT", "db/000001/000007.sst")
 
 MEMBER = ("db", "raft", "IDENTITY")
 START = (*MEMBER, "LOCK")

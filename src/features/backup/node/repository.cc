@@ -47,11 +47,9 @@ bool IsStoredName(std::string_view name) {
 
 // Whether it is the file of an OutputFile that was writing a part of a repository.
 bool IsTemporaryName(std::string_view name) {
-  constexpr size_t kSuffixBytes = 7 + kTemporarySuffix.size();
-  const std::string_view stem = name.substr(0, name.size() - kSuffixBytes);
-  return engine::MatchesName(".??????.tmp", name.substr(stem.size())) &&
-         (stem == "segment" || engine::MatchesName(kManifestName, stem) ||
-          engine::ShapeOfEntry(engine::Shape::kDatabase, stem));
+  const std::string_view stem = engine::WithoutDraftSuffix(name);
+  return stem != name && (stem == "segment" || engine::MatchesName(kManifestName, stem) ||
+                          engine::ShapeOfEntry(engine::Shape::kDatabase, stem));
 }
 
 Status RemoveIf(const std::string& directory,
