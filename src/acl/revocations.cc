@@ -9,10 +9,6 @@
 namespace metastore::commands {
 namespace {
 
-std::string MarkOf(std::string_view user, std::string_view password_hash) {
-  return HashPassword(std::string(user).append(" ").append(password_hash));
-}
-
 const CommandSpec* FindNoCommand(std::string_view /*name*/) { return nullptr; }
 
 }  // namespace
@@ -21,6 +17,17 @@ Revocations::Revocations(const engine::View& view) {
   if (const auto record = FindUser(view, kRevocationsName, FindNoCommand)) {
     marks_ = record->password_hashes();
   }
+}
+
+std::string Revocations::MarkOf(std::string_view user, std::string_view password_hash) {
+  return HashPassword(std::string(user).append(" ").append(password_hash));
+}
+
+// Each revocation moves its mark to the end, so a later command puts it after that of the edit.
+bool Revocations::IsByEdit(std::string_view user, std::string_view password_hash) const {
+  const std::string mark = MarkOf(user, password_hash);
+  return std::count(std::ranges::find(marks_, mark), marks_.end(), MarkOf(kEditedLineUser, mark)) >
+         0;
 }
 
 bool Revocations::Contains(std::string_view user, std::string_view password_hash) const {

@@ -19,6 +19,10 @@ inline constexpr std::string_view kRevocationsName = " revoked";
 // A constant of the state machine. Beyond it, the oldest are forgotten.
 inline constexpr size_t kMaxRevocations = 900;
 
+// A node that stores an edited line marks the passwords that the edit removes, by revoking
+// Revocations::MarkOf each for this user, whom it creates and deletes in the same entry.
+inline constexpr std::string_view kEditedLineUser = "metastore:edited-line";
+
 class Revocations {
  public:
   Revocations() = default;
@@ -27,6 +31,9 @@ class Revocations {
   const std::vector<std::string>& marks() const { return marks_; }
 
   bool Contains(std::string_view user, std::string_view password_hash) const;
+  // Whether its latest revocation came from an edited line, and not from a client's command.
+  bool IsByEdit(std::string_view user, std::string_view password_hash) const;
+  static std::string MarkOf(std::string_view user, std::string_view password_hash);
 
   // `earlier` has every hash that the user had during a command. Those that are not in `current`
   // are revoked, and the others are no longer.

@@ -343,7 +343,7 @@ Status OpenStorage(Node* node) {
   RETURN_IF_ERROR(EnterCluster(*node->settings, node->founding, *node->engine, log));
   using Origin = server::DeclaredUsers::Origin;
   return node->declared_users.Open(
-      *node->config, /*log_is_empty=*/log->last_index() == 0,
+      *node->config, *node->engine->NewView(0), /*log_is_empty=*/log->last_index() == 0,
       log->GetRecord(replica::kJoinedRecord) ? Origin::kJoined : Origin::kFounder);
 }
 

@@ -21,6 +21,7 @@
 #include "disk/layout.h"
 #include "engine/core/system_keys.h"
 #include "machine/shards/copy.h"
+#include "server/node/users.h"
 
 namespace metastore::server {
 namespace {
@@ -112,10 +113,33 @@ replica::BatchBuilder DeclaredUsers::Changes::Commands() const {
   return batch;
 }
 
+void DeclaredUsers::Changes::MarkRemovedPasswords(const std::vector<User>& stored,
+                                                  replica::BatchBuilder* batch) const {
+  std::vector<std::string> words = {"ACL", "SETUSER", std::string(commands::kEditedLineUser)};
+  for (const User& user : stored) {
+    if (!set.contains(user.name()) && !removed.contains(user.name())) continue;
+    const auto line = set.find(user.name());
+    for (const std::string& hash : user.password_hashes()) {
+      if (line != set.end() && std::ranges::count(line->second.user.password_hashes(), hash) > 0)
+        continue;
+      words.push_back("#" + commands::Revocations::MarkOf(user.name(), hash));
+    }
+  }
+  if (words.size() == 3) return;
+  words.emplace_back("resetpass");
+  batch->Add(replica::ItemKind::kWrite, /*protocol=*/2, /*db=*/0,
+             std::vector<std::string_view>(words.begin(), words.end()));
+  batch->Add(replica::ItemKind::kWrite, /*protocol=*/2, /*db=*/0,
+             std::vector<std::string_view>{"ACL", "DELUSER", commands::kEditedLineUser});
+}
+
 void DeclaredUsers::Changes::DropRevoked(const commands::Revocations& revoked) {
-  std::erase_if(set, [&revoked](const auto& line) {
+  std::erase_if(set, [&](const auto& line) {
+    const std::string& name = line.first;
     const auto is_revoked = [&](const std::string& hash) {
-      return revoked.Contains(line.first, hash);
+      return revoked.Contains(name, hash) &&
+             (initial.contains(name) || !known.IsByEdit(name, hash) ||
+              !revoked.IsByEdit(name, hash));
     };
     if (std::ranges::none_of(line.second.user.password_hashes(), is_revoked)) return false;
     log::warn("the line of user {} is ignored, because it has a revoked password; update the file",
@@ -143,7 +167,8 @@ void DeclaredUsers::Changes::DropSeen(const std::vector<User>& stored) {
   }
 }
 
-Status DeclaredUsers::Open(const Config& config, bool log_is_empty, Origin origin) {
+Status DeclaredUsers::Open(const Config& config, const engine::View& state, bool log_is_empty,
+                           Origin origin) {
   const auto settings = config.settings();
   const UserLines& declared = config.loaded().users;
   // Forgetting the file on one command line must not delete the users of the whole cluster.
@@ -163,6 +188,7 @@ Status DeclaredUsers::Open(const Config& config, bool log_is_empty, Origin origi
   std::istringstream lines(text.ok() && !log_is_empty ? *text : "");
   Changes changes;
   changes.origin = origin;
+  if (text.ok() && !log_is_empty) changes.known = commands::Revocations(state);
   // A backup has no record, and the members that join its cluster share its configuration.
   const bool is_restored =
       log_is_empty ? !settings->restore_from.empty()
@@ -205,9 +231,20 @@ std::vector<User> DeclaredUsers::InForce(std::vector<User> stored,
   if (at_start_) return at_start_->AppliedTo(std::move(stored));
   if (loading_ && loading_->AreIn(stored)) {
     unrecorded_ = std::move(loading_->record);
+    ignored_.clear();
     loading_.reset();
   }
   return stored;
+}
+
+std::vector<std::string> DeclaredUsers::IgnoredLines(const Users& users) {
+  const MutexLock lock(mutex_);
+  std::vector<std::string> names;
+  for (const auto& [name, digest] : ignored_) {
+    const UserRef user = users.Find(name);
+    if (user == nullptr || DigestOf(*user) != digest) names.push_back(name);
+  }
+  return names;
 }
 
 bool DeclaredUsers::has_unrecorded_load() {
@@ -261,6 +298,7 @@ bool DeclaredUsers::Store(replica::Replica* replica, int64_t now_ns) {
     log::info("storing {} declared users and deleting {}", at_start_->set.size(),
               at_start_->removed.size());
     replica::BatchBuilder batch = at_start_->Commands();
+    at_start_->MarkRemovedPasswords(stored, &batch);
     const uint32_t count = batch.count();
     replica->Submit(replica::kNoLane, /*ticket=*/0, batch.Take(), count);
     return false;
@@ -268,6 +306,7 @@ bool DeclaredUsers::Store(replica::Replica* replica, int64_t now_ns) {
   Digests digests = DigestsOf(stored);
   for (const auto& [name, digest] : at_start_->record) {
     if (digests[name] == digest) continue;
+    ignored_[name] = digest;
     log::warn(
         "user {} was changed in the cluster, which overrides its declaration; update the file",
         name);
@@ -321,6 +360,7 @@ Status DeclaredUsers::Save(const std::string& path, const engine::View& view) {
     const MutexLock lock(mutex_);
     loading_.reset();
     unrecorded_.reset();
+    ignored_.clear();
   }
   WriteRecord(DigestsOf(users));
   return Status::Ok();

@@ -3,7 +3,8 @@
 // A node stores only the declarations that changed since it last stored them, which it records in
 // its data directory. A restart with an old file therefore cannot undo a later change, such as a
 // revoked password. A node that starts empty has no record, so it stores only the lines that the
-// cluster cannot have seen. Any thread.
+// cluster cannot have seen. An edit may return to a password that another edit has removed, if this
+// node had applied that removal before it stopped. Otherwise its file is the older one. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -22,13 +23,14 @@
 namespace metastore::server {
 
 class Config;
+class Users;
 
 class DeclaredUsers {
  public:
   enum class Origin : uint8_t { kFounder, kJoined, kRestored };
 
   // Compares the configuration with the record. Call it before the log gets any entry of this run.
-  Status Open(const Config& config, bool log_is_empty, Origin origin);
+  Status Open(const Config& config, const engine::View& state, bool log_is_empty, Origin origin);
 
   // Takes each new version of the stored users, and returns those in force on this node: the
   // changes hold from its start, before a quorum has stored them.
@@ -39,6 +41,9 @@ class DeclaredUsers {
   // once they are applied. If a rule needs an upgrade of other members, all changes wait for it.
   // io role.
   bool Store(replica::Replica* replica, int64_t now_ns);
+
+  // The users whose lines the cluster overrode at this node's start, and which still differ.
+  std::vector<std::string> IgnoredLines(const Users& users);
 
   // InForce has seen that an ACL LOAD is applied, and RecordLoad is due.
   bool has_unrecorded_load();
@@ -61,6 +66,10 @@ class DeclaredUsers {
     std::vector<commands::User> AppliedTo(std::vector<commands::User> users) const;
     bool AreIn(const std::vector<commands::User>& users) const;
     replica::BatchBuilder Commands() const;
+    // To follow Commands: marks the passwords that those remove from `stored` as removed by an
+    // edit.
+    void MarkRemovedPasswords(const std::vector<commands::User>& stored,
+                              replica::BatchBuilder* batch) const;
     // Leaves out the lines that would bring back a revoked password.
     void DropRevoked(const commands::Revocations& revoked);
     // Leaves out the `initial` lines that the cluster may have seen, and overridden since.
@@ -69,6 +78,7 @@ class DeclaredUsers {
     UserLines set;
     std::set<std::string> initial;  // the names in `set` whose lines are from an empty start
     Origin origin = Origin::kFounder;
+    commands::Revocations known;    // before this start; empty unless the node has a record
     std::set<std::string> removed;  // never `default`
     Digests record;                 // to be written when they are applied
   };
@@ -83,6 +93,7 @@ class DeclaredUsers {
   Digests record_ GUARDED_BY(files_mutex_);
   Mutex mutex_;  // taken after files_mutex_
   std::optional<Digests> unrecorded_ GUARDED_BY(mutex_);
+  Digests ignored_ GUARDED_BY(mutex_);
   std::optional<Changes> at_start_ GUARDED_BY(mutex_);
   std::optional<Changes> loading_ GUARDED_BY(mutex_);
   int64_t retry_ns_ GUARDED_BY(mutex_) = 0;

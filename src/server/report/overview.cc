@@ -1,6 +1,6 @@
 #include "server/report/overview.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <sys/statvfs.h>
 
 #include <algorithm>
@@ -8,6 +8,7 @@
 #include "base/text/encodings.h"
 #include "config/config.h"
 #include "replica/catch_up.h"
+#include "server/node/declared_users.h"
 #include "server/report/probe_alarms.h"
 #include "types/core/keyspace.h"
 
@@ -112,6 +113,29 @@ void AddClusterAlarms(const Settings& settings, Overview* overview) {
   }
 }
 
+void AddUserAlarms(Server& server, std::vector<replica::Alarm>* alarms) {
+  constexpr size_t kMaxNamesBytes = 500;
+  if (server.declared_users == nullptr) return;
+  const std::shared_ptr<const Users> users = server.users();
+  if (const auto names = server.declared_users->IgnoredLines(*users); !names.empty()) {
+    alarms->push_back(
+        {"user_line_ignored",
+         fmt::format(
+             "The cluster overrides this node's line for user {}. To apply a line, send its "
+             "rules with ACL SETUSER NAME reset. Otherwise update the file from ACL LIST "
+             "and restart the node.",
+             PrintableAscii(fmt::format("{}", fmt::join(names, ", ")).substr(0, kMaxNamesBytes))),
+         /*fails_probes=*/false});
+  }
+  const std::string requirepass = server.limits().requirepass;
+  if (!requirepass.empty() && users->RefusesRequirepass(requirepass)) {
+    alarms->push_back({"requirepass_ignored",
+                       "This node's requirepass was revoked. Set the current password with CONFIG "
+                       "SET requirepass and in the configuration file.",
+                       /*fails_probes=*/false});
+  }
+}
+
 void AddNodeAlarms(Overview* overview) {
   std::vector<replica::Alarm>& alarms = overview->alarms;
   if (overview->server.DiskNearlyFull()) {
@@ -184,6 +208,7 @@ Overview CollectOverview(Server& server) {
   overview.alarms = InfoForProbes(server).alarms;
   AddClusterAlarms(*settings, &overview);
   AddNodeAlarms(&overview);
+  AddUserAlarms(server, &overview.alarms);
   for (const auto section : {ServerSection, StatsSection, ClientsSection, MemorySection,
                              PersistenceSection, RaftSection}) {
     section(overview, &overview.report);
