@@ -238,13 +238,21 @@ Status EnterCluster(const server::Settings& settings, const Founding& founding,
   return Status::Ok();
 }
 
-Status AdmitJoin(server::Server* server, const std::string& user, const std::string& password) {
+Status AdmitJoin(server::Server* server, const std::string& user, const std::string& password,
+                 int64_t waited_ns) {
   if (server == nullptr || !server->knows_users) return Status(Code::kUnavailable);
+  // A refusal waits until the node's periodic read shows that it has all earlier changes of users.
+  const replica::Freshness& freshness = server->replica().freshness();
+  const bool may_lag =
+      !freshness.timed_out() && waited_ns < server::kCatchUpPatienceNs &&
+      freshness.StalenessMs(server->clock().BootNs()).value_or(INT64_MAX) >= waited_ns / 1'000'000;
+  if (may_lag && waited_ns > 0) return Status(Code::kBusy);
   const auto users = server->users();
   const server::AuditLog::Actor actor = {user.empty() ? commands::kDefaultUser : user,
                                          "the peer port"};
   const server::UserRef joiner = users->Authenticate(server->limits(), actor.user, password);
   if (joiner == nullptr) {
+    if (may_lag) return Status(Code::kBusy);
     server->audit().FailedLogin(actor, users->Find(actor.user) != nullptr);
     return Status::InvalidArgument(
         "the cluster requires authentication: set join-user and join-password, or cluster-secret");
@@ -254,6 +262,7 @@ Status AdmitJoin(server::Server* server, const std::string& user, const std::str
     server->audit().Write("join", actor, "asked to join a node");
     return Status::Ok();
   }
+  if (may_lag) return Status(Code::kBusy);
   server->audit().Denied(actor, "command", "raft|add");
   return Status::InvalidArgument("join-user is not allowed to run RAFT ADD");
 }

@@ -42,6 +42,7 @@ Status EnterCluster(const server::Settings& settings, const Founding& founding,
                     const engine::Engine& engine, engine::LogStore* log);
 
 // The member's side: see net::PeerTransportOptions::admit_join. `server` is null during a repair.
-Status AdmitJoin(server::Server* server, const std::string& user, const std::string& password);
+Status AdmitJoin(server::Server* server, const std::string& user, const std::string& password,
+                 int64_t waited_ns);
 
 }  // namespace metastore

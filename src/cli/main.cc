@@ -415,8 +415,9 @@ Status OpenTransport(Node* node, StartupWait* wait) {
   options.current_secrets = [node] {
     return node->peer_secrets.InForce(node->config->settings()->cluster_secrets);
   };
-  options.admit_join = [node](const std::string& user, const std::string& password) {
-    return AdmitJoin(node->admitting, user, password);
+  options.admit_join = [node](const std::string& user, const std::string& password,
+                              int64_t waited_ns) {
+    return AdmitJoin(node->admitting, user, password, waited_ns);
   };
   const raft::Membership known = replica::KnownMembership(*node->engine, *node->log_store);
   const raft::Peer* own = raft::FindPeer(known, id);

@@ -94,6 +94,7 @@ HttpAccess Authenticate(const server::Users& users, const server::Limits& limits
     access.user = users.FindCertified(certified_names);
     access.is_certified = access.user != nullptr;
     access.is_anonymous = !access.is_certified;
+    access.names_unknown_user = access.is_anonymous && !certified_names.empty();
     if (access.is_anonymous && users.AreOpen(limits)) access.user = users.Default();
   } else {
     const std::string_view text = TrimBlanks(header.substr(header.find(' ')));
@@ -103,6 +104,8 @@ HttpAccess Authenticate(const server::Users& users, const server::Limits& limits
       access.claimed_user = colon == 0 ? commands::kDefaultUser : pair.substr(0, colon);
       access.password = pair.substr(colon + 1);
       access.user = users.Authenticate(limits, access.claimed_user, access.password);
+      access.names_unknown_user = has_token && colon == 0 && users.AreOpen(limits) &&
+                                  access.password.find(':') != std::string::npos;
     }
   }
   if (access.user == nullptr) access.refusal = HttpResponse::Text(401, "this needs the password");

@@ -22,12 +22,16 @@ struct HttpPeer {
 };
 
 struct HttpAccess {
+  // Whether a change of the users that this node lacks might admit the client as whom it names.
+  bool login_failed() const { return names_unknown_user || (refusal && refusal->status == 401); }
+
   std::optional<HttpResponse> refusal;
   server::UserRef user;  // null with a refusal, and for /-/health and the probes
   bool is_anonymous = false;
   bool is_certified = false;  // the client's certificate has logged it in
   std::string claimed_user;   // of the credentials, right or wrong
   std::string password;
+  bool names_unknown_user = false;  // by a certificate or a token, so it may run as `default`
   // Such a request may write a key, but not change the membership.
   bool has_foreign_origin = false;
 };

@@ -38,6 +38,7 @@ class HttpCaller {
   uint64_t absences = 0;        // see Session
   int64_t connected_ms = 0;     // monotonic
   bool must_reconnect = false;  // after this response
+  uint64_t catch_up = 0;        // of this request; see Permissions::AwaitsCatchUp
 };
 
 }  // namespace metastore::net

@@ -202,8 +202,10 @@ void HttpConnection::Admit() {
   const bool is_status = SplitTarget(request().target).is_status();
   const bool users_may_change = !is_status && loop_->dispatcher().AwaitsUsers();
   HttpAccess access = CheckAccess(loop_->server(), peer_, request());
-  if (access.refusal) {
-    if (!users_may_change || peer_.lacks_certificate) {
+  const bool catches_up = access.login_failed() && loop_->dispatcher().AwaitsCatchUp(&catch_up);
+  if (access.login_failed()) access = CheckAccess(loop_->server(), peer_, request());
+  if (access.refusal || catches_up) {
+    if (!catches_up && (!users_may_change || peer_.lacks_certificate)) {
       AuditRefusal(loop_->server(), peer_, access);
       return Refuse(std::move(*access.refusal));
     }
@@ -240,7 +242,10 @@ void HttpConnection::Refuse(HttpResponse response) {
 
 void HttpConnection::Resume() {
   // scheduled_ stays set meanwhile, since the next step follows right here.
-  if (state_ == State::kAdmitting && !loop_->dispatcher().AwaitsUsers()) Admit();
+  if (state_ == State::kAdmitting && !loop_->dispatcher().AwaitsUsers() &&
+      !loop_->dispatcher().IsCatchingUp(catch_up)) {
+    Admit();
+  }
   if (state_ == State::kReceiving) {
     if (input_.empty()) {
       input_.Refill(&backlog_);
@@ -411,6 +416,7 @@ void HttpConnection::EndResponse() {
     return;
   }
   state_ = State::kReceiving;
+  catch_up = 0;
   if (input_.empty() && backlog_.empty() && (tls_ == nullptr || !tls_->ended())) return;
   // The socket will not report what has been received already.
   Schedule();

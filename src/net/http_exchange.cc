@@ -107,9 +107,14 @@ void HttpExchange::Route() {
       !server::MayUseStoredUsers(loop_->server(), max_staleness_)) {
     return;
   }
+  if (dispatcher.IsCatchingUp(caller_->catch_up)) return;
   // The users may have changed since the head was checked.
   users_were_known_ = dispatcher.KnowsUsers();
   access_ = Access();
+  if (access_.login_failed()) {
+    if (dispatcher.AwaitsCatchUp(&caller_->catch_up)) return;
+    access_ = Access();
+  }
   if (access_.refusal) {
     AuditRefusal(loop_->server(), caller_->peer(), access_);
     return Finish(*access_.refusal);

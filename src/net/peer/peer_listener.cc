@@ -74,6 +74,7 @@ struct PeerListener::Connection {
   raft::NodeId peer = 0;  // 0 until its Hello was accepted
   Channel channel = Channel::kRaft;
   uint64_t join = 0;  // it has sent a Join and waits for the answer
+  int64_t held_since_ns = 0;  // when admit_join first replied kBusy to its Join
   std::string input;
   size_t consumed = 0;
 };
@@ -196,6 +197,9 @@ void PeerListener::EndTurn() {
     for (std::unique_ptr<Connection>& connection : connections_) Check(connection.get());
   }
   for (std::unique_ptr<Connection>& connection : connections_) {
+    if (connection->held_since_ns != 0 && connection->join == 0 && connection->socket.is_open()) {
+      Admit(connection.get());
+    }
     if (!connection->awaits_turn || !connection->socket.is_open()) continue;
     OnArrival(*connection);
     if (TakeTurn(connection.get()) && accept_forwards_) {
@@ -356,7 +360,8 @@ void PeerListener::WarnOfStranger(const std::string& line) {
 // --- Hello and Join ------------------------------------------------------------------------------
 
 void PeerListener::TakeFirst(Connection* from, const Frame& frame) {
-  if (from->join != 0) return from->socket.Close();  // it has to wait for the answer
+  // It has to wait for the answer.
+  if (from->join != 0 || from->held_since_ns != 0) return from->socket.Close();
   if (from->auth.challenged()) {
     if (frame.type != FrameType::kProof) return from->socket.Close();
     from->auth.OnProof(frame.body);
@@ -402,7 +407,13 @@ void PeerListener::TakeJoin(Connection* from, const peer::Join& join) {
   // Without a url it changes nothing: a client with the right to do so has to add it.
   const bool trusted = join.url().empty() || from->auth.proven() || from->socket.tls != nullptr;
   const auto& admit = loop_->options.admit_join;
-  const Status admitted = trusted || !admit ? Status::Ok() : admit(join.user(), join.password());
+  const int64_t waited_ns = from->held_since_ns == 0 ? 0 : loop_->now_ns - from->held_since_ns;
+  const Status admitted =
+      trusted || !admit ? Status::Ok() : admit(join.user(), join.password(), waited_ns);
+  if (admitted.code() == Code::kBusy) {
+    if (from->held_since_ns == 0) from->held_since_ns = loop_->now_ns;
+    return;
+  }
   if (admitted.ok()) {
     from->join = ++last_join_;
     return loop_->handler->OnJoin(from->join, join.SerializeAsString());

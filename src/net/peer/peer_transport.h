@@ -45,8 +45,9 @@ struct PeerTransportOptions {
   std::function<std::vector<std::string>()> current_secrets;
   std::vector<std::string> Secrets() const { return current_secrets ? current_secrets() : secrets; }
   // Whether a node with neither a secret nor a certificate may add itself with these credentials.
-  // kUnavailable: it should ask again. Unset: any may.
-  std::function<Status(const std::string& user, const std::string& password)> admit_join;
+  // kUnavailable: it should ask again. kBusy: the call is repeated in a later turn. Unset: any may.
+  std::function<Status(const std::string& user, const std::string& password, int64_t waited_ns)>
+      admit_join;
   int64_t tick_ns = 10'000'000;  // the longest time without a turn, unless the node is idle
 };
 

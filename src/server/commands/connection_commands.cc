@@ -35,7 +35,10 @@ Status Error(std::string_view line) { return errors::Custom(line); }
 Status Authenticate(LocalContext& ctx, std::string_view command, std::string_view name,
                     std::string_view password) {
   Server& server = ctx.server();
-  UserRef user = server.users()->Authenticate(server.limits(), name, password);
+  UserRef user = std::exchange(ctx.session().login.verified, nullptr);
+  if (user == nullptr || ctx.in_transaction()) {
+    user = server.users()->Authenticate(server.limits(), name, password);
+  }
   const bool may_look_up =
       name == commands::kDefaultUser && LogInForLookups(server, &ctx.session(), password);
   if (user == nullptr) {
@@ -613,6 +616,27 @@ constexpr CommandSpec kTable[] = {
 };
 
 }  // namespace
+
+bool WouldRefuseLogin(Server& server, Session* session, const Handler& handler, Args args) {
+  session->login.verified = nullptr;
+  if (handler.local != Auth && handler.local != Hello) return false;
+  Args login = handler.local == Auth ? args.subspan(1) : Args();
+  for (size_t i = 2; handler.local == Hello && i + 2 < args.size(); i += 2) {
+    if (EqualsIgnoreCase(args[i], "AUTH")) login = args.subspan(++i, 2);
+  }
+  if (login.empty()) {
+    return !session->login.authenticated && !MayLookUp(server, *session) &&
+           !server.users()->AreOpen(server.limits());
+  }
+  const std::string_view name = login.size() == 2 ? login[0] : kDefaultUser;
+  const Limits limits = server.limits();
+  const UserRef& user = session->login.verified =
+      server.users()->Authenticate(limits, name, login.back());
+  // AUTH without a name is an error while `default` has no password.
+  if (user != nullptr && (login.size() == 2 || !user->no_password() || !limits.requirepass.empty()))
+    return false;
+  return name != kDefaultUser || !LogInForLookups(server, session, login.back());
+}
 
 std::span<const CommandSpec> ConnectionCommands() { return kTable; }
 

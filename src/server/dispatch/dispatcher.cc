@@ -34,7 +34,8 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
             pushes_.PushMessage(session, origin, bytes);
           }),
       tracking_(&pushes_, server, &server->replica().interest(), &limits_),
-      permissions_(server, lane, &sessions_, &batches_, &pubsub_),
+      permissions_(server, lane, &sessions_, &batches_, &pubsub_,
+                   [this] { return reads_.RequestPermission(); }),
       versions_(&server->replica(), lane, &server->clock()),
       admission_(server, &limits_, &permissions_, &versions_, stats),
       executor_(server, &limits_, stats, &transactions_, &pubsub_, &tracking_, &pushes_, &batches_,
@@ -104,6 +105,7 @@ bool Dispatcher::IsWindowFull() {
 void Dispatcher::EndOfTurn() {
   BeginTurn();
   router_.EndOfTurn();
+  permissions_.EndOfTurn(turn_.boot_ns());
   waits_.EndOfTurn();
   races_.EndOfTurn();
   if (late_writes_.phase() != LateWrites::Phase::kHolding) {

@@ -79,6 +79,8 @@ class Dispatcher {
   bool KnowsUsers() { return permissions_.KnowsUsers(); }
   // The cluster has been asked for them and may still answer.
   bool AwaitsUsers() { return !KnowsUsers() && !permissions_.has_no_answer(); }
+  bool AwaitsCatchUp(uint64_t* request) { return permissions_.AwaitsCatchUp(request); }
+  bool IsCatchingUp(uint64_t request) const { return permissions_.IsCatchingUp(request); }
   // Whether a command of this session would be taken as far as can be known without seeing it.
   bool MayServe(Session* session);
   // No command enters the log: too many bytes are in flight there. Falls with answers.
@@ -111,7 +113,7 @@ class Dispatcher {
   int64_t next_deadline_ns() const {
     return std::min({waits_.next_deadline_ns(), group_commit_.deadline_ns(),
                      write_gate_.deadline_ns(turn_.boot_ns()), router_.next_deadline_ns(),
-                     races_.next_deadline_ns(),
+                     races_.next_deadline_ns(), permissions_.deadline_ns(),
                      turn_.boot_ns() < window_poll_ns_ ? window_poll_ns_ : INT64_MAX});
   }
   // CLIENT UNBLOCK was said of the session.

@@ -73,6 +73,13 @@ bool IsInternalToHttp(const Session& session, const Command& command) {
          command.spec->Has(commands::Trait::kInternalToHttp);
 }
 
+bool ReachesLeader(const replica::ReplicaInfo& info) {
+  for (const replica::PeerInfo& peer : info.peers) {
+    if (peer.id == info.leader) return peer.linked_since_ms != 0;
+  }
+  return info.leader != raft::kNoNode;
+}
+
 Status NotAuthenticated() { return errors::Custom("NOAUTH Authentication required."); }
 
 // A client whose certificate names no user stays `default`, and may use AUTH.
@@ -131,13 +138,14 @@ Status RefuseAtExec(Server* server, const Session& session, const Transaction::Q
 }
 
 Permissions::Permissions(Server* server, replica::Lane lane, LoopSessions* sessions,
-                         Batches* batches, PubSub* pubsub)
+                         Batches* batches, PubSub* pubsub, std::function<uint64_t()> request_read)
     : server_(server),
       lane_(lane),
       sessions_(sessions),
       batches_(batches),
       pubsub_(pubsub),
-      interest_(&server->replica().interest()) {}
+      interest_(&server->replica().interest()),
+      catch_up_(&server->replica(), std::move(request_read)) {}
 
 bool Permissions::KnowsUsers() {
   replica::Replica& replica = server_->replica();
@@ -160,7 +168,28 @@ bool Permissions::KnowsUsers() {
   return false;
 }
 
+bool Permissions::AwaitsCatchUp(uint64_t* request) {
+  replica::Replica& replica = server_->replica();
+  if (*request == 0 && server_->knows_users && !replica.MayReadNow() &&
+      ReachesLeader(replica.Info())) {
+    *request = catch_up_.Join();
+  }
+  return IsCatchingUp(*request);
+}
+
+bool Permissions::DelaysRefusal(Session* session, bool would_refuse) {
+  Session::Login& login = session->login;
+  const uint64_t bytes_in = session->usage.bytes_in;
+  if (would_refuse && login.catch_up == 0 && bytes_in != 0) {
+    if (std::exchange(login.catch_up_bytes_in, bytes_in) == bytes_in) return false;
+  }
+  if (would_refuse && AwaitsCatchUp(&login.catch_up)) return true;
+  login.catch_up = 0;
+  return false;
+}
+
 void Permissions::Handle(const replica::ReadPermission& permission) {
+  catch_up_.Handle(permission, server_->clock().BootNs());
   if (permission.ticket != kUsersTicket) return;
   asked_ = false;
   if (permission.granted) {
@@ -244,7 +273,15 @@ return Status::Ok();
   if (!knows_users && !was_answered_ && NeedsUsers(command, args)) return Status(Code::kBusy);
   if (!session->login.certified_names.empty()) {
     if (!knows_users && !was_answered_) return Status(Code::kBusy);
+    const bool names_nobody = Current().FindCertified(session->login.certified_names) == nullptr;
+    if (DelaysRefusal(session, names_nobody)) return Status(Code::kBusy);
     LogInByCertificate(server_, session, Current(), knows_users);
+  }
+  // `default` may just have been opened, unless this node has a password of its own.
+  if (!session->login.authenticated && (command.spec->flags & commands::kNoAuth) == 0 &&
+      server_->limits().requirepass.empty() &&
+      DelaysRefusal(session, !Current().AreOpen(Limits()))) {
+    return Status(Code::kBusy);
   }
   if ((knows_users && session->login.logged_in_early) || !TakeUser(session)) {
     Close(session);

@@ -15,6 +15,7 @@
 #include "server/node/server.h"
 #include "server/node/users.h"
 #include "server/pubsub/pubsub.h"
+#include "server/routing/catch_up.h"
 #include "server/session/event_listener.h"
 #include "server/session/loop_sessions.h"
 #include "server/session/session.h"
@@ -32,7 +33,7 @@ class Permissions : public EventListener {
  public:
   // The pointers outlive the object.
   Permissions(Server* server, replica::Lane lane, LoopSessions* sessions, Batches* batches,
-              PubSub* pubsub);
+              PubSub* pubsub, std::function<uint64_t()> request_read);
 
   bool MayDoEverything(const Session& session) const {
     return session.login.cleared == interest_->users_version();
@@ -50,6 +51,16 @@ class Permissions : public EventListener {
   // Nobody has answered that, and will not for the moment.
   bool has_no_answer() const { return has_no_answer_; }
   void Handle(const replica::ReadPermission& permission);
+
+  // For a login that would fail, perhaps only because this node lacks a change of the users. True:
+  // the caller waits while IsCatchingUp. False: it checks the login again, for the last time.
+  // `*request` is 0 at a login's first call. A node without a leader does not wait.
+  bool AwaitsCatchUp(uint64_t* request);
+  bool IsCatchingUp(uint64_t request) const { return !catch_up_.IsOver(request); }
+  // The same for a session's next command. One request covers the pipeline that has arrived.
+  bool DelaysRefusal(Session* session, bool would_refuse);
+  void EndOfTurn(int64_t now_ns) { catch_up_.EndOfTurn(now_ns); }
+  int64_t deadline_ns() const { return catch_up_.deadline_ns(); }
 
   // Closes the clients of users that are gone, and subscribers that have lost a channel.
   size_t Handle(const engine::Event& event) override;
@@ -76,6 +87,7 @@ class Permissions : public EventListener {
   PubSub* const pubsub_;
   const engine::Interest* const interest_;
   std::shared_ptr<const Users> users_;
+  CatchUp catch_up_;
   bool has_looked_again_ = false;  // at who came before it knew them
   bool asked_ = false;
   bool has_no_answer_ = false;
@@ -83,6 +95,10 @@ class Permissions : public EventListener {
   int64_t answered_ns_ = 0;
 };
 
+// Whether the command is an AUTH or HELLO that this node's users would refuse. It sets
+// Login::verified, so that a correct password is hashed only once. In connection_commands.cc.
+bool WouldRefuseLogin(Server& server, Session* session, const commands::Handler& handler,
+                      commands::Args args);
 // The client is this user's from now on.
 void LogIn(Server* server, Session* session, UserRef user);
 // As a client that has just come: `default`, if that needs no password.

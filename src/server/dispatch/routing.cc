@@ -113,7 +113,7 @@ bool Dispatcher::MustWait(Session* session) {
     case WaitsFor::kSlots:
       return router_.Stalls(*session);
     case WaitsFor::kUsers:
-      return AwaitsUsers() || versions_.waiting();
+      return AwaitsUsers() || versions_.waiting() || IsCatchingUp(session->login.catch_up);
     case WaitsFor::kRace:
       BeginTurn();
       return session->transaction != nullptr && races_.Yields(*session);
@@ -209,9 +209,13 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
   const commands::Handler& handler = command->spec->handler;
   const uint32_t flags = command->spec->flags;
   const bool in_multi = OpenTransactions::IsOpen(*session);
-  if ((flags & commands::kAfterReplies) != 0 && handler.write != nullptr &&
-      session->replies.has_slots()) {
-    return Postpone(session, WaitsFor::kReplies);
+  if ((flags & commands::kAfterReplies) != 0) {
+    if (handler.write != nullptr && session->replies.has_slots()) {
+      return Postpone(session, WaitsFor::kReplies);
+    }
+    if (permissions_.DelaysRefusal(session, WouldRefuseLogin(*server_, session, handler, args))) {
+      return Postpone(session, WaitsFor::kUsers);
+    }
   }
   if (in_multi && (flags & commands::kExecutes) != 0) return TakeExec(session, command, args);
   if (in_multi && (flags & (commands::kNeverQueued | commands::kWatches)) == 0) {

@@ -103,6 +103,10 @@ class Session {
     std::shared_ptr<const commands::User> user;
     uint64_t users_version = 0;  // as of which `user` is
     uint64_t cleared = 0;        // as of which that user may do everything; 0: it may not
+    uint64_t catch_up = 0;       // the request that its refusal waits for, or 0
+    uint64_t catch_up_bytes_in = 0;  // the last such request covers this much of its input
+    // Whom the AUTH or HELLO that is about to run logs in, if that is known (WouldRefuseLogin).
+    std::shared_ptr<const commands::User> verified;
   };
 
   // What the client is sent unasked. Owned by PubSub and Tracking.
