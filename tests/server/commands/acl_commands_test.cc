@@ -258,6 +258,7 @@ TEST_F(AclTest, BeforeANodeKnowsItsUsersNothingRunsInTheCluster) {
   // What the others have long been told comes with the log.
   replica_.ApplyElsewhere({"ACL", "SETUSER", "default", ">p"});
   replica_.Permit(true);
+  replica_.may_read_now = true;
   EXPECT_EQ(client.Run("SET k v"), "-NOAUTH Authentication required.\r\n");
   EXPECT_EQ(replica_.total_submitted(), 0u);
 }
@@ -293,6 +294,7 @@ TEST_F(AclTest, WhoCameBeforeTheNodeKnewItsUsersIsLookedAtAgain) {
   replica_.ApplyElsewhere({"ACL", "SETUSER", "default", "off"});
   // Another loop has learned that the node has caught up, and this one has not looked again yet.
   server_.knows_users = true;
+  replica_.may_read_now = true;
   EXPECT_EQ(eager.Run("GET k"), "-NOAUTH Authentication required.\r\n");
   EndOfTurn();
   EXPECT_TRUE(app.session()->close_after_reply);
