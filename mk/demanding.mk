@@ -31,6 +31,12 @@ storage-crossing-test: test-deps
 	CELLS=all $(PYTHON_TEST) tests/features/foreign_files_crossing_test.py
 	CELLS=all WORKERS=16 $(PYTHON_TEST) tests/features/outage_crossing_test.py
 
+.PHONY: port-crossing-test
+## port-crossing-test: Crosses every listener and HTTP route with the guards, on a node of 512 MB.
+port-crossing-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore
+	CELLS='$(or $(CELLS),all)' $(PYTHON_TEST) tests/features/port_guards_crossing_test.py
+
 .PHONY: damage-crossing-test
 ## damage-crossing-test: Crosses the files of a data directory with damages, roles and next events.
 ##   CELLS selects cells by a regular expression.

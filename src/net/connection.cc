@@ -707,6 +707,7 @@ void Connection::Publish() {
   }
   session_->usage.query_bytes = input_.size() + backlog_.bytes();
   session_->usage.query_capacity = input_.capacity() + backlog_.memory() + parser_.memory();
+  session_->usage.is_anonymous = !session_->login.authenticated && !session_->login.is_shard;
   session_->usage.output_bytes = unread_bytes();
   session_->usage.output_memory =
       set_aside_.memory() + session_->replies.output().memory() + set_aside_.shared_bytes() +

@@ -51,8 +51,11 @@ BodyRule RuleForBody(IoLoop* loop, HttpServer* http, const HttpPeer& peer,
   if (auto rule = http->RuleOfExtensions(target)) return std::move(*rule);
   if (request.method == "POST") {
     // Only a change of members has a body here, which is a URL.
-    return {kMaxHttpHeaderBytes,
-            [](uint64_t) { return HttpResponse::Text(413, "the body must be the member's URL"); }};
+    return {kMaxHttpHeaderBytes, [user = access.user](uint64_t) {
+              return CheckPermission(*user, {"raft", "add"})
+                  .value_or(HttpResponse::Text(
+                      413, "this route takes no long body; use PUT to store a value"));
+            }};
   }
   if (!target.is_key()) return {};
   if (auto rule = RuleWithoutPermission(loop, peer, request, access.user)) return std::move(*rule);

@@ -439,10 +439,18 @@ void IoLoop::LimitMemory() {
   };
   const auto is_over = [&] { return memory_.total() > allowed(); };
   for (CountShared(); is_over(); CountShared()) {
-    const LargestClient largest = FindLargestClient([&](const server::Session& client) {
+    // Clients without a user count as one, so that a crowd of them cannot displace a user.
+    uint64_t anonymous_bytes = 0;
+    LargestClient anonymous;
+    LargestClient largest = FindLargestClient([&](const server::Session& client) -> uint64_t {
+      if (client.usage.is_anonymous) {
+        anonymous_bytes += client.memory();
+        if (client.memory() > anonymous.bytes) anonymous = {client.id(), client.memory()};
+      }
       const bool is_exempt = client.id() == input_turns_->first() && input_turns_->exempt_bytes > 0;
       return client.no_evict || is_exempt ? 0 : client.memory();
     });
+    if (anonymous_bytes > largest.bytes) largest = anonymous;
     const auto found = connections_.find(largest.id);
     // Another loop may have closed a client in the meantime.
     if (found == connections_.end() || !is_over()) return;

@@ -636,7 +636,10 @@ def selected_cells():
     if pattern := os.environ.get("CELLS"):
         return [cell for cell in CELLS if pattern == "all" or re.search(pattern, str(cell))]
     print(f"SEED={(seed := int(os.environ.get('SEED', 1)))}")
-    return random.Random(seed).sample(CELLS, SAMPLE)
+    sample = random.Random(seed).sample(CELLS, SAMPLE)
+    # Few cells have this column, so a sample would rarely cover it.
+    return sample + [cell for cell in CELLS
+                     if re.search("redis/plain/displacing", str(cell)) and cell not in sample]
 
 
 class PortGuardsCrossingTest(unittest.TestCase):

@@ -93,6 +93,7 @@ def nightly_steps(seconds: int) -> list[Step]:
         target("sick-members-test", "root"),
         target("crowds-test", "root"),
         target("damage-crossing-test"),
+        target("port-crossing-test"),
         target("storage-crossing-test"),
         target("package-test", "root", COMMITTED),
         target("platform-test", "root", COMMITTED, may_skip=True),

@@ -154,6 +154,7 @@ class Session {
     Published<uint64_t> bytes_out{0};
     Published<uint64_t> query_bytes{0};     // unparsed input
     Published<uint64_t> query_capacity{0};  // memory that it takes
+    Published<bool> is_anonymous{false};    // it needs a user, and has not logged in
     Published<uint64_t> argument_bytes{0};  // of the last command
     Published<uint64_t> output_bytes{0};    // replies not yet sent
     Published<uint64_t> output_memory{0};
