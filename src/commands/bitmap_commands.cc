@@ -1,5 +1,6 @@
 // The bitmap group. Before state machine 9, BITCOUNT and BITPOS checked the key before their
 // arguments, so a missing key hid an invalid argument.
+#include <algorithm>
 #include <optional>
 #include <vector>
 
@@ -8,6 +9,7 @@
 #include "commands/core/notify.h"
 #include "commands/core/rows.h"
 #include "types/bitmap.h"
+#include "types/core/lookups.h"
 
 namespace metastore::commands {
 namespace {
@@ -243,6 +245,9 @@ Status ReplyFields(const Result<types::BitfieldResults>& results, resp::Writer& 
 Status Bitfield(WriteContext& ctx, Args args, resp::Writer& reply) {
   Result<std::vector<BitfieldOperation>> operations = ParseBitfield(args);
   if (!operations.ok()) return operations.status();
+  const bool only_reads = std::ranges::all_of(
+      *operations, [](const auto& each) { return each.kind == BitfieldOperation::Kind::kGet; });
+  const types::Lookups::Only counted(args.subspan(1, only_reads ? 1 : 0));
   return ReplyFields(types::ApplyBitfield(ctx.txn(), ctx.db(), args[1], *operations), reply);
 }
 

@@ -100,7 +100,8 @@ constexpr CommandSpec kTable[] = {
     Row("pfmerge destkey [sourcekey#1...]", -2, kWrite | kDenyOom, kAll, PfMerge,
         "O(N) in the number of keys.", "Merges HyperLogLogs into the first one.",
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyInsert},
-        {kFromSecond, KeyAccess::kRO, kKeyAccess}),
+        {kFromSecond, KeyAccess::kRO, kKeyAccess})
+        .With(Trait::kCountsLookups),
     Row("pfdebug subcommand key", 3, kWrite | kDenyOom | kAdmin, kSecond, PfDebug, "N/A",
         "Shows how a HyperLogLog is stored.", {kSecond, KeyAccess::kRW, kKeyAccess}),
     Row("pfselftest", 1, kAdmin, {}, PfSelfTest, "N/A",

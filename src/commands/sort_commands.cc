@@ -17,6 +17,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
 #include "types/core/keyspace.h"
+#include "types/core/lookups.h"
 #include "types/hash.h"
 #include "types/list.h"
 #include "types/set.h"
@@ -55,6 +56,8 @@ class Pattern {
     std::string key(text_.substr(0, star_));
     key += element;
     key += text_.substr(star_ + 1, arrow_ == text_.npos ? text_.npos : arrow_ - star_ - 1);
+    const std::string_view keys[] = {key};
+    const types::Lookups::Only counted(keys);
     if (arrow_ == text_.npos) {
       Result<types::String> found = types::String::Find(view, db, key);
       if (!found.ok()) return std::nullopt;

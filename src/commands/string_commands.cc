@@ -11,6 +11,7 @@
 #include "commands/core/rows.h"
 #include "commands/string_handlers.h"
 #include "types/core/expiry_counts.h"
+#include "types/core/lookups.h"
 #include "types/string.h"
 
 namespace metastore::commands {
@@ -112,6 +113,8 @@ Result<bool> ComparisonHolds(WriteContext& ctx, std::string_view key, const SetR
 Status Set(WriteContext& ctx, Args args, resp::Writer& reply) {
   SetRequest options;
   if (args.size() > 3) RETURN_IF_ERROR(ParseSetOptions(ctx, args.subspan(3), "set", &options));
+  const types::Lookups::Only counted(
+      args.subspan(1, options.want_old || options.comparison ? 1 : 0));
   if (options.comparison) {
     const Result<bool> holds = ComparisonHolds(ctx, args[1], options);
     if (!holds.ok()) return holds.status();
@@ -503,15 +506,17 @@ constexpr CommandSpec kTable[] = {
         {kFirst, KeyAccess::kRW, kKeyAccess | kKeyUpdate,
          "Counts as a write, since the options can set or remove an expiry time"},
         "6.2.0", "O(1)", "Reads a string and sets or removes its TTL.")
+        .With(Trait::kCountsLookups)
         .Sends(StandbyForm::kDeadlines),
     Row("getdel key", 2, kWrite | kFast, GetDel, kPops, "6.2.0", "O(1)",
-        "Reads a string and deletes its key in the same step."),
+        "Reads a string and deletes its key in the same step.")
+        .With(Trait::kCountsLookups),
     Row("getset key value", 3, kWrite | kDenyOom | kFast, GetSet, kChanges, "1.0.0", "O(1)",
-        "Replaces a string and returns its previous value."),
+        "Replaces a string and returns its previous value.")
+        .With(Trait::kCountsLookups),
     Row("mget key...", -2, kReadonly | kLargeReply | kFast, MGet,
         {kAll, KeyAccess::kRO, kKeyAccess}, "1.0.0", "O(N) in the number of keys.",
         "Reads several strings from one consistent view.")
-        .With(Trait::kValuePerKey)
         .Tips("request_policy:multi_shard"),
     Row("mset data(key value)...", -3, kWrite | kDenyOom, MSet,
         {kPairs, KeyAccess::kOW, kKeyUpdate}, "1.0.1", "O(N) in the number of keys.",

@@ -10,6 +10,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
 #include "commands/string_handlers.h"
+#include "types/core/lookups.h"
 
 namespace metastore::commands {
 namespace {
@@ -91,6 +92,7 @@ Status Digest(ReadContext& ctx, Args args, resp::Writer& reply) {
 
 Status DelEx(WriteContext& ctx, Args args, resp::Writer& reply) {
   if (args.size() != 2 && args.size() != 4) return errors::WrongArity("delex");
+  const types::Lookups::Only counted(args.subspan(1, args.size() > 2 ? 1 : 0));
   return DeleteIf(ctx, args[1], reply, [&](const types::Record& record) -> Result<bool> {
     if (args.size() == 2) return true;
     if (record.header().type != types::Type::kString) {

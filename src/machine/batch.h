@@ -12,6 +12,7 @@
 #include "commands/core/context.h"
 #include "commands/core/slow_command.h"
 #include "engine/core/events.h"
+#include "types/core/lookups.h"
 
 namespace metastore {
 class SpillFile;  // disk/spill_file.h
@@ -94,6 +95,7 @@ struct BatchReply {
     bool changed = false;  // it had an effect on the state
     Routed routed = Routed::kRan;
     uint16_t slot = 0;  // unless it ran
+    types::LookupCounts lookups = {};
   };
   // One that ran for OwnClientSettings::slow_ns, alone or in a transaction.
   struct Slow {

@@ -366,7 +366,11 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
     }
     const size_t start = bytes->size();
     const uint64_t changes = totals_.changes;
-    RunItem(item_, own, bytes);
+    types::Lookups lookups;
+    {
+      const types::Lookups::Scope counting(&lookups);
+      RunItem(item_, own, bytes);
+    }
     if (deferred_ != nullptr) [[unlikely]] {
       reply->views.push_back(std::move(deferred_));
       reply->ends.push_back({.at = bytes->size(), .routed = Routed::kDeferred});
@@ -374,6 +378,7 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
       reply_keeper_.Keep(start, item_.kind == ItemKind::kTransaction);
       reply->ends.push_back({bytes->size()});
     }
+    reply->ends.back().lookups = lookups.counts;
     reply->ends.back().changed = totals_.changes != changes;
     reply->ends.back().wakes = host_.Settle();
     statistics_.timer.EndItem(reply);

@@ -82,6 +82,7 @@ class WorkLimit {
 
 Status RunBudgetedRead(const CommandSpec& spec, ReadContext& context, Args args,
                        resp::Writer& reply, size_t earlier_reply_bytes) {
+  const types::Lookups::Only counted(CountedKeys(spec, args));
   // A dry run has a budget of its own, and must not take memory from real reads.
   if (context.in_script() || DryRun::active()) return spec.handler.read(context, args, reply);
   MemoryBudget budget = MemoryBudget::ForRead();
@@ -128,6 +129,7 @@ std::string EntryBudget::Sharing() const {
 
 Status EntryBudget::RunRead(const CommandSpec& spec, ReadContext& context, Args args,
                             resp::Writer& reply) const {
+  const types::Lookups::Only counted(CountedKeys(spec, args));
   MemoryBudget budget(limit(), spent_, /*has_two_peaks=*/true);
   Status status = RunUntilExceeded(spec.handler.read, context, args, reply);
   if (budget.exceeded())

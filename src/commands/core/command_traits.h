@@ -35,10 +35,9 @@ enum class Trait : uint8_t {
   kNamesPatterns,   // its arguments are channel patterns
 
   // Key usage and statistics.
-  kTouches,      // counts as a use even under CLIENT NO-TOUCH
-  kNoKeyMiss,    // sends no keymiss event
-  kCountsKeys,   // replies with the number of its keys that exist
-  kValuePerKey,  // replies with a value or null for each key
+  kTouches,        // counts as a use even under CLIENT NO-TOUCH
+  kNoKeyMiss,      // sends no keymiss event
+  kCountsLookups,  // a write whose keys all count as hits or misses, like those of a read
 
   // Scripts.
   kCallsScript,          // EVAL, FCALL and all their forms

@@ -71,6 +71,20 @@ std::vector<KeyUse> FindKeys(const CommandSpec& spec, Args args) {
   return keys;
 }
 
+Args CountedKeys(const CommandSpec& spec, Args args) {
+  const auto of = [args](const KeyRange& range) {
+    const size_t end = range.last > 0 ? static_cast<size_t>(range.last) + 1 : args.size();
+    return args.first(std::min(end, args.size()))
+        .subspan(std::min<size_t>(range.first, args.size()));
+  };
+  if ((spec.flags & kReadonly) != 0 || spec.Has(Trait::kCountsLookups)) return of(spec.keys);
+  for (const KeySpec& keys : spec.key_specs) {
+    if (keys.access == KeyAccess::kRO)
+      return of({keys.range.first, keys.counted ? -1 : keys.range.last});
+  }
+  return {};
+}
+
 std::vector<KeySpec> KeySpecsOf(const CommandSpec& spec) {
   std::vector<KeySpec> specs;
   for (const KeySpec& key_spec : spec.key_specs) {

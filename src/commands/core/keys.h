@@ -21,6 +21,10 @@ inline bool ArityFits(const CommandSpec& spec, Args args) {
 // is its own, and args are the whole command all the same. The arity must fit.
 std::vector<KeyUse> FindKeys(const CommandSpec& spec, Args args);
 
+// The arguments whose lookups count as hits or misses (types/core/lookups.h): the keys of a read,
+// and those that a write only reads. Other arguments may be among them. Allocates nothing.
+Args CountedKeys(const CommandSpec& spec, Args args);
+
 // Those of the table, or what follows from the first, last and step of the command.
 std::vector<KeySpec> KeySpecsOf(const CommandSpec& spec);
 

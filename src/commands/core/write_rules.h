@@ -4,7 +4,9 @@
 #include <string_view>
 
 #include "commands/core/command_spec.h"
+#include "commands/core/keys.h"
 #include "engine/core/txn.h"
+#include "types/core/lookups.h"
 
 namespace metastore::commands {
 
@@ -60,6 +62,7 @@ inline WriteRules& RulesOf(const engine::Txn& txn) { return txn.Attached<WriteRu
 
 inline Status RunWriteHandler(const CommandSpec& spec, WriteContext& ctx, Args args,
                               resp::Writer& reply) {
+  const types::Lookups::Only counted(CountedKeys(spec, args));
   WriteRules& rules = RulesOf(ctx.txn());
   rules.upkeep_steps = 0;
   WriteRecorder* const recorder = rules.recorder;

@@ -481,6 +481,7 @@ constexpr CommandSpec kTable[] = {
                "[CLAIM min-idle-time:integer] [NOACK] STREAMS streams(key... id...)",
                -7, kWrite, XReadGroup, "O(N) in the entries returned.",
                "Delivers new entries to a group's consumer, or rereads its unacknowledged ones.")
+        .With(Trait::kCountsLookups)
         .Blocks(&kReadsAsGroup)
         .Sends(StandbyForm::kElements),
     Row("xdel key id...", -3, kWrite | kFast, XDel, kDeletes, "5.0.0", "O(1) for each id.",
@@ -500,6 +501,7 @@ constexpr CommandSpec kTable[] = {
     Container("xgroup", "Changes the groups of a stream or their consumers.", kGroupSubcommands),
     Row("xack key group id...", -4, kWrite | kFast, XAck, kUpdates, "5.0.0", "O(1) for each id.",
         "Acknowledges entries, removing them from a group's pending list.")
+        .With(Trait::kCountsLookups)
         .Sends(StandbyForm::kUnchanged),
     Row("xpending key group [filters([IDLE min-idle-time:integer@6.2.0] start:string end:string "
         "count [consumer])]",
@@ -511,12 +513,13 @@ constexpr CommandSpec kTable[] = {
         "[RETRYCOUNT count] [FORCE] [JUSTID] [LASTID lastid]",
         -6, kWrite | kFast, XClaim, kUpdates, "5.0.0", "O(1) for each id.",
         "Reassigns the given pending entries to a consumer.")
+        .With(Trait::kCountsLookups)
         .Tips("nondeterministic_output")
         .Sends(StandbyForm::kElements),
     Row("xautoclaim key group consumer min-idle-time start:string [COUNT count] [JUSTID]", -6,
         kWrite | kFast, XAutoClaim, kDeletes, "6.2.0", "O(COUNT)",
         "Scans a group's pending entries and reassigns those idle for long enough to a consumer.")
-        .With(Trait::kTakesCount)
+        .With(Trait::kCountsLookups, Trait::kTakesCount)
         .Tips("nondeterministic_output")
         .Sends(StandbyForm::kElements),
     Row("xdelex key [condition(KEEPREF|DELREF|ACKED)] IDS ids(numids:integer id...)", -5,
@@ -527,6 +530,7 @@ constexpr CommandSpec kTable[] = {
     Row("xackdel key group [condition(KEEPREF|DELREF|ACKED)] IDS ids(numids:integer id...)", -6,
         kWrite | kFast, XAckDel, {kFirst, KeyAccess::kRW, kKeyUpdate | kKeyDelete}, "8.2.0",
         kPerIdAndGroup, "Acknowledges entries and deletes them.")
+        .With(Trait::kCountsLookups)
         .Since(engine::kCurrentRedis)
         .Sends(StandbyForm::kElements),
     Row("xnack key group mode(SILENT|FAIL|FATAL) IDS ids(numids:integer id...) [RETRYCOUNT count] "

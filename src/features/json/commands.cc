@@ -77,8 +77,7 @@ constexpr CommandSpec kTable[] = {
         -2, kReadonly, kLimited<Get>, kReads, kPerByte, "Returns the matches as JSON text."),
     Row("json.mget key... path", -3, kLists, kLimited<Gathered<MGet>>,
         {kAllButLast, KeyAccess::kRO, kKeyAccess}, kPerByte,
-        "Returns the matches of one path in several documents.")
-        .With(Trait::kValuePerKey),
+        "Returns the matches of one path in several documents."),
     Row("json.del key [path]", -2, kWrite, kLimited<Del>, kDeletes, kPerMatch,
         "Deletes the matches, and the key if the root is deleted or emptied.")
         .Sends(commands::StandbyForm::kJson),

@@ -46,6 +46,7 @@
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/logical_size.h"
+#include "types/core/lookups.h"
 #include "types/inspect.h"
 
 namespace metastore::server {
@@ -497,6 +498,7 @@ Status MemoryUsage(ReadContext& ctx, Args args, Writer& reply) {
     if (!ParseInt64(args[i + 1], &samples)) return Status(Code::kNotInteger);
     if (samples < 0) return Syntax();
   }
+  const types::Lookups::Only uncounted({});  // as in Redis
   const std::optional<types::Record> record = types::Peek(ctx.view(), ctx.db(), args[2]);
   if (!record) {
     reply.Null();

@@ -133,13 +133,15 @@ void BatchReplies::Handle(replica::BatchReply reply) {
     const int64_t ran_ns = applied ? reply.ends[i].ns : 0;
     if (IsTry(*session, target.slot)) {
       Waits::TryTook(session, ran_ns);
+      if (applied) session->waiter->lookups = reply.ends[i].lookups;
     } else {
       if (!target.read && reply.outcome != BatchOutcome::kNotApplied &&
           (batch.is_write || (target.command->spec->flags & commands::kWrite) != 0)) {
         session->pipeline.has_effect = true;
       }
-      stats_->Count(*target.command, target.argc, bytes);
+      stats_->Count(*target.command, bytes);
       if (applied) {
+        stats_->CountLookups(reply.ends[i].lookups);
         stats_->command(target.command->index).Took(static_cast<uint64_t>(ran_ns));
         server_->Ran(*target.command, ran_ns);
         server_->idle_writes.Record(target.signature,
@@ -207,9 +209,7 @@ void BatchReplies::Refuse(Batches::Target& target, const replica::BatchReply& ba
 
 void BatchReplies::CountQueued(const Batches::Target& exec, std::string_view reply) {
   if (!EnterReplies(&reply)) return;
-  for (const Batches::Target::Queued& queued : exec.queued) {
-    stats_->Count(*queued.command, queued.argc, resp::TakeEncoded(&reply));
-  }
+  for (const Command* queued : exec.queued) stats_->Count(*queued, resp::TakeEncoded(&reply));
 }
 
 void BatchReplies::Answer(Batches::Target& target, const replica::BatchReply& batch,
@@ -230,8 +230,8 @@ void BatchReplies::Answer(Batches::Target& target, const replica::BatchReply& ba
     return Fill(target, batch, reply, whole);
   }
   // The batch may be gone by the time that the local commands have run.
-  const auto exec = std::make_shared<Batches::Target>(Batches::Target{
-      session, std::move(target.slot), target.command, target.argc, false, target.queued});
+  const auto exec = std::make_shared<Batches::Target>(
+      Batches::Target{session, std::move(target.slot), target.command, false, target.queued});
   const auto parts = std::make_shared<replica::BatchReply>();
   parts->spilled = batch.spilled;
   executor_->FinishTransaction(

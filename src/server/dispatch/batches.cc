@@ -47,7 +47,7 @@ bool IsScriptOverHttp(const Session& session, const Command& command, replica::R
 
 bool MayRunScript(const Batches::Target& target) {
   return MayRunScript(*target.command) ||
-         std::ranges::any_of(target.queued, [](auto& item) { return MayRunScript(*item.command); });
+         std::ranges::any_of(target.queued, [](auto* queued) { return MayRunScript(*queued); });
 }
 
 void AddReport(std::string_view report, replica::BatchBuilder* batch) {

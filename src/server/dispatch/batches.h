@@ -52,14 +52,9 @@ class Batches {
     Session* session;
     ReplySlot slot;
     const Command* command;
-    uint32_t argc;
     bool read = false;
     // What runs with it, where it is EXEC.
-    struct Queued {
-      const Command* command;
-      uint32_t argc;
-    };
-    std::vector<Queued> queued = {};
+    std::vector<const Command*> queued = {};
     bool track = false;  // the keys that it reads go into a client-side cache
     // What a placeholder stands for: the reads of an EXEC, or else the command itself.
     std::unique_ptr<Transaction> reads = {};

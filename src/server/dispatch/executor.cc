@@ -132,9 +132,7 @@ void Executor::Await(LocalContext* context, const Command& command, Args args, D
   if (session->pipeline.waits_for != WaitsFor::kSettings) {
     session->pipeline.waits_for = WaitsFor::kLog;
   }
-  batches_->Ask(context->TakeAsk(),
-                {session, ReplySlot(), &command, static_cast<uint32_t>(args.size())},
-                std::move(on_answer));
+  batches_->Ask(context->TakeAsk(), {session, ReplySlot(), &command}, std::move(on_answer));
 }
 
 void Executor::Took(const Session& session, const Command& command, Args args, int64_t ns,
@@ -151,7 +149,7 @@ void Executor::Took(const Session& session, const Command& command, Args args, i
 
 void Executor::Count(const Session& session, const Command& command, Args args,
                      std::string_view reply, int64_t ns) {
-  stats_->Count(command, static_cast<uint32_t>(args.size()), reply);
+  stats_->Count(command, reply);
   Took(session, command, args, ns, reply.size());
 }
 
@@ -161,6 +159,8 @@ Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args
   const commands::CommandSpec& spec = *read.command->spec;
   const size_t start = out->size();
   const types::UseRecorder::Scope uses(&uses_, CountsAsUse(*read.session, spec));
+  types::Lookups lookups;
+  const types::Lookups::Scope counting(&lookups);
   bool complete = true;
   slice_.Reset();
   std::optional<ReadResults> results;
@@ -172,6 +172,7 @@ Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args
     if (results && IsTry(*read.session, read.slot) && commands::FoundNothing(results->replies)) {
       results.reset();
     }
+    if (results) lookups.counts = results->lookups;
     if (results && read.track) tracking_->OnReadEnded(read.session);
   }
   misses_are_told_ = results.has_value();
@@ -179,6 +180,7 @@ Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args
   bool cold = false;
   if ((spec.flags & commands::kExecutes) != 0) {
     const Outcome outcome = RunTransaction(view, read, time_is_logged, std::move(results), out);
+    if (outcome == Outcome::kLater) CountLookups(lookups.counts);
     if (outcome != Outcome::kReplied) return outcome;
     time_is_logged = true;  // it cannot run again
   } else if (results) {
@@ -205,10 +207,13 @@ Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args
     transactions_->Watch(read.session, from_job ? std::move(results->watched)
                                                 : KeysToWatch(view, read.db, args.subspan(1)));
   }
-  // What a large reply begins with is enough for the statistics.
-  if (!IsTry(*read.session, read.slot)) {
-    stats_->Count(*read.command, static_cast<uint32_t>(args.size()),
-                  std::string_view(*out).substr(start));
+  if (!complete) lookups.counts = {};  // its stream looks the keys up again
+  if (IsTry(*read.session, read.slot)) {
+    read.session->waiter->lookups = lookups.counts;
+  } else {
+    // What a large reply begins with is enough for the statistics.
+    stats_->Count(*read.command, std::string_view(*out).substr(start));
+    CountLookups(lookups.counts);
   }
   if (!complete) out->resize(start);
   return complete ? Outcome::kReplied : Outcome::kLarge;
@@ -219,6 +224,8 @@ bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, Args 
   const commands::CommandSpec& spec = *trial.command->spec;
   view.TakeMetOverdue();
   const types::UseRecorder::Scope uses(&uses_, CountsAsUse(*trial.session, spec));
+  types::Lookups lookups;
+  const types::Lookups::Scope counting(&lookups);
   slice_.Reset();
   TrialTxn txn(view, server_->replica().interest(), trial.seed);
   commands::WriteContext context(txn, trial.db);
@@ -247,6 +254,7 @@ bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, Args 
     return false;
   }
   EndTrace(trial, trace);
+  CountLookups(lookups.counts);
   return true;
 }
 
@@ -370,7 +378,7 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, QueuedRead&
 }
 
 void Executor::BeforeStream(const engine::View& view, const QueuedRead& exec) {
-  stats_->Count(*exec.command, /*argc=*/1, /*reply=*/"");
+  stats_->Count(*exec.command, /*reply=*/"");
   for (size_t i = 0; i < exec.transaction()->size(); ++i) {
     const Transaction::Queued queued = exec.transaction()->at(i);
     Count(*exec.session, *queued.command, queued.args, /*reply=*/"", /*ns=*/0);
@@ -385,7 +393,7 @@ void Executor::SubmitTransaction(Batches::Target target) {
   for (size_t i = 0; i < transaction->size(); ++i) {
     const Transaction::Queued queued = transaction->at(i);
     if (!queued.in_log()) continue;
-    target.queued.push_back({queued.command, static_cast<uint32_t>(queued.args.size())});
+    target.queued.push_back(queued.command);
   }
   const bool has_locals = transaction->locals() > 0;
   if (has_locals || transaction->changes_users()) session->pipeline.waits_for = WaitsFor::kLog;

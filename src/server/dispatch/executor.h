@@ -87,6 +87,7 @@ class Executor {
     if (NotifiesMisses(*limits_) && !misses_are_told_) AddMisses(view, db, command, args);
   }
   void TellMisses();
+  void CountLookups(types::LookupCounts lookups) { stats_->CountLookups(lookups); }
   // Adds what scripts have called to the statistics.
   void CountCalls(const std::vector<commands::CallStats>& calls);
 

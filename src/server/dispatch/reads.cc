@@ -342,7 +342,7 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, QueuedRead& r
   }
   if (outcome == Executor::Outcome::kMetOverdue) return false;
   if (outcome == Executor::Outcome::kNeedsLog) {
-    Batches::Target target = {session, std::move(read.slot), read.command, /*argc=*/1};
+    Batches::Target target = {session, std::move(read.slot), read.command};
     target.track = read.track;
     executor_->SubmitTransaction(std::move(target));
     Ended(session);
@@ -415,8 +415,7 @@ void Reads::ServeTrial(const engine::View& view, QueuedRead& trial, int64_t sinc
     sessions_->MarkDirty(session);
   } else {
     if (runs) server_->idle_writes.RecordFailedTrial(trial.trial);
-    Batches::Target target = {session, std::move(trial.slot), &command,
-                              static_cast<uint32_t>(args_.size())};
+    Batches::Target target = {session, std::move(trial.slot), &command};
     target.signature = trial.trial;
     session->usage.argument_bytes = ArgumentBytes(args_);
     batches_->Add(args_, std::move(target), {WaitsFor::kReads, since_ns});
@@ -426,6 +425,7 @@ void Reads::ServeTrial(const engine::View& view, QueuedRead& trial, int64_t sinc
 
 void Reads::CountStream(const ReplyStream& stream) {
   const Session& session = *stream.session();
+  stats_->CountLookups(stream.lookups.counts);
   if (!stream.read().timed) {
     return executor_->Took(session, stream.command(), stream.args(), stream.ran_ns(),
                            stream.reply_bytes());
@@ -475,7 +475,7 @@ void Reads::RefuseWith(QueuedRead& read, std::string_view why, replica::BatchOut
   if (read.place == Place::kTaken) streams_.GivePlaceBack();
   session->in_flight.job.reset();
   const bool is_try = IsTry(*session, read.slot);
-  if (!is_try) stats_->Count(*read.command, 0, error);
+  if (!is_try) stats_->Count(*read.command, error);
   if ((read.command->spec->flags & commands::kExecutes) != 0 && read.transaction() == nullptr) {
     executor_->DropTransaction(session);
   }

@@ -82,6 +82,8 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
   // Since when the client has let it wait.
   int64_t paused_ns() const { return paused_ns_; }
 
+  types::Lookups lookups;  // outlives the fiber
+
  private:
   void Await(const std::function<void()>& read) override {
     disk_.Start(threads_, [&read] { read(); });

@@ -66,6 +66,7 @@ void ReplyStreams::Resume(types::UseRecorder* uses, bool others_wait) {
     {
       uses->Begin(before_ns);
       const types::UseRecorder::Scope scope(uses, /*counts=*/!session->no_touch);
+      const types::Lookups::Scope counting(&stream->lookups);
       stream->Run();
       uses->Flush();
     }

@@ -396,9 +396,8 @@ bool Dispatcher::TakeUserChange(Session* session, const Command* command, Args a
   if (forwards && session->in_flight.in_log > 0) return Postpone(session, WaitsFor::kLog);
   Taken(session, command, args);
   if (forwards) {
-    batches_.Ask(
-        forwards->ForwardUserChange(sealed.args()),
-        {session, session->replies.AddSlot(), command, static_cast<uint32_t>(args.size())});
+    batches_.Ask(forwards->ForwardUserChange(sealed.args()),
+                 {session, session->replies.AddSlot(), command});
   } else {
     AddToBatch(session, command, sealed.args(), /*read=*/false, /*track=*/false);
   }
@@ -455,8 +454,7 @@ void Dispatcher::RunLocal(Session* session, const Command* command, Args args) {
     });
   }
   if (const LocalContext::Ask ask = context.TakeAsk()) {
-    Batches::Target target = {session, session->replies.AddSlot(), command,
-                              static_cast<uint32_t>(args.size())};
+    Batches::Target target = {session, session->replies.AddSlot(), command};
     target.asked = SlowLog::Redacted(*command, args);
     batches_.Ask(ask, std::move(target));
     return;
@@ -491,8 +489,7 @@ void Dispatcher::Profile(const Command& command, Args args, Batches::Target* tar
 
 void Dispatcher::AddToBatch(Session* session, const Command* command, Args args, bool read,
                             bool track, IdleWrites::Signature signature) {
-  Batches::Target target = {session, session->replies.AddSlot(), command,
-                            static_cast<uint32_t>(args.size()), read};
+  Batches::Target target = {session, session->replies.AddSlot(), command, read};
   Profile(*command, args, &target);
   target.track = track;
   target.signature = signature;
@@ -501,8 +498,7 @@ void Dispatcher::AddToBatch(Session* session, const Command* command, Args args,
 
 void Dispatcher::AddPlaceholder(Session* session, const Command* command, Args args,
                                 std::unique_ptr<Transaction> reads, bool track) {
-  Batches::Target target = {session, session->replies.AddSlot(), command,
-                            static_cast<uint32_t>(args.size()), /*read=*/true};
+  Batches::Target target = {session, session->replies.AddSlot(), command, /*read=*/true};
   target.track = track;
   target.reads = std::move(reads);
   batches_.AddPlaceholder(std::move(target));
@@ -528,11 +524,9 @@ void Dispatcher::Try(const Waiter& waiter) {
         {session, waiter.slot.Lend(), waiter.command, waiter.db, session->protocol, waiter.track},
         args);
   } else if (const auto request = waits_.BeginTry(session, args)) {
-    batches_.AddWait(*request, {session, waiter.slot.Lend(), waiter.command,
-                                static_cast<uint32_t>(args.size())});
+    batches_.AddWait(*request, {session, waiter.slot.Lend(), waiter.command});
   } else {
-    batches_.Add(args,
-                 {session, waiter.slot.Lend(), waiter.command, static_cast<uint32_t>(args.size())});
+    batches_.Add(args, {session, waiter.slot.Lend(), waiter.command});
   }
 }
 

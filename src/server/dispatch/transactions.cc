@@ -193,7 +193,7 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
     session->pipeline.waits_for = WaitsFor::kReads;
     return true;
   }
-  Batches::Target target = {session, session->replies.AddSlot(), command, /*argc=*/1};
+  Batches::Target target = {session, session->replies.AddSlot(), command};
   target.track = track;
   for (size_t i = 0; i < transaction.size() && server_->key_profile().active(); ++i) {
     const Transaction::Queued queued = transaction.at(i);

@@ -291,7 +291,7 @@ void Waits::LeaveLockQueue(const Waiter& waiter) {
   const std::string_view args[] = {command, subcommand, waiter.keys[0], waiter.lock_owner()};
   session->usage.argument_bytes = ArgumentBytes(args);
   batches_->Add(args, {session, session->replies.AddSlot(/*drop=*/true),
-                       waiter.command->parent->FindSubcommand(subcommand), std::size(args)});
+                       waiter.command->parent->FindSubcommand(subcommand)});
 }
 
 void Waits::Stop(Waiter* waiter, Waiter::End end) {
@@ -335,6 +335,7 @@ ReplySlot Waits::End(Session* session, std::string_view reply) {
     session->pipeline.has_effect = true;
   const std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
   executor_->Count(*session, *waiter.command, args, reply, waiter.ran_ns);
+  executor_->CountLookups(waiter.lookups);
   CHECK_EQ(waiter.wait_id(), 0u);
   Unlist(session->waiter.get());
   session->usage.blocked = false;

@@ -20,25 +20,6 @@ std::string KindOf(std::string_view line) {
   return kind;
 }
 
-// Elements of an array reply of bulk strings that are null.
-uint32_t CountNulls(std::string_view reply) {
-  uint32_t nulls = 0;
-  size_t at = reply.find("\r\n");
-  while (at != std::string_view::npos && at + 2 < reply.size()) {
-    at += 2;
-    if (reply[at] == '_' || reply.substr(at, 3) == "$-1") ++nulls;
-    uint64_t size = 0;
-    size_t digit = at + 1;
-    for (; digit < reply.size() && reply[digit] >= '0' && reply[digit] <= '9'; ++digit) {
-      size = size * 10 + static_cast<uint64_t>(reply[digit] - '0');
-    }
-    size_t end = reply.find("\r\n", digit);
-    if (end == std::string_view::npos) break;
-    at = reply[at] == '$' && digit > at + 1 ? end + 2 + size : end;
-  }
-  return nulls;
-}
-
 }  // namespace
 
 double PercentileUs(const LatencyBuckets& buckets, double percent) {
@@ -134,36 +115,12 @@ void LoopStats::AddTo(StatsSnapshot* sum) const {
   if (!refusal_.line.empty() && refusal_.boot_ns >= sum->refusal.boot_ns) sum->refusal = refusal_;
 }
 
-void LoopStats::Count(const Command& command, uint32_t argc, std::string_view reply) {
+void LoopStats::Count(const Command& command, std::string_view reply) {
   PerCommand& counters = this->command(command.index);
   counters.calls.Add(1);
-  if (reply.empty()) return;
-  if (reply[0] == '-') {
-    counters.failed.Add(1);
-    CountError(reply);
-    return;
-  }
-  if (command.spec->handler.read == nullptr || command.spec->keys.first == 0) return;
-  // Handlers know nothing of statistics, so a miss is told by its reply: null, or what stands for
-  // "no such key" in TYPE (none), TTL and its like (-2), EXISTS (a lower number) and MGET (nulls).
-  uint64_t keys = 1;
-  uint64_t misses = 0;
-  if (command.spec->Has(commands::Trait::kCountsKeys)) {
-    keys = argc - 1;
-    uint64_t found = 0;
-    for (size_t i = 1; i < reply.size() && reply[i] >= '0' && reply[i] <= '9'; ++i) {
-      found = found * 10 + static_cast<uint64_t>(reply[i] - '0');
-    }
-    misses = keys - std::min(found, keys);
-  } else if (command.spec->Has(commands::Trait::kValuePerKey)) {
-    keys = argc - 1;
-    misses = std::min<uint64_t>(CountNulls(reply), keys);
-  } else if (reply[0] == '_' || reply.substr(0, 3) == "$-1" || reply == "+none\r\n" ||
-             reply == ":-2\r\n") {
-    misses = 1;
-  }
-  keyspace_hits.Add(keys - misses);
-  keyspace_misses.Add(misses);
+  if (!reply.starts_with('-')) return;
+  counters.failed.Add(1);
+  CountError(reply);
 }
 
 }  // namespace metastore::server

@@ -12,6 +12,7 @@
 #include "base/histogram.h"
 #include "base/mutex.h"
 #include "base/published.h"
+#include "types/core/lookups.h"
 
 namespace metastore::server {
 
@@ -101,9 +102,12 @@ class LoopStats {
     bytes_out.Add(bytes);
   }
 
-  // A command that ran on this loop or in the log. `argc` counts for the keys that it looked up; an
-  // empty reply tells nothing of them.
-  void Count(const Command& command, uint32_t argc, std::string_view reply);
+  // A command that ran on this loop or in the log.
+  void Count(const Command& command, std::string_view reply);
+  void CountLookups(types::LookupCounts lookups) {
+    keyspace_hits.Add(lookups.hits);
+    keyspace_misses.Add(lookups.misses);
+  }
   // An error that is replied: its line.
   void CountError(std::string_view reply);
   void CountHttpResponse(int status);

@@ -177,6 +177,8 @@ void ReadJob::RunReads() {
   }
   types::UseRecorder uses(replica_->space_limit().uses());
   uses.Begin(clock_->BootNs());
+  types::Lookups lookups;
+  const types::Lookups::Scope counting(&lookups);
   engine::Events misses;
   misses.set_interest(&replica_->interest());
   const commands::ReadSetup setup = {&input_.limits.encoding, scripting ? &*scripting : nullptr,
@@ -200,6 +202,7 @@ void ReadJob::RunReads() {
       results_->watched = KeysToWatch(*input_.view, read.db, commands::Args(args).subspan(1));
     }
   }
+  results_->lookups = lookups.counts;
   results_->misses = misses.Take(0);
   uses.Flush();
   results_->met_overdue = input_.view->TakeMetOverdue();

@@ -37,6 +37,7 @@ struct ReadResults {
   // Only from a job, so that the I/O thread need not look the keys up again.
   std::shared_ptr<const engine::CommitEvents> misses;  // keymiss notifications
   std::vector<replica::WatchedKey> watched;            // by WATCH
+  types::LookupCounts lookups;
 };
 
 inline bool NotifiesMisses(const Limits& limits) {

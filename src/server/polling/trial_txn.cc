@@ -45,6 +45,7 @@ bool TrialTxn::Try(const commands::CommandSpec& spec, commands::WriteContext& co
   try {
     if (std::ranges::any_of(replica::Features(), suspends)) return false;
     engine::LoadClusterSettings(*this);
+    const types::Lookups::Only counted(commands::CountedKeys(spec, args));
     const Status status = spec.handler.write(context, args, reply);
     return status.ok() && !gave_up_ && !budget.exceeded() && events().size() == 0;
   } catch (const unwind::CommandStopped&) {

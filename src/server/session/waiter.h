@@ -22,6 +22,7 @@
 #include "commands/core/command_table.h"
 #include "server/session/copies.h"
 #include "server/session/reply_queue.h"
+#include "types/core/lookups.h"
 
 namespace metastore::server {
 
@@ -98,6 +99,7 @@ struct Waiter {
   uint64_t bytes = 0;            // approximate memory use
   bool track = false;            // for a client-side cache
   int64_t ran_ns = 0;            // all tries together
+  types::LookupCounts lookups;   // of the last try
   uint64_t number = 0;           // in order of arrival
   int64_t deadline_ns = 0;       // boot time; 0: none
   std::string timeout_reply;

@@ -17,6 +17,7 @@
 #include "types/core/keyspace_rows.h"
 #include "types/core/loads.h"
 #include "types/core/logical_size.h"
+#include "types/core/lookups.h"
 #include "types/core/module_type.h"
 #include "types/core/name_index.h"
 #include "types/core/revision.h"
@@ -219,6 +220,7 @@ std::optional<Record> LookUp(const View& view, int db, std::string_view key, boo
   if (view.Get(Family::kMeta, meta_key, &bytes)) record.emplace(std::move(bytes));
   if (record && view.Expired(record->header().deadline_ms)) record.reset();
   if (record && is_use) UseRecorder::Note(meta_key, Use::kRead);
+  Lookups::Note(key, record.has_value());
   return record;
 }
 
@@ -250,6 +252,7 @@ WritableKey::WritableKey(Txn& txn, int db, std::string_view key)
     Expire();
     CountExpired(txn_, {.keys = 1});
   }
+  Lookups::Note(key, exists_);
   // Only this node sees a trial, so it must report the use as it reports a read.
   if (exists_ && db_ != kStagingDb) {
     UseRecorder::Note(meta_key_, txn_.in_apply() ? Use::kWrite : Use::kRead);
