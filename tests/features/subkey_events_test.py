@@ -3,13 +3,11 @@
 The same tests run against Redis 8.8 if REDIS_SERVER names it or `make references` has installed it.
 """
 
-import os
-import shutil
-import subprocess
 import unittest
 
-from servers import ROOT, Servers, redis_binary
+from servers import Servers
 from support.clients import Client, run
+from support.references import current_redis
 
 OPTION = "notify-keyspace-events"
 # Each command, and its events with their fields. The hash starts with the fields a to e.
@@ -138,21 +136,12 @@ class SubkeyEventsTest(unittest.TestCase):
                          [event("hexpired a b"), event("hdel c")])
 
 
-def redis_with_subkeys():
-    for binary in (redis_binary(), os.fspath(ROOT / "build/peers/redis/bin/redis-server")):
-        if shutil.which(binary):
-            version = subprocess.check_output([binary, "--version"], text=True).split("v=")[1]
-            if list(map(int, version.split(".")[:2])) >= [8, 8]:
-                return binary
-    raise unittest.SkipTest("Redis 8.8 is not installed")
-
-
 class RedisSubkeyEventsTest(SubkeyEventsTest):
     @classmethod
     def setUpClass(cls):
         servers = cls.enterClassContext(Servers())
         cls.nodes = [servers.redis(options=["--enable-debug-command", "yes"],
-                                   binary=redis_with_subkeys())]
+                                   binary=current_redis())]
 
 
 if __name__ == "__main__":
