@@ -295,6 +295,7 @@ class DiskTest(SlowDiskTest):
                 client("CONFIG RESETSTAT")
                 client(*words)
                 self.assertEqual(counters(client), expected)
+                self.assertGreater(self.disk.reads, 0)
 
 
 if __name__ == "__main__":
