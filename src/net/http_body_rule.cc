@@ -1,8 +1,10 @@
 #include "net/http_body_rule.h"
 
+#include <algorithm>
 #include <array>
 #include <string>
 
+#include "base/queue_bytes.h"
 #include "commands/core/budgeted.h"
 #include "net/http_access.h"
 #include "net/http_key.h"
@@ -59,7 +61,11 @@ BodyRule RuleForBody(IoLoop* loop, HttpServer* http, const HttpPeer& peer,
   }
   if (!target.is_key()) return {};
   if (auto rule = RuleWithoutPermission(loop, peer, request, access.user)) return std::move(*rule);
-  const uint64_t most = loop->server().replica().intake().max_request_bytes;
+  // A node holds a value four times while it stores it.
+  const uint64_t fitting = std::max<uint64_t>(
+      NodeMemoryBytes() / 40 * 9, loop->dispatcher().limits().large_request_memory_bytes);
+  const uint64_t most =
+      std::min<uint64_t>(loop->server().replica().intake().max_request_bytes, fitting);
   return {most, [most](uint64_t bytes) {
             return HttpResponse::OfCommandError(commands::RequestTooLarge(bytes, most).message());
           }};

@@ -29,6 +29,8 @@ class HttpCaller {
   virtual const HttpPeer& peer() const = 0;
   virtual const HttpRequest& request() const = 0;
   virtual std::string_view body() const = 0;
+  // Frees the body, which is then empty, if the caller can.
+  virtual void DropBody() {}
   // Null for a client of this node.
   virtual const Forwarding* forwarding() const { return nullptr; }
   // The output of the exchange's session may have grown.

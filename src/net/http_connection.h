@@ -115,7 +115,7 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   void AppendChunk(std::string_view bytes);
   void Flush();
   void EndResponse();
-  void DropBody();
+  void DropBody() override;
   void Schedule();
   void SetUnsent(size_t bytes);
   void SetReading(bool on);

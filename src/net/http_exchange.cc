@@ -405,6 +405,11 @@ void HttpExchange::Offer() {
   server::Dispatcher& dispatcher = loop_->dispatcher();
   if (dispatcher.MayServe(session_.get()) && dispatcher.Dispatch(session_.get(), command_)) {
     command_.clear();
+    // The write makes further copies of a large value, which need this memory.
+    if (step_ == Step::kWrite && is_put() && http_->IsMemoryShort() && !http_->IsSplit()) {
+      tag_of_dropped_body_ = EntityTagOf(caller_->body());
+      caller_->DropBody();
+    }
   } else if (!users_were_known_ && step_ != Step::kProbe) {
     // The credentials must be checked again when the users are known.
     CloseSession();
@@ -453,6 +458,9 @@ void HttpExchange::OnReply() {
 }
 
 void HttpExchange::Handle(std::string reply) {
+  if (reply.starts_with(kMoved) && !tag_of_dropped_body_.empty()) {
+    return Finish(503, "the key has moved to another shard; nothing was written, retry");
+  }
   if (reply.starts_with(kMoved)) return LeaveShard(KeySlot(key_));
   const bool failed = reply.starts_with('-');
   if (step_ == Step::kProbe) return FinishProbe(!failed);
@@ -652,7 +660,10 @@ void HttpExchange::OnWritten(std::string_view reply) {
   }
   HttpResponse response = HttpResponse::Text(204);
   // A document is not stored byte for byte, so its body does not give its tag (RFC 9110, 9.3.4).
-  if (is_put() && !puts_document()) response.AddHeader("ETag", EntityTagOf(caller_->body()));
+  if (is_put() && !puts_document()) {
+    const std::string& known = tag_of_dropped_body_;
+    response.AddHeader("ETag", known.empty() ? EntityTagOf(caller_->body()) : known);
+  }
   Finish(std::move(response));
 }
 

@@ -163,7 +163,8 @@ class HttpExchange {
   std::string key_;
   std::optional<KeysQuery> query_;  // only under /-/keys
   std::string ttl_ms_;
-  std::string_view token_;  // the Idempotency-Key
+  std::string tag_of_dropped_body_;  // empty while the caller has the body
+  std::string_view token_;           // the Idempotency-Key
   KeyStamp stamp_before_get_;
   WatchRequest watch_;
   std::optional<HttpResponse> failed_condition_;  // unless the token has been used

@@ -224,8 +224,8 @@ class Dispatcher {
     return server_->replica().interest().machine_version() >= engine::kBacklogs &&
            MayLogRead(session, /*is_large=*/true);
   }
-  void AddPlaceholder(Session* session, const Command* command, commands::Args args,
-                      std::unique_ptr<Transaction> reads, bool track);
+  void AddPlaceholder(Session* session, const Command* command, std::unique_ptr<Transaction> reads,
+                      bool track);
   bool TakeExec(Session* session, const Command* command, commands::Args args);
   // A command inside MULTI: QUEUED, or an error that breaks the transaction.
   void Enqueue(Session* session, const Command* command, commands::Args args);

@@ -427,7 +427,7 @@ bool Dispatcher::TakeRead(Session* session, const Command* command, Args args) {
     }
     auto read = std::make_unique<Transaction>();
     read->Queue(command, args, /*databases=*/0);
-    AddPlaceholder(session, command, args, std::move(read), track);
+    AddPlaceholder(session, command, std::move(read), track);
     return true;
   }
   if (LacksRoomForRead(*session)) return Postpone(session, WaitsFor::kReads);
@@ -496,7 +496,7 @@ void Dispatcher::AddToBatch(Session* session, const Command* command, Args args,
   batches_.Add(args, std::move(target));
 }
 
-void Dispatcher::AddPlaceholder(Session* session, const Command* command, Args args,
+void Dispatcher::AddPlaceholder(Session* session, const Command* command,
                                 std::unique_ptr<Transaction> reads, bool track) {
   Batches::Target target = {session, session->replies.AddSlot(), command, /*read=*/true};
   target.track = track;

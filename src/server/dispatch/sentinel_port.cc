@@ -2,6 +2,7 @@
 
 #include "acl/user.h"
 #include "commands/core/errors.h"
+#include "config/config.h"
 
 namespace metastore::server {
 

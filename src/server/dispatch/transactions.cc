@@ -176,7 +176,7 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
   }
   Show(*session, *command, args);
   if (is_read && session->in_flight.in_log > 0) {
-    AddPlaceholder(session, command, args, transactions_.Take(session), track);
+    AddPlaceholder(session, command, transactions_.Take(session), track);
     return true;
   }
   if (is_read) {
