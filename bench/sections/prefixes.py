@@ -42,8 +42,8 @@ WAVE = 100_000  # keys that the churn creates before it deletes them
 NAME_RANGE = 10**12  # of the numbers in random names
 SLOW_MS = 1000  # A call that takes longer is not repeated.
 OVERWRITE_ROUND_S = 2  # longer than usual, because the target is close to 1
-# A node reports its walks once a second, and only after this many records.
-REPORTED_RECORDS, REPORT_S = 1_000_000, 1.2
+# The index starts after this many walks of at least this length, and within this time.
+WALKS, MIN_WALK, REPORT_S = 16, 65_536, 4.5
 BUILD_PATIENCE_S = 300
 
 Times = list[float] | None  # in ms: one for each round, a single call, or None if it was cut off
@@ -106,8 +106,9 @@ def starts_soon(node: Driver) -> bool:
 
 def provoke_index(node: Driver, clearer: Clearer, keys: int, queries: int) -> Figures:
     """Continues after `queries` calls until the index starts, and waits for its build."""
-    while queries * keys < REPORTED_RECORDS or not starts_soon(node):
-        if queries * keys > 10 * max(keys, REPORTED_RECORDS):
+    needed = WALKS * max(keys, MIN_WALK)
+    while queries * keys < needed or not starts_soon(node):
+        if queries * keys > 2 * needed:
             raise measure.Failed(f"{queries} queries of {keys} keys have not started the index")
         once(clearer, node)
         queries += 1

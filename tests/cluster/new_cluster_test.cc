@@ -149,7 +149,7 @@ TEST(NewClusterTest, ABackupOfARunningNodeHoldsWhatItHadAcknowledged) {
   Client client(node.redis_port());
   for (int round = 1; round <= 3; ++round) {
     // As if the last one could not be removed.
-    std::filesystem::create_directories(node.data_dir() + "/backup.old/rest");
+    std::filesystem::create_directories(node.data_dir() + "/backup.old/db");
     // Writes go on meanwhile.
     for (int i = 0; i < 300; ++i) client.Append({"RPUSH", "list", std::to_string(round)});
     client.Append({"SET", "round", std::to_string(round)});

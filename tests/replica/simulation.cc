@@ -8,6 +8,7 @@
 #include "base/parse.h"
 #include "commands/core/command_spec.h"
 #include "engine/core/machine_version.h"
+#include "features/key_index/key_index.h"
 #include "features/search/search.h"
 #include "machine/item_check.h"
 #include "machine/settings_item.h"
@@ -1048,7 +1049,12 @@ void SimulatedNode::ChangeSettings(Random& random) {
   if (simulation_->options().seed % 2 == 1 && version >= engine::kNameIndex &&
       !simulation_->healing()) {
     const bool wants_index = applied() / 100 % 4 != 3;
-    if (wants_index != types::NameIndex::Load(*view).has_value()) {
+    if (simulation_->options().seed % 4 == 3 && version >= engine::kIndexBalance) {
+      BatchBuilder report;
+      const std::string_view args[] = {"room", wants_index ? "9000000" : "-9000000"};
+      report.Add(key_index::kIndexNames, 2, 0, args);
+      role_->Submit(kNoLane, 0, report.Take(), 1);
+    } else if (wants_index != types::NameIndex::Load(*view).has_value()) {
       set({{"key-index", wants_index ? "yes" : "no"}});
     }
   }

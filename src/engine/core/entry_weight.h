@@ -28,11 +28,14 @@ class EntryWeight {
   static constexpr size_t kLargeBytes = 2 << 10;
 
   void Begin() {
-    bytes_ = 0;
+    bytes_ = upkeep_bytes_ = 0;
     if (!large_.empty()) large_.clear();
     replaced_.clear();
   }
   uint64_t bytes() const { return bytes_; }
+  // The part of them that kept the key index current.
+  uint64_t upkeep_bytes() const { return upkeep_bytes_; }
+  void CountUpkeep(uint64_t bytes) { upkeep_bytes_ += bytes; }
 
   void Add(uint64_t bytes) { bytes_ += bytes; }
   void Put(Family family, std::string_view key, size_t value_bytes) {
@@ -54,12 +57,13 @@ class EntryWeight {
   // For save points, which may nest. Begin invalidates all marks.
   struct Mark {
     uint64_t bytes;
+    uint64_t upkeep_bytes;
     size_t replaced;
   };
   Mark Save() {
     saving_ = true;
     ++epoch_;
-    return {bytes_, replaced_.size()};
+    return {bytes_, upkeep_bytes_, replaced_.size()};
   }
   void RollBack(const Mark& mark) {
     for (; replaced_.size() > mark.replaced; replaced_.pop_back()) {
@@ -68,6 +72,7 @@ class EntryWeight {
       if (replaced.was_new) large_.erase(large_.find(replaced.value->first));
     }
     bytes_ = mark.bytes;
+    upkeep_bytes_ = mark.upkeep_bytes;
     ++epoch_;
   }
   // Call it when the outermost save point has ended.
@@ -103,6 +108,7 @@ class EntryWeight {
   };
 
   uint64_t bytes_ = 0;
+  uint64_t upkeep_bytes_ = 0;
   LargeValues large_;
   bool saving_ = false;
   uint64_t epoch_ = 0;  // changes with each Save and RollBack

@@ -19,6 +19,9 @@ namespace metastore::engine {
 
 // An item says that it came over HTTP, and its script may then call no administrative command.
 inline constexpr uint8_t kHttpScripts = 15;
+// The key index keeps a balance, its upkeep in one entry is bounded, and DELPREFIX and paged
+// queries choose their route by its cost.
+inline constexpr uint8_t kIndexBalance = 15;
 
 inline constexpr uint8_t kNewestVersion = kHttpScripts;
 

@@ -153,6 +153,7 @@ class Txn : public View {
   EffectDigest& digest() { return digest_; }
   // Of the entry under way.
   const EntryWeight& weight() const { return weight_; }
+  EntryWeight& weight() { return weight_; }
 
   // What the commit tells this node's clients beside replies. No effect on what is written.
   Events& events() { return events_; }

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "engine/pages/leaf_search.h"
+#include "engine/pages/page_read_meter.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/reads/lookup_cost.h"
 #include "engine/rocks.h"
@@ -94,6 +95,7 @@ StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot,
   rocksdb::PinnableSlice encoded;
   PageRead read{key};
   rocksdb::Status status;
+  const int64_t disk_ns = SlowReads::OfThread().ns;
   ReadFiles([&] {
     encoded.Reset();
     read.result = {};
@@ -105,6 +107,10 @@ StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot,
     current_read = nullptr;
   });
   if (status.IsNotFound()) return {};
+  if (id.collection == page_read_meter.collection) {
+    ++page_read_meter.reads;
+    page_read_meter.disk_ns += SlowReads::OfThread().ns - disk_ns;
+  }
   if (!status.ok()) StopOnFailure("while reading " + db_->GetName(), status);
   if (key && read.result.page != nullptr) merged_reads_.fetch_add(1, std::memory_order_relaxed);
   if (read.result.page == nullptr) read.result = Assemble(encoded, {}, key);

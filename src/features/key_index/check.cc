@@ -3,6 +3,7 @@
 
 #include <set>
 
+#include "features/key_index/balance.h"
 #include "features/key_index/key_index.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/name_index.h"
@@ -27,7 +28,9 @@ std::optional<NameIndex> FindIndex(const engine::View& view) {
 
 std::vector<replica::RecordType> KeyIndex::RecordTypes() const {
   return {{types::kNameIndexKey, replica::IsSingle<NameIndex::Decode>,
-           "the record of the key index does not decode"}};
+           "the record of the key index does not decode"},
+          {kBalanceKey, replica::IsSingle<Balance::Decode>,
+           "the balance of the key index does not decode"}};
 }
 
 std::vector<uint64_t> KeyIndex::CollectionIds(const engine::View& view) const {

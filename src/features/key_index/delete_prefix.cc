@@ -9,10 +9,14 @@
 #include "commands/core/glob_meter.h"
 #include "commands/core/notify.h"
 #include "commands/core/rows.h"
-#include "engine/core/released_versions.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/slot_states.h"
+#include "engine/core/uncharged.h"
+#include "features/key_index/balance.h"
 #include "features/key_index/key_index.h"
+#include "types/core/index_ledger.h"
 #include "types/core/key_query.h"
+#include "types/core/keyspace_rows.h"
 #include "types/core/name_index.h"
 #include "types/core/stored_keys.h"
 
@@ -21,23 +25,53 @@ namespace {
 
 using commands::errors::Custom;
 
-// All other writes wait for a walk. A constant of the state machine.
+// All other writes wait for a walk. Constants of the state machine.
 constexpr int64_t kMaxWalkedKeys = 1'000'000;
+constexpr uint64_t kMaxWalkedBytes = 128 << 20;
 
-Status CheckScope(const engine::Txn& txn, int db) {
+const commands::NamedCommand& Del() {
+  static const commands::NamedCommand kDel = {server::CommandTable::All().Find("del")->spec};
+  return kDel;
+}
+
+// The size of the data is an upper bound, because a walk leaves the elements of collections unread.
+bool MayWalk(const engine::Txn& txn, int db, bool takes_sample) {
+  const engine::KeyCounts counts = types::DatabaseCounts(txn, db);
+  if (counts.keys > kMaxWalkedKeys) return false;
+  const auto keys = static_cast<uint64_t>(counts.keys);
+  if (txn.machine_version() < engine::kIndexBalance || keys < kMinKeys ||
+      static_cast<uint64_t>(counts.bytes) <= kMaxWalkedBytes) {
+    return true;
+  }
+  if (!takes_sample) return false;
+  const engine::UnpaidWork unpaid(txn);
+  const types::KeySample sample = types::SampleKeys(txn, types::PrefixOf(txn, db));
+  return keys * (sample.name_bytes + sample.record_bytes) <= kMaxWalkedBytes;
+}
+
+// Only a user who may delete keys with the prefix can ask for the index.
+void DemandIndex(const commands::WriteContext& ctx, std::string_view prefix) {
+  const engine::NodeLocalWork local;
+  const std::string_view args[] = {"del", prefix};
+  if (ctx.user() == nullptr || ctx.user()->Check(Del(), args).ok()) {
+    types::IndexLedger::Add(&types::index_ledger.demands, 1);
+  }
+}
+
+Status CheckScope(commands::WriteContext& ctx, std::string_view prefix) {
+  const engine::Txn& txn = ctx.txn();
   const engine::SlotStates* const states = engine::SlotStatesOf(txn);
   if (states != nullptr && states->In(engine::SlotState::kOwned).size() != kSlots) {
     return Custom(
         "CROSSSLOT a prefix cannot be deleted in one step from a cluster with shards; list its "
         "keys and delete them");
   }
-  if (types::DatabaseCounts(txn, db).keys <= kMaxWalkedKeys) return Status::Ok();
   const std::optional<types::NameIndex> index = types::NameIndex::Load(txn);
-  if (index && index->ready()) return Status::Ok();
+  const bool is_ready = index && index->ready();
+  if (MayWalk(txn, ctx.db(), /*takes_sample=*/!is_ready)) return Status::Ok();
+  if (ctx.own()) DemandIndex(ctx, prefix);
+  if (is_ready) return Status::Ok();
   const bool is_off = engine::SettingsOf(txn).Shared<SharedValues>().mode == "no";
-  if (!index && !is_off) {
-    types::AddAvoidableRecords((kWalksPerBuild + 1) * types::StoredKeysFrom(txn, ""));
-  }
   return commands::errors::Limit(
       std::string("NOINDEX nothing was deleted, because a database of this size needs the key "
                   "index. Use SCAN and DEL, or ") +
@@ -46,14 +80,13 @@ Status CheckScope(const engine::Txn& txn, int db) {
 
 Status CheckAccess(commands::WriteContext& ctx, const std::vector<std::string>& keys) {
   if (ctx.user() == nullptr || ctx.user()->MayDoEverything()) return Status::Ok();
-  static const commands::NamedCommand kDel = {server::CommandTable::All().Find("del")->spec};
   const commands::GlobMeter meter(&ctx.txn());
   for (const std::string& key : keys) {
     const std::string_view args[] = {"del", key};
-    const commands::Verdict verdict = ctx.user()->Check(kDel, args);
+    const commands::Verdict verdict = ctx.user()->Check(Del(), args);
     if (verdict.ok()) continue;
     if (ctx.own()) {
-      ctx.events().Deny(ObjectOf(verdict, kDel, args), ReasonOf(verdict), ctx.in_script());
+      ctx.events().Deny(ObjectOf(verdict, Del(), args), ReasonOf(verdict), ctx.in_script());
     }
     return Custom("NOPERM nothing was deleted, because the user " + ctx.user()->name() +
                   " may not run DEL on every key with this prefix");
@@ -63,7 +96,7 @@ Status CheckAccess(commands::WriteContext& ctx, const std::vector<std::string>& 
 
 Status DeletePrefix(commands::WriteContext& ctx, commands::Args args, resp::Writer& reply) {
   if (args[1].empty()) return Custom("ERR the prefix is empty; FLUSHDB deletes all keys");
-  RETURN_IF_ERROR(CheckScope(ctx.txn(), ctx.db()));
+  RETURN_IF_ERROR(CheckScope(ctx, args[1]));
   MemoryBudget::HoldElement(args[1].size());
   const std::string prefix(args[1]);
   std::vector<std::string> keys;

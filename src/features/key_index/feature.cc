@@ -1,18 +1,20 @@
-// The key index: its option, its statistics, and each node's reports of what it would save.
-#include <chrono>
+// The key index: its option, its statistics and its line in `metaStore doctor`.
+#include <fmt/core.h>
+
 #include <memory>
 #include <string>
+#include <vector>
 
+#include "cli/doctor/checks.h"
 #include "config/options.h"
 #include "engine/core/released_versions.h"
 #include "features/key_index/key_index.h"
+#include "features/key_index/reporter.h"
 #include "machine/feature_spec.h"
-#include "replica/log_access.h"
 #include "replica/threaded_replica.h"
 #include "server/node/node_service.h"
 #include "server/node/server.h"
 #include "server/report/report.h"
-#include "types/core/key_query.h"
 #include "types/core/name_index.h"
 
 namespace metastore::key_index {
@@ -21,37 +23,11 @@ namespace {
 constexpr server::OptionSpec kOptionRows[] = {
     {"key-index", server::OptionType::kChoice, server::kShared<&SharedValues::mode>, "auto",
      server::OneOf("auto yes no"), server::OptionChange::kClusterWide,
-     "Whether to index key names for queries by prefix; auto starts once such queries need it."}};
+     "Whether to index key names for queries by prefix; auto keeps the index while it pays."}};
 constexpr engine::StoredOption kStored[] = {
     {"key-index", engine::kNameIndex, engine::StoreIn<&SharedValues::mode>}};
 constexpr server::OptionGroup kOptionGroup = {
     .title = "Key index", .options = kOptionRows, .stored = kStored};
-
-class Reporter final : public server::NodeService {
- public:
-  explicit Reporter(const server::NodeParts& parts) : log_(&parts.replica, parts.new_lane()) {}
-
-  // A report that is lost is made up for by the next.
-  void EverySecond() override {
-    const uint64_t records = types::AvoidableRecords();
-    if (records - reported_ < kRecordsPerReport ||
-        log_.replica().interest().machine_version() < engine::kNameIndex ||
-        (pending_.valid() && pending_.wait_for(std::chrono::seconds(0)) != kDone)) {
-      return;
-    }
-    const std::string report = std::to_string(reported_ = records);
-    replica::BatchBuilder batch;
-    batch.Add(kIndexNames, 2, 0, std::vector<std::string_view>{report});
-    pending_ = log_.Submit(std::move(batch));
-  }
-
- private:
-  static constexpr std::future_status kDone = std::future_status::ready;
-
-  replica::LogAccess log_;
-  replica::LogAccess::Pending pending_;
-  uint64_t reported_ = 0;
-};
 
 void AddState(replica::FeatureSet* features) { features->Add<KeyIndex>(145); }
 
@@ -62,7 +38,7 @@ std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts)
 }
 
 void Describe(server::Server& server, server::Report* out) {
-  if (!out->Begin("stats")) return;
+  if (!out->Begin("stats") && !out->Begin("diagnosis")) return;
   const std::unique_ptr<engine::View> view = server.replica().NewView();
   const std::optional<types::NameIndex> index = types::NameIndex::Load(*view);
   const engine::PageRef root =
@@ -72,6 +48,24 @@ void Describe(server::Server& server, server::Report* out) {
       .Gauge("Names in the key index.");
   out->Field("key_index_bytes", root != nullptr ? root->weight() : 0)
       .Gauge("Size of the names in the key index, before compression.");
+  const Reporter* const reporter = server.Find<Reporter>();
+  if (reporter == nullptr) return;
+  out->Field("key_index_saved_ms", reporter->saved_ms());
+  out->Field("key_index_cost_ms", reporter->cost_ms());
+}
+
+void Judge(const std::vector<doctor::Node>& nodes, std::vector<doctor::Verdict>* verdicts) {
+  int64_t saved_ms = 0, cost_ms = 0;
+  for (const doctor::Node& node : nodes) {
+    saved_ms += node.Number("key_index_saved_ms");
+    cost_ms += node.Number("key_index_cost_ms");
+  }
+  if (nodes.empty() || nodes[0].Number("key_index_names") + cost_ms == 0) return;
+  verdicts->push_back(
+      {"key index",
+       fmt::format("{}, {} bytes; since the nodes started it has cost about {} ms and saved {} ms",
+                   nodes[0].Field("key_index_state"), nodes[0].Number("key_index_bytes"), cost_ms,
+                   saved_ms)});
 }
 
 }  // namespace
@@ -80,6 +74,7 @@ extern constinit const FeatureSpec kFeature = {.add_state = AddState,
                                                .options = &kOptionGroup,
                                                .add_commands = AddCommands,
                                                .make_service = MakeService,
-                                               .describe = Describe};
+                                               .describe = Describe,
+                                               .judge_group = Judge};
 
 }  // namespace metastore::key_index

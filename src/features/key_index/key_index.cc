@@ -1,9 +1,12 @@
 #include "features/key_index/key_index.h"
 
+#include <algorithm>
 #include <memory>
 
+#include "base/log.h"
 #include "base/parse.h"
-#include "engine/core/released_versions.h"
+#include "engine/core/machine_version.h"
+#include "features/key_index/balance.h"
 #include "machine/cleanup_job.h"
 #include "types/core/name_index.h"
 #include "types/core/stored_keys.h"
@@ -11,10 +14,9 @@
 namespace metastore::key_index {
 namespace {
 
-// A constant of the state machine. Walking over fewer keys is about as fast as seeking.
-constexpr uint64_t kMinKeys = 4096;
-
+// The rule of state machine 14.
 bool IsWorthAnIndex(const engine::View& view, std::string_view report) {
+  constexpr uint64_t kWalksPerBuild = 3;
   uint64_t avoidable = 0;
   const uint64_t keys = types::StoredKeysFrom(view, "");
   return ParseUint64(report, &avoidable) && keys >= kMinKeys && avoidable / kWalksPerBuild >= keys;
@@ -34,14 +36,31 @@ void KeyIndex::Apply(const replica::Item& item, bool /*own*/, std::string* /*rep
   if (txn().machine_version() < engine::kNameIndex) return;
   const std::string& mode = engine::SettingsOf(txn()).Shared<SharedValues>().mode;
   if (mode == "no") return;
-  if (mode == "yes" || (!item.args.empty() && IsWorthAnIndex(txn(), item.args[0]))) {
+  if (mode == "yes") {
+    if (!types::NameIndex::Load(txn()))
+      log::info("starting the key index, because key-index is yes");
     types::BeginNameIndex(txn());
+  } else if (txn().machine_version() < engine::kIndexBalance) {
+    if (!item.args.empty() && IsWorthAnIndex(txn(), item.args[0])) types::BeginNameIndex(txn());
+  } else if (int64_t gain = 0; item.args.size() == 2 && ParseInt64(item.args[1], &gain)) {
+    Settle(txn(), std::clamp(gain, -kMaxGain, kMaxGain), item.args[0] == "room");
   }
   if (item.args.empty()) types::ContinueNameIndex(txn());
 }
 
 void KeyIndex::OnSettingsChanged() {
-  if (engine::SettingsOf(txn()).Shared<SharedValues>().mode == "no") types::DropNameIndex(txn());
+  const std::string& mode = engine::SettingsOf(txn()).Shared<SharedValues>().mode;
+  if (mode != "auto" && txn().machine_version() >= engine::kIndexBalance && Balance::Load(txn())) {
+    txn().Delete(engine::Family::kSystem, kBalanceKey);
+  }
+  if (mode != "no" || !types::NameIndex::Load(txn())) return;
+  log::info("dropping the key index, because key-index is no");
+  types::DropNameIndex(txn());
+}
+
+void KeyIndex::EndEntry() {
+  if (!types::HasOutgrownNameIndex(txn())) return;
+  log::info("dropping the key index, because its upkeep for one write needed too much memory");
 }
 
 void KeyIndex::AddJobs(const replica::jobs::JobOptions& /*options*/,

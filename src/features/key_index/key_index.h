@@ -1,7 +1,7 @@
 // KeyIndex: starts, builds and drops the index of key names (types/core/name_index.h).
 //
-// The index makes creating and deleting keys slower, so with `key-index auto` it starts only when a
-// node reports that its queries have walked over several times the stored keys in vain.
+// The index makes creating and deleting keys slower, so with `key-index auto` it exists only while
+// it pays (balance.h).
 #pragma once
 
 #include <cstdint>
@@ -13,12 +13,10 @@
 
 namespace metastore::key_index {
 
-// args := [avoidable records:decimal]. Without the report it is a step of the leader's job.
+// args := ("room" | "full") gain:decimal      a node's report for the balance
+//         avoidable records:decimal           the report of state machine 14
+// Without a report it is a step of the leader's job.
 inline constexpr replica::ItemKind kIndexNames{28};
-// A node reports whenever its count has grown by this much.
-inline constexpr uint64_t kRecordsPerReport = 1'000'000;
-// The build costs about as much as this many walks. A constant of the state machine.
-inline constexpr uint64_t kWalksPerBuild = 3;
 
 struct SharedValues {
   std::string mode = "auto";
@@ -29,6 +27,7 @@ class KeyIndex final : public replica::Feature {
   std::vector<replica::ItemType> ItemTypes() const override { return {{kIndexNames}}; }
   void Apply(const replica::Item& item, bool own, std::string* reply) override;
   void OnSettingsChanged() override;
+  void EndEntry() override;
   void AddJobs(const replica::jobs::JobOptions& options, replica::jobs::Jobs* jobs) const override;
 
   std::vector<replica::RecordType> RecordTypes() const override;

@@ -97,7 +97,8 @@ KeyPage ListKeys(const engine::View& view, const commands::User& user, const Key
                         .matches = [&user](std::string_view key) { return MaySee(user, key); },
                         .cursor = std::max(query.cursor, begin),
                         .end_slot = static_cast<int>(std::min(end, served_end) / kCursorsPerSlot),
-                        .effort = kMaxExaminedKeys},
+                        .effort = kMaxExaminedKeys,
+                        .visited_keys = query.limit},
                        visit);
   if (first_unlisted != 0) cursor = first_unlisted;
   if (cursor == 0 && served_end < end) cursor = served_end;

@@ -1,13 +1,16 @@
 #include "types/core/key_query.h"
 
 #include <algorithm>
-#include <atomic>
+#include <cmath>
 #include <optional>
 #include <tuple>
 #include <vector>
 
+#include "engine/core/machine_version.h"
 #include "engine/core/system_keys.h"
 #include "engine/core/uncharged.h"
+#include "engine/reads/disk_wait.h"
+#include "types/core/index_ledger.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/name_index.h"
 #include "types/core/slot_walks.h"
@@ -28,15 +31,20 @@ constexpr uint64_t kNamesPerSeek = 16;
 // A walk that has examined `count` records stops once they have this size.
 constexpr uint64_t kLongPageBytes = 1 << 20;
 
-std::atomic<uint64_t> avoidable_records = 0;
-
 class KeySearch {
  public:
   KeySearch(const engine::View& view, int db, const KeyQuery& query, const KeyVisitor& visit)
       : view_(view), db_(db), prefix_(PrefixOf(view, db)), query_(query), visit_(visit) {}
   // A query that was aborted counts too.
   ~KeySearch() {
-    if (!index_ && skipped_ > walked_ - walked_ / kRecordsPerLookup) AddAvoidableRecords(skipped_);
+    uint64_t spared = spared_;
+    if (skipped_ > walked_ - walked_ / kRecordsPerLookup && !(index_ && index_->ready())) {
+      const auto disk_ns = static_cast<uint64_t>(engine::SlowReads::OfThread().ns - disk_ns_);
+      spared = skipped_;
+      IndexLedger::Add(&index_ledger.walk_work,
+                       spared + bytes_ / kBytesPerRecord + disk_ns / kNsPerRecord);
+    }
+    if (spared > 0) IndexLedger::Add(&index_ledger.spared_records, spared);
   }
   KeySearch(const KeySearch&) = delete;
   KeySearch& operator=(const KeySearch&) = delete;
@@ -52,13 +60,14 @@ class KeySearch {
     }
     if (!index_ || !index_->ready()) return Walk(first, end) ? 0 : cursor_;
     effort_ = std::max(effort_, kMaxSortedNames);
-    while (first < end) {
-      if (EndsBefore(first, HasEnoughNames() || names_ >= effort_)) return cursor_;
+    const uint64_t begin = first;
+    while (first < end && !EndsBefore(first, HasEnoughNames() || names_ >= effort_)) {
       const uint64_t next = std::min(end, ((first >> kBucketPlaceBits) + 1) << kBucketPlaceBits);
-      if (!Seek(first, next)) return cursor_;
+      if (!Seek(first, next)) break;
       first = next;
     }
-    return 0;
+    EstimateSpared(begin, first < end ? query_.cursors.PositionOf(cursor_) : end);
+    return first < end ? cursor_ : 0;
   }
 
  private:
@@ -67,6 +76,14 @@ class KeySearch {
     bool is_plain;  // the row has the whole key, and its slot is visible
     uint64_t rank;
   };
+
+  // The estimates of the pages of a scan add up to the keys of the database.
+  void EstimateSpared(uint64_t first, uint64_t end) {
+    const double part = std::ldexp(static_cast<double>(end - std::min(first, end)), -kPlaceBits);
+    const auto passed =
+        static_cast<uint64_t>(part * static_cast<double>(view_.Counts(prefix_).keys));
+    spared_ = passed - std::min(passed, walked_ + names_ + matched_ * kRecordsPerLookup);
+  }
 
   // A page can end only where the cursor changes.
   bool EndsBefore(uint64_t place, bool has_enough) {
@@ -185,7 +202,11 @@ class KeySearch {
     const uint64_t names = tree.Rank(engine::PrefixEnd(bound)) - rank;
     const uint64_t all = tree.Rank(NameRow::Bound(prefix_, bucket + 1, "")) -
                          tree.Rank(NameRow::Bound(prefix_, bucket, ""));
-    return names > kMaxSortedNames || names * kRecordsPerLookup >= all;
+    if (names > kMaxSortedNames || names * kRecordsPerLookup >= all) return true;
+    // Each page gathers all the names again, while the pages of a walk share one pass.
+    const uint64_t page =
+        query_.visited_keys != 0 ? query_.visited_keys : std::max(query_.count, kLongPageKeys);
+    return names * names / page > all && view_.machine_version() >= engine::kIndexBalance;
   }
 
   const engine::View& view_;
@@ -203,6 +224,8 @@ class KeySearch {
   uint64_t walked_ = 0;
   uint64_t bytes_ = 0;    // of the walked records
   uint64_t skipped_ = 0;  // those that have none of the prefixes
+  uint64_t spared_ = 0;
+  const int64_t disk_ns_ = engine::SlowReads::OfThread().ns;
 };
 
 }  // namespace
@@ -211,12 +234,6 @@ uint64_t QueryKeys(const engine::View& view, int db, const KeyQuery& query,
                    const KeyVisitor& visit) {
   if (query.cursor >> kPlaceBits != 0) return 0;
   return KeySearch(view, db, query, visit).Run();
-}
-
-uint64_t AvoidableRecords() { return avoidable_records.load(std::memory_order_relaxed); }
-
-void AddAvoidableRecords(uint64_t records) {
-  avoidable_records.fetch_add(records, std::memory_order_relaxed);
 }
 
 }  // namespace metastore::types

@@ -36,6 +36,8 @@ struct KeyQuery {
   // Hints for the end of the page: the matches that are wanted, and the records to examine.
   uint64_t count = UINT64_MAX;
   uint64_t effort = UINT64_MAX;
+  // Unless 0, the visitor will end the page after about this many keys.
+  uint64_t visited_keys = 0;
 };
 
 // Returns false if the page is full. Keys that share its cursor are still visited.
@@ -44,10 +46,5 @@ using KeyVisitor = std::function<bool(std::string_view key, const Header& header
 // Returns the cursor to go on with, or 0 at the end. No key counts as used.
 uint64_t QueryKeys(const engine::View& view, int db, const KeyQuery& query,
                    const KeyVisitor& visit);
-
-// The records that this process has walked over, and that an index would have spared it. Any
-// thread.
-uint64_t AvoidableRecords();
-void AddAvoidableRecords(uint64_t records);
 
 }  // namespace metastore::types

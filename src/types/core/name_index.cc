@@ -6,8 +6,10 @@
 #include <array>
 #include <vector>
 
-#include "engine/core/released_versions.h"
+#include "engine/core/machine_version.h"
+#include "engine/core/system_keys.h"
 #include "engine/core/uncharged.h"
+#include "types/core/index_ledger.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/stored_keys.h"
 #include "types/tree/writable_tree.h"
@@ -21,6 +23,10 @@ namespace {
 
 constexpr size_t kRowHeadBytes = 2;
 constexpr size_t kDigestBytes = 16;
+// Constants of the state machine: the upkeep in one entry may write this part of the entry's memory
+// budget, and at least this much.
+constexpr uint64_t kBudgetPerUpkeep = 12;
+constexpr uint64_t kMinUpkeepBytes = 16 << 20;
 
 // The tree's id is read once for each entry that creates or deletes keys.
 struct KnownId {
@@ -118,15 +124,26 @@ void DropNameIndex(Txn& txn) {
 }
 
 void IndexExistence(Txn& txn, std::string_view meta_key, bool exists) {
+  IndexLedger::Add(&index_ledger.changed_names, 1);
   const uint64_t id = CurrentId(txn);
   if (id == 0) return;
   const engine::UnpaidWork unpaid(txn);
   WritableTree names(txn, id, TreeKind::kElements);
+  const uint64_t before = txn.weight().bytes();
   if (exists) {
     names.Put(NameRow::Of(meta_key), {});
   } else {
     names.Erase(NameRow::Of(meta_key));
   }
+  txn.weight().CountUpkeep(txn.weight().bytes() - before);
+  if (HasOutgrownNameIndex(txn)) DropNameIndex(txn);
+}
+
+bool HasOutgrownNameIndex(const Txn& txn) {
+  const uint64_t bytes = txn.weight().upkeep_bytes();
+  if (bytes <= kMinUpkeepBytes || txn.machine_version() < engine::kIndexBalance) return false;
+  const engine::UnpaidWork unpaid(txn);
+  return bytes > engine::ReadEntrySettings(txn).command_memory_bytes / kBudgetPerUpkeep;
 }
 
 void UnindexPrefix(Txn& txn, uint8_t prefix) {

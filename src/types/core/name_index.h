@@ -55,8 +55,10 @@ void ContinueNameIndex(engine::Txn& txn);
 void DropNameIndex(engine::Txn& txn);
 
 // For a key that was created or deleted. No command pays for this, because one that fits its budget
-// without the index must fit with it. The work is bounded, and smaller than that for the record.
+// without the index must fit with it. An entry whose edits of the index would take too much memory
+// drops the index instead, and the second function then returns true until the entry ends.
 void IndexExistence(engine::Txn& txn, std::string_view meta_key, bool exists);
+bool HasOutgrownNameIndex(const engine::Txn& txn);
 // Removes the names of a flushed database with bounded work.
 void UnindexPrefix(engine::Txn& txn, uint8_t prefix);
 

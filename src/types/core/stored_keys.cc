@@ -44,4 +44,21 @@ uint64_t StoredKeysFrom(const engine::View& view, std::string position) {
   return std::max<uint64_t>(keys, 1);
 }
 
+KeySample SampleKeys(const engine::View& view, uint8_t prefix) {
+  // Constants of the state machine.
+  constexpr int kPlaceBits = 4, kKeysPerPlace = 8;
+  if (view.Counts(prefix).keys == 0) return {};
+  const auto it =
+      view.NewIterator(engine::Family::kMeta, PrefixBytes(prefix), PrefixRangeEnd(prefix));
+  uint64_t keys = 0, names = 0, records = 0;
+  for (uint64_t place = 0; place >> kPlaceBits == 0; ++place) {
+    it->Seek(HashBound(prefix, place << (64 - kPlaceBits)));
+    for (int i = 0; i < kKeysPerPlace && it->Valid(); ++i, ++keys, it->Next()) {
+      names += UserKeyOf(it->key()).size();
+      records += it->value().size();
+    }
+  }
+  return keys == 0 ? KeySample() : KeySample{names / keys, records / keys};
+}
+
 }  // namespace metastore::types

@@ -20,4 +20,11 @@ bool VisitStoredKeys(
 // An estimate of the keys that the walk has yet to reach, and at least 1.
 uint64_t StoredKeysFrom(const engine::View& view, std::string position);
 
+// Mean sizes of a few keys of a physical prefix, taken from all over the order of the hashes.
+struct KeySample {
+  uint64_t name_bytes = 0;
+  uint64_t record_bytes = 0;
+};
+KeySample SampleKeys(const engine::View& view, uint8_t prefix);
+
 }  // namespace metastore::types

@@ -11,6 +11,7 @@
 #include "features/key_index/key_index.h"
 #include "tests/support/memory_txn.h"
 #include "tests/support/seed.h"
+#include "types/core/index_ledger.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/name_index.h"
 #include "types/core/shadow_databases.h"
@@ -181,18 +182,56 @@ TEST_F(KeyQueryTest, AScanThatDeletesAndChangesItsRouteSeesEachKeyOnce) {
 TEST_F(KeyQueryTest, AQueryCostsWhatItFinds) {
   Fill("p:", 100);
   Fill("other:", 20'000);
-  const uint64_t avoidable = AvoidableRecords();
+  const uint64_t avoidable = index_ledger.spared_records;
   EXPECT_GT(WorkOf("p:", 100), 20'000U);
-  EXPECT_EQ(AvoidableRecords() - avoidable, 20'000U);
+  EXPECT_EQ(index_ledger.spared_records - avoidable, 20'000U);
   // An index would not help a query that finds most keys.
   WorkOf("other:", 20'000);
+  EXPECT_EQ(index_ledger.spared_records - avoidable, 20'000U);
   Build();
   const uint64_t among_few = WorkOf("p:", 100);
+  EXPECT_GT(index_ledger.spared_records - avoidable, 38'000U);
+  EXPECT_LT(index_ledger.spared_records - avoidable, 40'000U);
   EXPECT_LT(among_few, 1000U);
   Fill("more:", 40'000);
   EXPECT_LT(WorkOf("p:", 100), among_few + among_few / 2);
   EXPECT_LT(WorkOf("more:", 40'000), 65'000U);
-  EXPECT_EQ(AvoidableRecords() - avoidable, 20'000U);
+}
+
+TEST_F(KeyQueryTest, ShortPagesUnderOneHashTagCostAboutOneWalk) {
+  Fill("{app}:other:", 50'000);
+  Fill("{app}:p:", 6000);
+  const std::string prefix = "{app}:p:";
+  const auto work_of_listing = [&] {
+    uint64_t steps = 0, found = 0;
+    KeyQuery query = {.prefixes = {&prefix, 1}, .on_step = [&] { ++steps; }, .visited_keys = 100};
+    do {
+      query.cursor = QueryKeys(txn_, 0, query, [&](std::string_view, const Header&) {
+        return ++found % query.visited_keys != 0;
+      });
+    } while (query.cursor != 0);
+    EXPECT_EQ(found, 6000U);
+    return steps;
+  };
+  const uint64_t without = work_of_listing();
+  Build();
+  EXPECT_LT(work_of_listing(), without + without / 10);
+}
+
+TEST_F(KeyQueryTest, AnEntryWithTooMuchUpkeepDropsTheIndexUnlessItIsRolledBack) {
+  Fill("k:", 10);
+  Build();
+  Advance();
+  const std::string long_name(250, 'x');
+  txn_.SetSavePoint();
+  Fill(long_name, 60'000);
+  EXPECT_TRUE(HasOutgrownNameIndex(txn_));
+  EXPECT_FALSE(NameIndex::Load(txn_).has_value());
+  EXPECT_LT(txn_.weight().upkeep_bytes(), 17U << 20);
+  txn_.RollbackToSavePoint();
+  Fill("more:", 10);
+  EXPECT_FALSE(HasOutgrownNameIndex(txn_));
+  EXPECT_EQ(NameIndex::Load(txn_)->names(txn_).size(), 20U);
 }
 
 TEST_F(KeyQueryTest, PollingABusyPrefixDoesNotAge) {
