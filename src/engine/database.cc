@@ -186,6 +186,7 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
                                                  const DatabaseOptions& given) {
   rocksdb::Options wide = DatabaseWideOptions(given);
   std::unique_ptr<Database> database(new Database(path, given));
+  wide.listeners.push_back(database->dead_space_.NewListener());
   std::vector<rocksdb::ColumnFamilyDescriptor> descriptors;
   for (int i = 0; i < kFamilyCount; ++i) {
     Family family = static_cast<Family>(i);

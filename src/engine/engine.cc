@@ -342,6 +342,7 @@ class EngineImpl final : public Engine {
   Status ReclaimSpace() override {
     std::shared_ptr<Database> database = this->database();
     database->key_scan().Step(*database, commit_.load());
+    database->dead_space().SweepBlocks(database->db(), database_options_.block_cache.get());
     return database->dead_space().Reclaim(database.get());
   }
   bool HasManyDeletions() const override {
@@ -409,6 +410,7 @@ class EngineImpl final : public Engine {
     // Views of the old state may last long, but their caches would no longer be counted.
     database->records().Limit(0);
     database->pages().cache().Resize(0);
+    database_options_.block_cache->EraseUnRefEntries();
     ApplyCacheSizes();
     return Status::Ok();
   }

@@ -185,6 +185,21 @@ bool PageCache::WantsLeaf(const PageId& id) {
          ++shard.offered_leaves % kMissesPerWantedLeaf == 0;
 }
 
+void PageCache::EraseCollections(std::vector<uint64_t> collections) {
+  std::ranges::sort(collections);
+  for (Shard& shard : shards_) {
+    const MutexLock lock(shard.mutex);
+    std::vector<PageId> ids;
+    for (size_t i = 0; i < shard.table.slot_count(); ++i) {
+      const auto& slot = shard.table.slot(i);
+      if (!slot.used() || !std::ranges::binary_search(collections, slot.id.collection)) continue;
+      shard.stats.bytes -= slot.value.memory_bytes();
+      ids.push_back(slot.id);
+    }
+    for (const PageId& id : ids) shard.table.Erase(id);
+  }
+}
+
 StoredPage PageCache::TakeForEdit(const PageId& id) {
   Shard& shard = ShardOf(id);
   const MutexLock lock(shard.mutex);

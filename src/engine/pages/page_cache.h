@@ -48,6 +48,9 @@ class PageCache {
   static constexpr uint64_t kMissesPerWantedLeaf = 8;
   bool WantsLeaf(const PageId& id);
 
+  // Evicts all pages of these collections. It walks over the whole cache.
+  void EraseCollections(std::vector<uint64_t> collections);
+
   // The rest is for the apply role. Returns a page that it may change: the cached object itself if
   // no View has read it, and otherwise a copy.
   StoredPage TakeForEdit(const PageId& id);
