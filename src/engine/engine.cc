@@ -385,9 +385,9 @@ class EngineImpl final : public Engine {
     }
     if (!named.ok()) {
       if (opened.ok()) opened->reset();
-      // After a full disk the caller tries again.
-      RETURN_IF_ERROR(named.code() == Code::kNoSpace ? Rename(path, directory)
-                                                     : RemoveOwn(path, Shape::kDatabase));
+      // Unless the snapshot itself is at fault, the caller may try again.
+      const bool keeps = opened.ok() || named.code() == Code::kNoSpace;
+      RETURN_IF_ERROR(keeps ? Rename(path, directory) : RemoveOwn(path, Shape::kDatabase));
       return named;
     }
     database_->RemoveOnClose();

@@ -47,7 +47,7 @@ class BalanceTest(backup_support.BackupCase):
         disk = small_disks.SmallDisk(self.servers, 600, "--disk-reserve", "40mb", "--log-retain",
                                      "1mb", "--write-buffer", "16mb")
         client, ballast = connect(disk.node), disk.path / "ballast"
-        fill(client, [*WANTED, *("token:" + os.urandom(100).hex() for _ in range(100_000))])
+        fill(client, [*WANTED, *("token:" + os.urandom(100).hex() for _ in range(250_000))])
 
         def leave_free(free_mb):
             ballast.unlink(missing_ok=True)
@@ -64,7 +64,7 @@ class BalanceTest(backup_support.BackupCase):
         until(lambda: client.set("probe", 1) and disk.state_mb() < with_index_mb * 0.7)
 
         disk.settle()
-        leave_free(115)  # above the margin, but not by the size of the index
+        leave_free(150)  # above the margin, but not by the size of the index
         query_until(client, lambda: logged(disk.node, "a member's disk lacks room"))
         self.assertEqual(disk.node.log_tail(100_000).count("starting the key index, because it"), 1)
 

@@ -60,7 +60,11 @@ resp::Value AsOverHttp(resp::Value value) {
   if (value.type == resp::Type::kSimpleString && value.text != "OK") value.type = resp::Type::kBulk;
   // An error is text, in which other bytes are replaced.
   if (value.IsError()) std::erase_if(value.text, [](char byte) { return (byte & 0x80) != 0; });
-  for (resp::Value& child : value.children) child = AsOverHttp(std::move(child));
+  for (resp::Value& child : value.children) {
+    // Within an array, OK is encoded like any other text.
+    if (child.type == resp::Type::kSimpleString) child.type = resp::Type::kBulk;
+    child = AsOverHttp(std::move(child));
+  }
   return value;
 }
 

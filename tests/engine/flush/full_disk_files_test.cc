@@ -190,11 +190,14 @@ TEST(FillingDiskTest, ASnapshotThatCouldNotBeInstalledIsKeptForTheNextAttempt) {
   const ScratchDirectory scratch;
   const std::unique_ptr<Engine> engine = std::move(*Engine::Open({.directory = scratch / "node"}));
   ASSERT_TRUE(engine->Checkpoint(scratch / "snapshot").ok());
-  const std::string temporary = scratch / "node/db/CURRENT.tmp";
-  std::filesystem::create_symlink("/dev/full", temporary);
-  EXPECT_EQ(engine->Install(scratch / "snapshot").code(), Code::kNoSpace);
+  // The last step of an installation replaces this file.
+  const std::string current = scratch / "node/db/CURRENT";
+  std::filesystem::rename(current, scratch / "aside");
+  std::filesystem::create_directory(current);
+  EXPECT_FALSE(engine->Install(scratch / "snapshot").ok());
 
-  std::filesystem::remove(temporary);
+  std::filesystem::remove(current);
+  std::filesystem::rename(scratch / "aside", current);
   EXPECT_TRUE(engine->Install(scratch / "snapshot").ok());
 }
 
