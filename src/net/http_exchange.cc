@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "base/algorithms/crc16.h"
@@ -26,19 +25,11 @@
 namespace metastore::net {
 namespace {
 
-constexpr std::string_view kMembersPrefix = "/-/members/";
 constexpr std::string_view kNullReply = "$-1\r\n";
 constexpr std::string_view kZeroReply = ":0\r\n";
 constexpr std::string_view kMoved = "-MOVED ";
 constexpr std::string_view kWrongType = "-WRONGTYPE";
 constexpr std::string_view kConditionFailed = "the key does not satisfy If-Match or If-None-Match";
-
-bool ParseMemberId(std::string_view text, uint64_t* id) {
-  constexpr size_t kMaxDigits = 19;
-  const char* end = text.data() + text.size();
-  return !text.empty() && text.size() <= kMaxDigits &&
-         std::from_chars(text.data(), end, *id).ptr == end;
-}
 
 bool IsMember(const replica::ReplicaInfo& info, uint64_t id) {
   return info.id == id ||

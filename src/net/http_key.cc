@@ -1,5 +1,7 @@
 #include "net/http_key.h"
 
+#include <charconv>
+
 #include "base/text/encodings.h"
 #include "base/text/url.h"
 
@@ -13,6 +15,13 @@ HttpTarget SplitTarget(std::string_view target) {
 
 HttpTarget RoutedTarget(std::string_view method, std::string_view target) {
   return SplitTarget(target == "/" && method == "OPTIONS" ? kReadyRoute : target);
+}
+
+bool ParseMemberId(std::string_view text, uint64_t* id) {
+  constexpr size_t kMaxDigits = 19;
+  const char* end = text.data() + text.size();
+  return !text.empty() && text.size() <= kMaxDigits &&
+         std::from_chars(text.data(), end, *id).ptr == end;
 }
 
 bool KeyOfTarget(std::string_view target, std::string* key) {

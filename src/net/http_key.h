@@ -2,6 +2,7 @@
 // percent-decoded, the query string included.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <string_view>
 
@@ -14,6 +15,7 @@ inline constexpr std::string_view kReadyRoute = "/-/ready";
 inline constexpr std::string_view kLeaderRoute = "/-/leader";
 inline constexpr std::string_view kMayStopRoute = "/-/may-stop";
 inline constexpr std::string_view kStatusRoute = "/-/status";
+inline constexpr std::string_view kMembersPrefix = "/-/members/";
 inline constexpr std::string_view kKeysRoute = "/-/keys";
 inline constexpr std::string_view kCommandsRoute = "/-/commands";
 inline constexpr std::string_view kOpenApiRoute = "/-/openapi.json";
@@ -52,5 +54,6 @@ HttpTarget RoutedTarget(std::string_view method, std::string_view target);
 // `target` as it stood in the request line: "/key", or absolute, "http://host/key". False when it
 // has no path or a "%" is not followed by two hexadecimal digits.
 bool KeyOfTarget(std::string_view target, std::string* key);
+bool ParseMemberId(std::string_view text, uint64_t* id);
 
 }  // namespace metastore::net

@@ -37,6 +37,11 @@ class BodyTest(GuardsCase):
         self.assertEqual(self.status_of_head("PUT /k", f"Content-Length: {450 << 20}"), 413)
         self.assertEqual(self.status_of_head("POST /-/members/2", "Content-Length: 999999"), 413)
 
+    def test_a_long_post_to_a_route_without_a_body_gets_that_routes_refusal(self):
+        self.start()
+        for target, status in ("/k", 405), ("/-/keys/k", 405), ("/-/none", 404), ("/2", 413):
+            self.assertEqual(http_status(self.node, target, "POST", bytes(200_000)), status, target)
+
     def test_a_client_that_reads_only_after_its_body_gets_the_refusal(self):
         self.start("--http-commands", "yes", "--maxmemory-clients", "4mb")
         for body in bytes(30 << 20), (bytes(1 << 20) for _ in range(30)):
