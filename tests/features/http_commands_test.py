@@ -78,12 +78,21 @@ class FormatTest(CommandsCase):
     def test_a_bad_argument_fails_only_its_command_of_a_pipeline(self):
         self.start()
         for count, argument in enumerate((b"null", b"[]", b'[1, [{"a": ["b"]}]]', b'{"a": 1}',
-                                          b"1e999", b"-" + b"9" * 400)):
+                                          b"1e999", b"-" + b"9" * 400, b"0.1e400", b"-0e999",
+                                          b"[" * 200 + b"]" * 200,
+                                          b'{"]": [' * 9999 + b"1e999" + b"]}" * 9999)):
             body = b'[["INCR", "n"], ["SET", "k", %s, "NX"], ["INCR", "n"]]' % argument
             status, (first, bad, last) = post(self.node, body, PIPELINE)
             self.assertEqual((status, [first, last]), ok(2 * count + 1, 2 * count + 2))
             self.assertIn("an argument must be", bad["error"])
         self.assertEqual(self.client.keys(), [b"n"])
+
+    def test_bad_commands_leave_a_large_number_of_another_command_alone(self):
+        self.start()
+        body = b'[[], ["ECHO", 1e400], ["ECHO", 1.5e308], [], ["ECHO", "[1e400"]]'
+        status, results = post(self.node, body, PIPELINE)
+        self.assertEqual((status, [each.get("result") for each in results]),
+                         (200, [None, None, "1.5e308", None, "[1e400"]))
 
     def test_half_of_a_surrogate_pair_is_stored_as_valid_text(self):
         self.start()
@@ -117,7 +126,7 @@ class FormatTest(CommandsCase):
     def test_a_malformed_request_runs_nothing(self):
         self.start()
         write = b'["INCR", "n"]'
-        for tail, text in ((b", [", "not valid JSON"), (b", []]", "empty"), (b", 1]", "an array"),
+        for tail, text in ((b", [", "not valid JSON"), (b", 1]", "an array"),
                            (b"]\0", "not valid JSON"),
                            (b", " + b"[" * 100_000, "an argument"),
                            (b',["PING"]' * 10_000 + b"]", "over 10000 commands"),
@@ -126,6 +135,8 @@ class FormatTest(CommandsCase):
                 self.assert_refused(post(self.node, b"[" + write + tail, route), 400, text)
         self.assert_refused(post(self.node, [["INCR", "n"], ["GET", None]], TRANSACTION), 400,
                             "an argument")
+        self.assert_refused(post(self.node, [["INCR", "n"], []], TRANSACTION), 400, "empty")
+        self.assert_refused(post(self.node, [], PIPELINE), 400, "empty")
         for route in "/incr/n", "?_token=secret":
             self.assert_refused(post(self.node, write, route), 400, "belongs in the body")
         self.assert_refused(post(self.node, [["INCR", "n"]], PIPELINE, Idempotency_Key="t"), 400,

@@ -6,8 +6,9 @@
 
 #include <algorithm>
 #include <charconv>
-#include <cmath>
+#include <cstdlib>
 #include <cstring>
+#include <tuple>
 
 #include "base/parse.h"
 #include "base/text/encodings.h"
@@ -27,11 +28,21 @@ unsigned EscapedUnit(std::string_view text) {
   return std::from_chars(&text[2], &text[5] + 1, unit, 16).ptr == &text[5] + 1 ? unit : 0;
 }
 
-// Overwrites two things that are valid JSON, but that the library refuses or stores as invalid
-// UTF-8: half of a surrogate pair, and on request a number beyond a double. Offsets do not change.
-std::string Sanitized(std::string_view json, bool drops_large_numbers) {
+// The library goes by the digits and the exponent, so it refuses 0e999 and accepts 9e308.
+bool IsRefusedNumber(std::string_view number) {
+  rapidjson::MemoryStream stream(number.data(), number.size());
+  rapidjson::BaseReaderHandler<> any;
+  return rapidjson::Reader().Parse<rapidjson::kParseNumbersAsStringsFlag>(stream, any).Code() ==
+         rapidjson::kParseErrorNumberTooBig;
+}
+
+// Overwrites what is valid JSON, but is refused or stored as invalid UTF-8: half of a surrogate
+// pair, and with `drops_values` refused numbers and all beyond kMaxDepth. Offsets do not change.
+std::string Sanitized(std::string_view json, bool drops_values) {
   std::string text(json);
   bool is_in_string = false;
+  int64_t depth = 0;
+  size_t deep_begin = 0;
   for (size_t at = 0; at < text.size(); ++at) {
     if (text[at] == '"') {
       is_in_string = !is_in_string;
@@ -43,11 +54,19 @@ std::string Sanitized(std::string_view json, bool drops_large_numbers) {
         text.replace(at + 2, 4, "fffd");
       }
       ++at;
-    } else if (!is_in_string && drops_large_numbers && std::strchr("-123456789", text[at])) {
+    } else if (is_in_string || !drops_values) {
+      continue;
+    } else if (text[at] == '[' || text[at] == '{') {
+      if (++depth == kMaxDepth) deep_begin = at + 1;
+    } else if (text[at] == ']' || text[at] == '}') {
+      if (depth-- == kMaxDepth) std::fill(&text[deep_begin], &text[at], ' ');
+    } else if (std::strchr("-0123456789", text[at])) {
       char* end = nullptr;
-      const bool is_large = std::abs(std::strtod(&text[at], &end)) >= 1e308;
+      std::ignore = std::strtod(&text[at], &end);
       const size_t size = std::max<size_t>(end - &text[at], 1);
-      if (is_large && size >= 4) text.replace(at, size, fmt::format("{:{}}", "null", size));
+      if (size >= 4 && IsRefusedNumber(json.substr(at, size))) {
+        text.replace(at, size, fmt::format("{:{}}", "null", size));
+      }
       at += size - 1;
     }
   }
@@ -85,7 +104,8 @@ class CommandList::Reader : public rapidjson::BaseReaderHandler<rapidjson::UTF8<
   }
   bool EndArray(rapidjson::SizeType size) {
     if (depth_ > command_depth_) return EndObject(size);
-    if (size == 0) return Fail("an array is empty");
+    if (size == 0 && !(depth_ == command_depth_ && is_pipeline_)) return Fail("an array is empty");
+    if (size == 0) is_valid_ = false;
     if (depth_-- != command_depth_) return true;
     if (!is_valid_) {
       list_.ends_.resize(list_.size() == 0 ? 0 : list_.commands_.back().args_end);
@@ -96,6 +116,8 @@ class CommandList::Reader : public rapidjson::BaseReaderHandler<rapidjson::UTF8<
                                std::exchange(is_valid_, true)});
     return list_.size() <= kMaxCommands || Fail(fmt::format("over {} commands", kMaxCommands));
   }
+
+  bool is_too_deep() const { return depth_ >= kMaxDepth; }
 
   std::string problem = "the body is not valid JSON";
 
@@ -125,7 +147,7 @@ Result<CommandList> CommandList::Parse(std::string_view json, bool is_list, bool
   CommandList list;
   std::string sanitized;
   if (json.find("\\ud") != json.npos || json.find("\\uD") != json.npos) {
-    json = sanitized = Sanitized(json, /*drops_large_numbers=*/false);
+    json = sanitized = Sanitized(json, /*drops_values=*/false);
   }
   rapidjson::MemoryStream stream(json.data(), json.size());
   Reader handler(&list, &stream, is_list, is_pipeline);
@@ -134,12 +156,13 @@ Result<CommandList> CommandList::Parse(std::string_view json, bool is_list, bool
       rapidjson::Reader().Parse<rapidjson::kParseNumbersAsStringsFlag>(stream, handler);
   // The library takes a zero byte for the end.
   if (!result.IsError() && stream.Tell() == json.size()) return list;
-  if (result.Code() == rapidjson::kParseErrorNumberTooBig) {
-    if (const std::string dropped = Sanitized(json, is_pipeline); dropped != json) {
+  const bool is_too_big = result.Code() == rapidjson::kParseErrorNumberTooBig;
+  if (is_pipeline && (is_too_big || handler.is_too_deep())) {
+    if (const std::string dropped = Sanitized(json, /*drops_values=*/true); dropped != json) {
       return Parse(dropped, is_list, is_pipeline);
     }
-    handler.problem = "a number above 1e308 must be sent as a string";
   }
+  if (is_too_big) handler.problem = "a number above 1e308 must be sent as a string";
   return Status::InvalidArgument(fmt::format("ERR {}, at byte {}; nothing was run", handler.problem,
                                              result.IsError() ? result.Offset() : stream.Tell()));
 }

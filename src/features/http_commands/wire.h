@@ -15,14 +15,15 @@ inline constexpr size_t kMaxCommands = 10'000;
 inline constexpr size_t kMaxArguments = 1 << 20;  // of all commands together
 
 inline constexpr std::string_view kBadArgumentError =
-    "ERR an argument must be a string, a boolean or a number below 1e308";
+    "ERR a command needs a name, and an argument must be a string, a boolean or a number below "
+    "1e308 with an exponent of at most 308";
 
 // The commands of a request. They take little more memory than their text.
 class CommandList {
  public:
   // `json` is one command, or with `is_list` an array of commands. It has less than 4 GB. The
   // message of an error quotes nothing from it. Half of a surrogate pair becomes U+FFFD. With
-  // `is_pipeline`, an argument of the wrong type makes only its command invalid.
+  // `is_pipeline`, an empty command or an argument of the wrong type makes only that one invalid.
   static Result<CommandList> Parse(std::string_view json, bool is_list, bool is_pipeline = false);
   // An invalid command has one empty word.
   bool IsValid(size_t command) const { return commands_[command].is_valid; }
