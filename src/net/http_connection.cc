@@ -130,6 +130,7 @@ void HttpConnection::Receive() {
   loop_->stats().CountReceived(bytes.size());
   if (!peer_.lacks_certificate) progress_ms_ = http_->NowMs();
   input_.Append(bytes.substr(Parse(bytes)));
+  if (head_bytes_ > 0) http_->LimitHeads();
 }
 
 void HttpConnection::ReadAhead() {
@@ -220,9 +221,6 @@ void HttpConnection::Admit() {
 
 void HttpConnection::CheckSize() {
   SetHeadBytes(parser_.held_bytes());
-  if (head_bytes_ > 0 && http_->large_head_bytes() > QueueBytes(kMaxHttpBacklogBytes) / 4) {
-    return Refuse(HttpResponse::Text(503, "too many requests have large headers; retry"));
-  }
   if (body_rule_.refuse == nullptr) return;
   // A short body is refused by its exchange, which keeps the connection open.
   const uint64_t most = std::max<uint64_t>(body_rule_.max_bytes, kWaitingRequestBytes);
@@ -252,6 +250,7 @@ void HttpConnection::Resume() {
       loop_->http_backlog_bytes() -= input_.size();
     }
     input_.Consume(Parse(input_.view()));
+    if (head_bytes_ > 0) http_->LimitHeads();
   }
   scheduled_ = false;
   if (state_ == State::kReceiving && !backlog_.empty()) {
@@ -306,6 +305,7 @@ void HttpConnection::CountResponse(int status) {
 void HttpConnection::BeginEvents(HttpResponse head, WatchRequest watch) {
   CountResponse(head.status);
   exchange_.reset();
+  SetHeadBytes(0);  // maxclients limits the watchers
   state_ = State::kWatching;
   keep_alive_ = false;
   head.AddHeader("Connection", "close");
@@ -368,16 +368,16 @@ void HttpConnection::Respond(HttpResponse response) {
   }
   if (parser_.saw_redis_command()) {
     output_.Append(WrongPortError(loop_->server(), tls_ != nullptr));
-    return Flush();
-  }
-  if (response.status >= 400) {
-    const HttpTarget target = SplitTarget(request().target);
+  } else {
+    const HttpTarget target = response.status >= 400 ? SplitTarget(request().target) : HttpTarget();
     if (target.is_keys_api() || target.is_commands()) response.ConvertErrorToJson(target.is_key());
+    AppendHead(response);
+    if (request().method != "HEAD") {
+      output_.Append(std::move(response.body.erase(0, response.body_offset)));
+    }
   }
-  AppendHead(response);
-  if (request().method != "HEAD") {
-    output_.Append(std::move(response.body.erase(0, response.body_offset)));
-  }
+  std::exchange(parser_, {});  // an assignment would keep the memory of its strings
+  SetHeadBytes(0);
   Flush();
 }
 
@@ -405,9 +405,7 @@ bool HttpConnection::Spill() {
 
 void HttpConnection::EndResponse() {
   SetReading(true);
-  std::exchange(parser_, {});  // an assignment would keep the memory of its strings
   body_rule_ = {};
-  SetHeadBytes(0);
   if (!keep_alive_) {
     if (!has_unread_request_) return Close();
     state_ = State::kLingering;

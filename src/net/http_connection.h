@@ -48,6 +48,8 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   void OnReply() override;
   // Ends the current request.
   void Respond(HttpResponse response);
+  // Responds without reading the rest of the request.
+  void Refuse(HttpResponse response);
   void CheckTimeouts();
   // Moves the unsent response to disk. Returns whether that has freed memory.
   bool Spill();
@@ -70,6 +72,8 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   bool serving() const { return state_ == State::kServing; }
   bool owes_response() const { return serving() || state_ == State::kSending; }
   bool has_body() const { return !body_.empty(); }  // also on disk
+  bool has_head() const { return head_ns_ != 0; }
+  bool waits_with_large_head() const { return head_bytes_ > 0 && !serving(); }
   bool paused() const { return state_ == State::kPaused; }
   // Counts the rest of the body as buffered, unless it exceeds `most_bytes`. The connection is then
   // not paused until that has arrived.
@@ -103,11 +107,9 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   // Returns the number of bytes consumed.
   size_t Parse(std::string_view bytes);
   void Admit();
-  // Refuses a request whose head or announced body has become too large.
+  // Counts the head, and refuses a request whose announced body has become too large.
   void CheckSize();
   void SetHeadBytes(size_t bytes);
-  // Responds without reading the rest of the request.
-  void Refuse(HttpResponse response);
   void FollowExchange();
   void CountResponse(int status);
   void BeginEvents(HttpResponse head, WatchRequest watch);

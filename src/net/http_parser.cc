@@ -84,7 +84,6 @@ HttpParser::Event HttpParser::Next(std::string_view* input, std::string_view* pi
     line_.append(input->substr(0, length));
     input->remove_prefix(length);
     if (line_.back() != '\n') continue;
-    if (state_ <= State::kFields) head_bytes_ = header_bytes_;
     const Event event = ParseLine(line_);
     line_.clear();
     if (line_.capacity() > kSmallHttpHeadBytes) line_.shrink_to_fit();
@@ -125,6 +124,7 @@ HttpParser::Event HttpParser::ParseRequestLine(std::string_view line) {
   }
   request_.method = line.substr(0, first);
   request_.target = line.substr(first + 1, last - first - 1);
+  head_bytes_ = request_.target.size();
   request_.is_http_1_0 = version == "HTTP/1.0";
   if (std::find(std::begin(kMethods), std::end(kMethods), request_.method) == std::end(kMethods)) {
     return Fail(501, "unknown method");
@@ -143,6 +143,7 @@ HttpParser::Event HttpParser::ParseField(std::string_view line) {
   for (const KnownField& known : kKnownFields) {
     if (!EqualsIgnoreCase(name, known.name)) continue;
     HttpRequest::Field& field = request_.*known.member;
+    if (!field || known.is_list) head_bytes_ += value.size() + 1;
     if (!field) {
       field = value;
     } else if (known.is_list) {

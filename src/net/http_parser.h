@@ -68,7 +68,7 @@ class HttpParser {
   uint64_t remaining_bytes() const { return remaining_bytes_; }
   // The announced length, or that of the chunks so far.
   uint64_t body_bytes() const { return body_bytes_; }
-  // What the head and the line that is being read hold in memory, at most.
+  // The size of request() and of the line that is being read. Unused fields are not kept.
   size_t held_bytes() const { return head_bytes_ + line_.size(); }
   // After kError: the request line was a command in the Redis protocol.
   bool saw_redis_command() const { return saw_redis_command_; }

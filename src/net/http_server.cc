@@ -4,10 +4,12 @@
 #include <cerrno>
 #include <cstring>
 #include <functional>
+#include <tuple>
 #include <utility>
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/queue_bytes.h"
 #include "config/memory_total.h"
 #include "machine/feature_spec.h"
 #include "net/http_connection.h"
@@ -111,6 +113,19 @@ void HttpServer::FreeConnection() {
     const auto oldest = std::ranges::min_element(silent, {}, &HttpConnection::progress_ms);
     if (!(*oldest)->HasUnreadInput()) return (*oldest)->Close();
     silent.erase(oldest);
+  }
+}
+
+void HttpServer::LimitHeads() {
+  while (large_head_bytes_ > QueueBytes(kMaxHttpBacklogBytes) / 4) {
+    std::vector<HttpConnection*> waiting = AllConnections();
+    std::erase_if(waiting, std::not_fn(&HttpConnection::waits_with_large_head));
+    if (waiting.empty()) return;
+    const auto rank = [](const HttpConnection* one) {
+      return std::tuple(one->has_head(), one->progress_ms(), one->id());
+    };
+    std::ranges::min(waiting, {}, rank)
+        ->Refuse(HttpResponse::Text(503, "too many requests have large headers; retry"));
   }
 }
 

@@ -74,6 +74,9 @@ class HttpServer {
   void AddBuffered(size_t bytes);
   void RemoveBuffered(size_t bytes) { AddBuffered(-bytes); }
   size_t& large_head_bytes() { return large_head_bytes_; }
+  // Refuses incomplete requests until the large heads fit their limit: first those with unfinished
+  // heads, and of those the one that has been silent longest, so idle clients keep nobody out.
+  void LimitHeads();
   bool TakeGetSlot(const HttpExchange* exchange);
   void ReleaseGetSlot(const HttpExchange* exchange) { std::erase(gets_, exchange); }
   // Those that wait for a slot time out only while the holders get no values either.

@@ -62,6 +62,46 @@ class BodyTest(GuardsCase):
         until(lambda: info(self.node, "memory")["mem_clients_normal"] < 1 << 20)
 
 
+class LargeHeadTest(GuardsCase):
+    def setUp(self):
+        super().setUp()
+        self.start("--node-memory", "512mb")
+
+    def send(self, text):
+        link = self.enterContext(socket.create_connection((HOST, self.node.http_port), 120))
+        link.sendall(text.encode())
+        return link
+
+    def await_input(self):
+        for _ in range(20):
+            self.assertEqual(http_status(self.node, "/-/live"), 200)
+
+    def test_watchers_do_not_use_up_the_limit(self):
+        connect(self.node).config_set("change-stream", "changes")
+        for field in ["Cookie", "User-Agent"] * 90:
+            link = self.send_head("GET /-/keys/k?watch", f"{field}: {'x' * 120_000}")
+            self.assertIn(b" 200 ", link.recv(100))
+
+    def test_unused_fields_do_not_count(self):
+        links = [self.send(f"GET /-/live HTTP/1.1\r\nCookie: {'x' * 120_000}\r\n")
+                 for _ in range(90)]
+        self.await_input()
+        for link in links:
+            link.sendall(b"\r\n")
+            self.assertIn(b" 200 ", link.recv(100))
+
+    def test_idle_clients_make_way_for_a_newcomer(self):
+        start = "GET /-/live HTTP/1.1\r\nCookie: "
+        idle = [self.send(start + "x" * 120_000) for _ in range(90)]
+        self.await_input()
+        newcomer = self.send(start + "x" * 125_000)
+        self.await_input()
+        newcomer.sendall(b"\r\n\r\n")
+        self.assertIn(b" 200 ", newcomer.recv(100))
+        self.assertEqual(http_status(self.node, "/-/live", User_Agent="x" * 125_000), 200)
+        self.assertIn(b" 503 ", idle[0].recv(100))
+
+
 class HostTest(GuardsCase):
     def statuses(self, name):
         host = f"{name}:{self.node.http_port}"
