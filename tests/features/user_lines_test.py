@@ -30,7 +30,7 @@ class UserLinesTest(ServersCase):
     def await_service(self, node):
         until(lambda: ask(node.port, "SET k v") == "+OK", ignoring=OSError, explain=node.log_tail)
 
-    def deploy(self, password, indexes=(0, 1, 2)):
+    def deploy(self, password, indexes=(0, 1, 2), others=""):
         """Restarts these nodes with the password in their files. None removes the line."""
         for index in indexes:
             node = self.nodes[index]
@@ -39,6 +39,7 @@ class UserLinesTest(ServersCase):
                 self.servers.kill(node)
             with open(flag(node, "--config"), "w") as file:
                 file.write(f"user shop on >{password} ~* +@all\n" if password else "")
+                file.write(others)
             self.nodes[index] = self.servers.restart(node)
             self.await_service(self.nodes[index])
 
@@ -73,6 +74,38 @@ class UserLinesTest(ServersCase):
             self.assertEqual(self.alarms(), [False, False, True])
         self.deploy("a", [2])
         self.assertEqual(self.alarms(), [False] * 3)
+
+    def test_a_node_that_missed_the_latest_edit_revives_nothing(self):
+        for missed in "ac", "c":
+            self.deploy("a")
+            self.deploy("b")
+            run(self.nodes[2], "GET k")
+            self.servers.kill(self.nodes[2])
+            for password in missed:
+                self.deploy(password, [0, 1])
+            self.deploy("a", [2])
+            self.assert_only("c")
+            self.assertEqual(self.alarms(), [False, False, True])
+            self.deploy("c", [2])
+
+    def test_a_command_on_the_login_ends_the_rollback(self):
+        for command, left in (("DELUSER shop", ""), ("SETUSER shop resetpass >c", "c"),
+                              ("SETUSER shop >c", "bc"), ("SETUSER shop off", ""),
+                              ("SETUSER shop -flushall", "a")):
+            run(self.nodes[0], "ACL SETUSER shop reset on >a ~* +@all")
+            run(self.nodes[0], "ACL SETUSER shop >b")
+            self.deploy("b", [0])
+            run(self.nodes[0], "ACL " + command)
+            self.deploy("a", [0])
+            self.assert_only(left)
+
+    def test_edits_of_many_users_take_only_one_place_each(self):
+        run(self.nodes[0], "ACL SETUSER shop resetpass >b")
+        for password, old in ("b", "p"), ("b", "q"), ("a", "q"):
+            others = "".join(f"user u{number} on >{old}\n" for number in range(460))
+            self.deploy(password, [0], others)
+        self.assertEqual([ask(self.nodes[0].port, f"AUTH {login}") == "+OK"
+                          for login in ("shop a", "shop b", "u0 q")], [False, True, True])
 
     def test_an_unchanged_file_revives_nothing(self):
         self.deploy("b", [0, 1])

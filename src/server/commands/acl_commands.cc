@@ -16,6 +16,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "config/config.h"
+#include "engine/core/machine_version.h"
 #include "machine/prefix.h"
 #include "machine/shards/copy.h"
 #include "replica/catch_up.h"
@@ -32,6 +33,7 @@ namespace {
 
 using namespace commands;  // NOLINT: the names of flags and categories fill the tables
 using resp::Writer;
+using Cause = Revocations::Cause;
 
 Status Error(std::string_view line) { return errors::Custom(line); }
 
@@ -96,7 +98,47 @@ bool IsInForce(const User& user, std::string_view rule) {
                      [&rules](const Selector& selector) { return selector.Rules() == rules; });
 }
 
+Status DeleteUsers(WriteContext& ctx, Args names, Cause cause, Writer& reply) {
+  if (std::find(names.begin(), names.end(), kDefaultUser) != names.end()) {
+    return Error("ERR The 'default' user cannot be removed");
+  }
+  if (shards::CopyRoleOf(ctx.txn()) == shards::CopyRole::kCopy) {
+    return shards::NotTheOriginal();
+  }
+  int64_t deleted = 0;
+  bool revoked = false;
+  for (std::string_view name : names) {
+    if (ctx.Has(engine::kRevocations)) {
+      const std::optional<User> user = FindUser(ctx.txn(), name, FindCommandSpec);
+      if (name == kRevocationsName || (!user && !ctx.Has(engine::kEditedLines))) continue;
+      revoked |= Revocations::Update(ctx.txn(), name, user.value_or(User("")).password_hashes(), {},
+                                     cause);
+    }
+    deleted += DeleteUser(ctx.txn(), name) ? 1 : 0;
+  }
+  if (deleted > 0 || revoked) shards::CountChange(ctx.txn());
+  reply.Integer(deleted);
+  return Status::Ok();
+}
+
+Status AclDelUser(WriteContext& ctx, Args args, Writer& reply) {
+  return DeleteUsers(ctx, args.subspan(2), Cause::kLoginCommand, reply);
+}
+
+bool ConcernsLogin(std::string_view rule) {
+  const auto is = [rule](std::string_view word) { return EqualsIgnoreCase(rule, word); };
+  return rule.starts_with('#') || rule.starts_with('!') || is("reset") || is("resetpass") ||
+         is("nopass") || is("off");
+}
+
 Status AclSetUser(WriteContext& ctx, Args args, Writer& reply) {
+  Cause cause = std::ranges::any_of(args.subspan(3), ConcernsLogin) ? Cause::kLoginCommand
+                                                                    : Cause::kOtherCommand;
+  if (args.size() > 3 && args[2] == kEditedLine && ctx.Has(engine::kEditedLines)) {
+    cause = Cause::kEdit;
+    args = args.subspan(1);
+    if (args.size() == 3) return DeleteUsers(ctx, args.subspan(2), cause, reply);
+  }
   const shards::CopyRole role = shards::CopyRoleOf(ctx.txn());
   if (role == shards::CopyRole::kCopy) return shards::NotTheOriginal();
   std::optional<User> user = FindUser(ctx.txn(), args[2], FindCommandSpec);
@@ -114,31 +156,9 @@ Status AclSetUser(WriteContext& ctx, Args args, Writer& reply) {
     }
   }
   RETURN_IF_ERROR(StoreUser(ctx.txn(), *user));
-  commands::Revocations::Update(ctx.txn(), user->name(), earlier, user->password_hashes());
+  Revocations::Update(ctx.txn(), user->name(), earlier, user->password_hashes(), cause);
   shards::CountChange(ctx.txn());
   reply.Ok();
-  return Status::Ok();
-}
-
-Status AclDelUser(WriteContext& ctx, Args args, Writer& reply) {
-  const Args names = args.subspan(2);
-  if (std::find(names.begin(), names.end(), kDefaultUser) != names.end()) {
-    return Error("ERR The 'default' user cannot be removed");
-  }
-  if (shards::CopyRoleOf(ctx.txn()) == shards::CopyRole::kCopy) {
-    return shards::NotTheOriginal();
-  }
-  int64_t deleted = 0;
-  for (std::string_view name : names) {
-    if (ctx.Has(engine::kRevocations)) {
-      const std::optional<User> user = FindUser(ctx.txn(), name, FindCommandSpec);
-      if (!user || name == commands::kRevocationsName) continue;
-      commands::Revocations::Update(ctx.txn(), name, user->password_hashes(), {});
-    }
-    deleted += DeleteUser(ctx.txn(), name) ? 1 : 0;
-  }
-  if (deleted > 0) shards::CountChange(ctx.txn());
-  reply.Integer(deleted);
   return Status::Ok();
 }
 

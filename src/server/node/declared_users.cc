@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <filesystem>
 #include <sstream>
@@ -19,6 +20,7 @@
 #include "config/text_file.h"
 #include "disk/file.h"
 #include "disk/layout.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/system_keys.h"
 #include "machine/shards/copy.h"
 #include "server/node/users.h"
@@ -27,6 +29,7 @@ namespace metastore::server {
 namespace {
 
 using commands::kDefaultUser;
+using commands::kEditedLine;
 using commands::User;
 
 constexpr char kInitialMark = '?';
@@ -100,7 +103,7 @@ bool DeclaredUsers::Changes::AreIn(const std::vector<User>& users) const {
   return DigestsOf(AppliedTo(users)) == DigestsOf(users);
 }
 
-replica::BatchBuilder DeclaredUsers::Changes::Commands() const {
+replica::BatchBuilder DeclaredUsers::Changes::Commands(bool as_edit) const {
   replica::BatchBuilder batch;
   const auto add = [&batch](std::vector<std::string_view> args, const auto& more) {
     args.insert(args.end(), more.begin(), more.end());
@@ -108,29 +111,15 @@ replica::BatchBuilder DeclaredUsers::Changes::Commands() const {
   };
   // This changes nothing, and provides the reply of ACL LOAD.
   add({"ACL", "SETUSER"}, std::vector{kDefaultUser});
+  if (as_edit) {
+    for (const std::string& name : removed) add({"ACL", "SETUSER", kEditedLine}, std::array{name});
+    for (const auto& [name, line] : set)
+      add({"ACL", "SETUSER", kEditedLine, name, "reset"}, line.rules);
+    return batch;
+  }
   if (!removed.empty()) add({"ACL", "DELUSER"}, removed);
   for (const auto& [name, line] : set) add({"ACL", "SETUSER", name, "reset"}, line.rules);
   return batch;
-}
-
-void DeclaredUsers::Changes::MarkRemovedPasswords(const std::vector<User>& stored,
-                                                  replica::BatchBuilder* batch) const {
-  std::vector<std::string> words = {"ACL", "SETUSER", std::string(commands::kEditedLineUser)};
-  for (const User& user : stored) {
-    if (!set.contains(user.name()) && !removed.contains(user.name())) continue;
-    const auto line = set.find(user.name());
-    for (const std::string& hash : user.password_hashes()) {
-      if (line != set.end() && std::ranges::count(line->second.user.password_hashes(), hash) > 0)
-        continue;
-      words.push_back("#" + commands::Revocations::MarkOf(user.name(), hash));
-    }
-  }
-  if (words.size() == 3) return;
-  words.emplace_back("resetpass");
-  batch->Add(replica::ItemKind::kWrite, /*protocol=*/2, /*db=*/0,
-             std::vector<std::string_view>(words.begin(), words.end()));
-  batch->Add(replica::ItemKind::kWrite, /*protocol=*/2, /*db=*/0,
-             std::vector<std::string_view>{"ACL", "DELUSER", commands::kEditedLineUser});
 }
 
 void DeclaredUsers::Changes::DropRevoked(const commands::Revocations& revoked) {
@@ -138,8 +127,7 @@ void DeclaredUsers::Changes::DropRevoked(const commands::Revocations& revoked) {
     const std::string& name = line.first;
     const auto is_revoked = [&](const std::string& hash) {
       return revoked.Contains(name, hash) &&
-             (initial.contains(name) || !known.IsByEdit(name, hash) ||
-              !revoked.IsByEdit(name, hash));
+             (initial.contains(name) || !revoked.MayUndo(name, hash, known));
     };
     if (std::ranges::none_of(line.second.user.password_hashes(), is_revoked)) return false;
     log::warn("the line of user {} is ignored, because it has a revoked password; update the file",
@@ -297,8 +285,8 @@ bool DeclaredUsers::Store(replica::Replica* replica, int64_t now_ns) {
     }
     log::info("storing {} declared users and deleting {}", at_start_->set.size(),
               at_start_->removed.size());
-    replica::BatchBuilder batch = at_start_->Commands();
-    at_start_->MarkRemovedPasswords(stored, &batch);
+    replica::BatchBuilder batch =
+        at_start_->Commands(replica->interest().machine_version() >= engine::kEditedLines);
     const uint32_t count = batch.count();
     replica->Submit(replica::kNoLane, /*ticket=*/0, batch.Take(), count);
     return false;
@@ -340,7 +328,7 @@ Result<replica::BatchBuilder> DeclaredUsers::Load(const std::string& path,
     if (name != kDefaultUser && !changes.set.contains(name)) changes.removed.insert(name);
   }
   loading_ = std::move(changes);
-  return loading_->Commands();
+  return loading_->Commands(/*as_edit=*/false);
 }
 
 Status DeclaredUsers::Save(const std::string& path, const engine::View& view) {

@@ -4,7 +4,8 @@
 // its data directory. A restart with an old file therefore cannot undo a later change, such as a
 // revoked password. A node that starts empty has no record, so it stores only the lines that the
 // cluster cannot have seen. An edit may return to a password that another edit has removed, if this
-// node had applied that removal before it stopped. Otherwise its file is the older one. Any thread.
+// node had applied the user's latest edit before it stopped. Otherwise its file may be the older
+// one. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -65,11 +66,8 @@ class DeclaredUsers {
   struct Changes {
     std::vector<commands::User> AppliedTo(std::vector<commands::User> users) const;
     bool AreIn(const std::vector<commands::User>& users) const;
-    replica::BatchBuilder Commands() const;
-    // To follow Commands: marks the passwords that those remove from `stored` as removed by an
-    // edit.
-    void MarkRemovedPasswords(const std::vector<commands::User>& stored,
-                              replica::BatchBuilder* batch) const;
+    // With `as_edit`, another edit may restore the passwords that these commands remove.
+    replica::BatchBuilder Commands(bool as_edit) const;
     // Leaves out the lines that would bring back a revoked password.
     void DropRevoked(const commands::Revocations& revoked);
     // Leaves out the `initial` lines that the cluster may have seen, and overridden since.
