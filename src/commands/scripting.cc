@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/parse.h"
+#include "base/shortcuts.h"
 #include "base/unwind.h"
 #include "base/work_watch.h"
 #include "commands/blocking.h"
@@ -122,7 +123,7 @@ struct Scripting::Compiled {
   void SetImage(std::string made, std::string_view code, uint64_t steps) {
     image = std::move(made);
     making_steps = steps;
-    if (image.size() < script::PinnedProgram::kMinImageBytes) return;
+    if (image.size() < script::PinnedProgram::kMinImageBytes || !shortcuts::kPinnedScripts) return;
     text = code;
     runs_before_pinning = script::PinnedProgram::RunsBeforePinning(image.size(), steps);
   }

@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/last_words.h"
 #include "base/log.h"
+#include "base/shortcuts.h"
 #include "disk/file.h"
 #include "disk/layout.h"
 #include "engine/blob_files.h"
@@ -214,7 +215,7 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
   database->pages_.Attach(database->db(), database->family(Family::kData));
   database->dead_space_.Find(*database);
   if (HasNoRows(database->db(), database->family(Family::kMeta))) {
-    database->records_.BeginScan(0);
+    if (shortcuts::kKeyFilter) database->records_.BeginScan(0);
     database->records_.EndScan();
   }
   return database;

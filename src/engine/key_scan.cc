@@ -4,6 +4,7 @@
 
 #include <memory>
 
+#include "base/shortcuts.h"
 #include "engine/database.h"
 #include "engine/record_cache.h"
 
@@ -31,7 +32,7 @@ bool KeyScan::IsDue(const Database& database) {
   const uint64_t file_bytes =
       PropertyOfRecords(database, rocksdb::DB::Properties::kLiveSstFilesSize);
   // The keys of more data than that would fill the cache's filter.
-  return file_bytes < cache.capacity_bytes() &&
+  return shortcuts::kKeyFilter && file_bytes < cache.capacity_bytes() &&
          cache.misses() - earlier_misses_ >= kMinMisses + EstimateKeys(database) / kKeysPerMiss;
 }
 

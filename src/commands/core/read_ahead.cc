@@ -3,6 +3,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/shortcuts.h"
 #include "commands/core/keys.h"
 #include "types/core/keyspace.h"
 #include "types/core/keyspace_rows.h"
@@ -16,7 +17,7 @@ constexpr size_t kMostKeyBytes = 1 << 10;
 }  // namespace
 
 void ReadAhead::Add(const engine::View& view, const CommandSpec& spec, int db, Args args) {
-  if (db < 0 || db >= engine::kDatabases) return;
+  if (db < 0 || db >= engine::kDatabases || !shortcuts::kKeysAhead) return;
   const uint8_t prefix = view.databases().prefix[static_cast<size_t>(db)];
   const auto add = [&](int position) {
     const std::string_view key = args[static_cast<size_t>(position)];

@@ -7,6 +7,7 @@
 #include <string>
 
 #include "base/check.h"
+#include "base/shortcuts.h"
 #include "engine/pages/leaf_search.h"
 #include "engine/pages/page_read_meter.h"
 #include "engine/reads/disk_wait.h"
@@ -120,6 +121,7 @@ StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot,
 
 StoredPage PageStore::Load(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit,
                            SoughtKey key) {
+  if (!shortcuts::kLeafSearch) key.reset();
   StoredPage stored = Read(id, snapshot, key && !cache_.WantsLeaf(id) ? key : std::nullopt);
   if (stored.page != nullptr) cache_.Fill(id, stored, commit);
   return stored;

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/mutex.h"
+#include "base/shortcuts.h"
 #include "base/task_pool.h"
 #include "engine/core/released_versions.h"
 #include "engine/read_sample.h"
@@ -39,7 +40,7 @@ class WarmingService final : public server::NodeService, private replica::Part {
 
  private:
   void OnTurn(const raft::Node& node, int64_t now_ns) override {
-    if (now_ns < next_turn_ns_) return;
+    if (now_ns < next_turn_ns_ || !shortcuts::kWarming) return;
     next_turn_ns_ = now_ns + kIntervalMs * 1'000'000;
     if (node.role() != raft::Role::kLeader || node.membership().peers.size() < 2 ||
         server_.replica().interest().machine_version() < engine::kReadSamples) {

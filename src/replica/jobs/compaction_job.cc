@@ -8,6 +8,7 @@
 #include <atomic>
 #include <utility>
 
+#include "base/shortcuts.h"
 #include "replica/full_disk.h"
 #include "replica/jobs/all_jobs.h"
 #include "types/core/logical_size.h"
@@ -50,6 +51,7 @@ class CompactionJob final : public Job {
     const auto data_bytes = static_cast<uint64_t>(types::LogicalBytes(round.view));
     Step step;
     step.local_work = [=, this] {
+      if (!shortcuts::kTombstoneCompaction) return static_cast<void>(++steps_);
       if (begins && engine_->HasManyDeletions()) SurviveIfFull(engine_->Flush());
       if (marks_ranges) SurviveIfFull(engine_->ReclaimSpace());
       Compact(begins, urgent, data_bytes, now_ns);

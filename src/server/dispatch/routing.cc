@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/shortcuts.h"
 #include "commands/blocking.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
@@ -350,6 +351,7 @@ bool Dispatcher::IsWorthATrial(const Session& session, IdleWrites::Signature sig
       signature == IdleWrites::kNeverIdle || !server_->idle_writes.IsLikelyIdle(signature)) {
     return false;
   }
+  if (!shortcuts::kTrials) return false;
   if (late_writes_.IsCatchingUp()) return false;  // it would wait for apply, and then run late
   // A View knows neither maxmemory, nor the disk, nor the rules of an older state machine.
   return !session.listening.tracking && !server_->key_profile().active() &&

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/shortcuts.h"
 #include "server/dispatch/local_reads.h"
 #include "server/offload/disk_readers.h"
 #include "server/session/session.h"
@@ -68,7 +69,7 @@ void ReadJobs::LoadAhead(QueuedRead* read, commands::Args args, size_t parked_cl
   }
   size_t bytes = 0;
   for (const std::string_view arg : args) bytes += arg.size() + sizeof(std::string);
-  if (bytes > kMaxLoadAheadArgBytes) return;
+  if (bytes > kMaxLoadAheadArgBytes || !shortcuts::kLoadingAhead) return;
   ++session->in_flight.loads_ahead;
   read->loaded_ahead = true;
   // A read that has a thread of its own costs twice the processor time. The more clients keep the

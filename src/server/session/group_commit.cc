@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "base/shortcuts.h"
 
 namespace metastore::server {
 
@@ -48,6 +49,7 @@ void GroupCommit::StopAwaiting(Client* client) {
 }
 
 bool GroupCommit::Waits(size_t bytes) {
+  if (!shortcuts::kGroupCommit) return false;
   if (batches_without_wait_ > 0 || bytes > kMaxGatheredBytes) return false;
   const bool waited = deadline_ns_ != INT64_MAX;
   if (waited && (now_ns_ >= deadline_ns_ || (!under_way_ && WasIdle()))) {
