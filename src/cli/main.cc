@@ -65,6 +65,7 @@
 #include "server/node/peer_secrets.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
+#include "server/offload/disk_readers.h"
 #include "server/options/declared_settings.h"
 #include "server/options/propagated_settings.h"
 #include "server/report/peer_pages.h"
@@ -577,6 +578,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
   const Clock* clock = SystemClock();
   server::Server server(replica, config, clock, &server::CommandTable::All(),
                         server::LimitsOf(settings));
+  server.disk_readers().dry_runner().SetCacheBytes(server::ExpectedBlockBytes(settings));
   server.knows_users = false;
   server.cluster_id = node->directory->identity().cluster_id;
   replica->interest().sentinels().SetPort(node->founding.id,

@@ -37,6 +37,7 @@
 #include "server/node/announced_role.h"
 #include "server/node/peer_secrets.h"
 #include "server/node/topology.h"
+#include "server/offload/disk_readers.h"
 #include "server/offload/state_reply.h"
 #include "server/options/shard_forwarding.h"
 #include "server/report/data_estimates.h"
@@ -649,6 +650,7 @@ constexpr CommandSpec kTable[] = {
 }  // namespace
 
 void PutOptionsInForce(Server& server, const Settings& before, const Settings& now) {
+  server.disk_readers().dry_runner().SetCacheBytes(ExpectedBlockBytes(now));
   const Limits limits = LimitsOf(now);
   const replica::OptionChanges changes = ReplicaChanges(before, now, limits);
   if (changes.command_memory_bytes) SetCommandMemory(now);
