@@ -50,7 +50,7 @@ PageRef Tree::ReadChild(uint64_t number, const Page& parent, size_t child,
     CHECK_MSG(page != nullptr, "a page of a collection is missing");
     return page;
   } catch (const unwind::DataMissing&) {
-    NoteNeighbours(number, parent, child);
+    if (only_key == nullptr) NoteNeighbours(number, parent, child);
     throw;
   }
 }
@@ -193,7 +193,7 @@ bool TreeCursor::LoadLeaf() {
 }
 
 void TreeCursor::NoteLeavesAhead(const Page& parent, size_t child) const {
-  for (uint64_t i = 0; i < 3 * scanned_leaves_; ++i) {
+  for (uint64_t i = 0; i < scanned_leaves_; ++i) {
     if ((rank_ < leaf_rank_ ? --child : ++child) >= parent.size()) return;
     UnlessMissed([&] { return tree_.Read(parent.ChildNumber(child)); });
   }
@@ -201,7 +201,7 @@ void TreeCursor::NoteLeavesAhead(const Page& parent, size_t child) const {
 
 void TreeCursor::NoteValuesAhead() const {
   size_t index = rank_ - leaf_rank_;
-  for (uint64_t i = 0; i < 3 * scanned_values_; ++i) {
+  for (uint64_t i = 0; i < scanned_values_; ++i) {
     if ((rank_ < external_rank_ ? --index : ++index) >= leaf_->size()) return;
     const Page::Entry entry = (*leaf_)[index];
     if (entry.external) UnlessMissed([&] { tree_.ReadExternal(entry.value, &external_); });

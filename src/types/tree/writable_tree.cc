@@ -74,7 +74,13 @@ void WritableTree::Descend(Choose choose_child, Path* path) {
 }
 
 bool WritableTree::Find(std::string_view key, Path* path) {
-  UnlessMissed([&] { Descend([key](const Page& page) { return page.ChildFor(key); }, path); });
+  const auto choose_child = [this, key](const Page& page) {
+    const size_t child = page.ChildFor(key);
+    // A miss in ReadChild would also load the neighbours, which other keys are unlikely to need.
+    if (DryRun::active()) Read(page.ChildNumber(child));
+    return child;
+  };
+  UnlessMissed([&] { Descend(choose_child, path); });
   if (path->leaf != nullptr) path->row.index = path->leaf->LowerBound(key);
   return path->leaf != nullptr;
 }
