@@ -5,6 +5,7 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <cerrno>
 #include <chrono>
@@ -13,6 +14,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/shortcuts.h"
 #include "disk/file.h"
 #include "engine/read_watch.h"
 #include "engine/reads/disk_wait.h"
@@ -98,9 +100,13 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
       if (n <= kMaxBlockBytes && WasSlow(start, kHungRead, n)) ++hung_reads;
       ++SlowReads::OfThread().count;
       SlowReads::OfThread().ns += pretended > 0 ? pretended : (SteadyClock::now() - start).count();
-      if (offset >= previous_end && offset - previous_end <= kMaxSequentialGapBytes) {
-        StartReading(offset + n, kReadAheadBytes);
-        ahead_of_ = offset + n;
+      if (shortcuts::kFileReadAhead && offset >= previous_end &&
+          offset - previous_end <= kMaxSequentialGapBytes) {
+        // It reads as far ahead as the scan has come, so a short one wastes little.
+        const uint64_t step = offset - ahead_of_.exchange(offset + n);
+        const bool goes_on = step <= ahead_bytes_ + kMaxSequentialGapBytes;
+        ahead_bytes_ = std::min<uint64_t>((goes_on ? ahead_bytes_ + step : n) + n, kReadAheadBytes);
+        StartReading(offset + n, ahead_bytes_);
       }
     }
     LookupMeter::OnFileRead(done);
@@ -128,7 +134,7 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
   }
   // For PretendSlowDisk. Only iterators benefit, because pages are adjacent only by chance.
   bool IsReadAhead(uint64_t offset) const {
-    return ReadWatch::error() != nullptr && offset - ahead_of_ < kReadAheadBytes;
+    return ReadWatch::error() != nullptr && offset - ahead_of_ < ahead_bytes_;
   }
   // Any failure, also a short read, is left for a blocking read to explain.
   bool ReadFromPageCache(uint64_t offset, size_t n, void* into) const {
@@ -146,6 +152,7 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
   const std::string path_;
   mutable std::atomic<uint64_t> last_end_ = UINT64_MAX;
   mutable std::atomic<uint64_t> ahead_of_ = INT64_MAX;
+  mutable std::atomic<uint64_t> ahead_bytes_ = 0;
 };
 
 class TableFiles final : public rocksdb::FileSystemWrapper {
