@@ -25,6 +25,7 @@
 #include "engine/manifest_check.h"
 #include "engine/prefetched_records.h"
 #include "engine/reads/client_read.h"
+#include "engine/reads/dry_runner.h"
 #include "engine/rocks.h"
 #include "engine/txn_impl.h"
 
@@ -73,6 +74,7 @@ class SnapshotView final : public View {
     if (!RecordCache::Keeps(family)) {
       return database.Get(shared_->read_options(), family, key, value);
     }
+    MarkRead(family, key);
     const std::optional<std::string>* read =
         family == Family::kMeta ? prefetched_.Find(key) : nullptr;
     if (read != nullptr) {
@@ -116,9 +118,11 @@ class SnapshotView final : public View {
     pin->bytes = ToView(found ? pin->unflushed->value() : pin->value);
     return {pin, &pin->bytes};
   }
-  PageRef GetPage(const PageId& id) const override { return FindPage(id, std::nullopt); }
+  PageRef GetPage(const PageId& id) const override {
+    return MarkRead(id, FindPage(id, std::nullopt));
+  }
   PageRef GetPageForKey(const PageId& id, std::string_view key) const override {
-    return FindPage(id, key);
+    return MarkRead(id, FindPage(id, key));
   }
   PageRef PeekPage(const PageId& id) const override {
     return shared_->database().pages().cache().Peek(id, shared_->commit());

@@ -10,6 +10,7 @@
 #include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "engine/core/uncharged.h"
+#include "engine/reads/dry_runner.h"
 #include "engine/rocks.h"
 
 namespace metastore::engine {
@@ -194,6 +195,7 @@ void TxnImpl::Attach(const Database* database) {
 
 bool TxnImpl::Get(Family family, std::string_view key, std::string* value) const {
   WorkWatch::Read(key);
+  MarkRead(family, key);
   const bool found = Find(family, key, value);
   meter_.Lookup(found ? value->size() : 0);
   return found;
@@ -202,7 +204,7 @@ bool TxnImpl::Get(Family family, std::string_view key, std::string* value) const
 PageRef TxnImpl::GetPage(const PageId& id) const {
   WorkWatch::Read(id.Hash());
   meter_.Move(0);
-  return pages_.Get(id);
+  return MarkRead(id, pages_.Get(id));
 }
 
 bool TxnImpl::Find(Family family, std::string_view key, std::string* value) const {

@@ -6,9 +6,11 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <utility>
 
 #include "base/unwind.h"
+#include "engine/reads/trail.h"
 
 namespace metastore::engine {
 
@@ -93,9 +95,13 @@ class SlowReadListener {
     if (now.count == before.count || current_ == nullptr) return;
     current_->OnSlowRead({now.count - before.count, now.ns - before.ns});
   }
+  // Null unless the reads of this thread are to be marked.
+  static Trail* trail() { return current_ == nullptr ? nullptr : current_->trail_.get(); }
 
  protected:
   ~SlowReadListener() = default;
+
+  std::shared_ptr<Trail> trail_;  // shared with dry runs, which may outlast the work
 
  private:
   virtual void OnSlowRead(SlowReads reads) = 0;

@@ -16,15 +16,17 @@ namespace metastore::engine {
 namespace {
 
 constexpr size_t kMaxMissesPerPass = 2048;
-constexpr size_t kMaxRememberedReads = 1 << 17;
 // A run ends when it has used this much more CPU time than its loads have saved.
 constexpr int64_t kMaxLossNs = 250'000'000;
 constexpr uint64_t kReadsPerPoll = 256;
+// The first places of a run, such as the inputs of a merge, may lead to all others.
+constexpr size_t kLeadingPlaces = 8;
 // What a load adds to the caches at least.
 constexpr size_t kBlockBytes = 4 << 10;
 
 // A page, unless its collection is 0.
 struct Place {
+  uint64_t hash = 0;
   PageId page = {};
   Family family = Family::kData;
   std::string key = {};
@@ -45,6 +47,7 @@ struct DryRunner::Loads {
   const size_t max_bytes;
   std::atomic<size_t> next = 0;
   std::atomic<uint64_t> reads = 0;
+  std::atomic<int64_t> ns = 0;
   std::latch unfinished{std::ssize(places)};
 
   void Drain() {
@@ -65,7 +68,9 @@ struct DryRunner::Loads {
       view->Get(place.family, place.key, &value);
     }
     reads += SlowReads::OfThread().count - before.count;
-    run->gain_ns += SlowReads::OfThread().ns - before.ns;
+    const int64_t took_ns = SlowReads::OfThread().ns - before.ns;
+    ns += took_ns;
+    if (run->trail->OnLoad(place.hash)) run->gain_ns += took_ns;
     run->loaded_bytes += std::max(kBlockBytes, value.size());
     ++run->progress;
   }
@@ -83,7 +88,7 @@ class DryRunner::Misses {
     ended_ = run_->cancelled || run_->gain_ns < -kMaxLossNs;
     CheckLimits();
   }
-  // False: `read` would have waited for the disk. `place` is called only then.
+  // False: `read` would have waited for the disk, or is left out. Only a load calls `place`.
   template <class Read, class MakePlace>
   bool Attempt(uint64_t hash, const Read& read, const MakePlace& place) {
     if (++reads_ % kReadsPerPoll == 0) {
@@ -92,27 +97,39 @@ class DryRunner::Misses {
       CheckLimits();
     }
     const auto [known, is_new] = missed_in_.try_emplace(hash, 0);
-    if (known->second == pass_) return ++DryRun::misses(), false;
-    // What was loaded may have left the caches again. Waiting for it guarantees progress.
-    if (!is_new) return read(), true;
+    if (known->second >= pass_) return ++DryRun::misses(), false;
+    if (std::exchange(known->second, 0) != 0) --unused_;
+    if (!is_new) {
+      // What was loaded may have left the caches again. Waiting guarantees progress, at a loss.
+      const int64_t before_ns = SlowReads::OfThread().ns;
+      read();
+      run_->gain_ns -= 2 * (SlowReads::OfThread().ns - before_ns);
+      return true;
+    }
+    const Trail::State state =
+        missed_in_.size() <= kLeadingPlaces ? Trail::kInUse : run_->trail->Find(hash, max_misses_);
+    // Otherwise each run would get further ahead of the real work, and displace what that needs.
+    if (state == Trail::kLoaded) run_->loaded_bytes += kBlockBytes;
     try {
       const NoDiskWait no_wait;
-      return read(), true;
+      if (state != Trail::kLeftBehind) return read(), true;
     } catch (const unwind::WouldWait&) {
-      known->second = pass_;
-      places_.push_back(place());
-      ++DryRun::misses();
-      return false;
+      if (state != Trail::kLoaded) places_.push_back(place());
     }
+    known->second = state == Trail::kLoaded || state == Trail::kLeftBehind ? SIZE_MAX : pass_;
+    return ++DryRun::misses(), false;
   }
+  // The places of earlier passes that no later pass has asked for.
+  int64_t unused() const { return unused_; }
   std::vector<Place> EndPass() {
     ++pass_;
+    unused_ += std::ssize(places_);
     return std::exchange(places_, {});
   }
 
  private:
   void CheckLimits() const {
-    if (ended_ || places_.size() >= max_misses_ || missed_in_.size() >= kMaxRememberedReads) {
+    if (ended_ || places_.size() >= max_misses_ || missed_in_.size() >= Trail::kMaxPlaces) {
       throw unwind::Abandoned();
     }
   }
@@ -122,8 +139,10 @@ class DryRunner::Misses {
   int64_t polled_ns_ = ThreadCpuNs();
   bool ended_ = false;
   uint64_t reads_ = 0;
+  int64_t unused_ = 0;
   size_t pass_ = 1;
-  std::unordered_map<uint64_t, size_t> missed_in_;  // the pass, or 0, by the hash of the place
+  // By the hash of the place. 0: it is there. SIZE_MAX: it is not loaded, and stays missing.
+  std::unordered_map<uint64_t, size_t> missed_in_;
   std::vector<Place> places_;
 };
 
@@ -135,15 +154,16 @@ class DryRunner::NotingView final : public View {
   bool Get(Family family, std::string_view key, std::string* value) const override {
     if (family != Family::kMeta && family != Family::kData) return base_.Get(family, key, value);
     bool found = false;
-    return misses_->Attempt(
-               std::hash<std::string_view>()(key), [&] { found = base_.Get(family, key, value); },
-               [&] { return Place{.family = family, .key = std::string(key)}; }) &&
-           found;
+    const uint64_t hash = std::hash<std::string_view>()(key);
+    const auto read = [&] { found = base_.Get(family, key, value); };
+    const auto place = [&] { return Place{hash, {}, family, std::string(key)}; };
+    return misses_->Attempt(hash, read, place) && found;
   }
   PageRef GetPage(const PageId& id) const override {
     PageRef page;
     const auto read = [&] { page = base_.GetPage(id); };
-    if (!misses_->Attempt(id.Hash(), read, [&] { return Place{id}; })) throw unwind::DataMissing();
+    const auto place = [&] { return Place{id.Hash(), id}; };
+    if (!misses_->Attempt(id.Hash(), read, place)) throw unwind::DataMissing();
     return page;
   }
   std::unique_ptr<Iterator> NewIterator(Family family, std::string_view lower,
@@ -170,13 +190,14 @@ bool DryRunner::Run::AwaitBriefly() const {
   return ended.wait_for(kPatience) != std::future_status::ready && progress != before;
 }
 
-std::shared_ptr<DryRunner::Run> DryRunner::Start(NewView new_view, Work work, size_t max_passes) {
+std::shared_ptr<DryRunner::Run> DryRunner::Start(NewView new_view, Work work, size_t max_passes,
+                                                 std::shared_ptr<Trail> trail) {
   if (++running_ > kMaxRuns) {
     --running_;
     running_.notify_all();
     return nullptr;
   }
-  auto run = std::make_shared<Run>();
+  auto run = std::shared_ptr<Run>(new Run{std::move(trail)});
   runners_.Run([this, run, max_passes, new_view = std::move(new_view), work = std::move(work)] {
     Repeat(new_view, work, max_passes, run);
     --running_;
@@ -196,6 +217,7 @@ void DryRunner::Repeat(const NewView& new_view, const Work& work, size_t max_pas
   Misses misses(run.get(), std::clamp<size_t>(max_bytes_ / kBlockBytes / 4, 1, kMaxMissesPerPass));
   const std::function<void()> poll = [&misses] { misses.Poll(); };
   DryRun dry_run;
+  int64_t loaded = 0, loading_ns = 0, unused_ns = 0;
   for (size_t pass = 0; pass < max_passes && run->loaded_bytes < max_bytes_; ++pass) {
     const uint64_t before = SlowReads::OfThread().count;
     try {
@@ -208,20 +230,26 @@ void DryRunner::Repeat(const NewView& new_view, const Work& work, size_t max_pas
     }
     reads_ += SlowReads::OfThread().count - before;
     rounds_ += SlowReads::OfThread().count - before;
+    if (loaded > 0) unused_ns = misses.unused() * (loading_ns / loaded);
     std::vector<Place> places = misses.EndPass();
-    if (places.empty()) return;
+    if (places.empty()) break;
+    loaded += std::ssize(places);
     ++run->depth;
-    LoadTogether(std::shared_ptr<Loads>(new Loads{std::move(places), new_view, run, max_bytes_}));
+    loading_ns += LoadTogether(
+        std::shared_ptr<Loads>(new Loads{std::move(places), new_view, run, max_bytes_}));
   }
+  // A miss can lead the work down a wrong path. What was loaded there is a loss instead of a gain.
+  run->gain_ns -= 2 * unused_ns;
 }
 
-void DryRunner::LoadTogether(const std::shared_ptr<Loads>& loads) {
+int64_t DryRunner::LoadTogether(const std::shared_ptr<Loads>& loads) {
   const size_t threads = std::min(loads->places.size(), kMaxReadsInFlight);
   for (size_t i = 1; i < threads; ++i) loaders_.Run([loads] { loads->Drain(); });
   loads->Drain();
   loads->unfinished.wait();
   reads_ += loads->reads;
   rounds_ += (loads->reads + threads - 1) / threads;
+  return loads->ns;
 }
 
 }  // namespace metastore::engine

@@ -17,11 +17,26 @@
 
 #include "base/task_pool.h"
 #include "engine/core/txn.h"
+#include "engine/reads/disk_wait.h"
 
 namespace metastore::engine {
 
 // A Txn whose writes cannot be committed. `base` must outlive it.
 std::unique_ptr<Txn> NewScratchTxn(const View& base);
+
+// The real work reports its reads to its Trail with these.
+inline void MarkRead(Family family, std::string_view key) {
+  if (Trail* trail = SlowReadListener::trail()) [[unlikely]] {
+    trail->OnRead(std::hash<std::string_view>()(key),
+                  family == Family::kMeta ? Trail::kRecord : Trail::kLeaf);
+  }
+}
+inline PageRef MarkRead(const PageId& id, PageRef page) {
+  if (Trail* trail = SlowReadListener::trail(); trail != nullptr && page != nullptr) [[unlikely]] {
+    trail->OnRead(id.Hash(), page->leaf() ? Trail::kLeaf : Trail::kBranch);
+  }
+  return page;
+}
 
 class DryRunner {
  public:
@@ -40,13 +55,14 @@ class DryRunner {
   using Work = std::function<void(const View& view, const std::function<void()>& poll)>;
 
   struct Run {
+    const std::shared_ptr<Trail> trail;
     std::atomic<bool> cancelled = false;
     std::atomic<uint64_t> progress = 0;
-    std::atomic<size_t> loaded_bytes = 0;
-    std::atomic<size_t> depth = 0;  // the passes that have missed something
-    // How long its loads would have taken one by one, less the CPU time of the work.
+    std::atomic<size_t> loaded_bytes = 0;  // also by earlier runs, if still unused
+    std::atomic<size_t> depth = 0;         // the passes that have missed something
+    // How long its useful loads would have taken one by one, less the others and the CPU time.
     std::atomic<int64_t> gain_ns = 0;
-    std::promise<void> end;
+    std::promise<void> end = {};
     const std::shared_future<void> ended = end.get_future();
 
     bool done() const {
@@ -61,7 +77,8 @@ class DryRunner {
   size_t max_bytes() const { return max_bytes_; }
 
   // Null if kMaxRuns are running. The run's thread shares the result.
-  std::shared_ptr<Run> Start(NewView new_view, Work work, size_t max_passes = kMaxPasses);
+  std::shared_ptr<Run> Start(NewView new_view, Work work, size_t max_passes = kMaxPasses,
+                             std::shared_ptr<Trail> trail = std::make_shared<Trail>());
 
   // Call it when no more runs can start, and before destroying what they use.
   void AwaitIdle() const {
@@ -79,7 +96,8 @@ class DryRunner {
 
   void Repeat(const NewView& new_view, const Work& work, size_t max_passes,
               const std::shared_ptr<Run>& run);
-  void LoadTogether(const std::shared_ptr<Loads>& loads);
+  // Returns how long the loads would have taken one by one.
+  int64_t LoadTogether(const std::shared_ptr<Loads>& loads);
 
   std::atomic<size_t> max_bytes_ = 32 << 20;
   std::atomic<size_t> running_ = 0;

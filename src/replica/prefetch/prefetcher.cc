@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/shortcuts.h"
 #include "base/work_watch.h"
 #include "machine/state_machine.h"
 
@@ -23,16 +24,18 @@ Prefetcher::~Prefetcher() {
 }
 
 std::shared_ptr<Prefetcher::Run> Prefetcher::Start(std::span<const raft::Entry> entries,
-                                                   size_t unread_bytes) {
+                                                   size_t unread_bytes,
+                                                   std::shared_ptr<engine::Trail> trail) {
   entries = entries.first(std::min(entries.size(), kMaxEntriesPerRun));
   DryEntries work{node_,
                   find_command_,
                   {entries.begin(), entries.end()},
                   unread_bytes,
                   /*is_ahead=*/unread_bytes == SIZE_MAX};
-  std::shared_ptr<Run> run = runner_.Start([engine = engine_] { return engine->NewView(0); },
-                                           std::bind_front(StateMachine::RunDry, std::move(work)),
-                                           std::max<size_t>(1, std::ranges::max(depths_)));
+  std::shared_ptr<Run> run =
+      runner_.Start([engine = engine_] { return engine->NewView(0); },
+                    std::bind_front(StateMachine::RunDry, std::move(work)),
+                    std::max<size_t>(1, std::ranges::max(depths_)), std::move(trail));
   if (run != nullptr) started_.push_back({entries.front().index, entries.back().index, run});
   return run;
 }
@@ -49,7 +52,7 @@ void Prefetcher::OnAppended(std::span<const raft::Entry> entries) {
   size_t bytes = 0;
   for (const Started& started : started_) bytes += started.run->loaded_bytes;
   if (credit_.left() && started_.size() < kMaxRunsAhead && bytes < runner_.max_bytes()) {
-    Start(entries, SIZE_MAX);
+    Start(entries, SIZE_MAX, std::make_shared<engine::Trail>());
   }
 }
 
@@ -78,6 +81,8 @@ bool Prefetcher::BeginEntry(std::span<const raft::Entry> entries) {
 
 void Prefetcher::Reach(size_t unread_bytes) {
   unread_bytes_ = unread_bytes;
+  // Later dry runs begin here, and may need again what the earlier commands have read.
+  trail_ = active() ? std::make_shared<engine::Trail>() : nullptr;
   if (awaited_ != nullptr && !has_waited_) Await();
 }
 
@@ -95,7 +100,7 @@ void Prefetcher::Await() {
 void Prefetcher::OnSlowRead(engine::SlowReads reads) {
   own_reads_ += reads.count;
   const raft::Index index = entries_.front().index;
-  if (awaited_ == nullptr) {
+  if (awaited_ == nullptr && shortcuts::kDryRuns) {
     const MutexLock lock(mutex_);
     credit_.OnSlowRead(reads.ns);
     NoteDepth(engine::DryRunner::kMaxPasses);
@@ -109,7 +114,8 @@ void Prefetcher::OnSlowRead(engine::SlowReads reads) {
     std::erase_if(started_, [&](const Started& started) {
       return started.first <= index && (started.run->cancelled = true);
     });
-    awaited_ = Start(entries_, unread_bytes_);
+    if (trail_ == nullptr) trail_ = std::make_shared<engine::Trail>();
+    awaited_ = Start(entries_, unread_bytes_, trail_);
   }
   if (awaited_ != nullptr) Await();
 }

@@ -58,8 +58,8 @@ class Prefetcher final : public engine::SlowReadListener {
   void Await();
   void CountEnded(Started* started) REQUIRES(mutex_);
   void NoteDepth(size_t depth) REQUIRES(mutex_) { depths_[next_depth_++ % depths_.size()] = depth; }
-  std::shared_ptr<Run> Start(std::span<const raft::Entry> entries, size_t unread_bytes)
-      REQUIRES(mutex_);
+  std::shared_ptr<Run> Start(std::span<const raft::Entry> entries, size_t unread_bytes,
+                             std::shared_ptr<engine::Trail> trail) REQUIRES(mutex_);
 
   const engine::Engine* const engine_;
   const raft::NodeId node_;

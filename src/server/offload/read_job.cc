@@ -9,6 +9,7 @@
 #include "base/dry_run.h"
 #include "base/memory_budget.h"
 #include "base/random.h"
+#include "base/shortcuts.h"
 #include "commands/core/bounded_read.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/keys.h"
@@ -86,14 +87,17 @@ class ReadJob::Prefetcher final : public engine::SlowReadListener {
     credit_.OnSlowRead(reads.ns);
     const Input& input = job_->input_;
     if (--countdown_ > 0 || !credit_.left() || input.dry_runner == nullptr) return;
+    if (!shortcuts::kDryRunsOfReads) return;
     countdown_ = kSerialReads;
     const auto copy = std::make_shared<Input>();
     std::tie(copy->is_transaction, copy->reads, copy->watched, copy->seed, copy->limits,
              copy->find_command) = std::tie(input.is_transaction, input.reads, input.watched,
                                             input.seed, input.limits, input.find_command);
+    if (trail_ == nullptr) trail_ = std::make_shared<engine::Trail>();
     const auto run = input.dry_runner->Start(
         [replica = job_->replica_] { return replica->NewView(); },
-        [copy](const engine::View& view, const auto& poll) { RunDry(*copy, view, poll); });
+        [copy](const engine::View& view, const auto& poll) { RunDry(*copy, view, poll); },
+        engine::DryRunner::kMaxPasses, trail_);
     if (run == nullptr) return;
     while (run->AwaitBriefly()) {
     }
