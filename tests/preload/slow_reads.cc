@@ -5,18 +5,25 @@
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/stat.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cerrno>
 #include <cstdint>
 #include <cstdlib>
+#include <mutex>
+#include <set>
 #include <string>
 #include <string_view>
+#include <utility>
 
 namespace {
+
+constexpr off_t kPageBytes = 4096;
 
 struct Control {
   std::atomic<int64_t> delay_us;   // 0: the disk behaves normally and counts nothing
@@ -30,6 +37,8 @@ struct Control {
   std::atomic<int64_t> in_flight;
   std::atomic<int64_t> max_in_flight;
   std::atomic<int64_t> syncs;  // not 0: syncs of option and user files are slow instead of reads
+  std::atomic<int64_t> waits;  // the reads that began while no other was in flight
+  std::atomic<int64_t> reads_ahead;  // not 0: the kernel reads ahead when told to, and has a cache
 };
 
 Control* MapControl() {
@@ -58,6 +67,35 @@ Control* ControlOf(int fd, bool syncs = false) {
   return (syncs ? is_option_file : is_state || is_spill) ? kControl : nullptr;
 }
 
+// Counts the pages of the range that are not cached. With `adds`, they are from now on.
+int64_t CountUncachedPages(int fd, off_t offset, size_t bytes, bool adds) {
+  static std::mutex mutex;
+  static auto* const kCached = new std::set<std::pair<ino_t, off_t>>();
+  struct stat file {};
+  fstat(fd, &file);
+  const off_t end = std::min(offset + static_cast<off_t>(bytes), file.st_size);
+  const std::lock_guard lock(mutex);
+  int64_t pages = 0;
+  for (off_t page = offset / kPageBytes; page * kPageBytes < end; ++page) {
+    pages += kCached->contains({file.st_ino, page}) ? 0 : 1;
+    if (adds) kCached->insert({file.st_ino, page});
+  }
+  return pages;
+}
+
+// Null if the read is left alone, or finds its data cached.
+Control* ControlOfRead(int fd, off_t offset, size_t bytes, bool blocks) {
+  Control* control = ControlOf(fd);
+  if (control == nullptr || control->reads_ahead == 0) return control;
+  return CountUncachedPages(fd, offset, bytes, /*adds=*/blocks) > 0 ? control : nullptr;
+}
+
+void ReadAhead(int fd, off_t offset, size_t bytes) {
+  if (Control* control = ControlOf(fd); control != nullptr && control->reads_ahead != 0) {
+    control->bytes += kPageBytes * CountUncachedPages(fd, offset, bytes, /*adds=*/true);
+  }
+}
+
 void Wait(Control* control, size_t bytes) {
   std::array<char, 16> name{};
   prctl(PR_GET_NAME, name.data());
@@ -67,6 +105,7 @@ void Wait(Control* control, size_t bytes) {
   if (thread == "io") ++control->io_reads;
   if (thread == "apply") ++control->apply_reads;
   const int64_t in_flight = ++control->in_flight;
+  if (in_flight == 1) ++control->waits;
   int64_t most = control->max_in_flight;
   while (most < in_flight && !control->max_in_flight.compare_exchange_weak(most, in_flight)) {
   }
@@ -89,7 +128,7 @@ void Wait(Control* control, size_t bytes) {
 
 extern "C" ssize_t pread(int fd, void* buffer, size_t bytes, off_t offset) {
   static const auto kReal = reinterpret_cast<decltype(&pread)>(dlsym(RTLD_NEXT, "pread"));
-  if (Control* control = ControlOf(fd)) Wait(control, bytes);
+  if (Control* control = ControlOfRead(fd, offset, bytes, /*blocks=*/true)) Wait(control, bytes);
   return kReal(fd, buffer, bytes, offset);
 }
 
@@ -99,14 +138,28 @@ extern "C" ssize_t pread64(int fd, void* buffer, size_t bytes, off64_t offset) {
 
 extern "C" ssize_t preadv2(int fd, const iovec* buffers, int count, off_t offset, int flags) {
   static const auto kReal = reinterpret_cast<decltype(&preadv2)>(dlsym(RTLD_NEXT, "preadv2"));
-  if (Control* control = ControlOf(fd)) {
-    if ((flags & RWF_NOWAIT) != 0) {
+  const bool blocks = (flags & RWF_NOWAIT) == 0;
+  if (Control* control = ControlOfRead(fd, offset, count > 0 ? buffers->iov_len : 0, blocks)) {
+    if (!blocks) {
       errno = EAGAIN;
       return -1;
     }
     Wait(control, count > 0 ? buffers->iov_len : 0);
   }
   return kReal(fd, buffers, count, offset, flags);
+}
+
+extern "C" int posix_fadvise(int fd, off_t offset, off_t bytes, int advice) noexcept {
+  static const auto kReal =
+      reinterpret_cast<decltype(&posix_fadvise)>(dlsym(RTLD_NEXT, "posix_fadvise"));
+  if (advice == POSIX_FADV_WILLNEED) ReadAhead(fd, offset, static_cast<size_t>(bytes));
+  return kReal(fd, offset, bytes, advice);
+}
+
+extern "C" ssize_t readahead(int fd, off64_t offset, size_t bytes) noexcept {
+  static const auto kReal = reinterpret_cast<decltype(&readahead)>(dlsym(RTLD_NEXT, "readahead"));
+  ReadAhead(fd, offset, bytes);
+  return kReal(fd, offset, bytes);
 }
 
 extern "C" int fsync(int fd) {

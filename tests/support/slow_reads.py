@@ -6,7 +6,7 @@ import os
 from pathlib import Path
 
 WORDS = ("delay_us", "hang_next", "releases", "hanging", "reads", "bytes", "io_reads",
-         "apply_reads", "in_flight", "max_in_flight", "syncs")
+         "apply_reads", "in_flight", "max_in_flight", "syncs", "waits", "reads_ahead")
 LIBRARY = Path(__file__).resolve().parents[2] / "build/release/tests/slow_reads.so"
 
 
@@ -26,6 +26,7 @@ class SlowDisk(ctypes.Structure):
 
     def reset_counters(self):
         self.reads = self.bytes = self.io_reads = self.apply_reads = self.max_in_flight = 0
+        self.waits = 0
 
     def release(self):
         self.hang_next = 0
