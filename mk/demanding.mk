@@ -37,6 +37,12 @@ port-crossing-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore
 	CELLS='$(or $(CELLS),all)' $(PYTHON_TEST) tests/features/port_guards_crossing_test.py
 
+.PHONY: shortcuts-test
+## shortcuts-test: Compares the work of a node with and without each shortcut, on good and bad loads.
+shortcuts-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore preloads
+	CELLS='$(or $(CELLS),all)' $(PYTHON_TEST) tests/features/shortcuts_test.py
+
 .PHONY: damage-crossing-test
 ## damage-crossing-test: Crosses the files of a data directory with damages, roles and next events.
 ##   CELLS selects cells by a regular expression.
