@@ -30,7 +30,7 @@ COLD_WRITES = ["small-writes", "huge-write", "huge-sequential-write", "huge-set-
                "cached-writes", "writes-turn-cold", "chained-writes", "guarded-writes"]
 CROSSED = {
     "key-index": ["repeated-listings", "listings-then-random-keys",
-                  "listings-then-sequential-keys"],
+                  "listings-then-sequential-keys", "listings-then-random-keys/instructions"],
     "dry-runs": [*COLD_WRITES, "pipelined-writes"],
     "dry-runs-of-reads": ["wide-reads", "huge-read", "huge-set-read", "short-ranges",
                           "chained-reads", "reads-turn-cold"],
@@ -72,6 +72,10 @@ class Cell:
         """Each count with the shortcut, divided by that without it."""
         (plain, plain_replies), (short, short_replies) = self.run(False), self.run(True)
         assert short_replies == plain_replies, "the replies differ"
+        if self.shortcut == "key-index" and "bytes read" in plain:
+            # Its build writes even if the load only reads, so the two directions count together.
+            for counts in plain, short:
+                counts["bytes written"] += counts["bytes read"]
         # Other shortcuts repeat lookups in memory on purpose, to save a read or a sync.
         return {name: max(short[name], NOISE[name]) / max(plain[name], NOISE[name])
                 for name in plain if name != "lookups" or self.shortcut == "key-filter"}

@@ -323,28 +323,29 @@ def writers_leave(nodes):
 
 
 def list_prefix(nodes, count):
+    """Lists just often enough to start the index, and `count` times more once it is ready."""
     nodes.start(*SMALL_CACHES, "--key-index", "no" if nodes.without else "auto")
     nodes.run(msets(f"{number % 1000}:{name[:20]}{copy}" for number, name in enumerate(RANDOM)
                     for copy in range(4)))
     nodes.chill(delay_us=1)
     nodes.begin()
-    for _ in range(count):
-        nodes.run([("KEYS", "7:absent*")])
-        until(lambda: nodes.stat("key_index_state") != "building", "the key index")
+    nodes.run([("KEYS", "7:absent*")] * 16)
+    until(lambda: nodes.without or nodes.stat("key_index_state") == "ready", "the key index")
+    nodes.run([("KEYS", "7:absent*")] * count)
 
 
 @load
 def repeated_listings(nodes):
-    list_prefix(nodes, 40)
+    list_prefix(nodes, 100)
 
 
 @load
 def listings_then_random_keys(nodes):
-    list_prefix(nodes, 6)
+    list_prefix(nodes, 0)
     nodes.run(msets((f"{n % 997}:{name[20:40]}" for n, name in enumerate(RANDOM)), size=100))
 
 
 @load
 def listings_then_sequential_keys(nodes):
-    list_prefix(nodes, 6)
+    list_prefix(nodes, 0)
     nodes.run(msets((f"new:{number:08}" for number in range(STORED)), size=100))

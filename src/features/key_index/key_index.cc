@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "engine/core/machine_version.h"
+#include "engine/core/uncharged.h"
 #include "features/key_index/balance.h"
 #include "machine/cleanup_job.h"
 #include "types/core/name_index.h"
@@ -20,6 +21,12 @@ bool IsWorthAnIndex(const engine::View& view, std::string_view report) {
   uint64_t avoidable = 0;
   const uint64_t keys = types::StoredKeysFrom(view, "");
   return ParseUint64(report, &avoidable) && keys >= kMinKeys && avoidable / kWalksPerBuild >= keys;
+}
+
+// For the log alone.
+bool Exists(const engine::View& view) {
+  const engine::NodeLocalWork local;
+  return types::NameIndex::Load(view).has_value();
 }
 
 replica::jobs::Backlog Measure(const replica::jobs::Round& round) {
@@ -37,8 +44,7 @@ void KeyIndex::Apply(const replica::Item& item, bool /*own*/, std::string* /*rep
   const std::string& mode = engine::SettingsOf(txn()).Shared<SharedValues>().mode;
   if (mode == "no") return;
   if (mode == "yes") {
-    if (!types::NameIndex::Load(txn()))
-      log::info("starting the key index, because key-index is yes");
+    if (!Exists(txn())) log::info("starting the key index, because key-index is yes");
     types::BeginNameIndex(txn());
   } else if (txn().machine_version() < engine::kIndexBalance) {
     if (!item.args.empty() && IsWorthAnIndex(txn(), item.args[0])) types::BeginNameIndex(txn());
@@ -53,8 +59,8 @@ void KeyIndex::OnSettingsChanged() {
   if (mode != "auto" && txn().machine_version() >= engine::kIndexBalance && Balance::Load(txn())) {
     txn().Delete(engine::Family::kSystem, kBalanceKey);
   }
-  if (mode != "no" || !types::NameIndex::Load(txn())) return;
-  log::info("dropping the key index, because key-index is no");
+  if (mode != "no") return;
+  if (Exists(txn())) log::info("dropping the key index, because key-index is no");
   types::DropNameIndex(txn());
 }
 
