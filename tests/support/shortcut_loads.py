@@ -109,6 +109,14 @@ def random_members(nodes):
 
 
 @load
+def random_short_members(nodes):
+    """A leaf has many of them, so decoding it costs more."""
+    numbers = range(300_000)
+    start_cold(nodes, [("SADD", "set", *part) for part in chunks(numbers, 10_000)], delay_us=0)
+    nodes.run([("SISMEMBER", "set", n) for n in random.Random(1).sample(numbers, 3 * USED)], 200)
+
+
+@load
 def sequential_members(nodes):
     """The first part fills the page cache."""
     probe_members(nodes, RANDOM[:USED // 2] + SEQUENTIAL[:5 * USED])
