@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/dry_run.h"
 #include "base/memory_budget.h"
 #include "engine/reads/disk_wait.h"
 #include "features/search/arguments.h"
@@ -58,6 +59,8 @@ Status QueryRun::OverLimit(std::optional<uint64_t> build_cursor) const {
 
 Document QueryRun::Stored(std::string_view key) const {
   std::optional<Document> document = trees_.Find(key);
+  // A dry run ends here. Unlike a lookup, a seek also asks for the neighbours of a missing leaf.
+  if (!document && DryRun::active()) trees_.documents().LowerBound(key);
   CHECK_MSG(document.has_value(), "an index lists a document that it does not have");
   return std::move(*document);
 }
