@@ -445,7 +445,8 @@ class NoRepairTest(DamageCase):
             return node
 
         fatal = "fatal: a read has failed\n"
-        node = start_with(fatal, start_with("found: a table that was compacted\n", self.first, 0), 1)
+        node = start_with("found: a table that was compacted\n", self.first, 0)
+        node = start_with(fatal, node, 1)
         damage_value(node, KEY)
         read_damaged(node, "GET", KEY)
         await_repair(node, count=2)

@@ -13,7 +13,8 @@ from support.waiting import until
 PAGE = (ROOT / "docs/operating/memory.md").read_text()
 SECTION = PAGE.split("## The data directory")[1].split("\n## ")[0]
 ROWS = {name.rstrip("/").removesuffix("TIME"): (writer, set(re.findall(r"\w[\w ]*\w", handling)))
-        for names, writer, handling in re.findall(r"^\| (`.*?) \| (\w+) \|.*\|(.*)\|$", SECTION, re.M)
+        for names, writer, handling in re.findall(r"^\| (`.*?) \| (\w+) \|.*\|(.*)\|$",
+                                                  SECTION, re.M)
         for name in re.findall("`(.*?)`", names)}
 PATTERNS = [name.split("/")[0] + "*" * name.endswith("-") for name in ROWS]
 WORDS = {"kDisposable": "disposable", "kScratch": "scratch", "kUnused": "reset",
@@ -76,7 +77,8 @@ class DataDirectoryTest(ServersCase):
         # A checkpoint has a db of its own, and RocksDB has its own IDENTITY and LOCK.
         names = "|".join(re.escape(part.name) for part in PARTS
                          if part.name not in ("db", "IDENTITY", "LOCK"))
-        spelled = re.compile(rf'"(\{{}})?/({names})[/"]|(data_dir|directory)_? \+ "/(db|IDENTITY|LOCK)')
+        spelled = re.compile(rf'"(\{{}})?/({names})[/"]'
+                             r'|(data_dir|directory)_? \+ "/(db|IDENTITY|LOCK)')
         self.assertEqual([name for name, text in sources().items() if spelled.search(text)], [])
 
     def test_other_code_destroys_no_path(self):

@@ -1,5 +1,6 @@
 // DELPREFIX, which deletes all keys with a prefix in one step.
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "acl/user.h"
@@ -35,18 +36,16 @@ const commands::NamedCommand& Del() {
 }
 
 // The size of the data is an upper bound, because a walk leaves the elements of collections unread.
-bool MayWalk(const engine::Txn& txn, int db, bool takes_sample) {
-  const engine::KeyCounts counts = types::DatabaseCounts(txn, db);
-  if (counts.keys > kMaxWalkedKeys) return false;
-  const auto keys = static_cast<uint64_t>(counts.keys);
-  if (txn.machine_version() < engine::kIndexBalance || keys < kMinKeys ||
-      static_cast<uint64_t>(counts.bytes) <= kMaxWalkedBytes) {
-    return true;
-  }
-  if (!takes_sample) return false;
+bool IsSmall(const engine::Txn& txn, const engine::KeyCounts& counts) {
+  return counts.keys <= kMaxWalkedKeys &&
+         (txn.machine_version() < engine::kIndexBalance || std::cmp_less(counts.keys, kMinKeys) ||
+          std::cmp_less_equal(counts.bytes, kMaxWalkedBytes));
+}
+
+bool HasSmallRecords(const engine::Txn& txn, int db, int64_t keys) {
   const engine::UnpaidWork unpaid(txn);
   const types::KeySample sample = types::SampleKeys(txn, types::PrefixOf(txn, db));
-  return keys * (sample.name_bytes + sample.record_bytes) <= kMaxWalkedBytes;
+  return static_cast<uint64_t>(keys) * (sample.name_bytes + sample.record_bytes) <= kMaxWalkedBytes;
 }
 
 // Only a user who may delete keys with the prefix can ask for the index.
@@ -66,9 +65,13 @@ Status CheckScope(commands::WriteContext& ctx, std::string_view prefix) {
         "CROSSSLOT a prefix cannot be deleted in one step from a cluster with shards; list its "
         "keys and delete them");
   }
+  const engine::KeyCounts counts = types::DatabaseCounts(txn, ctx.db());
+  if (IsSmall(txn, counts)) return Status::Ok();
   const std::optional<types::NameIndex> index = types::NameIndex::Load(txn);
   const bool is_ready = index && index->ready();
-  if (MayWalk(txn, ctx.db(), /*takes_sample=*/!is_ready)) return Status::Ok();
+  if (!is_ready && counts.keys <= kMaxWalkedKeys && HasSmallRecords(txn, ctx.db(), counts.keys)) {
+    return Status::Ok();
+  }
   if (ctx.own()) DemandIndex(ctx, prefix);
   if (is_ready) return Status::Ok();
   const bool is_off = engine::SettingsOf(txn).Shared<SharedValues>().mode == "no";

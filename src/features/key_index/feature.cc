@@ -9,7 +9,7 @@
 #include "config/options.h"
 #include "engine/core/released_versions.h"
 #include "features/key_index/key_index.h"
-#include "features/key_index/reporter.h"
+#include "features/key_index/node/reporter.h"
 #include "machine/feature_spec.h"
 #include "replica/threaded_replica.h"
 #include "server/node/node_service.h"

@@ -1,4 +1,4 @@
-#include "features/key_index/reporter.h"
+#include "features/key_index/node/reporter.h"
 
 #include <algorithm>
 #include <chrono>

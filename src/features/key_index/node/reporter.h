@@ -1,4 +1,4 @@
-// Reporter: turns this node's counters into its reports for the balance (balance.h).
+// Reporter: turns this node's counters into its reports for the balance (../balance.h).
 #pragma once
 
 #include <atomic>
