@@ -97,6 +97,16 @@ class BalanceTest(backup_support.BackupCase):
         until(lambda: state(client) == "ready")
         self.assertEqual(client.execute_command("DELPREFIX", "p:"), 1)
 
+    def test_large_values_in_one_slot_also_end_the_walk(self):
+        (node,) = self.servers.metastore(extra=["--key-index", "no"])
+        client = connect(node)
+        for at in range(0, 15_000, 500):
+            client.mset({f"{{site}}:{n}": "v" * 10_000 for n in range(at, at + 500)})
+        fill_usual(client)
+        with self.assertRaisesRegex(redis.ResponseError, "NOINDEX"):
+            client.execute_command("DELPREFIX", "p:")
+        self.assertEqual(set(client.keys("p:*")), WANTED)
+
 
 if __name__ == "__main__":
     unittest.main()

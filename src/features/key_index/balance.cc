@@ -81,8 +81,10 @@ void Settle(engine::Txn& txn, int64_t gain, bool has_room) {
     types::DropNameIndex(txn);
   } else if (exists || keys < kMinKeys || b.credit <= kWalksPerBuild * walk) {
     if (std::exchange(b.wanted_ms, 0) != 0 && !has_room) {
-      log::info("not starting the key index, because a member's disk lacks room for {} bytes",
-                b.disk_bytes);
+      log::info(
+          "not starting the key index, because a member's disk lacks room for {} bytes "
+          "beside twice its disk-reserve",
+          b.disk_bytes);
     }
   } else if (b.wanted_ms == 0 && b.credit == threshold()) {
     b.wanted_ms = now_ms;

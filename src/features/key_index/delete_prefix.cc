@@ -57,7 +57,21 @@ void DemandIndex(const commands::WriteContext& ctx, std::string_view prefix) {
   }
 }
 
-Status CheckScope(commands::WriteContext& ctx, std::string_view prefix) {
+Status NeedsIndex(commands::WriteContext& ctx, std::string_view prefix) {
+  if (ctx.own()) DemandIndex(ctx, prefix);
+  const bool is_off = engine::SettingsOf(ctx.txn()).Shared<SharedValues>().mode == "no";
+  std::string text =
+      "NOINDEX nothing was deleted, because a database of this size needs the key index. Use SCAN "
+      "and DEL, or ";
+  text += is_off ? "set key-index to yes" : "wait until INFO shows key_index_state:ready";
+  if (!is_off && ctx.txn().machine_version() >= engine::kIndexBalance) {
+    text += ". If it stays off, see the log or set key-index to yes";
+  }
+  return commands::errors::Limit(text);
+}
+
+// Returns how many bytes of records the search may walk over.
+Result<uint64_t> CheckScope(commands::WriteContext& ctx, std::string_view prefix) {
   const engine::Txn& txn = ctx.txn();
   const engine::SlotStates* const states = engine::SlotStatesOf(txn);
   if (states != nullptr && states->In(engine::SlotState::kOwned).size() != kSlots) {
@@ -66,19 +80,15 @@ Status CheckScope(commands::WriteContext& ctx, std::string_view prefix) {
         "keys and delete them");
   }
   const engine::KeyCounts counts = types::DatabaseCounts(txn, ctx.db());
-  if (IsSmall(txn, counts)) return Status::Ok();
-  const std::optional<types::NameIndex> index = types::NameIndex::Load(txn);
-  const bool is_ready = index && index->ready();
-  if (!is_ready && counts.keys <= kMaxWalkedKeys && HasSmallRecords(txn, ctx.db(), counts.keys)) {
-    return Status::Ok();
+  if (IsSmall(txn, counts)) return UINT64_MAX;
+  const bool has_many = counts.keys > kMaxWalkedKeys;
+  if (const auto index = types::NameIndex::Load(txn); index && index->ready()) {
+    // Without large collections, the size of the data is that of the records.
+    if (ctx.own() && (has_many || counts.spread == 0)) DemandIndex(ctx, prefix);
+    return UINT64_MAX;
   }
-  if (ctx.own()) DemandIndex(ctx, prefix);
-  if (is_ready) return Status::Ok();
-  const bool is_off = engine::SettingsOf(txn).Shared<SharedValues>().mode == "no";
-  return commands::errors::Limit(
-      std::string("NOINDEX nothing was deleted, because a database of this size needs the key "
-                  "index. Use SCAN and DEL, or ") +
-      (is_off ? "set key-index to yes" : "wait until INFO shows key_index_state:ready"));
+  if (has_many || !HasSmallRecords(txn, ctx.db(), counts.keys)) return NeedsIndex(ctx, prefix);
+  return kMaxWalkedBytes;  // The sample can miss a crowded slot.
 }
 
 Status CheckAccess(commands::WriteContext& ctx, const std::vector<std::string>& keys) {
@@ -99,16 +109,19 @@ Status CheckAccess(commands::WriteContext& ctx, const std::vector<std::string>& 
 
 Status DeletePrefix(commands::WriteContext& ctx, commands::Args args, resp::Writer& reply) {
   if (args[1].empty()) return Custom("ERR the prefix is empty; FLUSHDB deletes all keys");
-  RETURN_IF_ERROR(CheckScope(ctx, args[1]));
+  const Result<uint64_t> max_bytes = CheckScope(ctx, args[1]);
+  RETURN_IF_ERROR(max_bytes.status());
   MemoryBudget::HoldElement(args[1].size());
   const std::string prefix(args[1]);
   std::vector<std::string> keys;
-  types::QueryKeys(ctx.txn(), ctx.db(), {.prefixes = {&prefix, 1}},
-                   [&](std::string_view key, const types::Header& /*header*/) {
-                     MemoryBudget::HoldElement(key.size());
-                     keys.emplace_back(key);
-                     return true;
-                   });
+  const uint64_t cursor = types::QueryKeys(
+      ctx.txn(), ctx.db(), {.prefixes = {&prefix, 1}, .max_walked_bytes = *max_bytes},
+      [&](std::string_view key, const types::Header& /*header*/) {
+        MemoryBudget::HoldElement(key.size());
+        keys.emplace_back(key);
+        return true;
+      });
+  if (cursor != 0) return NeedsIndex(ctx, prefix);
   RETURN_IF_ERROR(CheckAccess(ctx, keys));
   for (const std::string& key : keys) {
     types::WritableKey(ctx.txn(), ctx.db(), key).Delete();

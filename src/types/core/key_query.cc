@@ -118,6 +118,7 @@ class KeySearch {
       const uint64_t place = HashOf(meta_key) >> kCursorShift;
       if (place >= end) break;
       if (EndsBefore(place, walked_ >= effort_ || matched_ >= query_.count ||
+                                bytes_ > query_.max_walked_bytes ||
                                 (walked_ >= query_.count && bytes_ >= kLongPageBytes))) {
         return false;
       }

@@ -36,6 +36,7 @@ struct KeyQuery {
   // Hints for the end of the page: the matches that are wanted, and the records to examine.
   uint64_t count = UINT64_MAX;
   uint64_t effort = UINT64_MAX;
+  uint64_t max_walked_bytes = UINT64_MAX;
   // Unless 0, the visitor will end the page after about this many keys.
   uint64_t visited_keys = 0;
 };

@@ -27,6 +27,8 @@ constexpr size_t kDigestBytes = 16;
 // budget, and at least this much.
 constexpr uint64_t kBudgetPerUpkeep = 12;
 constexpr uint64_t kMinUpkeepBytes = 16 << 20;
+// An edit of a page needs this much less memory than the row that its weight assumes.
+constexpr uint64_t kSpareWeight = 48;
 
 // The tree's id is read once for each entry that creates or deletes keys.
 struct KnownId {
@@ -135,7 +137,8 @@ void IndexExistence(Txn& txn, std::string_view meta_key, bool exists) {
   } else {
     names.Erase(NameRow::Of(meta_key));
   }
-  txn.weight().CountUpkeep(txn.weight().bytes() - before);
+  const uint64_t weight = txn.weight().bytes() - before;
+  txn.weight().CountUpkeep(weight - std::min(weight, kSpareWeight));
   if (HasOutgrownNameIndex(txn)) DropNameIndex(txn);
 }
 
