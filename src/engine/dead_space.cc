@@ -149,7 +149,10 @@ Status DeadSpace::Reclaim(Database* database) {
     rocksdb::Status status = database->db()->GetApproximateSizes(
         files_only, database->family(range.family), &bounds, 1, &bytes);
     bytes += BlobBytes(database, range.family, bytes);
-    if (bytes < kLeastBytes && !range.flushed) tombstones_.AddDeadBytes(range.family, bytes);
+    // While space is short, RocksDB starts no compaction, and ignores the suggestion below.
+    if (bytes < kLeastBytes ? !range.flushed : database->compactor().is_short()) {
+      tombstones_.AddDeadBytes(range.family, bytes);
+    }
     return !status.ok() || bytes < kLeastBytes || range.tries_left-- == 0;
   });
   const bool flush =

@@ -164,8 +164,10 @@ Result<bool> Tombstones::CompactOne(const Database& database, Family family,
   const rocksdb::ColumnFamilyMetaData& meta = survey->meta;
   const int last_level = meta.levels.back().level;
   if (survey->deletions == 0 && state.compacting) state.dead_bytes = 0;
-  state.compacting = survey->deletions > 0 &&
-                     (goal.everything || (goal.worthwhile && survey->IsWorthAPass(state)));
+  const bool frees_needed_space =
+      compactor.is_short() && state.dead_bytes >= DeadSpace::kLeastBytes;
+  state.compacting = survey->deletions > 0 && (goal.everything || frees_needed_space ||
+                                               (goal.worthwhile && survey->IsWorthAPass(state)));
   if (family == Family::kData) {
     state.reread_bytes += kBytesPerMergedRead * database.pages().TakeMergedReads();
     state.reread_bytes = std::min(state.reread_bytes, 2 * meta.size);
