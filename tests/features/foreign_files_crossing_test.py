@@ -134,7 +134,8 @@ class ForeignThing:
         if kind.endswith("link"):
             self.path.parent.mkdir(parents=True, exist_ok=True)
             self.path.symlink_to(outside)
-            files = [self.path, outside]
+            # Behind a link at `snapshot`, the node may add its own folders beside the files.
+            files = [self.path, *(files if name == "snapshot" else [outside])]
         self.contents = {file: content_of(file) for file in files}
         self.may_move = name in ("db", "raft") and kind.startswith("inside")
 
