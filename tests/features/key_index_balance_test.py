@@ -7,7 +7,7 @@ import unittest
 import redis
 
 import backup_support
-from key_index_test import WANTED, fill, fill_usual, state, turn
+from key_index_support import WANTED, fill, fill_usual, state, turn
 from support import programs, small_disks
 from support.clients import connect
 from support.waiting import until
