@@ -114,8 +114,7 @@ def provoke_index(node: Driver, clearer: Clearer, keys: int, queries: int) -> Fi
         queries += 1
     began = time.monotonic()
     wait_for_index(node)
-    return {"queries": queries, "build_s": time.monotonic() - began,
-            "bytes": int(index_stat(node, "bytes"))}
+    return {"build_s": time.monotonic() - began, "bytes": int(index_stat(node, "bytes"))}
 
 
 def compare(setup: Setup, clearer: Clearer, sides: Mapping[str, Driver]) -> dict[str, Times]:
@@ -287,9 +286,9 @@ def render_clears(sizes: Sequence[dict[str, Any]], page: Page) -> None:
         for peer in (REDIS, KVROCKS)])
     page.text("""The index starts by itself while the client repeats `delete_pattern`. The node is
         otherwise idle during the build.""")
-    page.table(["Keys", "Queries until the index starts", "Build, s", "Names in the index, MB"],
-               [[size["keys"], size["index"]["queries"], size["index"]["build_s"],
-                 size["index"]["bytes"] / 1e6] for size in sizes])
+    page.table(["Keys", "Build, s", "Names in the index, MB"],
+               [[size["keys"], size["index"]["build_s"], size["index"]["bytes"] / 1e6]
+                for size in sizes])
 
 
 def render_costs(figures: dict[str, Any], page: Page) -> None:

@@ -240,7 +240,7 @@ class PrefixesTest(unittest.TestCase):
         def size(keys, redis, ours):
             times = {prefixes.REDIS: redis, prefixes.KVROCKS: [5.0] * 3, prefixes.FIRST: [500.0],
                      prefixes.ONE: [ours] * 3}
-            return {"keys": keys, "index": {"queries": 3, "build_s": 1.0, "bytes": 1},
+            return {"keys": keys, "index": {"build_s": 1.0, "bytes": 1},
                     "times": dict.fromkeys(prefixes.LIBRARIES, times)}
 
         writes = {prefixes.WITHOUT: {"rps": [100.0] * 3}, prefixes.WITH: {"rps": [90.0] * 3}}
