@@ -324,7 +324,9 @@ class HandoverTest(Case):
                 pool[client] += client.recv(4096)
                 if pool[client].count(b"\n") == 3:
                     calls, pool[client] = calls + 1, b""
-                    client.sendall(self.PIPELINE.encode())
+                    # If this process has stalled, the leader's hold may already be over.
+                    if not select.select([events], [], [], 0)[0]:
+                        client.sendall(self.PIPELINE.encode())
                     if calls == 50:
                         event()
         for client in pool:

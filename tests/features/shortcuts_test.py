@@ -64,7 +64,10 @@ class Cell:
         return self.load.endswith("/instructions")
 
     def run(self, is_on):
-        with MeteredNodes("" if is_on else self.shortcut, self.counts_instructions) as nodes:
+        # A timer starts that job, so its reads would fall into one run of a pair by chance.
+        compacts = self.shortcut == "tombstone-compaction"
+        with MeteredNodes("" if is_on else self.shortcut, self.counts_instructions,
+                          compacts) as nodes:
             LOADS[self.load.removesuffix("/instructions")](nodes)
             return nodes.end(), nodes.replies.digest()
 
