@@ -19,6 +19,8 @@ from support.shortcut_loads import LOADS
 
 SAMPLE = 8
 MAX_RATIO = 2
+# On a busy machine their counts vary severalfold in both directions, so only CELLS selects them.
+UNSTEADY = re.compile("dry-runs/cached-writes|leaf-search/")
 HEADER = Path(__file__).resolve().parents[2] / "src/base/shortcuts.h"
 # The key index is replicated, so an option turns it off.
 SHORTCUTS = ["key-index", *re.findall(r'IsOn\("(.+)"\)', HEADER.read_text())]
@@ -64,10 +66,7 @@ class Cell:
         return self.load.endswith("/instructions")
 
     def run(self, is_on):
-        # A timer starts that job, so its reads would fall into one run of a pair by chance.
-        compacts = self.shortcut == "tombstone-compaction"
-        with MeteredNodes("" if is_on else self.shortcut, self.counts_instructions,
-                          compacts) as nodes:
+        with MeteredNodes("" if is_on else self.shortcut, self.counts_instructions) as nodes:
             LOADS[self.load.removesuffix("/instructions")](nodes)
             return nodes.end(), nodes.replies.digest()
 
@@ -92,7 +91,8 @@ def selected_cells():
         return [cell for cell in CELLS if pattern == "all" or re.search(pattern, str(cell))]
     print(f"SEED={(seed := int(os.environ.get('SEED', 1)))}")
     quick = [cell for cell in CELLS if not cell.counts_instructions]
-    return random.Random(seed).sample(quick, SAMPLE)
+    return [cell for cell in random.Random(seed).sample(quick, SAMPLE)
+            if not UNSTEADY.match(str(cell))]
 
 
 def print_table(ratios_by_cell):

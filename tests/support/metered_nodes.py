@@ -26,15 +26,14 @@ def chunks(items, size):
 class MeteredNodes(servers.Servers):
     """A cluster without the shortcuts in `without`. Commands go to its leader."""
 
-    def __init__(self, without="", counts_instructions=False, compacts=True):
+    def __init__(self, without="", counts_instructions=False):
         super().__init__()
         self.without, self.counts_instructions = without, counts_instructions
-        self.off = without if compacts else f"{without},tombstone-compaction"
         self.disks, self.replies = {}, hashlib.sha256()
 
     def _start(self, name, command, port, http_port):
         self.disks[name] = SlowDisk.create(self.directory / f"{name}.disk")
-        prefix = [*self.disks[name].prefix, f"METASTORE_TEST_WITHOUT={self.off}"]
+        prefix = [*self.disks[name].prefix, f"METASTORE_TEST_WITHOUT={self.without}"]
         if self.counts_instructions:
             prefix += [*CALLGRIND, f"--callgrind-out-file={self.directory}/callgrind"]
         return super()._start(name, prefix + command, port, http_port)
