@@ -324,9 +324,7 @@ class HandoverTest(Case):
                 pool[client] += client.recv(4096)
                 if pool[client].count(b"\n") == 3:
                     calls, pool[client] = calls + 1, b""
-                    # If this process has stalled, the leader's hold may already be over.
-                    if not select.select([events], [], [], 0)[0]:
-                        client.sendall(self.PIPELINE.encode())
+                    client.sendall(self.PIPELINE.encode())
                     if calls == 50:
                         event()
         for client in pool:
