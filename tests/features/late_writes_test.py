@@ -315,7 +315,11 @@ class HandoverTest(Case):
 
     def write_until_switch(self, events, port, event):
         """As go-redis does, it drops its connections at the message. Returns the calls done."""
-        pool = {self.send(port, self.PIPELINE): b"" for _ in range(8)}
+        # Without a handshake, a connection whose first write is held would look like a client that
+        # sends and closes on purpose, and such a write must run.
+        pool = {self.send(port, "PING\r\n", b"+PONG\r\n"): b"" for _ in range(8)}
+        for client in pool:
+            client.sendall(self.PIPELINE.encode())
         calls, ready = 0, []
         while events not in ready:
             ready = select.select([events, *pool], [], [], PATIENCE_S)[0]
