@@ -19,8 +19,6 @@ from support.shortcut_loads import LOADS
 
 SAMPLE = 8
 MAX_RATIO = 2
-# On a busy machine their counts vary severalfold in both directions, so only CELLS selects them.
-UNSTEADY = re.compile("dry-runs/cached-writes|leaf-search/")
 HEADER = Path(__file__).resolve().parents[2] / "src/base/shortcuts.h"
 # The key index is replicated, so an option turns it off.
 SHORTCUTS = ["key-index", *re.findall(r'IsOn\("(.+)"\)', HEADER.read_text())]
@@ -91,8 +89,7 @@ def selected_cells():
         return [cell for cell in CELLS if pattern == "all" or re.search(pattern, str(cell))]
     print(f"SEED={(seed := int(os.environ.get('SEED', 1)))}")
     quick = [cell for cell in CELLS if not cell.counts_instructions]
-    return [cell for cell in random.Random(seed).sample(quick, SAMPLE)
-            if not UNSTEADY.match(str(cell))]
+    return random.Random(seed).sample(quick, SAMPLE)
 
 
 def print_table(ratios_by_cell):

@@ -1,5 +1,6 @@
 """Nodes with small caches whose work is counted, to compare two ways of doing the same."""
 
+import contextlib
 import hashlib
 import re
 import subprocess
@@ -8,7 +9,7 @@ from pathlib import Path
 import servers
 from support.clients import Client, info
 from support.slow_reads import SlowDisk
-from support.waiting import PATIENCE_S, by_role
+from support.waiting import PATIENCE_S, by_role, until
 
 SMALL_CACHES = ("--record-cache", "1mb", "--page-cache", "1mb", "--block-cache", "4mb")
 DELAY_US = 300
@@ -21,6 +22,11 @@ CALLGRIND = ["valgrind", "--tool=callgrind", "--quiet", "--instr-atstart=no",
 def chunks(items, size):
     items = list(items)
     return [items[at:at + size] for at in range(0, len(items), size)]
+
+
+def is_of_rocksdb(thread):
+    with contextlib.suppress(OSError):  # other threads come and go
+        return (thread / "comm").read_text().startswith("rocksdb:")
 
 
 class MeteredNodes(servers.Servers):
@@ -62,6 +68,7 @@ class MeteredNodes(servers.Servers):
 
     def begin(self):
         """What has happened so far does not count."""
+        self._await_compactions()
         self.before = list(map(self._counters, self.nodes))
         for node in self.nodes:
             Path(f"/proc/{node.pid}/clear_refs").write_text("5")  # resets the peak
@@ -75,6 +82,7 @@ class MeteredNodes(servers.Servers):
             dump = (self.directory / "callgrind.1").read_text(errors="replace")
             # Valgrind slows the node down and holds memory, which distorts the other counts.
             return {"instructions": int(re.search(r"^totals: (\d+)", dump, re.M)[1])}
+        self._await_compactions()
         members = []
         for node, before in zip(self.nodes, self.before):
             fields = info(node, "persistence")
@@ -83,6 +91,21 @@ class MeteredNodes(servers.Servers):
                 "peak memory": self._proc(node, "status", "VmHWM") << 10,
                 "disk space": fields["engine_sst_bytes"] + fields["engine_blob_bytes"]})
         return {name: max(member[name] for member in members) for name in members[0]}
+
+    def _await_compactions(self):
+        """Returns when all of RocksDB's threads sleep, and have not run since the last poll."""
+        threads = [thread for node in self.nodes
+                   for thread in Path(f"/proc/{node.pid}/task").glob("*")
+                   if is_of_rocksdb(thread)]
+        last = None
+
+        def is_idle():
+            nonlocal last
+            texts = [(thread / "status").read_text() for thread in threads]
+            switches = [re.findall(r"ctxt_switches:.*", text) for text in texts]
+            return last == (last := switches) and all("S (sleeping)" in text for text in texts)
+
+        until(is_idle, "the end of compactions", poll_s=0.02)
 
     def _callgrind(self, *command):
         subprocess.run(["vgdb", f"--pid={self.node.pid}", *command], check=True,
@@ -95,6 +118,8 @@ class MeteredNodes(servers.Servers):
 
     def _counters(self, node):
         disk, fields = self.disks[node.name], info(node, "everything")
-        return {"reads": disk.reads, "waits": disk.waits, "bytes read": disk.bytes,
+        # Whether shorter reads overlap depends on the scheduler.
+        waits = disk.waits if disk.delay_us >= DELAY_US else 0
+        return {"reads": disk.reads, "waits": waits, "bytes read": disk.bytes,
                 "bytes written": self._proc(node, "io", "write_bytes"),
                 "syncs": fields["raft_log_syncs"], "lookups": fields["engine_lookups"]}

@@ -33,6 +33,8 @@ def noise(size):
 def start_cold(nodes, commands, **chill):
     nodes.start(*SMALL_CACHES)
     nodes.run(commands)
+    nodes.chill(delay_us=0)
+    nodes.run([("SET", "last", 1)])  # At the next write, RocksDB rewrites the new file.
     nodes.chill(**chill)
     nodes.begin()
 
@@ -280,7 +282,7 @@ def libraries_are_replaced(nodes):
                  for command in [library("return 1", version), *[("FCALL", "f1", 0)] * 200]])
 
 
-def delete(nodes, steps):
+def delete(nodes, steps, flushes=True):
     nodes.start()
     nodes.begin()  # A compaction rewrites what was written, so the writes count too.
     nodes.run(msets(RANDOM, noise(300)))
@@ -288,13 +290,15 @@ def delete(nodes, steps):
     for names in steps:
         before = nodes.stat("engine_sst_bytes")
         nodes.run([("DEL", *part) for part in chunks(names, 1000)])
-        nodes.chill(delay_us=0)
+        if flushes:
+            nodes.chill(delay_us=0)
         until(lambda: nodes.without or nodes.stat("engine_sst_bytes") < before, "a compaction")
 
 
 @load
 def delete_most(nodes):
-    delete(nodes, [RANDOM[USED:]])
+    """Without a flush, RocksDB has no reason of its own to compact."""
+    delete(nodes, [RANDOM[USED:]], flushes=False)
 
 
 @load
