@@ -17,6 +17,19 @@ def query_until(client, wanted):
     until(lambda: all(client.keys("p:*") for _ in range(10)) and wanted(), patience_s=120)
 
 
+def churn(client):
+    """Creates and deletes keys, and returns whether the index is gone."""
+    names = [f"new:{n}" for n in range(5000)]
+    fill(client, names)
+    client.delete(*names)
+    return state(client) == "off"
+
+
+def fill_pages(client, prefix):
+    for at in range(0, 15_000, 500):
+        client.mset({f"{prefix}:{n}": "v" * 10_000 for n in range(at, at + 500)})
+
+
 def logged(node, text):
     return text in node.log_tail(100_000)
 
@@ -29,18 +42,24 @@ class BalanceTest(backup_support.BackupCase):
         query_until(follower, lambda: state(follower) == "ready")
         self.assertTrue(logged(self.leader, "starting the key index, because it would have saved"))
         query_until(follower, lambda: follower.info("stats")["key_index_saved_ms"] > 0)
-
-        def churn():
-            names = [f"new:{n}" for n in range(5000)]
-            fill(leader, names)
-            leader.delete(*names)
-            return state(leader) == "off"
-
-        until(churn, patience_s=120)
+        until(lambda: churn(leader), patience_s=120)
         until(lambda: logged(self.first, "dropping the key index, because its upkeep has cost"))
         self.assertEqual(set(follower.keys("p:*")), WANTED)
         _, report = programs.tool("doctor", "--url", backup_support.url(self.leader))
         self.assertRegex(report, r"key index.*has cost about [1-9]\d* ms and saved [1-9]\d* ms")
+
+    def test_a_new_leader_and_a_member_that_was_down_go_on_with_the_balance(self):
+        self.start_three()
+        fill_usual(connect(self.leader))
+        client = connect(self.first)
+        query_until(client, lambda: state(client) == "ready")
+        self.servers.kill(self.leader)
+        until(lambda: churn(client), patience_s=120)
+        self.leader = self.servers.restart(self.leader)
+        returned = connect(self.leader)
+        until(lambda: state(returned) == "off")
+        query_until(returned, lambda: state(client) == "ready")
+        self.assertEqual(set(client.keys("p:*")), WANTED)
 
     def test_it_needs_room_and_gives_it_back_before_writes_are_refused(self):
         small_disks.require_mounts()
@@ -83,8 +102,7 @@ class BalanceTest(backup_support.BackupCase):
     def test_deleting_a_prefix_does_not_read_large_values(self):
         (node,) = self.servers.metastore()
         client = connect(node)
-        for at in range(0, 15_000, 500):
-            client.mset({f"page:{n}": "v" * 10_000 for n in range(at, at + 500)})
+        fill_pages(client, "page")
         client.set("p:1", 1)
         client.execute_command("ACL", "SETUSER", "app", "on", ">secret", "+@all", "~x*")
         with self.assertRaisesRegex(redis.ResponseError, "NOINDEX"):
@@ -98,14 +116,20 @@ class BalanceTest(backup_support.BackupCase):
         self.assertEqual(client.execute_command("DELPREFIX", "p:"), 1)
 
     def test_large_values_in_one_slot_also_end_the_walk(self):
-        (node,) = self.servers.metastore(extra=["--key-index", "no"])
+        (node,) = self.servers.metastore()
         client = connect(node)
-        for at in range(0, 15_000, 500):
-            client.mset({f"{{site}}:{n}": "v" * 10_000 for n in range(at, at + 500)})
+        fill_pages(client, "{site}")
         fill_usual(client)
         with self.assertRaisesRegex(redis.ResponseError, "NOINDEX"):
             client.execute_command("DELPREFIX", "p:")
         self.assertEqual(set(client.keys("p:*")), WANTED)
+
+    def test_a_forbidden_index_leaves_the_walk_unlimited_in_bytes(self):
+        (node,) = self.servers.metastore(extra=["--key-index", "no"])
+        client = connect(node)
+        fill_pages(client, "page")
+        client.set("p:1", 1)
+        self.assertEqual(client.execute_command("DELPREFIX", "p:"), 1)
 
 
 if __name__ == "__main__":

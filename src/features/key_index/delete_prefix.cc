@@ -35,11 +35,16 @@ const commands::NamedCommand& Del() {
   return kDel;
 }
 
+bool IsForbidden(const engine::Txn& txn) {
+  return engine::SettingsOf(txn).Shared<SharedValues>().mode == "no";
+}
+
 // The size of the data is an upper bound, because a walk leaves the elements of collections unread.
-bool IsSmall(const engine::Txn& txn, const engine::KeyCounts& counts) {
+// It does not count if the operator has forbidden the index, because no retry could succeed.
+bool MayWalk(const engine::Txn& txn, const engine::KeyCounts& counts) {
   return counts.keys <= kMaxWalkedKeys &&
          (txn.machine_version() < engine::kIndexBalance || std::cmp_less(counts.keys, kMinKeys) ||
-          std::cmp_less_equal(counts.bytes, kMaxWalkedBytes));
+          IsForbidden(txn) || std::cmp_less_equal(counts.bytes, kMaxWalkedBytes));
 }
 
 bool HasSmallRecords(const engine::Txn& txn, int db, int64_t keys) {
@@ -59,7 +64,7 @@ void DemandIndex(const commands::WriteContext& ctx, std::string_view prefix) {
 
 Status NeedsIndex(commands::WriteContext& ctx, std::string_view prefix) {
   if (ctx.own()) DemandIndex(ctx, prefix);
-  const bool is_off = engine::SettingsOf(ctx.txn()).Shared<SharedValues>().mode == "no";
+  const bool is_off = IsForbidden(ctx.txn());
   std::string text =
       "NOINDEX nothing was deleted, because a database of this size needs the key index. Use SCAN "
       "and DEL, or ";
@@ -80,7 +85,7 @@ Result<uint64_t> CheckScope(commands::WriteContext& ctx, std::string_view prefix
         "keys and delete them");
   }
   const engine::KeyCounts counts = types::DatabaseCounts(txn, ctx.db());
-  if (IsSmall(txn, counts)) return UINT64_MAX;
+  if (MayWalk(txn, counts)) return UINT64_MAX;
   const bool has_many = counts.keys > kMaxWalkedKeys;
   if (const auto index = types::NameIndex::Load(txn); index && index->ready()) {
     // Without large collections, the size of the data is that of the records.
