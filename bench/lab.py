@@ -26,7 +26,8 @@ ONE, PLAIN, THREE = "One node", "One node, plain build", "Three nodes"
 PEERS = {REDIS: ROOT / "build/peers/redis/bin/redis-server",
          VALKEY: ROOT / "build/peers/valkey/bin/valkey-server",
          KVROCKS: ROOT / "build/peers/kvrocks/bin/kvrocks"}
-SYNC_1_MS = ("env", f"LD_PRELOAD={TOOLS / 'own_disk.so'}", "OWN_DISK_US=1000")
+OWN_DISK = ("env", f"LD_PRELOAD={TOOLS / 'own_disk.so'}")
+SYNC_1_MS = (*OWN_DISK, "OWN_DISK_US=1000")
 QUICK_DIVISOR = 20
 ROUNDS, QUICK_ROUNDS = 3, 2
 ROUND_S = 1.0

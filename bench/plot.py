@@ -13,7 +13,7 @@ from page import number
 # Distinguishable with red-green colour blindness. A series has the colour of the first key that
 # its name contains.
 COLORS = {"everysec": "#fdae6b", "Redis": "#d95f0e", "Kvrocks": "#636363",
-          "Three": "#6baed6", "One": "#08519c",
+          "Leader": "#6baed6", "Follower": "#636363", "Three": "#6baed6", "One": "#08519c",
           "I/O": "#6baed6", "Raft": "#fdae6b", "Log": "#d95f0e", "Apply": "#08519c",
           "Other": "#bdbdbd"}
 INCHES_PER_BAR = 0.13
@@ -74,7 +74,7 @@ def bars(*panels: Panel, same_scale: bool = True) -> str:
 
 
 def log_log(panels: Mapping[str, Curves], x_label: str, y_label: str, limit: float,
-            dashed: Sequence[str] = ()) -> str:
+            dashed: Sequence[str] = (), y_ticks: Sequence[float] = ()) -> str:
     """Panels stand side by side under their titles. A triangle marks a value above `limit`."""
     figure = Figure(figsize=(9, 4), layout="constrained")
     all_axes = figure.subplots(1, len(panels), sharey=True, squeeze=False)[0]
@@ -90,6 +90,8 @@ def log_log(panels: Mapping[str, Curves], x_label: str, y_label: str, limit: flo
                               textcoords="offset points", fontsize=7)
         ticks = sorted({x for points in curves.values() for x in points})
         axes.set_xticks(ticks, [f"{x:,}" for x in ticks])
+        if y_ticks:
+            axes.set_yticks(y_ticks)
         axes.yaxis.set_major_formatter("{x:,g}")
         axes.minorticks_off()
         axes.set_title(title, fontsize=10)

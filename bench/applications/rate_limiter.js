@@ -1,15 +1,8 @@
-// rate-limiter-flexible on one ioredis connection. drive.py describes the arguments, input and
-// output. Each caller is one user, who stays within the limit, so every point must be counted.
-const readline = require('readline');
+// rate-limiter-flexible on one ioredis connection. Each caller is one user, who stays within the
+// limit, so every point must be counted.
 const Redis = require('ioredis');
 const {RateLimiterRedis} = require('rate-limiter-flexible');
-
-const callerCount = Number(process.argv[2]);
-
-function fail(error) {
-  console.error(error);
-  process.exit(1);
-}
+const {callerCount, fail, run} = require('./rounds');
 
 async function connect(port) {
   const storeClient = new Redis(Number(port), '127.0.0.1').on('error', fail);
@@ -25,30 +18,4 @@ async function connect(port) {
   });
 }
 
-async function measure(callers, seconds) {
-  const latenciesMs = [];
-  const startMs = performance.now();
-  await Promise.all(callers.map(async (call) => {
-    do {
-      const beforeMs = performance.now();
-      await call();
-      latenciesMs.push(performance.now() - beforeMs);
-    } while (performance.now() < startMs + 1000 * seconds);
-  }));
-  const elapsed = (performance.now() - startMs) / 1000;
-  const sorted = Float64Array.from(latenciesMs).sort();
-  const at = (part) => sorted[Math.floor(part * sorted.length)];
-  return {seconds: elapsed, replies: sorted.length, p50_ms: at(0.5), p99_ms: at(0.99)};
-}
-
-async function main() {
-  const callers = new Map();
-  for await (const line of readline.createInterface({input: process.stdin})) {
-    const [seconds, port] = line.split(' ');
-    if (!callers.has(port)) callers.set(port, await connect(port));
-    console.log(JSON.stringify(await measure(callers.get(port), Number(seconds))));
-  }
-  process.exit(0);
-}
-
-main().catch(fail);
+run(connect);

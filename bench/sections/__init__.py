@@ -8,14 +8,15 @@ SIZES, which `--size` overrides. With `LONG = True`, it runs only when it is nam
 
 from typing import Any
 
-from sections import (applications, broad_queries, commands, cpu, data_types, failover, features,
-                      fixed_rate, http_commands, idle_workers, large_data, latency, majority,
-                      memory, modules, outliers, partition, prefixes, queues, restart, shards,
-                      sick_members, slow_disk, slow_sync, standby, text, vector_churn, vectors)
+from sections import (applications, broad_queries, callers, commands, cpu, data_types, failover,
+                      features, fixed_rate, http_commands, idle_workers, large_data, latency,
+                      majority, memory, modules, outliers, partition, prefixes, queues, restart,
+                      shards, sick_members, slow_disk, slow_sync, standby, text, vector_churn,
+                      vectors)
 
 SECTIONS: dict[str, Any] = {
-    "applications": applications, "majority": majority, "types": data_types, "queues": queues,
-    "commands": commands, "slow-reads": slow_disk,
+    "applications": applications, "callers": callers, "majority": majority, "types": data_types,
+    "queues": queues, "commands": commands, "slow-reads": slow_disk,
     "memory": memory, "size": large_data, "slow-sync": slow_sync, "cpu": cpu,
     "outliers": outliers, "latency": latency, "fixed-rate": fixed_rate, "idle": idle_workers,
     "failover": failover, "partition": partition, "sick": sick_members, "restart": restart,
