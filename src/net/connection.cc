@@ -52,6 +52,8 @@ constexpr int64_t kTurnPeriodMs = 1000;
 constexpr int64_t kExemptTurnPeriodMs = 10'000;
 // A client is slow if the node still waits for its bytes after it has been read for this long.
 constexpr int64_t kSlowTurnMs = 200;
+// Larger replies do not wait for a later write, so that the client works on them during its sync.
+constexpr size_t kMaxKeptReplyBytes = 32 << 10;
 
 bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
 
@@ -408,6 +410,7 @@ bool Connection::IsBacklogFull() const {
 }
 
 void Connection::WatchInput() {
+  if (awaits_write_) SetWriting(true);
   if (session_->close_after_reply && !input_ended_) return SetReading(true);
   if (!input_ended_) {
     if (!MustReadAhead() ||
@@ -507,6 +510,9 @@ void Connection::Resume() {
     input_.Refill(&backlog_);
     input_.Consume(Parse(input_.view()));
   }
+  if (awaits_write_ && (session_->in_flight.in_log == 0 || session_->waiter != nullptr)) {
+    SetWriting(true);  // no write has entered the log after all
+  }
   Publish();
   if (!backlog_.empty()) Stall();
   if (!input_ended_ && (!stalled_ || session_->close_after_reply)) {
@@ -542,13 +548,22 @@ bool Connection::Spill() {
   return unsent_ < before;
 }
 
+// Reads are answered together with the write that has arrived behind them. Otherwise their callers
+// would come back during its sync, and form a second group. While the node holds its batches, they
+// come back in time to join that sync, which is better still.
+bool Connection::ShouldAwaitWrite() const {
+  return session_->pipeline.waits_for == server::WaitsFor::kReads && !session_->has_reads() &&
+         unread_bytes() < kMaxKeptReplyBytes && !loop_->server().group_commit.holds();
+}
+
 void Connection::Flush() {
   if (closed()) return;
   const int64_t now_ms = loop_->dispatcher().now_ms();
   // Before the errors leave, because the client may answer them with a new attempt.
   if (!session_->pipeline.refusal.empty()) ReviewRefusal(/*socket_was_emptied=*/false);
   const bool ends_pipeline = session_->pipeline.has_effect && IsPipelineAnswered(now_ms);
-  const bool held = session_->pipeline.hold != server::Hold::kNone;
+  awaits_write_ = stalled_ && !awaits_write_ && ShouldAwaitWrite();
+  const bool held = awaits_write_ || session_->pipeline.hold != server::Hold::kNone;
   if (unread_bytes() > 0 && !held) {
     const ssize_t sent = sender_.Send(
         fd_, tls_.get(), set_aside_.empty() ? &session_->replies.output() : &set_aside_);

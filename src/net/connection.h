@@ -88,6 +88,7 @@ class Connection {
   void ShakeHands();
   void Receive();
   void ReceiveTlsEnd();
+  bool ShouldAwaitWrite() const;
   // Returns the bytes that have arrived, if any. Handles errors and the end of the input.
   std::string_view ReceiveInto(char* to, size_t room);
   void ReceiveWhileStalled();
@@ -142,6 +143,7 @@ class Connection {
   bool reading_ = false;
   bool writing_ = false;
   bool stalled_ = false;
+  bool awaits_write_ = false;  // the last Flush has kept replies for the write behind them
   bool input_ended_ = false;
   bool in_turns_ = false;        // it has joined the InputTurns
   bool awaits_turn_ = false;     // and is not read meanwhile

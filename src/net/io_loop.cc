@@ -74,6 +74,7 @@ IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials*
   stats_->MeasureRates(server->clock().BootNs());
   dispatcher_.SpillRepliesOf(this);
   intake_.wake = [this] { WakeByDescriptor(); };
+  dispatcher_.set_wake(intake_.wake);
   CHECK(base_ != nullptr);
   CHECK_MSG(wake_fd_ >= 0, "eventfd: out of descriptors");
   event_assign(&wake_event_, base_, wake_fd_, EV_READ | EV_PERSIST | EV_ET, &OnWake, this);
@@ -200,6 +201,7 @@ bool IoLoop::Step() {
 
 bool IoLoop::Turn(bool may_wait) {
   const bool has_more = !may_wait || !runnable_.empty() || !mail_.empty() ||
+                        (woken_here_ && dispatcher_.batches().LooksForCallers()) ||
                         dispatcher_.HasRunnableReads() ||
                         (http_ != nullptr && http_->HasRunnable());
   // What this thread has told itself is taken at once: replies, above all.
@@ -482,8 +484,9 @@ bool IoLoop::EndOfTurn() {
   LimitMemory();  // first: whoever waited behind a client that is closed may have its turn now
   dispatcher_.EndOfTurn();
   ArmDeadline();
-  const bool is_idle = dispatcher_.all_wait() && relay_.has_standby();
-  if (!is_idle) server_->replica().EndTurn(false);
+  const bool is_last = !dispatcher_.batches().OthersFollow();
+  const bool is_idle = is_last && dispatcher_.batches().all_wait() && relay_.has_standby();
+  if (is_last && !is_idle) server_->replica().EndTurn(false);
   SendReplies();
   ReportDrain();
   // This thread syncs the log itself. If the disk hangs, clients still need their timeouts.

@@ -357,6 +357,27 @@ Row Trial(const std::string& name, bool finds_work) {
           }};
 }
 
+// Slow batches of imaginary callers overlap until the node starts to hold. One of them never ends.
+void MakeCallersAbsent(server::GroupCommit* commit, int64_t now_ns) {
+  server::GroupCommit::Loop loop;
+  commit->Submitted(&loop, /*calls=*/1000, now_ns);
+  for (int64_t at_ns = now_ns; !commit->holds(); at_ns += 10 * kMs) {
+    commit->Submitted(&loop, /*calls=*/1, at_ns);
+    commit->Answered(loop, {.calls = 1, .writes = 1, .submitted_ns = at_ns - 40 * kMs}, 0, at_ns);
+  }
+}
+
+Row HeldBatch() {
+  return {"batch that is held for other callers", [](Cell& cell) {
+            Front& front = cell.cluster.front();
+            cell.Alone([&] { MakeCallersAbsent(&front.server().group_commit, front.BootNs()); },
+                       {cell.Write()},
+                       [&front](const Session& /*session*/) {
+                         return front.loop().dispatcher().batches().held_until_ns() != INT64_MAX;
+                       });
+          }};
+}
+
 template <class Enum>
 void AddRowsOf(std::vector<Row>* rows) {
   for (int value = 0; value <= UINT8_MAX; ++value) {
@@ -372,7 +393,7 @@ void AddRowsOf(const std::variant<States...>& /*any*/, std::vector<Row>* rows) {
 }  // namespace
 
 std::vector<Row> AllRows() {
-  std::vector<Row> rows = {Trial("trial", false), Trial("trial that fails", true)};
+  std::vector<Row> rows = {Trial("trial", false), Trial("trial that fails", true), HeldBatch()};
   AddRowsOf<WaitsFor>(&rows);
   AddRowsOf(waiting::State(), &rows);
   AddRowsOf<Outcome>(&rows);

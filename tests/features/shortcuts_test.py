@@ -47,7 +47,8 @@ CROSSED = {
                        "library-rewrites-its-state/instructions", "libraries-are-replaced",
                        "libraries-are-replaced/instructions"],
     "tombstone-compaction": ["delete-most", "delete-in-steps"],
-    "group-commit": ["many-writers", "writers-leave", "empty-polls"],
+    "group-commit": ["many-writers", "writers-leave", "empty-polls", "callers-on-one-connection",
+                     "callers-stop-writing", "uneven-pipelines"],
 }
 
 

@@ -32,7 +32,8 @@ class Client:
     """
 
     def __init__(self, node, timeout_s=REPLY_TIMEOUT_S, errors_as_text=False, **options):
-        self.connection = redis.Connection(HOST, node.port, socket_timeout=timeout_s, **options)
+        kind = redis.SSLConnection if "ssl_cert_reqs" in options else redis.Connection
+        self.connection = kind(host=HOST, port=node.port, socket_timeout=timeout_s, **options)
         self.errors_as_text = errors_as_text
 
     def __enter__(self):

@@ -334,6 +334,45 @@ def writers_leave(nodes):
     write_in_turns(nodes, [16, 1])
 
 
+def share_a_connection(nodes, calls):
+    """Each reply makes a caller send one of `calls`, or leave if that is None."""
+    nodes.start()
+    nodes.begin()
+    with Client(nodes.node, PATIENCE_S) as client:
+        for _ in range(waiting := 20):
+            client.send("INCR", "count")
+        for call in calls:
+            client.read()
+            if call:
+                client.send(*call)
+            waiting -= not call
+        for _ in range(waiting):
+            client.read()
+    nodes.run(gets(["count"]))
+
+
+@load
+def callers_on_one_connection(nodes):
+    share_a_connection(nodes, [("INCR", "count")] * 5000)
+
+
+@load
+def callers_stop_writing(nodes):
+    share_a_connection(
+        nodes, [("INCR", "count")] * 2000 + ([None] + [("GET", "count")] * 100) * 19)
+
+
+@load
+def uneven_pipelines(nodes):
+    """After a deep pipeline, the node expects many more calls than the next one brings."""
+    nodes.start()
+    nodes.begin()
+    with Client(nodes.node, PATIENCE_S) as client:
+        for depth in [500, 1, 1, 20, 1] * 40:
+            client.pipeline(*[("INCR", "count")] * depth)
+    nodes.run(gets(["count"]))
+
+
 def list_prefix(nodes, count):
     """Lists just often enough to start the index, and `count` times more once it is ready."""
     nodes.start(*SMALL_CACHES, "--key-index", "no" if nodes.without else "auto")

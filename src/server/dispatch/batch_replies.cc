@@ -218,12 +218,10 @@ void BatchReplies::Answer(Batches::Target& target, const replica::BatchReply& ba
   if (IsTry(*session, target.slot) &&
       waits_->TryEnded(session, batch.outcome, reply, &target.slot)) {
     if (session->waiter == nullptr) return;
-    group_commit_->Gone(&session->pace);
     session->replies.ReleasePushes();
     sessions_->MarkDirty(session);
     return;
   }
-  group_commit_->Answered(&session->pace);
   if (batch.outcome != BatchOutcome::kApplied) session->pipeline.RefuseWritesAfter(reply);
   if (session->closed()) return;
   if (session->transaction == nullptr || !session->transaction->ExecutesAt(target.slot.number())) {

@@ -11,7 +11,6 @@
 #include "server/dispatch/waits.h"
 #include "server/node/server.h"
 #include "server/routing/slot_router.h"
-#include "server/session/group_commit.h"
 #include "server/session/loop_sessions.h"
 #include "server/session/turn_clock.h"
 
@@ -26,12 +25,11 @@ inline constexpr std::string_view kUnknownOutcomeError =
 class BatchReplies {
  public:
   // The pointers outlive the object.
-  BatchReplies(Server* server, const TurnClock* turn, GroupCommit* group_commit,
-               LoopSessions* sessions, Batches* batches, PresenceReporter* presence, Waits* waits,
-               Executor* executor, Reads* reads, SlotRouter* router, LoopStats* stats)
+  BatchReplies(Server* server, const TurnClock* turn, LoopSessions* sessions, Batches* batches,
+               PresenceReporter* presence, Waits* waits, Executor* executor, Reads* reads,
+               SlotRouter* router, LoopStats* stats)
       : server_(server),
         turn_(turn),
-        group_commit_(group_commit),
         sessions_(sessions),
         batches_(batches),
         presence_(presence),
@@ -62,7 +60,6 @@ class BatchReplies {
 
   Server* const server_;
   const TurnClock* const turn_;
-  GroupCommit* const group_commit_;
   LoopSessions* const sessions_;
   Batches* const batches_;
   PresenceReporter* const presence_;

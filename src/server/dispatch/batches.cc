@@ -22,6 +22,8 @@ namespace {
 using replica::ItemKind;
 
 constexpr size_t kSpareLists = 8;
+// After this many batches in a row without a client that only reads, none is expected.
+constexpr uint32_t kBatchesOfAll = 16;
 
 // What else a command does is known before it runs, and has been looked at.
 std::optional<std::string_view> UserFor(const Session& session, const Command& command) {
@@ -124,7 +126,6 @@ void Batches::AddWait(const replica::WaitRequest& request, Target&& target) {
   Added(session.usage.argument_bytes, std::move(target));
 }
 
-// It takes no part in group commit, because its client may be gone.
 void Batches::AddAgain(const replica::Item& item, uint64_t bytes, Target&& target, Delay delay) {
   Answered(target);
   if (!Open(bytes, &target, delay)) return;
@@ -206,8 +207,9 @@ void Batches::BeginBatch() {
 }
 
 void Batches::Added(uint64_t bytes, Target&& target) {
-  // A client may send a write that is tried first, and close at once.
-  if (!target.session->closed()) group_commit_->Joined(&target.session->pace);
+  Session::InFlight& in_flight = target.session->in_flight;
+  joined_ += in_flight.heard_in == open_number_ &&
+             std::exchange(in_flight.joined_in, open_number_) != open_number_;
   Count(bytes, std::move(target), &open_);
   if (builder_.bytes() >= kMaxBatchBytes || builder_.count() >= kMaxBatchItems) Close();
 }
@@ -216,6 +218,7 @@ void Batches::Count(uint64_t bytes, Target&& target, Batch* batch) {
   ++target.session->in_flight.in_log;
   ++commands_;
   reads_ += target.read;
+  batch->writes += !target.read;
   const uint64_t counted = bytes + kCommandOverheadBytes;
   batch->counted_bytes += counted;
   bytes_ += counted;
@@ -229,7 +232,10 @@ void Batches::Count(uint64_t bytes, Target&& target, Batch* batch) {
 void Batches::EndOfTurn() {
   all_wait_ = false;
   if (builder_.count() == 0) return;
-  if (IsWorthASync(kEarlyBatchItems / 2) || !group_commit_->Waits(builder_.bytes())) Close();
+  if (IsWorthASync(kEarlyBatchItems / 2)) return Close();
+  held_until_ns_ =
+      group_commit_->HoldUntil(&loop_, open_.targets.size(), builder_.bytes(), turn_->boot_ns());
+  if (held_until_ns_ == 0) Close();
 }
 
 bool Batches::IsWorthASync(uint32_t items) const {
@@ -240,14 +246,19 @@ void Batches::Close() {
   if (builder_.count() == 0) return;
   if (before_batch_) before_batch_();
   const uint64_t ticket = next_ticket_++;
-  open_.ticket = last_write_ticket_ = ticket;
-  group_commit_->Closed(/*alone=*/write_batches_ == 0);
-  ++write_batches_;
-  all_wait_ = group_commit_->all_wait();
+  open_.ticket = ticket;
+  open_.submitted_ns = turn_->boot_ns();
+  held_until_ns_ = INT64_MAX;
+  const size_t calls = open_.targets.size();
+  batches_of_all_ = heard_ == joined_ ? std::min(batches_of_all_ + 1, kBatchesOfAll) : 0;
+  heard_ = joined_ = 0;
+  ++open_number_;
+  all_wait_ = ++write_batches_ == 1 && batches_of_all_ == kBatchesOfAll;
   // In the books before it is handed over: an answer may be under way at once.
   batches_.push_back(std::exchange(open_, Batch()));
   stats_->batches.Add(1);
   Submit(&builder_, /*vouches=*/true);
+  group_commit_->Submitted(&loop_, calls, turn_->boot_ns());
 }
 
 void Batches::Submit(replica::BatchBuilder* items, bool vouches) {
@@ -357,8 +368,11 @@ void Batches::Answered(const Target& target) {
 }
 
 void Batches::Answered(Batch* batch) {
-  if (batch->ticket == last_write_ticket_) group_commit_->LastAnswered();
-  if (batch->is_write) --write_batches_;
+  if (batch->is_write) {
+    --write_batches_;
+    group_commit_->Answered(loop_, {batch->targets.size(), batch->writes, batch->submitted_ns},
+                            open_.targets.size(), turn_->boot_ns());
+  }
   batch->answered = true;
   bytes_ -= batch->counted_bytes;
   batch->targets.clear();

@@ -21,11 +21,11 @@
 #include "machine/proposal.h"
 #include "replica/replica.h"
 #include "server/dispatch/late_writes.h"
+#include "server/node/group_commit.h"
 #include "server/node/key_profile.h"
 #include "server/node/queued_wait_ids.h"
 #include "server/node/stats.h"
 #include "server/polling/idle_writes.h"
-#include "server/session/group_commit.h"
 #include "server/session/session.h"
 #include "server/session/transaction.h"
 #include "server/session/turn_clock.h"
@@ -66,6 +66,8 @@ class Batches {
   struct Batch {
     uint64_t ticket = 0;
     int64_t start_ns = 0;
+    int64_t submitted_ns = 0;
+    uint32_t writes = 0;
     uint64_t counted_bytes = 0;
     std::vector<Target> targets;
     bool answered = false;
@@ -83,6 +85,7 @@ class Batches {
   Batches(replica::Replica* replica, replica::Lane lane, const TurnClock* turn,
           GroupCommit* group_commit, LoopStats* stats, QueuedWaitIds* wait_ids,
           const LateWrites* late_writes, Refuse refuse);
+  ~Batches() { group_commit_->Submitted(&loop_, 0, 0); }
 
   // The error for a write of this session, or nothing if it may enter the log. Every Add function
   // asks, and answers a write with the error instead of adding it.
@@ -137,8 +140,20 @@ class Batches {
 
   // Hands over the open batch, unless that is to wait for others (group_commit.h).
   void EndOfTurn();
+  // When a turn is due for the batch that is held, or INT64_MAX.
+  int64_t held_until_ns() const { return held_until_ns_; }
+  void set_wake(std::function<void()> wake) { loop_.wake = std::move(wake); }
+  // The session has sent a command of any kind.
+  void Heard(Session* session) {
+    heard_ += std::exchange(session->in_flight.heard_in, open_number_) != open_number_;
+  }
   // The turn has handed over the writes of all clients that have sent anything lately.
   bool all_wait() const { return all_wait_; }
+  // Another loop is about to submit a batch that should share the next sync.
+  bool OthersFollow() const { return group_commit_->IsReleasing(turn_->boot_ns()); }
+  // Whether to read the sockets before an answer that this thread has produced itself. Otherwise
+  // GroupCommit would never see the callers that arrive during the sync.
+  bool LooksForCallers() const { return open_number_ % 8 == 0 || group_commit_->expects_overlap(); }
 
   bool HasRoomForRead() const;
   // For a read that apply is likely to defer. Nobody knows beforehand how much memory its View will
@@ -188,10 +203,15 @@ class Batches {
 
   replica::BatchBuilder builder_;
   Batch open_;  // what is in builder_
+  GroupCommit::Loop loop_;
+  int64_t held_until_ns_ = INT64_MAX;
   bool all_wait_ = false;
-  std::deque<Batch> batches_;  // handed over, in order of tickets
+  uint64_t open_number_ = 1;
+  size_t heard_ = 0;             // sessions, since the last batch was submitted
+  size_t joined_ = 0;            // those of them that are in the open batch
+  uint32_t batches_of_all_ = 0;  // in a row, in which these were the same
+  std::deque<Batch> batches_;    // handed over, in order of tickets
   uint64_t next_ticket_ = 1;
-  uint64_t last_write_ticket_ = 0;
   uint64_t round_ = 0;
   uint64_t absences_ = 0;
   size_t write_batches_ = 0;  // unanswered ones

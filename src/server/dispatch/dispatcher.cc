@@ -22,8 +22,9 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       bytes_in_log_(&server->bytes_in_log, kInflightStepBytes),
       bytes_of_reads_(&server->bytes_of_reads, kInflightStepBytes),
       turn_(&server->clock()),
-      batches_(&server->replica(), lane, &turn_, &group_commit_, stats, &server->queued_wait_ids,
-               &late_writes_, std::bind_front(&BatchReplies::GiveUp, &batch_replies_)),
+      batches_(&server->replica(), lane, &turn_, &server->group_commit, stats,
+               &server->queued_wait_ids, &late_writes_,
+               std::bind_front(&BatchReplies::GiveUp, &batch_replies_)),
       presence_(server, lane, &turn_, &sessions_, &batches_, &pubsub_),
       pushes_(server, &batches_, &sessions_),
       pubsub_(
@@ -44,10 +45,10 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
               [this] { return reads_.RequestPermission(); }),
       waits_(server, &turn_, &sessions_, &executor_, &batches_, &presence_,
              [this] { return reads_.RequestPermission(); }),
-      reads_(server, lane, &limits_, &turn_, &group_commit_, &sessions_, &waits_, &executor_,
-             &batches_, &router_.slots(), stats),
-      batch_replies_(server, &turn_, &group_commit_, &sessions_, &batches_, &presence_, &waits_,
-                     &executor_, &reads_, &router_, stats) {
+      reads_(server, lane, &limits_, &turn_, &sessions_, &waits_, &executor_, &batches_,
+             &router_.slots(), stats),
+      batch_replies_(server, &turn_, &sessions_, &batches_, &presence_, &waits_, &executor_,
+                     &reads_, &router_, stats) {
   AddListener(&permissions_);
   AddListener(&presence_);
   AddListener(&pubsub_);
@@ -66,7 +67,6 @@ Dispatcher::~Dispatcher() = default;
 
 void Dispatcher::BeginTurn() {
   if (!turn_.Begin()) return;
-  group_commit_.TurnBegins(turn_.boot_ns());
   TakeLimits();
   router_.Refresh();
   late_writes_.BeginTurn();
@@ -138,11 +138,6 @@ void Dispatcher::StoreDeclaredSettings() {
   settings_loader_.Load(disk_threads(), &DeclaredSettings::Load);
 }
 
-void Dispatcher::Rest() {
-  turn_.End();
-  group_commit_.TurnEnds(server_->clock().BootNs());
-}
-
 int64_t Dispatcher::now_ms() {
   BeginTurn();
   return turn_.wall_ms();
@@ -194,7 +189,6 @@ void Dispatcher::Close(std::unique_ptr<Session> session) {
   Unregister(closed);
   waits_.Close(closed);
   router_.Close(*closed);
-  group_commit_.Gone(&closed->pace);
   sessions_.Keep(std::move(session));
 }
 

@@ -45,7 +45,6 @@
 #include "server/pubsub/tracking.h"
 #include "server/routing/slot_router.h"
 #include "server/session/event_listener.h"
-#include "server/session/group_commit.h"
 #include "server/session/loop_sessions.h"
 #include "server/session/open_transactions.h"
 #include "server/session/session.h"
@@ -95,11 +94,10 @@ class Dispatcher {
 
   // Hands over the batch, unless that is to wait for others (group_commit.h), and serves the reads.
   void EndOfTurn();
-  // The turn has handed over the writes of all clients that have sent anything lately: nothing is
-  // to be done before these are answered.
-  bool all_wait() const { return batches_.all_wait(); }
+  // `wake` makes this loop take a turn, when another loop has released the batch that it holds.
+  void set_wake(std::function<void()> wake) { batches_.set_wake(std::move(wake)); }
   // The loop has done what came of the turn, and waits for the next one, which has another time.
-  void Rest();
+  void Rest() { turn_.End(); }
   // Some parked reads or streams may run now: do not wait for events before the next turn.
   bool HasRunnableReads() const { return reads_.HasRunnable(); }
   // Other threads ring its bell when a read may continue. Connect that to the loop.
@@ -111,7 +109,7 @@ class Dispatcher {
   // The boot time at which a client's wait ends, or that of the batch; INT64_MAX: none does. A turn
   // is due then.
   int64_t next_deadline_ns() const {
-    return std::min({waits_.next_deadline_ns(), group_commit_.deadline_ns(),
+    return std::min({waits_.next_deadline_ns(), batches_.held_until_ns(),
                      write_gate_.deadline_ns(turn_.boot_ns()), router_.next_deadline_ns(),
                      races_.next_deadline_ns(), permissions_.deadline_ns(),
                      turn_.boot_ns() < window_poll_ns_ ? window_poll_ns_ : INT64_MAX});
@@ -269,7 +267,6 @@ class Dispatcher {
   bool reads_avoid_log_ = false;
   int64_t next_http_warning_ns_ = 0;
   TurnClock turn_;
-  GroupCommit group_commit_;
   DiskTask settings_loader_;
 
   WriteGate write_gate_{&server_->replica().space_limit(), &server_->replica().job_board(),

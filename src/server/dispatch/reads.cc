@@ -29,14 +29,13 @@ constexpr int64_t kOrdinaryReadNs = 200'000;
 }  // namespace
 
 Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const TurnClock* turn,
-             GroupCommit* group_commit, LoopSessions* sessions, Waits* waits, Executor* executor,
-             Batches* batches, const KnownSlots* slots, LoopStats* stats)
+             LoopSessions* sessions, Waits* waits, Executor* executor, Batches* batches,
+             const KnownSlots* slots, LoopStats* stats)
     : server_(server),
       replica_(&server->replica()),
       lane_(lane),
       limits_(limits),
       turn_(turn),
-      group_commit_(group_commit),
       sessions_(sessions),
       waits_(waits),
       executor_(executor),
@@ -349,7 +348,6 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, QueuedRead& r
     return true;
   }
   if (outcome == Executor::Outcome::kLater) {
-    group_commit_->Answered(&session->pace);
     Ended(session);
     return true;
   }
@@ -390,7 +388,6 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, QueuedRead& r
   }
   sessions_->CountReply(session, reply_bytes);
   executor_->NotifyMisses(*view, read.db, *read.command, args_);
-  group_commit_->Answered(&session->pace);
   sessions_->MarkDirty(session);
   Ended(session);
   return true;
@@ -411,7 +408,6 @@ void Reads::ServeTrial(const engine::View& view, QueuedRead& trial, int64_t sinc
   if (answered) {
     executor_->Count(*session, command, args_, reply, *clock_ns - start_ns);
     std::move(trial.slot).Fill(std::move(reply));
-    group_commit_->Answered(&session->pace);
     sessions_->MarkDirty(session);
   } else {
     if (runs) server_->idle_writes.RecordFailedTrial(trial.trial);

@@ -33,7 +33,6 @@
 #include "server/node/server.h"
 #include "server/offload/disk_task.h"
 #include "server/routing/known_slots.h"
-#include "server/session/group_commit.h"
 #include "server/session/loop_sessions.h"
 #include "server/session/queued_read.h"
 #include "server/session/turn_clock.h"
@@ -47,8 +46,8 @@ class Reads {
  public:
   // The pointers outlive the object.
   Reads(Server* server, replica::Lane lane, const Limits* limits, const TurnClock* turn,
-        GroupCommit* group_commit, LoopSessions* sessions, Waits* waits, Executor* executor,
-        Batches* batches, const KnownSlots* slots, LoopStats* stats);
+        LoopSessions* sessions, Waits* waits, Executor* executor, Batches* batches,
+        const KnownSlots* slots, LoopStats* stats);
 
   // The arguments are copied. The read gets the consistency that its session has chosen.
   void Add(QueuedRead&& read, commands::Args args);
@@ -122,7 +121,6 @@ class Reads {
   const replica::Lane lane_;
   const Limits* const limits_;
   const TurnClock* const turn_;
-  GroupCommit* const group_commit_;
   LoopSessions* const sessions_;
   Waits* const waits_;
   Executor* const executor_;

@@ -163,7 +163,7 @@ bool Dispatcher::RefuseLate(Session* session, const Command& command, bool write
 
 bool Dispatcher::Dispatch(Session* session, Args args) {
   BeginTurn();
-  group_commit_.Heard(&session->pace);
+  batches_.Heard(session);
   CHECK(!args.empty());
   if (session->is_dismissed()) [[unlikely]] {
     session->pipeline.has_effect

@@ -21,6 +21,7 @@
 #include "replica/replica.h"
 #include "server/node/audit_log.h"
 #include "server/node/clients.h"
+#include "server/node/group_commit.h"
 #include "server/node/held_writes.h"
 #include "server/node/monitors.h"
 #include "server/node/queued_wait_ids.h"
@@ -178,6 +179,7 @@ class Server {
   std::atomic<uint64_t> bytes_in_log{0};    // of unanswered commands that enter the log
   std::atomic<uint64_t> bytes_of_reads{0};  // of the other unanswered commands
   std::atomic<uint64_t> stream_places{0};
+  GroupCommit group_commit;
 
  private:
   replica::Replica* const replica_;

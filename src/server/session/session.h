@@ -19,7 +19,6 @@
 #include "config/staleness.h"
 #include "engine/core/events.h"
 #include "server/session/client_port.h"
-#include "server/session/group_commit.h"
 #include "server/session/pipeline.h"
 #include "server/session/queued_read.h"
 #include "server/session/quirks.h"
@@ -101,9 +100,9 @@ class Session {
     std::vector<std::string> certified_names;
     // Who it is; null: `default`, without having logged in.
     std::shared_ptr<const commands::User> user;
-    uint64_t users_version = 0;  // as of which `user` is
-    uint64_t cleared = 0;        // as of which that user may do everything; 0: it may not
-    uint64_t catch_up = 0;       // the request that its refusal waits for, or 0
+    uint64_t users_version = 0;      // as of which `user` is
+    uint64_t cleared = 0;            // as of which that user may do everything; 0: it may not
+    uint64_t catch_up = 0;           // the request that its refusal waits for, or 0
     uint64_t catch_up_bytes_in = 0;  // the last such request covers this much of its input
     // Whom the AUTH or HELLO that is about to run logs in, if that is known (WouldRefuseLogin).
     std::shared_ptr<const commands::User> verified;
@@ -135,6 +134,8 @@ class Session {
     uint32_t view_credit = 64;      // see Batches::TakeViewCredit
     uint64_t bytes_in_log = 0;      // what they count for
     uint64_t logged_slots_end = 0;  // no later slot has been in the log
+    uint64_t heard_in = 0;          // the loop's last batch during which it sent a command
+    uint64_t joined_in = 0;         // the last one that had a command of it
     bool reads_parked = false;      // some of reads_queued wait until replies have drained
     bool awaits_watch = false;      // one of its reads may be a WATCH
     bool has_trial = false;         // its only read is a write that may still enter the log
@@ -263,8 +264,7 @@ class Session {
   bool cut_off = false;
   // The loop that it belongs to, once that has taken a command of it.
   Published<const LoopSessions*> home{nullptr};
-  bool dirty = false;        // LoopSessions has it among those with something to send
-  GroupCommit::Client pace;  // how soon it comes back
+  bool dirty = false;  // LoopSessions has it among those with something to send
 
  private:
   const uint64_t id_;

@@ -81,7 +81,7 @@ class PipeliningTest : public LoopTest {
       cost.read_rounds += replica_.asked() > 0 ? 1 : 0;
       replica_.ApplyAll();
       while (replica_.asked() > 0) replica_.Permit(true);
-      clock_.Advance(kAnswerNs / 1'000'000);  // no batch waits for other clients any more
+      clock_.Advance(3);  // no batch waits for other clients any more
     }
     replies_ += client.Received();
     return cost;
