@@ -153,7 +153,9 @@ class Batches {
   bool OthersFollow() const { return group_commit_->IsReleasing(turn_->boot_ns()); }
   // Whether to read the sockets before an answer that this thread has produced itself. Otherwise
   // GroupCommit would never see the callers that arrive during the sync.
-  bool LooksForCallers() const { return open_number_ % 8 == 0 || group_commit_->expects_overlap(); }
+  bool LooksForCallers() const {
+    return open_number_ % 16 == 0 || group_commit_->expects_overlap();
+  }
 
   bool HasRoomForRead() const;
   // For a read that apply is likely to defer. Nobody knows beforehand how much memory its View will

@@ -29,14 +29,13 @@ constexpr double kMinGain = 1.03;
 }  // namespace
 
 int64_t GroupCommit::HoldUntil(Loop* loop, size_t calls, size_t bytes, int64_t now_ns) {
+  if (!holds_ || bytes > kMaxGatheredBytes) return 0;
   const MutexLock lock(mutex_);
-  if (!holds_ || release_end_ns_ != 0 || bytes > kMaxGatheredBytes ||
-      batch_ns_ > kMaxGatheredBatchNs)
-    return 0;
+  if (release_end_ns_ != 0 || batch_ns_ > kMaxGatheredBatchNs) return 0;
   if (holders_.empty()) held_since_ns_ = now_ns;
   if (loop->held_calls == 0) holders_.push_back(loop);
   held_calls_ += calls - std::exchange(loop->held_calls, calls);
-  callers_ = std::max(callers_, held_calls_ + calls_in_flight_);
+  callers_ = std::max<size_t>(callers_, held_calls_ + calls_in_flight_);
   // A client that needs longer than a batch takes is better off with two groups.
   const int64_t patience_ns = std::max(batch_ns_, kMinPatienceNs);
   const int64_t end_ns = std::min(held_since_ns_ + 3 * patience_ns,
@@ -69,7 +68,7 @@ void GroupCommit::Answered(const Loop& loop, const Answer& answer, size_t open_c
                            int64_t now_ns) {
   const MutexLock lock(mutex_);
   const size_t calls = held_calls_ - loop.held_calls + open_calls + calls_in_flight_;
-  callers_ = std::max(callers_, calls);
+  callers_ = std::max<size_t>(callers_, calls);
   calls_in_flight_ -= answer.calls;
   has_overlapped_ = calls > answer.calls;
   window_.overlaps += has_overlapped_;
@@ -83,16 +82,6 @@ void GroupCommit::Answered(const Loop& loop, const Answer& answer, size_t open_c
   } else if (now_ns - window_.start_ns >= WindowNs()) {
     EndWindow(now_ns);
   }
-}
-
-bool GroupCommit::expects_overlap() const {
-  const MutexLock lock(mutex_);
-  return has_overlapped_ || (holds_ && callers_ > 1);
-}
-
-bool GroupCommit::holds() const {
-  const MutexLock lock(mutex_);
-  return holds_;
 }
 
 int64_t GroupCommit::WindowNs() const {

@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "base/mutex.h"
+#include "base/published.h"
 
 namespace metastore::server {
 
@@ -52,8 +53,8 @@ class GroupCommit {
   // `open_calls` are those in the loop's open batch.
   void Answered(const Loop& loop, const Answer& answer, size_t open_calls, int64_t now_ns);
   // Whether calls are likely to arrive while a batch is synced.
-  bool expects_overlap() const;
-  bool holds() const;
+  bool expects_overlap() const { return has_overlapped_ || (holds_ && callers_ > 1); }
+  bool holds() const { return holds_; }
 
  private:
   struct Window {
@@ -67,19 +68,19 @@ class GroupCommit {
   int64_t WindowNs() const REQUIRES(mutex_);
   void Decide(bool holding_pays, int64_t now_ns) REQUIRES(mutex_);
 
-  mutable Mutex mutex_;
-  size_t callers_ GUARDED_BY(mutex_) = 0;
+  Mutex mutex_;  // the Published members change only under it too
+  Published<size_t> callers_{0};
   size_t held_calls_ GUARDED_BY(mutex_) = 0;
   size_t calls_in_flight_ GUARDED_BY(mutex_) = 0;
   std::vector<Loop*> holders_ GUARDED_BY(mutex_);
   std::atomic<int64_t> release_end_ns_ = 0;  // 0 again when all holders have submitted
   int64_t held_since_ns_ GUARDED_BY(mutex_) = 0;
   int64_t answered_ns_ GUARDED_BY(mutex_) = 0;
-  bool has_overlapped_ GUARDED_BY(mutex_) = false;  // at that answer
-  int64_t batch_ns_ GUARDED_BY(mutex_) = 0;         // from submission to answer, smoothed
+  Published<bool> has_overlapped_{false};    // at that answer
+  int64_t batch_ns_ GUARDED_BY(mutex_) = 0;  // from submission to answer, smoothed
 
   bool holding_pays_ GUARDED_BY(mutex_) = false;
-  bool holds_ GUARDED_BY(mutex_) = false;  // differs from holding_pays_ during a trial
+  Published<bool> holds_{false};      // differs from holding_pays_ during a trial
   int trust_ GUARDED_BY(mutex_) = 0;  // rises when the callers come back in time, and falls if not
   Window window_ GUARDED_BY(mutex_);
   double usual_rate_ GUARDED_BY(mutex_) = 0;  // of the last window that was no trial
