@@ -17,3 +17,10 @@ instructions-test: instructions-tools
 	set -o pipefail; METASTORE=$(BUILD)/metaStore $(COUNT_INSTRUCTIONS) --no-caches --check $(LOADS) $(ARGS) \
 	  | tee $(BUILD)/$@.log
 	@python3 tools/skips.py $(BUILD)/$@.log
+
+## instructions-release-test: Fails if a load takes over 2% more instructions than with the previous
+##   release, unless bench/instructions/rises.py states the gain.
+.PHONY: instructions-release-test
+instructions-release-test: instructions-tools
+	+@$(AGAIN) $(RELEASE_$(PREVIOUS_RELEASE))
+	METASTORE=$(BUILD)/metaStore $(COUNT_INSTRUCTIONS) --no-caches --against $(RELEASE_$(PREVIOUS_RELEASE)) $(LOADS)

@@ -8,7 +8,7 @@ import sys
 from collections.abc import Mapping
 from pathlib import Path
 
-from . import budgets, report
+from . import budgets, report, rises
 from .budgets import Figures
 from .client import Failed
 from .count import count
@@ -29,6 +29,8 @@ def parse_arguments() -> argparse.Namespace:
     mode = parser.add_mutually_exclusive_group()
     mode.add_argument("--record", action="store_true", help="store the counts as the budgets")
     mode.add_argument("--check", action="store_true", help="fail if a count exceeds its budget")
+    mode.add_argument("--against", type=Path, metavar="PATH",
+                      help="fail if a load takes more instructions than with this metaStore")
     arguments = parser.parse_args()
     if unknown := [name for name in arguments.loads if name not in LOADS]:
         parser.error(f"unknown load {unknown[0]}; the loads are {', '.join(LOADS)}")
@@ -90,6 +92,23 @@ def check(server: Program, figures: Mapping[str, Figures], allowed: Mapping[str,
     print("All counts are within their budgets.")
 
 
+def compare(server: Program, released: Program, figures: Mapping[str, Figures]) -> None:
+    """As with the budgets, a load fails only if two counts are over."""
+    failures = []
+    for name in figures:
+        now, before = (each["instructions"]
+                       for each in (figures[name], count(released, LOADS[name]).figures))
+        if not rises.is_allowed(name, now, before):
+            now = min(now, count(server, LOADS[name]).figures["instructions"])
+        print(f"{name}: {now:,} instructions, {now / before - 1:+.1%} against {before:,}",
+              flush=True)
+        if not rises.is_allowed(name, now, before):
+            failures.append(name)
+    if failures:
+        raise Failed(f"{', '.join(failures)} rose against {released.binary}. Find the cause with "
+                     "--profile, or state the gain for users in bench/instructions/rises.py.")
+
+
 def main() -> None:
     arguments = parse_arguments()
     server = find_server(simulates_caches=not arguments.no_caches)
@@ -105,6 +124,9 @@ def main() -> None:
         budgets.record(figures)
     if arguments.check:
         check(server, figures, allowed)
+    if arguments.against:
+        released = existing(arguments.against, "run make instructions-release-test")
+        compare(server, dataclasses.replace(server, binary=released), figures)
 
 
 if __name__ == "__main__":

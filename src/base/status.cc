@@ -52,8 +52,8 @@ std::string_view CodeName(Code code) {
   return "Unknown";
 }
 
-Status::Status(Code code, std::string message)
-    : code_(code), message_(new std::string(std::move(message))) {}
+Status::Status(Code code, std::string message, uint8_t subcode)
+    : code_(code), subcode_(subcode), message_(new std::string(std::move(message))) {}
 
 void Status::DeleteMessage::operator()(const std::string* message) const { delete message; }
 

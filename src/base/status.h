@@ -49,10 +49,11 @@ class [[nodiscard]] Status {
  public:
   Status() = default;
   explicit Status(Code code) : code_(code) {}
-  Status(Code code, std::string message);
+  // `subcode` refines the code for a higher layer: it is a resp::Cause.
+  Status(Code code, std::string message, uint8_t subcode = 0);
   Status(const Status& other) : code_(other.code_) {
     if (other.message_ != nullptr) [[unlikely]] {
-      *this = Status(other.code_, *other.message_);
+      *this = Status(other.code_, *other.message_, other.subcode_);
     }
   }
   Status(Status&&) = default;
@@ -70,6 +71,7 @@ class [[nodiscard]] Status {
 
   bool ok() const { return code_ == Code::kOk; }
   Code code() const { return code_; }
+  uint8_t subcode() const { return subcode_; }
   const std::string& message() const;
   std::string ToString() const;
 
@@ -79,6 +81,7 @@ class [[nodiscard]] Status {
   };
 
   Code code_ = Code::kOk;
+  uint8_t subcode_ = 0;
   // Most statuses have none, and then cost next to nothing to make, move and destroy.
   std::unique_ptr<const std::string, DeleteMessage> message_;
 };

@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include "resp/refusal.h"
+
 namespace metastore::client {
 namespace {
 
@@ -9,8 +11,7 @@ namespace {
 constexpr int64_t kMemberProbeMs = 2000;
 
 bool LacksQuorum(const Status& status) {
-  return status.message().starts_with("CLUSTERDOWN") ||
-         status.message().starts_with("UNKNOWNOUTCOME");
+  return resp::Refusal::Of(status).row().retry == resp::Retry::kOnAnyNode;
 }
 
 }  // namespace

@@ -27,6 +27,7 @@
 #include "engine/core/save_point.h"
 #include "engine/core/uncharged.h"
 #include "engine/reads/disk_wait.h"
+#include "resp/refusal.h"
 #include "resp/value.h"
 #include "script/heap_loan.h"
 #include "script/pinned_program.h"
@@ -82,8 +83,8 @@ constexpr std::string_view kWriteInReadOnly =
 // The refusal is a status and not a reply, so that ONCE can tell it from a script's own error.
 Status CheckSpace(const engine::Txn& txn, const auto& flags) {
   if (!flags.declared || flags.no_writes || flags.allow_oom) return Status::Ok();
-  if (RulesOf(txn).out_of_memory) return errors::Custom(engine::kOutOfMemoryError);
-  return RulesOf(txn).low_disk ? errors::Limit(std::string(kDiskFullError)) : Status::Ok();
+  if (RulesOf(txn).out_of_memory) return resp::kOverMaxMemory.ToStatus();
+  return RulesOf(txn).low_disk ? resp::kDiskFull.ToStatus(Code::kLimit) : Status::Ok();
 }
 
 // `reply` is the error with which a limit has stopped the script.
@@ -188,8 +189,7 @@ class Scripting::Caller final : public Host {
       if (std::string_view rest = *out; DryRun::active()) resp::TakeEncoded(&rest);
       return answer;
     } catch (const unwind::MemoryExceeded&) {
-      out->clear();
-      resp::Writer(out, protocol).Error("OOM the script exceeds command-memory");
+      *out = resp::Refusal{resp::Cause::kOtherMemory, "the script exceeds command-memory"}.Reply();
       return Answer::kStop;
     } catch (const unwind::CommandStopped& exceeded) {
       out->clear();
@@ -379,7 +379,7 @@ class Scripting::Caller final : public Host {
       WriteRules& rules = RulesOf(write_->txn());
       if (rules.out_of_memory || (rules.low_disk && NeedsDiskSpace(*spec))) {
         rules.refused_script = !has_effects_;
-        return std::string(rules.out_of_memory ? engine::kOutOfMemoryError : kDiskFullError);
+        return (rules.out_of_memory ? resp::kOverMaxMemory : resp::kDiskFull).Line();
       }
     }
     if (view_.machine_version() < engine::kCurrentRedis && HasBlockOption(*spec, args)) {
@@ -606,7 +606,7 @@ Status Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const sc
     // Redis has no such limit, so it undoes a transaction instead of splitting it.
     const bool is_refused = rules.low_disk && rules.refused_script && (*reply.out())[start] == '-';
     if (is_refused || (must_not_grow && types::LogicalBytes(ctx.txn()) > bytes_before)) {
-      return errors::Limit(std::string(kDiskFullError));
+      return resp::kDiskFull.ToStatus(Code::kLimit);
     }
     save_point.Keep();
   } else if (is_current && !MemoryBudget::CurrentIsExceeded()) {

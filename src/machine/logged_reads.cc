@@ -7,6 +7,7 @@
 #include "commands/core/notify.h"
 #include "engine/txn_history.h"
 #include "machine/state_machine.h"
+#include "resp/refusal.h"
 #include "types/core/key_uses.h"
 
 namespace metastore::replica {
@@ -54,10 +55,11 @@ void StateMachine::RunOrDefer(const Item& item, const commands::CommandSpec& spe
   out->resize(start);
   if (may_defer) deferred_ = engine_->NewTxnView();
   if (deferred_ == nullptr) {
-    return resp::Writer(out, item.protocol)
-        .Error(
-            "OOM pipelined reads that are not answered yet hold half of command-memory; send the "
-            "command again");
+    constexpr resp::Refusal kRefusal = {
+        resp::Cause::kUnansweredReads,
+        "pipelined reads that are not answered yet hold half of command-memory",
+        "send the command again"};
+    return resp::Writer(out, item.protocol).Error(kRefusal.Line());
   }
   BatchBuilder again;
   again.Add(item.kind, item.protocol, item.db, item.args);

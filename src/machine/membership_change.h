@@ -8,6 +8,7 @@
 
 #include "base/status.h"
 #include "raft/types.h"
+#include "resp/refusal.h"
 
 namespace metastore::replica {
 
@@ -26,6 +27,11 @@ struct MembershipChange {
   // Hand leadership to this node; 0: to any. Stands alone.
   std::optional<raft::NodeId> transfer = {};
 };
+
+inline constexpr resp::Refusal kChangeTimedOut = {resp::Cause::kUnknownOutcome, "no quorum in time",
+                                                  "the change may still happen"};
+inline constexpr resp::Refusal kChangeHadNoLeader = {resp::Cause::kClusterDown, "no leader in time",
+                                                     "nothing was changed"};
 
 // What came of it.
 struct ChangeResult {

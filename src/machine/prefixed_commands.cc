@@ -19,6 +19,7 @@
 #include "engine/core/released_versions.h"
 #include "machine/prefix.h"
 #include "machine/state_machine.h"
+#include "resp/refusal.h"
 
 namespace metastore::replica {
 namespace {
@@ -42,12 +43,13 @@ uint64_t Fingerprint(const Item& item, CommandFinder find, uint64_t hash) {
 // expected to outwait or repair. Such a command does not use up its token.
 bool IsRefusal(const Status& status, const engine::Txn& txn) {
   if (status.ok()) return false;
-  const std::string& message = status.message();
-  if (IsKillOrTimeout(message)) return txn.machine_version() >= engine::kEqualRoutes;
+  using enum resp::Cause;
+  const resp::Refusal refusal = resp::Refusal::Of(status);
+  const resp::Cause cause = refusal.cause;
+  if (IsKillOrTimeout(refusal)) return txn.machine_version() >= engine::kEqualRoutes;
   if (status.code() == Code::kLimit && txn.machine_version() >= engine::kBacklogs) return true;
-  if (message.starts_with("NOPERM ")) return txn.machine_version() >= engine::kNameIndex;
-  return message.starts_with("OOM ") || message.starts_with("NOSCRIPT ") ||
-         message.starts_with("READONLY ") || message == commands::errors::EntryTooLarge().message();
+  if (cause == kNoPermission) return txn.machine_version() >= engine::kNameIndex;
+  return refusal.is_oom() || cause == kNoScript || cause == kReadOnly || cause == kEntryTooLarge;
 }
 
 void AppendError(const Status& status, std::string* out) {
@@ -177,8 +179,10 @@ void StateMachine::RunStoredRead(const Item& item, const CommandSpec& spec, size
     std::ignore = commands::RunWhole(spec, context, item.args, item.protocol, earlier_bytes, out);
   } catch (const unwind::MemoryExceeded&) {
     out->resize(start);
-    AppendError(
-        commands::errors::Custom("OOM the read exceeds command-memory; read less at a time"), out);
+    AppendError(resp::Refusal{resp::Cause::kOtherMemory, "the read exceeds command-memory",
+                              "read less at a time"}
+                    .ToStatus(),
+                out);
   }
 }
 

@@ -15,6 +15,7 @@
 #include "engine/core/uncharged.h"
 #include "machine/prefix.h"
 #include "machine/state_machine.h"
+#include "resp/refusal.h"
 #include "types/core/watch.h"
 
 namespace metastore::replica {
@@ -57,7 +58,7 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
     return reply.Error(std::string(kDiscarded) + commands::errors::ReadOnly().message());
   }
   if (commands::RulesOf(txn).out_of_memory && HasCommandWith(commands::kDenyOom, transaction)) {
-    return reply.Error(std::string(kDiscarded).append(engine::kOutOfMemoryError));
+    return reply.Error(std::string(kDiscarded) + resp::kOverMaxMemory.Line());
   }
   if (!WatchesHold(transaction.args[0])) return reply.NullArray();
   const CommandTotals before = totals_;

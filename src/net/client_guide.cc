@@ -142,10 +142,10 @@ void ClientGuide::Release(Connections connections) {
     const bool uses_data =
         last != nullptr && last->spec->handler.local == nullptr && !session.max_staleness;
     const bool only_subscribes =
-        session.listening.subscriptions() > 0 && !uses_data && !session.pipeline.has_written;
+        session.listening.subscriptions() > 0 && !uses_data && !session.pipeline.has_written();
     if (session.usage.created_ms > connected_by_ms && !only_subscribes) continue;
     const bool must_leave = was_master && session.identity.port == server::ClientPort::kRedis &&
-                            (uses_data || session.pipeline.has_written);
+                            (uses_data || session.pipeline.has_written());
     connection->ReleaseIfListening(must_leave);
   }
 }

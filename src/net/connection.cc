@@ -14,7 +14,8 @@
 #include "base/queue_bytes.h"
 #include "commands/core/errors.h"
 #include "net/io_loop.h"
-#include "server/offload/disk_readers.h"
+#include "resp/refusal.h"
+#include "server/node/disk_readers.h"
 
 namespace metastore::net {
 namespace {
@@ -190,7 +191,7 @@ void Connection::Receive() {
     if (closed()) return;
     if (!session_->close_after_reply) input_.Append(bytes.substr(consumed));
     // On a busy connection, Flush may never find the socket empty.
-    if (!session_->pipeline.refusal.empty()) ReviewRefusal(bytes.size() < kSmallRequestBytes);
+    if (session_->pipeline.refusal() != nullptr) ReviewRefusal(bytes.size() < kSmallRequestBytes);
   }
   if (is_short && !in_turns_) input_.Shrink();
   Publish();
@@ -336,7 +337,7 @@ void Connection::ReviewRefusal(bool socket_was_emptied) {
   if (refusal_ends_at_ == 0)
     refusal_ends_at_ = session_->usage.bytes_in + unread + kRefusedAheadBytes;
   if (unread + unparsed > 0 && session_->usage.bytes_in - unparsed < refusal_ends_at_) return;
-  session_->pipeline.refusal = {};
+  session_->pipeline.EndRefusal();
   refusal_ends_at_ = 0;
 }
 
@@ -386,7 +387,7 @@ bool Connection::WaitsForReader() const {
 bool Connection::MustReadAhead() const {
   // Most first tries succeed at once, so little is read behind one.
   if (session_->waiter != nullptr && backlog_.bytes() < kSmallBacklogBytes) return true;
-  return session_->usage.blocked || session_->pipeline.waits_for == server::WaitsFor::kPause ||
+  return session_->usage.blocked || session_->pipeline.waits_for() == server::WaitsFor::kPause ||
          RunsScript(*session_) || WaitsForReader();
 }
 
@@ -469,8 +470,8 @@ size_t Connection::Parse(std::string_view bytes) {
         session_->close_after_reply = true;
         break;
       case resp::Parser::Result::kCommand:
-        session_->pipeline.input_is_drained = done + consumed == bytes.size() && backlog_.empty();
-        if (!dispatcher.Dispatch(session_.get(), args)) {
+        if (!dispatcher.Dispatch(session_.get(), args,
+                                 /*is_last=*/done + consumed == bytes.size() && backlog_.empty())) {
           // The parser reads the command once more when it can be taken.
           Stall();
           return done;
@@ -552,7 +553,7 @@ bool Connection::Spill() {
 // would come back during its sync, and form a second group. While the node holds its batches, they
 // come back in time to join that sync, which is better still.
 bool Connection::ShouldAwaitWrite() const {
-  return session_->pipeline.waits_for == server::WaitsFor::kReads && !session_->has_reads() &&
+  return session_->pipeline.waits_for() == server::WaitsFor::kReads && !session_->has_reads() &&
          unread_bytes() < kMaxKeptReplyBytes && !loop_->server().group_commit.holds();
 }
 
@@ -560,10 +561,10 @@ void Connection::Flush() {
   if (closed()) return;
   const int64_t now_ms = loop_->dispatcher().now_ms();
   // Before the errors leave, because the client may answer them with a new attempt.
-  if (!session_->pipeline.refusal.empty()) ReviewRefusal(/*socket_was_emptied=*/false);
-  const bool ends_pipeline = session_->pipeline.has_effect && IsPipelineAnswered(now_ms);
+  if (session_->pipeline.refusal() != nullptr) ReviewRefusal(/*socket_was_emptied=*/false);
+  const bool ends_pipeline = session_->pipeline.has_effect() && IsPipelineAnswered(now_ms);
   awaits_write_ = stalled_ && !awaits_write_ && ShouldAwaitWrite();
-  const bool held = awaits_write_ || session_->pipeline.hold != server::Hold::kNone;
+  const bool held = awaits_write_ || session_->pipeline.hold() != server::Hold::kNone;
   if (unread_bytes() > 0 && !held) {
     const ssize_t sent = sender_.Send(
         fd_, tls_.get(), set_aside_.empty() ? &session_->replies.output() : &set_aside_);
@@ -575,7 +576,7 @@ void Connection::Flush() {
     }
   }
   if (ends_pipeline && unread_bytes() == 0) {
-    session_->pipeline.has_effect = false;
+    session_->pipeline.OnAnswered();
     pipeline_began_at_ = session_->usage.bytes_in;
   }
   CountUnsent();
@@ -647,8 +648,8 @@ void Connection::ReleaseIfListening(bool regardless) {
 }
 
 void Connection::ReleaseIfWriting() {
-  if (!session_->pipeline.has_written && !session_->login.is_shard) return;
-  if (loop_->dispatcher().batches().IsOutdated(*session_)) Dismiss(server::kWasAwayCause);
+  if (!session_->pipeline.has_written() && !session_->login.is_shard) return;
+  if (loop_->dispatcher().batches().IsOutdated(*session_)) Dismiss(resp::kWasAway.reason);
 }
 
 bool Connection::IsIdle() const {
@@ -657,11 +658,11 @@ bool Connection::IsIdle() const {
 
 bool Connection::IsInsideWrite() const {
   using enum server::WaitsFor;
-  if (!session_->pipeline.has_written || session_->usage.blocked ||
-      session_->pipeline.waits_for == kPause)
+  if (!session_->pipeline.has_written() || session_->usage.blocked ||
+      session_->pipeline.waits_for() == kPause)
     return false;
-  return session_->pipeline.in_write_pipeline || session_->in_flight.has_trial ||
-         session_->pipeline.hold != server::Hold::kNone;
+  return session_->pipeline.in_write_pipeline() || session_->in_flight.has_trial ||
+         session_->pipeline.hold() != server::Hold::kNone;
 }
 
 void Connection::Sweep(int64_t now_ms) {
@@ -704,7 +705,7 @@ void Connection::Sweep(int64_t now_ms) {
   // Whoever waits for a reply, for messages or for what MONITOR shows has nothing to say.
   if (session_->replies.has_slots() || session_->listening.subscriptions() > 0 ||
       session_->listening.monitor || session_->sync.is_streaming || sender_.waits_for_disk() ||
-      awaits_turn_ || session_->pipeline.waits_for == server::WaitsFor::kIntake) {
+      awaits_turn_ || session_->pipeline.waits_for() == server::WaitsFor::kIntake) {
     busy_ms_ = now_ms;
   }
   const int64_t silent_since_ms = std::max<int64_t>(session_->usage.last_command_ms, busy_ms_);
@@ -716,7 +717,7 @@ void Connection::Sweep(int64_t now_ms) {
 }
 
 void Connection::Publish() {
-  if (input_.empty() && backlog_.empty()) session_->pipeline.in_write_pipeline = false;
+  if (input_.empty() && backlog_.empty()) session_->pipeline.OnInputParsed();
   if (in_turns_) [[unlikely]] {
     ReviewTurn(loop_->dispatcher().now_ms());
   }

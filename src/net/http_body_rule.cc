@@ -10,6 +10,7 @@
 #include "net/http_key.h"
 #include "net/io_loop.h"
 #include "net/keys/query.h"
+#include "resp/refusal.h"
 
 namespace metastore::net {
 namespace {
@@ -40,7 +41,7 @@ std::optional<BodyRule> RuleWithoutPermission(IoLoop* loop, const HttpPeer& peer
         server::Session client(0, server::SessionKind::kHttp, loop->dispatcher().now_ms());
         client.identity.peer_address = peer.address;
         loop->server().RecordRefusal(client, ReasonOf(verdict), "toplevel", object, user->name());
-        return HttpResponse::OfCommandError("NOPERM " + why);
+        return HttpResponse::Of({resp::Cause::kNoPermission, why});
       }};
 }
 

@@ -17,6 +17,7 @@
 #include "replica/catch_up.h"
 #include "replica/may_stop.h"
 #include "replica/patience.h"
+#include "resp/refusal.h"
 #include "resp/value.h"
 #include "server/dispatch/local_reads.h"
 #include "server/report/overview.h"
@@ -87,8 +88,8 @@ void HttpExchange::Route() {
   const HttpTarget target = RoutedTarget(request_.method, request_.target);
   const std::string_view route = target.route();
   if (http_->stopping() && route != kLiveRoute) {
-    return Finish(
-        503, target.is_commands() ? "CLUSTERDOWN shutting down; nothing was run" : "shutting down");
+    constexpr resp::Refusal kStop = {resp::Cause::kClusterDown, "shutting down", "nothing was run"};
+    return Finish(503, target.is_commands() ? kStop.Line() : std::string(kStop.reason));
   }
   if (IsBrowserAtRoot(request_, target)) return Finish(RedirectToStatusPage());
   server::Dispatcher& dispatcher = loop_->dispatcher();
@@ -112,7 +113,7 @@ void HttpExchange::Route() {
   }
   if (target.is_status()) return RouteStatus(route);
   if (!request_.is_read() && caller_->absences < dispatcher.batches().absences()) {
-    return Finish(HttpResponse::OfCommandError(server::kWasAwayError));
+    return Finish(HttpResponse::Of(resp::kWasAway));
   }
   if (route.starts_with(kMembersPrefix)) return RouteMember(route.substr(kMembersPrefix.size()));
   if (target.is_keys_api()) return RouteKeysApi(route.substr(kKeysRoute.size()), target.query());
@@ -208,8 +209,8 @@ void HttpExchange::RouteKeysApi(std::string_view path, std::string_view query) {
 
 void HttpExchange::EnterRoute() {
   if (!users_were_known_) {
-    return Finish(HttpResponse::OfCommandError(
-        replica::WithActualCause(server::kUsersUnknownError, loop_->server().replica().Info())));
+    return Finish(
+        HttpResponse::Of(replica::WithActualCause(resp::kUsersUnknown, loop_->server().replica())));
   }
   if (TakeToken()) step_ = Step::kInRoute;
 }
@@ -324,8 +325,8 @@ void HttpExchange::ChangeMembership() {
   const bool adds = request_.method == "POST";
   if (access_.has_foreign_origin) return Finish(ForeignOriginRefusal());
   if (!users_were_known_) {
-    return Finish(503, replica::WithActualCause(server::kUsersUnknownError,
-                                                loop_->server().replica().Info()));
+    return Finish(503,
+                  replica::WithActualCause(resp::kUsersUnknown, loop_->server().replica()).Line());
   }
   if (!Require({"raft", adds ? "add" : "remove", std::to_string(member_)})) return;
   if (request_.is_conditional())
@@ -414,7 +415,7 @@ server::Session& HttpExchange::OpenSession() {
       loop_->server().clients().NextId(), server::SessionKind::kHttp, loop_->dispatcher().now_ms());
   session_->set_owner(caller_);
   session_->login.user = access_.user;
-  session_->pipeline.absences = caller_->absences;
+  session_->pipeline.OnPresent(caller_->absences);
   session_->identity.fd = caller_->fd();
   session_->identity.has_hung_up = &HasHungUp;
   session_->identity.peer_address = caller_->peer().address;
@@ -435,8 +436,8 @@ void HttpExchange::CheckDeadline() {
   if (http_->NowMs() < deadline_ms_) return;
   if (step_ == Step::kProbe) return FinishProbe(false);
   if (http_->NowMs() < http_->get_served_ms() + loop_->server().PatienceMs()) return;
-  Finish(HttpResponse::OfCommandError(
-      replica::WithActualCause(server::kNotAppliedError, loop_->server().replica().Info())));
+  Finish(
+      HttpResponse::Of(replica::WithActualCause(resp::kWriteTimedOut, loop_->server().replica())));
 }
 
 void HttpExchange::OnReply() {
@@ -495,7 +496,7 @@ std::unique_ptr<engine::View> HttpExchange::NewView() {
   if (max_staleness_ != server::kAnyStaleness) {
     staleness_ms_ = std::min<int64_t>(staleness_ms_.value_or(INT64_MAX), max_staleness_);
   }
-  return server::NewLocalView(loop_->server());
+  return loop_->server().NewLocalView();
 }
 
 void HttpExchange::AddStalenessHeader(HttpResponse* response) const {

@@ -35,24 +35,12 @@ constexpr std::pair<int, std::string_view> kReasons[] = {
     {507, "Insufficient Storage"},
 };
 
-// The only EXECABORT that a conditional write can receive is that for a full disk.
+// Errors that are no refusals. The only EXECABORT that a conditional write can receive is that for
+// a full disk.
 constexpr std::pair<std::string_view, int> kErrorPrefixes[] = {
-    {engine::kOutOfMemoryError, 507},
-    {"ONCEMISMATCH", 422},
-    {"ONCEFULL", 429},
     {engine::kStreamKeyError, 409},
-    {"CLUSTERDOWN", 503},
-    {"UNKNOWNOUTCOME", 503},
-    {"READONLY", 503},
-    {"EXECABORT Transaction discarded because of: READONLY", 503},
-    {"TRYAGAIN", 503},
-    {"NOINDEX", 409},
-    {"CROSSSLOT", 409},
-    {"NOPERM", 403},
     {"NOAUTH", 401},
-    {"MISCONF", 507},
     {"EXECABORT", 507},
-    {"OOM", 413},
     {"WRONGTYPE", 409},
     {server::kTransactionTooLargeError, 413},
 };
@@ -65,16 +53,19 @@ std::string_view ReasonOf(int status) {
 }
 
 int StatusOfError(std::string_view line) {
-  // Other commands hold the memory, and clients do not retry a 413.
-  for (const char* temporary : {"a retry may succeed", "shared by all running reads"}) {
-    if (line.starts_with("OOM") && line.find(temporary) != std::string_view::npos) return 503;
-  }
+  const resp::Refusal refusal = resp::Refusal::Parse(line);
+  if (refusal.cause != resp::Cause::kNone) return refusal.row().http_status;
   for (const auto& [prefix, code] : kErrorPrefixes) {
     if (line.starts_with(prefix)) return code;
   }
-  if (line.ends_with("upgrade all members first")) return 503;
   const bool too_large = line.find("exceeds maximum allowed size") != std::string_view::npos;
   return too_large ? 413 : 500;
+}
+
+HttpResponse WithCode(int status, std::string_view line) {
+  HttpResponse response = HttpResponse::Text(status, line);
+  response.error_code = line.substr(0, line.find(' '));
+  return response;
 }
 
 }  // namespace
@@ -88,9 +79,11 @@ HttpResponse HttpResponse::Text(int status, std::string_view line) {
 }
 
 HttpResponse HttpResponse::OfCommandError(std::string_view line) {
-  HttpResponse response = Text(StatusOfError(line), line);
-  response.error_code = line.substr(0, line.find(' '));
-  return response;
+  return WithCode(StatusOfError(line), line);
+}
+
+HttpResponse HttpResponse::Of(const resp::Refusal& refusal) {
+  return WithCode(refusal.row().http_status, refusal.Line());
 }
 
 HttpResponse HttpResponse::OfMembershipChange(const Status& result) {

@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "resp/refusal.h"
 
 namespace metastore::net {
 
@@ -19,6 +20,7 @@ struct HttpResponse {
   static HttpResponse Json(std::string json);
   // `line` is a RESP error without its leading "-".
   static HttpResponse OfCommandError(std::string_view line);
+  static HttpResponse Of(const resp::Refusal& refusal);
   static HttpResponse OfMembershipChange(const Status& result);
   static HttpResponse MethodNotAllowed(std::string_view allowed);
 

@@ -15,7 +15,7 @@
 #include "net/connection.h"
 #include "net/event_base.h"
 #include "replica/roles/disk_room.h"
-#include "server/offload/disk_readers.h"
+#include "server/node/disk_readers.h"
 
 namespace metastore::net {
 namespace {
@@ -590,9 +590,9 @@ void IoLoop::Tick() {
   if (returned_ns_ != 0 && now_ns - returned_ns_ > kMaxRetransmissionNs) {
     returned_ns_ = 0;
     for (Connection* connection : AllConnections()) {
-      server::Session* session = connection->session();
-      session->pipeline.absences =
-          std::max<uint64_t>(session->pipeline.absences, dispatcher_.batches().absences());
+      server::Pipeline& pipeline = connection->session()->pipeline;
+      const uint64_t absences = dispatcher_.batches().absences();
+      if (pipeline.Predates(absences)) pipeline.OnPresent(absences);
     }
   }
   const bool is_cut_off = guide_.CheckCutOff();

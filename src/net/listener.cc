@@ -306,7 +306,7 @@ void Listener::Welcome(int fd, bool by_tls, server::ClientPort port) {
   session->identity.by_tls = by_tls;
   session->identity.port = port;
   if (!session->identity.by_sentinel_port())
-    session->pipeline.absences = home_->dispatcher().batches().absences();
+    session->pipeline.OnPresent(home_->dispatcher().batches().absences());
   session->login.came_early = !server_->knows_users;
   session->login.authenticated = server_->users()->AreOpen(limits);
   if (!server::IsLocal(*session) && server::RefusesRemoteClients(*server_)) {

@@ -5,7 +5,7 @@
 #include "base/log.h"
 #include "net/io_loop.h"
 #include "net/tls.h"
-#include "server/offload/disk_readers.h"
+#include "server/node/disk_readers.h"
 
 namespace metastore::net {
 

@@ -30,19 +30,17 @@ bool IsFarBehind(const ReplicaInfo& info) {
   return IsCatchingUp(info) && (IsLoading(info) || EntriesBehind(info) >= kFarBehindEntries);
 }
 
-std::string WithActualCause(std::string_view error, const ReplicaInfo& info) {
-  if (!error.starts_with("CLUSTERDOWN no quorum") || !IsCatchingUp(info)) return std::string(error);
-  const std::string_view outcome = error.substr(std::min(error.find(';'), error.size()));
-  return "CLUSTERDOWN this node is catching up with the cluster" + std::string(outcome);
+resp::Refusal WithActualCause(const resp::Refusal& refusal, const Replica& replica) {
+  if (refusal.cause != resp::Cause::kNoQuorum || !IsCatchingUp(replica.Info())) return refusal;
+  return {resp::kCatchingUp.cause, resp::kCatchingUp.reason, refusal.effect};
 }
 
 ChangeResult WithActualCause(ChangeResult result, const Replica& replica) {
-  const std::string error = result.status.message();
-  const bool timed_out =
-      error.starts_with("no quorum in time;") || error.starts_with("no leader in time;");
-  if (timed_out && IsCatchingUp(replica.Info())) {
-    result.status = {Code::kUnavailable,
-                     "this node is catching up with the cluster" + error.substr(error.find(';'))};
+  for (resp::Refusal timeout : {kChangeTimedOut, kChangeHadNoLeader}) {
+    // The result may be the leader's, which arrives as text.
+    if (result.status.message() != timeout.Text() || !IsCatchingUp(replica.Info())) continue;
+    timeout.reason = resp::kCatchingUp.reason;
+    result.status = {Code::kUnavailable, timeout.Text()};
   }
   return result;
 }

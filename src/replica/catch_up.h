@@ -3,10 +3,9 @@
 #pragma once
 
 #include <cstdint>
-#include <string>
-#include <string_view>
 
 #include "replica/replica.h"
+#include "resp/refusal.h"
 
 namespace metastore::replica {
 
@@ -22,9 +21,8 @@ bool IsCatchingUp(const ReplicaInfo& info);
 // Whether the node is catching up by more than load explains, even if no request has timed out.
 bool IsFarBehind(const ReplicaInfo& info);
 
-// `error` is "CLUSTERDOWN no quorum...[; outcome]". Replaces the cause if the node is catching up.
-// Any other error is returned unchanged.
-std::string WithActualCause(std::string_view error, const ReplicaInfo& info);
+// Replaces the lack of a quorum as the reason if the node is catching up.
+resp::Refusal WithActualCause(const resp::Refusal& refusal, const Replica& replica);
 // The same for the result of a membership change.
 ChangeResult WithActualCause(ChangeResult result, const Replica& replica);
 

@@ -4,6 +4,7 @@
 
 #include "base/parse.h"
 #include "commands/core/budgeted.h"
+#include "resp/refusal.h"
 
 namespace metastore::replica {
 
@@ -57,7 +58,9 @@ LogAccess::Pending LogAccess::Submit(std::string_view request) {
 }
 
 Result<resp::Value> LogAccess::Await(Pending pending, const client::Cancelled& cancelled) const {
-  const Status unknown(Code::kUnavailable, "UNKNOWNOUTCOME the command may or may not be applied");
+  const Status unknown =
+      resp::Refusal{resp::Cause::kUnknownOutcome, "the command may or may not be applied"}.ToStatus(
+          Code::kUnavailable);
   const std::chrono::milliseconds interval(client::kCancelPollMs);
   while (pending.wait_for(interval) != std::future_status::ready) {
     if (stopping_ || (cancelled && cancelled())) return unknown;
@@ -65,7 +68,7 @@ Result<resp::Value> LogAccess::Await(Pending pending, const client::Cancelled& c
   const BatchReply reply = pending.get();
   if (reply.outcome == BatchOutcome::kUnknown) return unknown;
   if (reply.outcome == BatchOutcome::kNotApplied) {
-    return Status(Code::kUnavailable, "CLUSTERDOWN no quorum; the command was not applied");
+    return resp::kNoQuorum.ToStatus(Code::kUnavailable);
   }
   resp::Value value = DecodeReply(reply.bytes);
   if (value.IsError()) return Status(Code::kReply, std::move(value.text));

@@ -87,11 +87,11 @@ bool MembershipChanges::PumpChange(Change& change, int64_t now_ns) {
     return false;
   }
   if (change.asked_at != 0 || (change.handed_over_in != 0 && node_.role() != raft::Role::kLeader)) {
-    change.result.status = {Code::kUnavailable, "no quorum in time; the change may still happen"};
+    change.result.status = {Code::kUnavailable, kChangeTimedOut.Text()};
   } else if (node_.role() == raft::Role::kLeader && node_.IsChangingMembership()) {
     change.result.status = {Code::kBusy, "another membership change is in progress"};
   } else {
-    change.result.status = {Code::kUnavailable, "no leader in time; nothing was changed"};
+    change.result.status = {Code::kUnavailable, kChangeHadNoLeader.Text()};
   }
   return true;
 }

@@ -269,6 +269,54 @@ TEST(LayersTest, OnlyTheTableOfQuirksRecognizesALibraryByItsName) {
   EXPECT_EQ(FilesWith("lib_name."), std::vector<std::string>{"server/session/quirks.h"});
 }
 
+// The lines that spell the code of a refusal, or search a text for the words of one.
+std::vector<std::string> RefusalTexts(const Sources& sources) {
+  const std::string codes = "-?(CLUSTERDOWN|UNKNOWNOUTCOME|TRYAGAIN|LOADING|OOM|MISCONF|READONLY";
+  const std::regex spelled('"' + codes + "|NOINDEX) ");
+  const std::regex searched(R"re((_with\(|find\(|[=!]= )"()re" + codes +
+                            R"re(|NOPERM|NOSCRIPT|ONCE\w+)|[^"]*(retry|quorum|applied|again)))re");
+  std::vector<std::string> found;
+  for (const auto& [path, text] : sources) {
+    std::istringstream lines(text);
+    for (std::string line; path != "resp/refusal.cc" && std::getline(lines, line);) {
+      if (line.find('"') == std::string::npos || line.starts_with('#')) continue;
+      if (std::regex_search(line, spelled) || std::regex_search(line, searched)) {
+        found.emplace_back(path).append(": ").append(line);
+      }
+    }
+  }
+  return found;
+}
+
+TEST(LayersTest, OnlyTheTableOfRefusalsSpellsOrMatchesTheirCodes) {
+  EXPECT_EQ(RefusalTexts(ReadSources()), std::vector<std::string>{}) << "use resp/refusal.h";
+  for (const char* line : {R"(Custom("TRYAGAIN later"))", R"(line.starts_with("-OOM"))",
+                           R"(code == "CLUSTERDOWN")", R"(line.find("a retry may succeed"))"}) {
+    EXPECT_EQ(RefusalTexts({{"a.cc", line}}).size(), 1u) << line;
+  }
+}
+
+TEST(LayersTest, AFeatureOnlyAsksForTheNextCommandToWait) {
+  for (const std::string& path : FilesWith("pipeline.WaitFor(")) {
+    EXPECT_TRUE(path.starts_with("server/dispatch/")) << path << ": use AnswerBeforeNext";
+  }
+}
+
+TEST(LayersTest, NoTwoFoldersOfTheServerIncludeEachOther) {
+  std::set<std::pair<std::string, std::string>> arrows;
+  for (const auto& [path, text] : ReadSources()) {
+    std::istringstream lines(text);
+    for (std::string line; TopOf(path) == "server" && std::getline(lines, line);) {
+      const std::string include = IncludedBy(line);
+      if (!include.empty()) arrows.emplace(FolderOf(path), FolderOf(include.substr(1)));
+    }
+  }
+  ASSERT_TRUE(arrows.contains({"server/dispatch", "server/session"}));
+  for (const auto& [from, to] : arrows) {
+    EXPECT_FALSE(from < to && arrows.contains({to, from})) << from << " and " << to;
+  }
+}
+
 TEST(LayersTest, AComparisonOfACommandNameIsFound) {
   for (const char* line :
        {"command->full_name == kMulti", "(*spec)->name != kDelete",

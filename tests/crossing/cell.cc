@@ -106,9 +106,12 @@ void Cell::Alone(const std::function<void()>& just_before, const std::vector<Com
 
 void Cell::Observe(const Condition& reached) {
   if (has_reached_) return;
-  cluster.front().server().clients().Visit(
-      client_id_,
-      [&](server::Session* session, auto* /*waker*/) { has_reached_ = reached(*session); });
+  cluster.front().server().clients().VisitAll([&](const server::Session& session) {
+    // Each request has a session of its own.
+    const bool is_client = variant_.http_delay_ns ? session.kind() == server::SessionKind::kHttp
+                                                  : session.id() == client_id_;
+    has_reached_ = has_reached_ || (is_client && reached(session));
+  });
 }
 
 void Cell::Cross(const std::vector<Command>& commands, bool is_alone, Condition reached) {
@@ -121,7 +124,6 @@ void Cell::Cross(const std::vector<Command>& commands, bool is_alone, Condition 
   // A state that needs a follower, for example, is never reached on the leader.
   cluster.RunUntil([this] { return has_reached_ || !is_waiting(); },
                    variant_.http_delay_ns.value_or(is_alone ? 20 * kMs : kSecond));
-  // Each request has a session of its own.
   if (variant_.http_delay_ns) client_id_ = front.server().clients().NextId() - 1;
   front.in_turn = [] {};
   if (is_alone && is_waiting()) Send(Behind());

@@ -53,7 +53,7 @@ struct Variant {
   bool leads = false;     // the client's node
   bool is_early = false;  // the interruption begins just before the pipeline is sent
   bool gives_up = false;  // the client closes after a timeout, and writes elsewhere
-  // Over /-/commands, the interruption begins this long after the row's request was sent.
+  // Over /-/commands, the interruption begins at most this long after the row's request was sent.
   std::optional<int64_t> http_delay_ns = {};
 };
 

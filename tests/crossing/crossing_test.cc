@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <cstdlib>
+#include <set>
 
 #include "base/log.h"
 #include "base/memory_budget.h"
@@ -68,18 +69,25 @@ TEST_P(CrossingTest, EveryCallerGetsItsOwnReplyAndItsWriteRunsOnce) {
   }
 }
 
-// A request is interrupted in flight, or when it has come to wait. Each row takes other variants.
+// The rows whose state no HTTP request can be in. Their commands are crossed all the same.
+const std::set<std::string> kOnlyOverResp = {};
+
+// A request is interrupted in flight, or when it has come to wait. Each row takes other variants,
+// and further ones until it has been in its state.
 TEST_P(CrossingTest, TheSameHoldsOverHttp) {
-  size_t next = 0;
+  size_t first = GetParam().name.size();
   for (const Row& row : AllRows()) {
-    for (int i = 0; i < (variants_ ? std::stoi(variants_) : 1); ++i) {
-      Variant variant = VariantOf(kVariants[(next++ + GetParam().name.size()) % kVariants.size()]);
-      variant.http_delay_ns = std::exchange(variant.protocol, 2) == 2 ? kMs / 2 : 50 * kMs;
-      bool has_reached = false;
-      if (only_ == nullptr || row.name.find(only_) != std::string::npos) {
-        Cross(row, variant, &has_reached);
-      }
+    ++first;
+    if (only_ != nullptr && row.name.find(only_) == std::string::npos) continue;
+    const bool can_reach = !kOnlyOverResp.contains(row.name);
+    const size_t at_least = variants_ ? std::stoul(variants_) : 1;
+    bool has_reached = false;
+    for (size_t i = 0; i < at_least || (can_reach && !has_reached && i < kVariants.size()); ++i) {
+      Variant variant = VariantOf(kVariants[(first + i) % kVariants.size()]);
+      variant.http_delay_ns = std::exchange(variant.protocol, 2) == 2 ? kMs / 2 : kSecond;
+      Cross(row, variant, &has_reached);
     }
+    EXPECT_EQ(has_reached, can_reach) << row.name;
   }
 }
 

@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "engine/reads/disk_wait.h"
-#include "server/offload/disk_readers.h"
+#include "server/node/disk_readers.h"
 
 namespace metastore::crossing {
 namespace {

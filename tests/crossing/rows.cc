@@ -58,7 +58,7 @@ void Lag(Cell& cell, int64_t ns) {
 Row Postponed(const std::string& name, WaitsFor cause,
               const std::function<void(Cell&, const Cell::Condition&)>& play) {
   const auto reached = [cause](const Session& session) {
-    return session.pipeline.waits_for == cause;
+    return session.pipeline.waits_for() == cause;
   };
   return {name, [=](Cell& cell) { play(cell, reached); }};
 }
@@ -334,13 +334,13 @@ std::optional<Row> RowOf(server::Hold hold) {
                                   {"SUBSCRIBE more", {"more"}},
                                   {"RESET", {"+RESET"}}},
                                  [](const Session& session) {
-                                   return session.pipeline.hold != server::Hold::kNone;
+                                   return session.pipeline.hold() != server::Hold::kNone;
                                  });
                  }};
     case server::Hold::kAll:
       return Row{"count of subscribers", [](Cell& cell) {
                    cell.Pipeline({{"PUBSUB NUMSUB news", {"news"}}}, [](const Session& session) {
-                     return session.pipeline.hold == server::Hold::kAll;
+                     return session.pipeline.hold() == server::Hold::kAll;
                    });
                  }};
   }

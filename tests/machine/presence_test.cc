@@ -132,7 +132,7 @@ TEST_F(PresenceTest, AWaitThatASnapshotRemovesIsRetriedUnlessItMayHaveBeenServed
   EXPECT_EQ(TakeEnded(), (Ended{{1, ""}}));
   Apply(1, PresenceBatch().Block(2, "BLPOP k 0").Block(3, "BLPOP k 0"));
   SkipWithSnapshot(1, Vouching().Write("RPUSH k x"));
-  EXPECT_EQ(TakeEnded(), (Ended{{2, std::string(kLostWaitReply)}}));
+  EXPECT_EQ(TakeEnded(), (Ended{{2, resp::kLostWait.Reply()}}));
 }
 
 TEST_F(PresenceTest, AReadOfAMovesDestinationDoesNotOvertakeAPushToItsSource) {

@@ -145,9 +145,9 @@ TEST_P(HttpTest, WithoutAQuorumTheReasonComesWith503) {
   node_->replica.outcome = replica::BatchOutcome::kNotApplied;
   Answer answer = Request("PUT", "/k", "v");
   EXPECT_EQ(answer.status, 503);
-  EXPECT_EQ(answer.body, std::string(server::kNotAppliedError) + "\n");
+  EXPECT_EQ(answer.body, resp::kWriteTimedOut.Line() + "\n");
   node_->replica.outcome = replica::BatchOutcome::kUnknown;
-  EXPECT_EQ(Request("DELETE", "/k").body, std::string(server::kUnknownOutcomeError) + "\n");
+  EXPECT_EQ(Request("DELETE", "/k").body, resp::kNoAnswer.Line() + "\n");
   node_->replica.may_read_now = false;
   answer = Request("GET", "/k");
   EXPECT_EQ(answer.status, 503);

@@ -45,6 +45,18 @@ client.execute_command = lose_reply
 """
 
 
+def current_redis_py():
+    """Its environment. If it is not installed, Python silently falls back to Debian's."""
+    environment = {"PYTHONPATH": str(BUILD / "clients-pip")}
+    pins = (ROOT / "tests/clients/matrix/python/requirements.txt").read_text()
+    wanted = re.search(r"^redis==(.+)", pins, re.M)[1]
+    found = subprocess.check_output(
+        [sys.executable, "-c", "import redis; print(redis.__version__)"], text=True,
+        env=os.environ | environment).strip()
+    assert found == wanted, f"redis-py is {found}; run make build/clients-pip/installed"
+    return environment
+
+
 class SessionCase(ServersCase):
     def start(self, *command, **options):
         self.program = spawn(self, ["timeout", str(TIMEOUT_S), *command], text=True, bufsize=1,
@@ -160,12 +172,12 @@ class PasswordAndTlsTest(PasswordAndTlsCase):
 
 class CurrentPasswordAndTlsTest(PasswordAndTlsCase):
     def test_the_current_redis_py_connects_and_follows_the_leader(self):
-        self.check(PYTHONPATH=str(BUILD / "clients-pip"))
+        self.check(**current_redis_py())
 
 
 class CurrentLibrariesTest(ProgramCase):
     def test_the_current_redis_py(self):
-        self.check_python(PYTHONPATH=str(BUILD / "clients-pip"))
+        self.check_python(**current_redis_py())
 
     def test_ioredis(self):
         shutil.copy(PROGRAMS / "first.mjs", self.servers.directory)

@@ -114,7 +114,7 @@ def sources():
         "Removals": of("types/core/watch.h", "kMaxJournalRemovals"),
         "Script work": [option("script-steps")],
         "Time of a script": [option("script-timeout") / 1000],
-        "Slow read-only": of("server/offload/disk_readers.h", "kMaxScriptThreads"),
+        "Slow read-only": of("server/node/disk_readers.h", "kMaxScriptThreads"),
         "Commands [dropped": of("machine/verdicts/dropped_commands.h", "kMaxDroppedRanges"),
         "Script heap": [option("script-memory")],
         "A line of": of("script/redis_library.cc", "kMaxLogLineBytes"),

@@ -57,8 +57,8 @@ bool LoopTest::Client::Send(const test::Words& words) {
 bool LoopTest::Client::Send(std::string_view line) { return Send(WordsOf(line)); }
 
 std::string LoopTest::Client::Received() {
-  session_->pipeline.refusal = {};  // as a connection does that has no further input
-  if (!session_->replies.has_slots()) session_->pipeline.has_effect = false;
+  session_->pipeline.EndRefusal();  // as a connection does that has no further input
+  if (!session_->replies.has_slots()) session_->pipeline.OnAnswered();
   return session_->replies.output().TakeAll();
 }
 

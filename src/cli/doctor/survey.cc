@@ -6,6 +6,7 @@
 #include "base/parse.h"
 #include "client/client.h"
 #include "machine/feature_spec.h"
+#include "resp/refusal.h"
 
 namespace metastore::doctor {
 namespace {
@@ -65,7 +66,7 @@ bool ServesAnonymousClients(client::Endpoint endpoint) {
   auto connection = client::Client::Connect(endpoint, nullptr, kMaxSurveyReplyBytes);
   if (!connection.ok()) return false;
   const Result<resp::Value> size = (*connection)->Call({"DBSIZE"});
-  return size.ok() || size.status().message().starts_with("CLUSTERDOWN");
+  return size.ok() || resp::Refusal::Of(size.status()).is_cluster_down();
 }
 
 Result<Node> Examine(const client::Endpoint& endpoint) {

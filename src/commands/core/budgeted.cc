@@ -13,17 +13,20 @@
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/save_point.h"
+#include "resp/refusal.h"
 #include "script/heap_loan.h"
 #include "types/script_store.h"
 
 namespace metastore::commands {
 namespace {
 
-constexpr std::string_view kOverBudget = "OOM the command exceeds command-memory (";
+using resp::Cause;
 
-Status OverBudget(uint64_t limit_bytes, const std::string& sharing, const std::string& remedy) {
-  return errors::Limit(std::string(kOverBudget) + std::to_string(limit_bytes) + " bytes" + sharing +
-                       ") and had no effect. " + remedy);
+Status OverBudget(Cause cause, uint64_t limit_bytes, const std::string& sharing,
+                  const std::string& remedy) {
+  const std::string reason = "the command exceeds command-memory (" + std::to_string(limit_bytes) +
+                             " bytes" + sharing + ") and had no effect. " + remedy;
+  return resp::Refusal{cause, reason}.ToStatus(Code::kLimit);
 }
 
 // Names a script by its SHA-1 or its function. Keys and values are left out.
@@ -44,14 +47,9 @@ std::string Remedy(const CommandSpec& spec, Args args, const MemoryBudget& budge
          " bytes; use CONFIG SET command-memory on every node to admit it";
 }
 
-std::string RetryHint(const EntryBudget& budget) {
-  return budget.unspent() ? ""
-                          : ". Unless those writes are of its transaction, a retry may succeed";
-}
-
 Status OverReadPool(const CommandSpec& spec, Args args, const MemoryBudget& budget) {
-  return OverBudget(MemoryBudget::MostReadBytes(), ", shared by all running reads",
-                    Remedy(spec, args, budget));
+  return OverBudget(Cause::kReadBudget, MemoryBudget::MostReadBytes(),
+                    ", shared by all running reads", Remedy(spec, args, budget));
 }
 
 // Returns the handler's status, which has no meaning if the budget is exceeded.
@@ -108,23 +106,27 @@ Status RunBudgetedLocal(const CommandSpec& spec, server::LocalContext& context, 
 }
 
 Status RequestTooLarge(uint64_t bytes, uint64_t max_bytes) {
-  return OverBudget(max_bytes, " for one request",
+  return OverBudget(Cause::kCommandBudget, max_bytes, " for one request",
                     "The smallest member cannot hold its " + std::to_string(bytes) +
                         " bytes; send less at a time, or give that member more memory");
 }
 
-bool IsOverBudget(const Status& status) { return status.message().starts_with(kOverBudget); }
+bool IsOverBudget(const Status& status) { return resp::Refusal::Of(status).is_over_budget(); }
 
 bool IsRefusedByOption(std::string_view line) {
-  return line.find(kOverBudget) != std::string_view::npos ||
-         (line.find("the script was stopped") != std::string_view::npos &&
-          line.find("(script-") != std::string_view::npos);
+  return resp::Refusal::IsMentioned(Cause::kCommandBudget, line) ||
+         resp::Refusal::IsMentioned(Cause::kScriptLimit, line);
 }
 
-std::string EntryBudget::Sharing() const {
-  if (unspent()) return "";
-  return ", of which the writes just before it hold " +
-         std::to_string(MemoryBudget::PeakOf(spent_));
+Status EntryBudget::Exceeded(const std::string& remedy, bool is_current) const {
+  if (unspent()) return OverBudget(Cause::kCommandBudget, limit_bytes_, "", remedy);
+  const std::string sharing =
+      ", of which the writes just before it hold " + std::to_string(MemoryBudget::PeakOf(spent_));
+  return OverBudget(
+      Cause::kEntryBudget, limit_bytes_,
+      is_current ? sharing : sharing + ", so a retry may succeed",
+      is_current ? remedy + ". Unless those writes are of its transaction, a retry may succeed"
+                 : remedy);
 }
 
 Status EntryBudget::RunRead(const CommandSpec& spec, ReadContext& context, Args args,
@@ -132,8 +134,7 @@ Status EntryBudget::RunRead(const CommandSpec& spec, ReadContext& context, Args 
   const types::Lookups::Only counted(CountedKeys(spec, args));
   MemoryBudget budget(limit(), spent_, /*has_two_peaks=*/true);
   Status status = RunUntilExceeded(spec.handler.read, context, args, reply);
-  if (budget.exceeded())
-    status = OverBudget(limit_bytes_, Sharing(), Remedy(spec, args, budget) + RetryHint(*this));
+  if (budget.exceeded()) status = Exceeded(Remedy(spec, args, budget));
   return status;
 }
 
@@ -142,7 +143,7 @@ Status EntryBudget::HoldReply(const CommandSpec& spec, Args args, uint64_t bytes
   try {
     MemoryBudget::Hold(MemoryBudget::kReplyCopies * bytes);
   } catch (const unwind::MemoryExceeded&) {
-    return OverBudget(limit_bytes_, Sharing(), Remedy(spec, args, budget) + RetryHint(*this));
+    return Exceeded(Remedy(spec, args, budget));
   }
   spent_.held_bytes = budget.charges().held_bytes;
   return Status::Ok();
@@ -151,7 +152,7 @@ Status EntryBudget::HoldReply(const CommandSpec& spec, Args args, uint64_t bytes
 Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Args args,
                              resp::Writer& reply) try {
   if (RulesOf(context.txn()).out_of_memory && (spec.flags & kDenyOom) != 0) {
-    return errors::Custom(engine::kOutOfMemoryError);
+    return resp::kOverMaxMemory.ToStatus();
   }
   engine::KeyOwner* const owner = context.txn().observers().owner();
   if (limit_bytes_ == 0 && owner == nullptr && !context.Has(engine::kStoppableCommands)) {
@@ -177,10 +178,9 @@ Status EntryBudget::RunWrite(const CommandSpec& spec, WriteContext& context, Arg
     }
     return status;
   }
-  if (is_current)
-    return OverBudget(limit_bytes_, Sharing(), Remedy(spec, args, budget) + RetryHint(*this));
-  return OverBudget(limit_bytes_, unspent() ? "" : Sharing() + ", so a retry may succeed",
-                    "Process less data at a time, or raise command-memory on every node");
+  if (is_current) return Exceeded(Remedy(spec, args, budget));
+  return Exceeded("Process less data at a time, or raise command-memory on every node",
+                  /*is_current=*/false);
 } catch (const unwind::CommandStopped& stopped) {
   return errors::Limit(stopped.error.message());
 }

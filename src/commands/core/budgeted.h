@@ -49,8 +49,8 @@ class EntryBudget {
 
  private:
   uint64_t limit() const { return limit_bytes_ == 0 ? UINT64_MAX : limit_bytes_; }
-  // ", of which...", if earlier commands have written something.
-  std::string Sharing() const;
+  // Older state machines have another wording.
+  Status Exceeded(const std::string& remedy, bool is_current = true) const;
 
   uint64_t limit_bytes_;
   MemoryBudget::Charges spent_;

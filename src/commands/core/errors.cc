@@ -2,6 +2,8 @@
 
 #include <string>
 
+#include "resp/refusal.h"
+
 namespace metastore::commands {
 namespace {
 
@@ -78,7 +80,10 @@ Status BadSubcommand(std::string_view container, std::string_view sub) {
                 " HELP.");
 }
 
-Status ReadOnly() { return Custom("READONLY You can't write against a read only replica."); }
+Status ReadOnly() {
+  return resp::Refusal{resp::Cause::kReadOnly, "You can't write against a read only replica."}
+      .ToStatus();
+}
 
 Status SaveInProgress() { return Custom("ERR Background save already in progress"); }
 

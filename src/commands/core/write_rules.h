@@ -10,10 +10,6 @@
 
 namespace metastore::commands {
 
-inline constexpr std::string_view kDiskFullError =
-    "MISCONF the disk is nearly full: writes that may grow the data are refused until disk space "
-    "is freed. Reads and deletes work.";
-
 // Whether the command is refused while the disk is nearly full.
 inline bool NeedsDiskSpace(const CommandSpec& spec) {
   return (spec.flags & kDenyOom) != 0 && !spec.Has(Trait::kMovesElement);

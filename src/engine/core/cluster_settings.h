@@ -27,8 +27,6 @@ class Txn;
 
 inline constexpr size_t kMaxClusterSettingBytes = 16 << 10;
 
-inline constexpr std::string_view kOutOfMemoryError =
-    "OOM command not allowed when used memory > 'maxmemory'.";
 inline constexpr std::string_view kStreamKeyError =
     "ERR the change stream cannot be deleted, replaced, appended to or given a TTL while it is on, "
     "so the command had no effect. Use XTRIM, or first CONFIG SET change-stream \"\"";

@@ -15,6 +15,7 @@
 #include "engine/core/uncharged.h"
 #include "features/key_index/balance.h"
 #include "features/key_index/key_index.h"
+#include "resp/refusal.h"
 #include "types/core/index_ledger.h"
 #include "types/core/key_query.h"
 #include "types/core/keyspace_rows.h"
@@ -66,13 +67,13 @@ Status NeedsIndex(commands::WriteContext& ctx, std::string_view prefix) {
   if (ctx.own()) DemandIndex(ctx, prefix);
   const bool is_off = IsForbidden(ctx.txn());
   std::string text =
-      "NOINDEX nothing was deleted, because a database of this size needs the key index. Use SCAN "
+      "nothing was deleted, because a database of this size needs the key index. Use SCAN "
       "and DEL, or ";
   text += is_off ? "set key-index to yes" : "wait until INFO shows key_index_state:ready";
   if (!is_off && ctx.txn().machine_version() >= engine::kIndexBalance) {
     text += ". If it stays off, see the log or set key-index to yes";
   }
-  return commands::errors::Limit(text);
+  return resp::Refusal{resp::Cause::kNoIndex, text}.ToStatus(Code::kLimit);
 }
 
 // Returns how many bytes of records the search may walk over.

@@ -8,6 +8,7 @@
 #include "engine/reads/disk_wait.h"
 #include "features/search/arguments.h"
 #include "features/search/background.h"
+#include "resp/refusal.h"
 
 namespace metastore::search {
 namespace {
@@ -48,8 +49,10 @@ bool QueryRun::Step() {
 
 Status QueryRun::OverLimit(std::optional<uint64_t> build_cursor) const {
   if (build_cursor) {
-    return Refusal("TRYAGAIN the index {} is still being built ({} % done)", Quoted(index_.name),
-                   ScanProgress(*build_cursor) * 100 / kWholeScan);
+    const std::string reason =
+        fmt::format("the index {} is still being built ({} % done)", Quoted(index_.name),
+                    ScanProgress(*build_cursor) * 100 / kWholeScan);
+    return resp::Refusal{resp::Cause::kTryAgain, reason}.ToStatus();
   }
   return search::OverLimit(
       "ERR the query would test more than {} documents or take more than {} steps. Add a more "

@@ -2,7 +2,7 @@
 // after a write to their streams, so they get an entry even if the next command removes it.
 //
 // XREAD changes nothing, so none of this is replicated and the writer does not wait. A client that
-// the limits leave out still reads again after the commit (server/session/blocked.h).
+// the limits leave out still reads again after the commit (server/dispatch/blocked.h).
 #pragma once
 
 #include <atomic>

@@ -9,6 +9,7 @@
 #include "commands/streams/claim_times.h"
 #include "engine/core/cluster_settings.h"
 #include "machine/routing/command_slot.h"
+#include "resp/refusal.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::replica {
@@ -76,7 +77,7 @@ void WaitQueues::Reload() {
   for (auto& [key, queue] : queues_) PublishContest(&queue);
   for (const auto& [id, member] : before) {
     if (id.node != own_node_ || members_.contains(id)) continue;
-    txn().events().WaitEnded(id.id, served_own ? kLostWaitReply : "");
+    txn().events().WaitEnded(id.id, served_own ? resp::kLostWait.Reply() : "");
     ++ended_waits_;
   }
 }

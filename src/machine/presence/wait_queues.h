@@ -41,10 +41,6 @@ inline constexpr size_t kMaxShapesPerNode = 256;
 // What a wait counts for, which approximates its memory.
 size_t WaitBytes(commands::Args args);
 
-// The reply to a wait that a snapshot has removed.
-inline constexpr std::string_view kLostWaitReply =
-    "-UNKNOWNOUTCOME the node lost contact with the cluster; the command may have been applied\r\n";
-
 class WaitQueues {
  public:
   // Runs the command and returns its reply. Its effects stay only if `keep` accepts the reply.

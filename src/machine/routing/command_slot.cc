@@ -5,6 +5,7 @@
 #include "commands/slots/strict_rules.h"
 #include "engine/core/cluster_settings.h"
 #include "machine/prefix.h"
+#include "resp/refusal.h"
 
 namespace metastore::routing {
 namespace {
@@ -110,9 +111,10 @@ Status Demand::Refusal() const {
   using commands::errors::Custom;
   if (slot_ == kCrossSlot) return Custom("CROSSSLOT Keys in request don't hash to the same slot");
   if (!broken_rule_.ok()) return broken_rule_;
-  return Custom(
-      "CLUSTERDOWN this shard was restored, and the slot may have moved since; run 'metaStore "
-      "shard attach'");
+  return resp::Refusal{resp::Cause::kClusterDown,
+                       "this shard was restored, and the slot may have moved since",
+                       "run 'metaStore shard attach'"}
+      .ToStatus();
 }
 
 bool IsReadable(const engine::View& view, const CommandSpec& spec, Args args) {

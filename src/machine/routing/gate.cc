@@ -10,6 +10,7 @@
 #include "machine/routing/stream_key.h"
 #include "machine/shards/items.h"
 #include "machine/state_machine.h"
+#include "resp/refusal.h"
 #include "types/core/watch.h"
 
 namespace metastore::routing {
@@ -66,11 +67,11 @@ void Gate::Answer(const Item& item, const Demand& demand, Verdict verdict,
     reply->bytes += again.Take();
     end.routed = Routed::kHeld;
   } else if (verdict == Verdict::kMoved) {
-    writer.Error(kNotServedError);  // only the client's loop knows which port to name
+    writer.Error(resp::kSlotNotServed.Line());  // only the client's loop knows which port to name
     end.routed = Routed::kMoved;
     end.slot = static_cast<uint16_t>(demand.slot());
   } else if (verdict == Verdict::kHold) {
-    writer.Error(kHeldTooLongError);
+    writer.Error(resp::kMoveUndecided.Line());
   } else {
     commands::WriteError(demand.Refusal(), writer);
   }

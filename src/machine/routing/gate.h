@@ -18,10 +18,6 @@
 
 namespace metastore::routing {
 
-inline constexpr std::string_view kNotServedError = "CLUSTERDOWN Hash slot not served";
-inline constexpr std::string_view kHeldTooLongError =
-    "CLUSTERDOWN a slot move is not decided yet; the command was not applied";
-
 class Gate final : public replica::Feature, public shards::Participant {
  public:
   // True: the item must not run, and has been answered. `reply` is null for another node's batch.

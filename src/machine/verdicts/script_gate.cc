@@ -3,6 +3,7 @@
 #include "base/unwind.h"
 #include "commands/core/errors.h"
 #include "engine/core/released_versions.h"
+#include "resp/refusal.h"
 
 namespace metastore::replica {
 namespace {
@@ -144,7 +145,8 @@ Status ScriptGate::End(const commands::ScriptProgress& progress, std::string_vie
   dropped_.Add(std::move(ruling.drops));
   if (progress_.is_long || !ruling.error.empty()) BeginPart();
   // A transaction of many endless scripts would otherwise need a kill for each.
-  if (stoppable_ && IsKillOrTimeout(ruling.error) && ++stopped_scripts_ > 1) Enforce(ruling);
+  if (stoppable_ && IsKillOrTimeout(resp::Refusal::Parse(ruling.error)) && ++stopped_scripts_ > 1)
+    Enforce(ruling);
   return ruling.error.empty() ? Status::Ok() : commands::errors::Custom(ruling.error);
 }
 

@@ -14,6 +14,8 @@
 #include <variant>
 #include <vector>
 
+#include "resp/refusal.h"
+
 namespace metastore::replica {
 
 inline constexpr size_t kMaxVerdictErrorBytes = 512;
@@ -23,8 +25,8 @@ inline constexpr std::string_view kScriptKilledError =
     "ERR Script killed by user with SCRIPT KILL... It had no effect.";
 inline constexpr std::string_view kScriptTimeoutError = "ERR the script was stopped after ";
 
-inline bool IsKillOrTimeout(std::string_view error) {
-  return error == kScriptKilledError || error.starts_with(kScriptTimeoutError);
+inline bool IsKillOrTimeout(const resp::Refusal& error) {
+  return error.cause == resp::Cause::kScriptKilled || error.cause == resp::Cause::kScriptRanTooLong;
 }
 
 // A run and its log entry. Scripts that may write are numbered from 0. The n-th command or part of

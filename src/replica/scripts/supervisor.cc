@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "resp/refusal.h"
 
 namespace metastore::replica {
 namespace {
@@ -20,7 +21,7 @@ constexpr size_t kMaxShownNameBytes = 128;
 constexpr std::string_view kNouns[] = {"script", "function", "command", "transaction with",
                                        "background step for"};
 
-std::string_view ReplyTo(KillOutcome outcome) {
+std::string ReplyTo(KillOutcome outcome) {
   switch (outcome) {
     case KillOutcome::kKilled:
       return "+OK\r\n";
@@ -36,8 +37,9 @@ std::string_view ReplyTo(KillOutcome outcome) {
       return "-UNKILLABLE The node is applying background work, or a command that was logged "
              "before all nodes were upgraded.\r\n";
     case KillOutcome::kNoQuorum:
-      return "-UNKNOWNOUTCOME no answer within the request timeout; the script may still be "
-             "killed\r\n";
+      return resp::Refusal{resp::Cause::kUnknownOutcome, resp::kNoAnswer.reason,
+                           "the script may still be killed"}
+          .Reply();
   }
   return "-NOTBUSY No scripts in execution right now.\r\n";
 }

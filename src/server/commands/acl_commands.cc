@@ -20,13 +20,13 @@
 #include "machine/prefix.h"
 #include "machine/shards/copy.h"
 #include "replica/catch_up.h"
+#include "server/commands/state_reply.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
+#include "server/dispatch/shard_forwarding.h"
 #include "server/dispatch/version_gate.h"
 #include "server/node/declared_users.h"
-#include "server/offload/state_reply.h"
-#include "server/options/shard_forwarding.h"
 
 namespace metastore::server {
 namespace {
@@ -313,7 +313,7 @@ Status AclLoad(LocalContext& ctx, Args, Writer&) {
   if (path.empty()) return NoAclFile();
   if (ctx.in_transaction()) return Error("ERR ACL LOAD is not allowed inside a transaction");
   if (!ctx.server().knows_users) {
-    return Error(replica::WithActualCause(kUsersUnknownError, ctx.replica().Info()));
+    return replica::WithActualCause(resp::kUsersUnknown, ctx.replica()).ToStatus();
   }
   const auto load = [server = &ctx.server(), path] {
     return server->declared_users->Load(path, *ShownView(server));
@@ -325,7 +325,7 @@ Status AclSave(LocalContext& ctx, Args, Writer&) {
   const std::string path = ctx.config().settings()->aclfile;
   if (path.empty()) return NoAclFile();
   if (!ctx.server().knows_users) {
-    return Error(replica::WithActualCause(kUsersUnknownError, ctx.replica().Info()));
+    return replica::WithActualCause(resp::kUsersUnknown, ctx.replica()).ToStatus();
   }
   const auto save = [server = &ctx.server(), path] {
     // The View is taken in turn, so that older users never replace newer ones in the file.

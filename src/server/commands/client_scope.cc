@@ -12,6 +12,7 @@
 #include "commands/core/keys.h"
 #include "config/config.h"
 #include "replica/peers/peer_calls.h"
+#include "resp/refusal.h"
 
 namespace metastore::server {
 namespace {
@@ -103,20 +104,21 @@ Status RunInClientScope(commands::LocalHandler handler, LocalContext& ctx, comma
     if (status.message() != kNoSuchClientError) return status;
     own = EncodedError(status);
   }
-  ctx.AnswerLater([calls, request = std::move(request), own = std::move(own),
-                   self = ctx.replica().Info().id, protocol = reply.protocol()](
-                      replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
+  // One connection cannot use up the calls with a pipeline.
+  ctx.AnswerBeforeNext([calls, request = std::move(request), own = std::move(own),
+                        self = ctx.replica().Info().id, protocol = reply.protocol()](
+                           replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
     const auto done = [&replica, lane, ticket, own, self, protocol](PeerCalls::Answers answers) {
       answers[self] = own;
       replica.Reply(lane, ticket, MergeClientReplies(answers, protocol));
     };
     if (calls->Call(request, done)) return;
     replica.Reply(lane, ticket,
-                  "-TRYAGAIN too many CLIENT commands are waiting for other nodes, so this one "
-                  "ran only on this node\r\n");
+                  resp::Refusal{resp::Cause::kTryAgain,
+                                "too many CLIENT commands are waiting for other nodes, so this one "
+                                "ran only on this node"}
+                      .Reply());
   });
-  // One connection cannot use up the calls with a pipeline.
-  ctx.session().pipeline.waits_for = WaitsFor::kLog;
   return Status::Ok();
 }
 

@@ -11,9 +11,9 @@
 #include "config/config.h"
 #include "config/option_values.h"
 #include "machine/settings_item.h"
+#include "server/commands/state_reply.h"
 #include "server/dispatch/version_gate.h"
 #include "server/offload/disk_task.h"
-#include "server/offload/state_reply.h"
 #include "server/options/declared_settings.h"
 #include "server/options/propagated_settings.h"
 
@@ -108,7 +108,7 @@ Status ConfigGet(LocalContext& ctx, Args args, resp::Writer& reply) {
                        protocol = reply.protocol()] { return GetReply(*server, pairs, protocol); };
   if (shared && !ctx.in_transaction() && !ctx.replica().MayReadNow() &&
       ctx.replica().Info().leader != raft::kNoNode) {
-    ctx.AnswerLater([answer](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
+    ctx.AnswerBeforeNext([answer](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
       // The first call must not wait for the disk. Without a reply, the worker makes another.
       replica.SubmitWhenCurrent(lane, ticket, [answer, is_first = std::make_shared<bool>(true)] {
         if (!std::exchange(*is_first, false)) return answer();
@@ -117,7 +117,6 @@ Status ConfigGet(LocalContext& ctx, Args args, resp::Writer& reply) {
         return bytes;
       });
     });
-    ctx.session().pipeline.waits_for = WaitsFor::kLog;
   } else {
     ReplyFromState(ctx, reply, [answer](resp::Writer& out) { out.Raw(answer()); });
   }
@@ -173,17 +172,17 @@ void SubmitClusterChanges(LocalContext& ctx, const engine::SettingValues& change
   const bool waits = settings != nullptr && settings->Propose(propagated, can_wait);
   if (changes.empty()) {
     if (!waits) return reply.Ok();
-    ctx.AnswerLater([settings](replica::Replica&, replica::Lane lane, uint64_t ticket) {
+    ctx.AnswerBeforeNext([settings](replica::Replica&, replica::Lane lane, uint64_t ticket) {
       settings->ReplyWhenApplied(lane, ticket);
     });
-    ctx.session().pipeline.waits_for = WaitsFor::kLog;
     return;
   }
-  ctx.AnswerLater([changes](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
-    replica.Submit(lane, ticket,
-                   SettingsBatch(replica::SettingsAction::kSet, raft::kNoNode, changes), 1);
-  });
-  ctx.session().pipeline.waits_for = WaitsFor::kSettings;
+  ctx.AnswerBeforeNext(
+      [changes](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
+        replica.Submit(lane, ticket,
+                       SettingsBatch(replica::SettingsAction::kSet, raft::kNoNode, changes), 1);
+      },
+      WaitsFor::kSettings);
 }
 
 }  // namespace metastore::server

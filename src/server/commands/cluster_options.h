@@ -3,6 +3,7 @@
 
 #include "engine/core/cluster_settings.h"
 #include "server/dispatch/local_context.h"
+#include "server/dispatch/shard_forwarding.h"
 
 namespace metastore::server {
 
@@ -10,9 +11,6 @@ namespace metastore::server {
 Status ConfigGet(LocalContext& ctx, commands::Args args, resp::Writer& reply);
 Status ConfigRewrite(LocalContext& ctx, commands::Args args, resp::Writer& reply);
 
-// The rest of a CONFIG SET, given the values that have to go through the log.
-using SetOptions = Status (*)(LocalContext&, commands::Args, const engine::SettingValues& changes,
-                              resp::Writer&);
 // Calls `set`, now or after a read from the disk, unless these values cannot go through the log.
 Status WithClusterChanges(LocalContext& ctx, commands::Args args, SetOptions set,
                           resp::Writer& reply);

@@ -29,17 +29,17 @@
 #include "replica/catch_up.h"
 #include "server/commands/admin_commands.h"
 #include "server/commands/cluster_options.h"
+#include "server/commands/state_reply.h"
 #include "server/commands/tls_options.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
+#include "server/dispatch/shard_forwarding.h"
 #include "server/node/announced_modules.h"
 #include "server/node/announced_role.h"
+#include "server/node/disk_readers.h"
 #include "server/node/peer_secrets.h"
 #include "server/node/topology.h"
-#include "server/offload/disk_readers.h"
-#include "server/offload/state_reply.h"
-#include "server/options/shard_forwarding.h"
 #include "server/report/data_estimates.h"
 #include "server/report/info.h"
 #include "server/report/overview.h"
@@ -166,7 +166,7 @@ Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
     }
     // Whoever reaches a node that does not know its users yet could let himself in for good.
     if (ctx.server().knows_users) continue;
-    return Error(replica::WithActualCause(kUsersUnknownError, ctx.replica().Info()));
+    return replica::WithActualCause(resp::kUsersUnknown, ctx.replica()).ToStatus();
   }
   ShardForwarding* const shards = ShardForwarding::Of(ctx.server());
   if (shards != nullptr && shards->SetsOptionOfAllShards(args)) {
@@ -387,10 +387,9 @@ Status Debug(LocalContext& ctx, Args args, Writer& reply) {
       reply.Ok();
       return Status::Ok();
     }
-    ctx.AnswerLater([](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
+    ctx.AnswerBeforeNext([](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
       replica.SubmitReload(lane, ticket);
     });
-    ctx.session().pipeline.waits_for = WaitsFor::kLog;
     return Status::Ok();
   }
   if (args.size() != 3) return errors::BadSubcommand("DEBUG", args[1]);
@@ -546,7 +545,8 @@ constexpr uint32_t kAdminFast = kNoscript | kAnyTime | kFast;
 
 bool IsSecretOption(Args args, size_t i) {
   for (const std::string_view option :
-       {"requirepass", "cluster-secret", "masterauth", "join-password", "sentinel-password", "tls-key-file-pass"}) {
+       {"requirepass", "cluster-secret", "masterauth", "join-password", "sentinel-password",
+        "tls-key-file-pass"}) {
     if (i > 2 && EqualsIgnoreCase(args[i - 1], option)) return true;
   }
   return false;
@@ -614,7 +614,8 @@ constexpr CommandSpec kModuleSubcommands[] = {
 constexpr CommandSpec kTable[] = {
     ContainerSpec("config", kGroup, "2.0.0", "Reads and changes options.", kConfigSubcommands),
     LocalSpec("info [section...]", -1, kAnyTime, kAclDangerous, Info, kGroup, "1.0.0", "O(1)",
-              "Reports this node's state and counters, by section.").With(Trait::kLookup)
+              "Reports this node's state and counters, by section.")
+        .With(Trait::kLookup)
         .InScripts(ScriptInfo, engine::kCurrentRedis)
         .Tips("nondeterministic_output request_policy:all_shards response_policy:special"),
     LocalSpec("time", 1, kAnyTime | kFast, 0, Time, kGroup, "2.6.0", "O(1)",
@@ -625,7 +626,8 @@ constexpr CommandSpec kTable[] = {
               "1.0.0", "O(1) for each command.", "Streams every command that this node receives.")
         .With(Trait::kReachesData),
     LocalSpec("role", 1, kAdminFast, kAclAdmin | kAclDangerous, Role, kGroup, "2.8.12", "O(1)",
-              "Reports whether this node is the leader, and lists its peers.").With(Trait::kLookup),
+              "Reports whether this node is the leader, and lists its peers.")
+        .With(Trait::kLookup),
     LocalSpec("bgrewriteaof", 1, kSaveFlags, 0, BgRewriteAof, kGroup, "1.0.0", "O(1)",
               "Has no effect, because the Raft log is truncated automatically."),
     LocalSpec("shutdown [save-selector(NOSAVE|SAVE)] [NOW@7.0.0] [FORCE@7.0.0] [ABORT@7.0.0] "

@@ -10,7 +10,7 @@
 #include "base/mutex.h"
 #include "base/parse.h"
 #include "config/config.h"
-#include "server/offload/state_reply.h"
+#include "server/commands/state_reply.h"
 
 namespace metastore::server {
 namespace {

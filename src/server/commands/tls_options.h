@@ -6,8 +6,6 @@
 
 namespace metastore::server {
 
-using CheckOptions = Status (*)(const Settings& before, const Settings& now);
-
 // Has a disk reader put the command's tls- options in force, and then calls `set` with the other
 // options. Nothing changes unless all values are valid, `check` accepts them and the files load.
 // The files are read even if no value changes, because they may have been replaced.

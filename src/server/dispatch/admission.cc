@@ -9,6 +9,7 @@
 #include "commands/core/write_rules.h"
 #include "engine/core/released_versions.h"
 #include "machine/prefix.h"
+#include "resp/refusal.h"
 #include "server/dispatch/local_access.h"
 #include "server/dispatch/sentinel_port.h"
 #include "server/node/server.h"
@@ -18,7 +19,6 @@ namespace metastore::server {
 namespace {
 
 using commands::Args;
-using commands::kDiskFullError;
 namespace errors = commands::errors;
 
 // For ACL SETUSER.
@@ -58,10 +58,11 @@ Status CheckOnFullDisk(const commands::CommandSpec& spec, const Server& server,
     return Status::Ok();
   }
   const uint64_t backup_held_bytes = server.saved_copy_bytes();
-  if (backup_held_bytes == 0) return errors::Custom(kDiskFullError);
-  return errors::Custom(std::string(kDiskFullError) + " The last SAVE holds " +
-                        std::to_string(backup_held_bytes) +
-                        " bytes: remove backup/ from the data directory.");
+  if (backup_held_bytes == 0) return resp::kDiskFull.ToStatus();
+  const std::string reason = resp::kDiskFull.Text() + " The last SAVE holds " +
+                             std::to_string(backup_held_bytes) +
+                             " bytes: remove backup/ from the data directory.";
+  return resp::Refusal{resp::Cause::kDiskFull, reason}.ToStatus();
 }
 
 }  // namespace

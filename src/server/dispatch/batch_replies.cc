@@ -17,9 +17,10 @@ namespace metastore::server {
 namespace {
 
 using replica::BatchOutcome;
+using resp::Cause;
+using resp::Refusal;
 
 constexpr std::string_view kExecArgs[] = {"EXEC"};
-const std::string kUnknownOutcomeReply = "-" + std::string(kUnknownOutcomeError) + "\r\n";
 
 // The reply, with the parts that are on disk in place of their placeholders.
 OutputBuffer WithSpilledParts(const replica::BatchReply& batch, std::string_view reply,
@@ -38,134 +39,112 @@ OutputBuffer WithSpilledParts(const replica::BatchReply& batch, std::string_view
   return parts;
 }
 
-// For a command that was slow in the log, or had a large reply there.
-void AddToLogs(Server* server, const Session& session, commands::SlowCommand command) {
-  if (command.ns >= server->slow_log().threshold()) server->slow_log().Add(session, command);
-  if (command.reply_bytes < server->large_replies().threshold()) return;
-  command.ns = command.reply_bytes;
-  server->large_replies().Add(session, std::move(command));
-}
-
-// For a reply that is a single value. Whoever timed out did not know whether the node is only
-// behind.
-void NameActualCause(const replica::Replica& replica, replica::BatchReply* reply) {
-  const std::string_view line = reply->bytes;
-  if (!line.starts_with("-CLUSTERDOWN ")) return;
-  const std::string_view error = line.substr(1, line.find('\r') - 1);
-  reply->bytes = "-" + replica::WithActualCause(error, replica.Info()) + "\r\n";
-  if (!reply->ends.empty()) reply->ends[0].at = reply->bytes.size();
+// Whether a reply to this target means that a write has or may have been applied.
+bool Writes(const Batches::Batch& batch, const Batches::Target& target) {
+  return !target.read && !IsTry(*target.session, target.slot) &&
+         (batch.is_write || (target.command->spec->flags & commands::kWrite) != 0);
 }
 
 }  // namespace
 
-void BatchReplies::Handle(replica::BatchReply reply) {
+void BatchReplies::Handle(replica::BatchReply reply, int64_t now_ns) {
   Batches::Batch& batch = batches_->Find(reply.ticket);
   if (batches_->Settle(&batch, reply.outcome)) return;
   executor_->CountCalls(reply.script_calls);
   const size_t count = batch.targets.size();
   const bool applied = reply.outcome == BatchOutcome::kApplied;
-  if (applied) {
-    if (reply.ends.size() != count) {
-      // ACL LOAD submits a command for each user, and takes the reply of the first.
-      CHECK(count == 1 && batch.targets[0].command->spec->handler.local != nullptr);
-      reply.bytes.resize(reply.ends[0].at);
-      reply.slow.clear();
-    }
-  } else {
-    // It is the reply to each of them.
-    reply.bytes.clear();
-    resp::Writer(&reply.bytes, 2)
-        .Error(reply.outcome == BatchOutcome::kNotApplied ? kNotAppliedError
-                                                          : kUnknownOutcomeError);
+  if (applied && reply.ends.size() != count) {
+    // ACL LOAD submits a command for each user, and takes the reply of the first.
+    CHECK(count == 1 && batch.targets[0].command->spec->handler.local != nullptr);
+    reply.bytes.resize(reply.ends[0].at);
+    reply.slow.clear();
   }
-  if (!applied || (!batch.is_write && count == 1)) NameActualCause(server_->replica(), &reply);
+  Refusal failure;
+  if (!applied) {
+    failure = reply.outcome == BatchOutcome::kNotApplied ? resp::kWriteTimedOut : resp::kNoAnswer;
+    failure = replica::WithActualCause(failure, *replica_);
+    reply.bytes = failure.Reply();
+  } else if (!batch.is_write && count == 1) {
+    // Another thread or shard has answered, and did not know whether this node is only behind.
+    if (const Refusal asked = Refusal::OfReply(reply.bytes); asked.cause == Cause::kNoQuorum) {
+      reply.bytes = replica::WithActualCause(asked, *replica_).Reply();
+      reply.ends[0].at = reply.bytes.size();
+    }
+  }
   if (const auto on_answer = std::exchange(batch.on_answer, nullptr)) {
     batches_->Answered(batch.targets[0]);
     batches_->Answered(&batch);
     return on_answer(reply.bytes);
   }
-  const auto elapsed_ns =
-      static_cast<uint64_t>(std::max<int64_t>(0, turn_->boot_ns() - batch.start_ns));
+  const int64_t elapsed_ns = std::max<int64_t>(0, now_ns - batch.start_ns);
+  applied ? HandleApplied(batch, reply, elapsed_ns)
+          : HandleFailed(batch, reply, failure, elapsed_ns);
+  if (batch.is_write) executor_->CountWrites(count, elapsed_ns);
+  batches_->Answered(&batch);
+}
+
+void BatchReplies::HandleApplied(Batches::Batch& batch, replica::BatchReply& reply,
+                                 int64_t elapsed_ns) {
   for (replica::BatchReply::Slow& slow : reply.slow) {
     const Batches::Target& target = batch.targets[slow.item];
     if (IsTry(*target.session, target.slot)) continue;
-    AddToLogs(server_, *target.session, std::move(slow.command));
+    executor_->AddToLogs(*target.session, std::move(slow.command));
   }
+  std::string* const whole = batch.targets.size() == 1 ? &reply.bytes : nullptr;
+  size_t begin = 0;
+  auto view = reply.views.begin();
+  auto next_end = reply.ends.begin();
+  for (Batches::Target& target : batch.targets) {
+    Session* session = target.session;
+    const replica::BatchReply::End& end = *next_end++;
+    CHECK_GE(end.at, begin);
+    CHECK_LE(end.at, reply.bytes.size());
+    const std::string_view bytes(reply.bytes.data() + begin, end.at - begin);
+    begin = end.at;
+    if (end.routed == replica::Routed::kDeferred) {
+      Defer(&target, bytes, std::move(*view++));
+    } else if (end.routed == replica::Routed::kHeld) [[unlikely]] {
+      router_->Hold(std::move(target), bytes, batch.start_ns);
+    } else if (end.routed == replica::Routed::kMoved) [[unlikely]] {
+      batches_->Answered(target);
+      Refuse(target, reply, router_->slots().Redirect(*session, end.slot).message(), Cause::kNone);
+    } else {
+      if (Writes(batch, target)) session->pipeline.OnEffect();
+      if (IsTry(*session, target.slot)) {
+        Waits::TryTook(session, end.ns);
+        session->waiter->lookups = end.lookups;
+      } else {
+        executor_->CountLogged(target, &end, bytes, elapsed_ns);
+      }
+      batches_->Answered(target);
+      if (end.wakes && !bytes.empty()) presence_->AwaitRounds(session);
+      Answer(target, reply, bytes, batch.is_write ? Cause::kNone : Refusal::OfReply(bytes).cause,
+             whole);
+    }
+  }
+}
+
+void BatchReplies::HandleFailed(Batches::Batch& batch, const replica::BatchReply& reply,
+                                const Refusal& failure, int64_t elapsed_ns) {
+  const bool is_not_applied = reply.outcome == BatchOutcome::kNotApplied;
   // "Not applied" has to cover a client's later commands, so it cannot be told that while some are
   // in another batch.
   std::unordered_map<const Session*, uint32_t> unanswered;
-  if (reply.outcome == BatchOutcome::kNotApplied) {
-    for (const Batches::Target& target : batch.targets) ++unanswered[target.session];
-  }
-  std::string was_away;
-  size_t begin = 0;
-  auto view = reply.views.begin();
-  for (uint32_t i = 0; i < count; ++i) {
-    Batches::Target& target = batch.targets[i];
+  for (const Batches::Target& target : batch.targets) ++unanswered[target.session];
+  for (Batches::Target& target : batch.targets) {
     Session* session = target.session;
-    std::string_view bytes = reply.bytes;
-    if (applied) {
-      const size_t end = reply.ends[i].at;
-      CHECK_GE(end, begin);
-      CHECK_LE(end, reply.bytes.size());
-      bytes = bytes.substr(begin, end - begin);
-      begin = end;
-    } else if (!unanswered.empty()) {
-      if (session->pipeline.absences < server_->replica().intake().absences) {
-        bytes = was_away = "-" + std::string(WasAwayError(*session)) + "\r\n";
-      }
-      if (session->in_flight.in_log > unanswered[session]--) bytes = kUnknownOutcomeReply;
+    const Refusal* refusal = &failure;
+    if (is_not_applied) {
+      if (session->pipeline.Predates(replica_->intake().absences)) refusal = &WasAway(*session);
+      if (session->in_flight.in_log > unanswered[session]--) refusal = &resp::kNoAnswer;
+    } else if (Writes(batch, target)) {
+      session->pipeline.OnEffect();
     }
-    const replica::Routed routed = applied ? reply.ends[i].routed : replica::Routed::kRan;
-    if (routed == replica::Routed::kDeferred) {
-      Defer(&target, bytes, std::move(*view++));
-      continue;
-    }
-    if (routed == replica::Routed::kHeld) [[unlikely]] {
-      router_->Hold(std::move(target), bytes, batch.start_ns);
-      continue;
-    }
-    if (routed == replica::Routed::kMoved) [[unlikely]] {
-      batches_->Answered(target);
-      Refuse(target, reply, router_->slots().Redirect(*session, reply.ends[i].slot).message());
-      continue;
-    }
-    const int64_t ran_ns = applied ? reply.ends[i].ns : 0;
-    if (IsTry(*session, target.slot)) {
-      Waits::TryTook(session, ran_ns);
-      if (applied) session->waiter->lookups = reply.ends[i].lookups;
-    } else {
-      if (!target.read && reply.outcome != BatchOutcome::kNotApplied &&
-          (batch.is_write || (target.command->spec->flags & commands::kWrite) != 0)) {
-        session->pipeline.has_effect = true;
-      }
-      stats_->Count(*target.command, bytes);
-      if (applied) {
-        stats_->CountLookups(reply.ends[i].lookups);
-        stats_->command(target.command->index).Took(static_cast<uint64_t>(ran_ns));
-        server_->Ran(*target.command, ran_ns);
-        server_->idle_writes.Record(target.signature,
-                                    !reply.ends[i].changed && !bytes.starts_with('-'));
-        if (target.profiled) server_->key_profile().Record(*target.profiled, ran_ns, bytes.size());
-      }
-    }
-    if (target.asked != nullptr) {
-      target.asked->ns = static_cast<int64_t>(elapsed_ns);
-      target.asked->reply_bytes = static_cast<int64_t>(bytes.size());
-      AddToLogs(server_, *session, std::move(*target.asked));
-    }
-    if (!target.queued.empty()) CountQueued(target, bytes);
+    const std::string bytes = refusal->Reply();
+    if (!IsTry(*session, target.slot)) executor_->CountLogged(target, nullptr, bytes, elapsed_ns);
     batches_->Answered(target);
-    if (!batch.is_write) session->pipeline.RefuseWritesAfter(bytes);
-    if (applied && reply.ends[i].wakes && !bytes.empty()) presence_->AwaitRounds(session);
-    Answer(target, reply, bytes, count == 1 ? &reply.bytes : nullptr);
+    Answer(target, reply, bytes, refusal->cause);
   }
-  if (batch.is_write) {
-    stats_->write_latency.Record(elapsed_ns / 1000, count);
-    server_->replica().latency_events().Took(LatencyEvent::kCommit,
-                                             static_cast<int64_t>(elapsed_ns), server_->clock());
-  }
-  batches_->Answered(&batch);
 }
 
 void BatchReplies::Defer(Batches::Target* target, std::string_view item,
@@ -189,31 +168,22 @@ void BatchReplies::Defer(Batches::Target* target, std::string_view item,
   batches_->Answered(*target);
 }
 
-void BatchReplies::GiveUp(Batches::Target target, std::string_view error) {
+void BatchReplies::GiveUp(Batches::Target target, const Refusal& refusal) {
   replica::BatchReply batch;
   batch.outcome = BatchOutcome::kNotApplied;
-  Refuse(target, batch, error);
+  Refuse(target, batch, refusal.Line(), refusal.cause);
 }
 
 void BatchReplies::Refuse(Batches::Target& target, const replica::BatchReply& batch,
-                          std::string_view error) {
-  Session* session = target.session;
+                          std::string_view error, Cause cause) {
   std::string line;
   resp::Writer(&line, 2).Error(error);
-  if (!IsTry(*session, target.slot)) {
-    stats_->command(target.command->index).rejected.Add(1);
-    stats_->CountError(line);
-  }
-  Answer(target, batch, line, /*whole=*/nullptr);
-}
-
-void BatchReplies::CountQueued(const Batches::Target& exec, std::string_view reply) {
-  if (!EnterReplies(&reply)) return;
-  for (const Command* queued : exec.queued) stats_->Count(*queued, resp::TakeEncoded(&reply));
+  if (!IsTry(*target.session, target.slot)) executor_->CountRejected(*target.command, line);
+  Answer(target, batch, line, cause);
 }
 
 void BatchReplies::Answer(Batches::Target& target, const replica::BatchReply& batch,
-                          std::string_view reply, std::string* whole) {
+                          std::string_view reply, Cause cause, std::string* whole) {
   Session* session = target.session;
   if (IsTry(*session, target.slot) &&
       waits_->TryEnded(session, batch.outcome, reply, &target.slot)) {
@@ -222,7 +192,7 @@ void BatchReplies::Answer(Batches::Target& target, const replica::BatchReply& ba
     sessions_->MarkDirty(session);
     return;
   }
-  if (batch.outcome != BatchOutcome::kApplied) session->pipeline.RefuseWritesAfter(reply);
+  if (cause != Cause::kNone) session->pipeline.RefuseWritesAfter({cause});
   if (session->closed()) return;
   if (session->transaction == nullptr || !session->transaction->ExecutesAt(target.slot.number())) {
     return Fill(target, batch, reply, whole);

@@ -189,8 +189,8 @@ void Batches::Ask(const std::function<void(replica::Replica&, replica::Lane, uin
 
 inline bool Batches::Open(uint64_t bytes, Target* target, Delay delay) {
   if (target != nullptr && !target->read) {
-    if (const std::string_view error = Refusal(*target->session, delay); !error.empty()) {
-      refuse_(std::move(*target), error);
+    if (const resp::Refusal* refusal = Refusal(*target->session, delay)) {
+      refuse_(std::move(*target), *refusal);
       return false;
     }
   }

@@ -20,6 +20,7 @@
 #include "engine/core/events.h"
 #include "machine/proposal.h"
 #include "replica/replica.h"
+#include "resp/refusal.h"
 #include "server/dispatch/late_writes.h"
 #include "server/node/group_commit.h"
 #include "server/node/key_profile.h"
@@ -79,7 +80,7 @@ class Batches {
   };
 
   // Answers a command that has not run and will not.
-  using Refuse = std::function<void(Target target, std::string_view error)>;
+  using Refuse = std::function<void(Target target, const resp::Refusal& refusal)>;
 
   // The pointers outlive the object.
   Batches(replica::Replica* replica, replica::Lane lane, const TurnClock* turn,
@@ -87,11 +88,12 @@ class Batches {
           const LateWrites* late_writes, Refuse refuse);
   ~Batches() { group_commit_->Submitted(&loop_, 0, 0); }
 
-  // The error for a write of this session, or nothing if it may enter the log. Every Add function
-  // asks, and answers a write with the error instead of adding it.
-  std::string_view Refusal(const Session& session, Delay delay = {}) const {
-    if (IsOutdated(session)) return WasAwayError(session);
-    if (!session.pipeline.refusal.empty() || delay.since_ns == 0) return session.pipeline.refusal;
+  // The refusal for a write of this session, or null if it may enter the log. Every Add function
+  // asks, and answers a write with the refusal instead of adding it.
+  const resp::Refusal* Refusal(const Session& session, Delay delay = {}) const {
+    if (IsOutdated(session)) return &WasAway(session);
+    const resp::Refusal* const standing = session.pipeline.refusal();
+    if (standing != nullptr || delay.since_ns == 0) return standing;
     return late_writes_->Judge(session, delay);
   }
 
@@ -106,9 +108,9 @@ class Batches {
   // Moves a command that apply has held from its answered batch to the open one.
   void AddAgain(const replica::Item& item, uint64_t bytes, Target&& target, Delay delay);
   // Answers such a command with an error instead.
-  void GiveUp(Target&& target, std::string_view error) {
+  void GiveUp(Target&& target, const resp::Refusal& refusal) {
     Answered(target);
-    refuse_(std::move(target), error);
+    refuse_(std::move(target), refusal);
   }
   // The batches from now on name a new round (machine/routing/fences.h).
   void BeginRound() { ++round_; }
@@ -116,7 +118,7 @@ class Batches {
   uint64_t absences() const { return absences_; }
   void set_absences(uint64_t absences) { absences_ = absences; }
   // Whether the client connected before the last of them, and so may have given up on its input.
-  bool IsOutdated(const Session& session) const { return session.pipeline.absences < absences_; }
+  bool IsOutdated(const Session& session) const { return session.pipeline.Predates(absences_); }
   // Whether no write is open or unanswered.
   bool is_idle() const { return builder_.count() == 0 && write_batches_ == 0; }
   bool has_round() const { return round_ != 0; }

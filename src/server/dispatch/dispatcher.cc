@@ -46,9 +46,9 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       waits_(server, &turn_, &sessions_, &executor_, &batches_, &presence_,
              [this] { return reads_.RequestPermission(); }),
       reads_(server, lane, &limits_, &turn_, &sessions_, &waits_, &executor_, &batches_,
-             &router_.slots(), stats),
-      batch_replies_(server, &turn_, &sessions_, &batches_, &presence_, &waits_, &executor_,
-                     &reads_, &router_, stats) {
+             &router_.slots()),
+      batch_replies_(&server->replica(), &sessions_, &batches_, &presence_, &waits_, &executor_,
+                     &reads_, &router_) {
   AddListener(&permissions_);
   AddListener(&presence_);
   AddListener(&pubsub_);
@@ -145,7 +145,7 @@ int64_t Dispatcher::now_ms() {
 
 void Dispatcher::Handle(replica::BatchReply reply) {
   BeginTurn();
-  batch_replies_.Handle(std::move(reply));
+  batch_replies_.Handle(std::move(reply), turn_.boot_ns());
 }
 
 void Dispatcher::Handle(replica::ReadPermission permission) {
@@ -172,7 +172,7 @@ bool Dispatcher::Handle(const engine::CommitEvents& events, size_t* next) {
 void Dispatcher::Unregister(Session* session) {
   server_->clients().Remove(session);
   if (session->listening.monitor) server_->monitors().Remove(session->id());
-  if (std::exchange(session->pipeline.waits_for, WaitsFor::kNothing) == WaitsFor::kPause) {
+  if (session->pipeline.Resume() == WaitsFor::kPause) {
     server_->blocked_clients.fetch_sub(1);
   }
   pubsub_.Forget(session);

@@ -22,6 +22,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -38,12 +39,12 @@
 #include "server/dispatch/pushes.h"
 #include "server/dispatch/races.h"
 #include "server/dispatch/reads.h"
+#include "server/dispatch/slot_router.h"
 #include "server/dispatch/waits.h"
 #include "server/dispatch/write_gate.h"
 #include "server/node/server.h"
 #include "server/pubsub/pubsub.h"
 #include "server/pubsub/tracking.h"
-#include "server/routing/slot_router.h"
 #include "server/session/event_listener.h"
 #include "server/session/loop_sessions.h"
 #include "server/session/open_transactions.h"
@@ -67,7 +68,8 @@ class Dispatcher {
   ~Dispatcher();
 
   // Takes a command, or returns false and leaves no trace: offer it again once MayServe says so.
-  bool Dispatch(Session* session, commands::Args args);
+  // `is_last`: nothing has arrived after this command.
+  bool Dispatch(Session* session, commands::Args args, bool is_last = false);
 
   // The session's command had more than `max_args` arguments, and nothing of it was kept.
   void RefuseTooLong(Session* session, int64_t max_args);
@@ -174,20 +176,37 @@ class Dispatcher {
   bool IsWindowFull();
   // Whether the cause of Pipeline::waits_for still holds.
   bool MustWait(Session* session);
-  // For a session that is outdated or has a refusal. True: the command is not to run.
-  bool RefuseLate(Session* session, const Command& command, bool writes);
   void BeginTurn();
   void TakeLimits();
   void StoreDeclaredSettings();
   // Sets this loop's part of a sum, and compares the sum with max-inflight-bytes.
   bool IsOverLimit(SharedTotal* bytes, uint64_t own) const;
 
+  // The stages of Dispatch and TakeExec. Each returns what Dispatch is to return, or nothing to
+  // pass the command on to the next stage.
+  using Verdict = std::optional<bool>;
+  Verdict RefuseLate(Session* session, const Command& command, bool writes);
+  Verdict CheckSlot(Session* session, const Command& command, commands::Args args);
+  Verdict CheckIntake(Session* session, const Command& command, commands::Args args, bool writes);
+  Verdict CheckOrder(Session* session, const Command& command, commands::Args args);
+  Verdict CheckTransaction(Session* session, const Command* command, commands::Args args);
+  Verdict CheckPause(Session* session, const Command& command, commands::Args args);
+  Verdict AbortExec(Session* session, const Command* command, commands::Args args);
+  Verdict CheckQueuedRights(Session* session, commands::Args args);
+  Verdict PostponeExec(Session* session, bool is_read);
+  // For a command that is unknown, or that Admission refuses.
+  bool Reject(Session* session, commands::Args args, const Status& refusal);
+  bool Take(Session* session, const Command* command, commands::Args args, bool is_last);
+  void ShowQueued(const Session& session);
+  void SubmitExec(Session* session, const Command* command, commands::Args args, bool is_read,
+                  bool track);
+
   // What is replied to a command that may not run. It breaks an open transaction, and an EXEC, as
   // one with arguments, ends it.
   Status Refuse(Session* session, std::string_view name, const Status& refusal);
   // The command is not taken before the session has nothing of that kind in flight.
   static bool Postpone(Session* session, WaitsFor what) {
-    session->pipeline.waits_for = what;
+    session->pipeline.WaitFor(what);
     return false;
   }
   // The command is not taken while CLIENT PAUSE holds.
@@ -202,7 +221,7 @@ class Dispatcher {
   bool TakeLocal(Session* session, const Command* command, commands::Args args);
   bool TakeBlocking(Session* session, const Command* command, const commands::Blocking& blocking,
                     int64_t timeout_ms, commands::Args args);
-  bool TakeWrite(Session* session, const Command* command, commands::Args args);
+  bool TakeWrite(Session* session, const Command* command, commands::Args args, bool is_last);
   // Whether to run the write as a read first (server/polling/trial_txn.h).
   bool IsWorthATrial(const Session& session, IdleWrites::Signature signature, commands::Args args);
   bool TakeUserChange(Session* session, const Command* command, commands::Args args);
@@ -248,9 +267,11 @@ class Dispatcher {
     sessions_.MarkDirty(session);
   }
   // Closes the connection after the replies that are due, and before that of this command.
-  void Drop(Session* session) {
+  // Returns true, because the command counts as taken.
+  bool Drop(Session* session) {
     session->close_after_reply = true;
     sessions_.MarkDirty(session);
+    return true;
   }
 
   Server* const server_;

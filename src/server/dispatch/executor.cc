@@ -129,9 +129,8 @@ void Executor::Await(LocalContext* context, const Command& command, Args args, D
     done(std::move(reply));
   };
   // The client's later commands must neither affect this one nor overtake it.
-  if (session->pipeline.waits_for != WaitsFor::kSettings) {
-    session->pipeline.waits_for = WaitsFor::kLog;
-  }
+  if (session->pipeline.waits_for() != WaitsFor::kSettings)
+    session->pipeline.WaitFor(WaitsFor::kLog);
   batches_->Ask(context->TakeAsk(), {session, ReplySlot(), &command}, std::move(on_answer));
 }
 
@@ -151,6 +150,53 @@ void Executor::Count(const Session& session, const Command& command, Args args,
                      std::string_view reply, int64_t ns) {
   stats_->Count(command, reply);
   Took(session, command, args, ns, reply.size());
+}
+
+void Executor::CountLogged(Batches::Target& target, const replica::BatchReply::End* end,
+                           std::string_view reply, int64_t elapsed_ns) {
+  stats_->Count(*target.command, reply);
+  if (end != nullptr) {
+    stats_->CountLookups(end->lookups);
+    stats_->command(target.command->index).Took(static_cast<uint64_t>(end->ns));
+    server_->Ran(*target.command, end->ns);
+    server_->idle_writes.Record(target.signature, !end->changed && !reply.starts_with('-'));
+    if (target.profiled) server_->key_profile().Record(*target.profiled, end->ns, reply.size());
+  }
+  if (target.asked != nullptr) {
+    target.asked->ns = elapsed_ns;
+    target.asked->reply_bytes = static_cast<int64_t>(reply.size());
+    AddToLogs(*target.session, std::move(*target.asked));
+  }
+  if (target.queued.empty() || !EnterReplies(&reply)) return;
+  for (const Command* queued : target.queued) stats_->Count(*queued, resp::TakeEncoded(&reply));
+}
+
+void Executor::AddToLogs(const Session& session, commands::SlowCommand command) {
+  if (command.ns >= server_->slow_log().threshold()) server_->slow_log().Add(session, command);
+  if (command.reply_bytes < server_->large_replies().threshold()) return;
+  command.ns = command.reply_bytes;
+  server_->large_replies().Add(session, std::move(command));
+}
+
+void Executor::CountStream(const ReplyStream& stream) {
+  const Session& session = *stream.session();
+  stats_->CountLookups(stream.lookups.counts);
+  if (!stream.read().timed) {
+    return Took(session, stream.command(), stream.args(), stream.ran_ns(), stream.reply_bytes());
+  }
+  stats_->command(stream.command().index).ns.Add(static_cast<uint64_t>(stream.ran_ns()));
+  server_->large_replies().Took(session, stream.command(), stream.args(),
+                                static_cast<int64_t>(stream.reply_bytes()));
+}
+
+void Executor::CountRejected(const Command& command, std::string_view error) {
+  stats_->command(command.index).rejected.Add(1);
+  stats_->CountError(error);
+}
+
+void Executor::CountWrites(size_t count, int64_t ns) {
+  stats_->write_latency.Record(static_cast<uint64_t>(ns) / 1000, count);
+  server_->replica().latency_events().Took(LatencyEvent::kCommit, ns, server_->clock());
 }
 
 Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args args,
@@ -396,7 +442,7 @@ void Executor::SubmitTransaction(Batches::Target target) {
     target.queued.push_back(queued.command);
   }
   const bool has_locals = transaction->locals() > 0;
-  if (has_locals || transaction->changes_users()) session->pipeline.waits_for = WaitsFor::kLog;
+  if (has_locals || transaction->changes_users()) session->pipeline.WaitFor(WaitsFor::kLog);
   batches_->Add(*transaction, std::move(target));
   if (!has_locals) transactions_->End(session);
 }

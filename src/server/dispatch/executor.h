@@ -30,6 +30,8 @@
 
 namespace metastore::server {
 
+class ReplyStream;
+
 class Executor {
  public:
   // The pointers outlive the object.
@@ -87,6 +89,22 @@ class Executor {
     if (NotifiesMisses(*limits_) && !misses_are_told_) AddMisses(view, db, command, args);
   }
   void TellMisses();
+  // For a command of a batch. `end` is null unless the batch was applied.
+  void CountLogged(Batches::Target& target, const replica::BatchReply::End* end,
+                   std::string_view reply, int64_t elapsed_ns);
+  // For a command that was slow in the log, or had a large reply there.
+  void AddToLogs(const Session& session, commands::SlowCommand command);
+  void CountStream(const ReplyStream& stream);
+  // For a command that has not run, and for a read that has failed without running.
+  void CountRejected(const Command& command, std::string_view error);
+  void CountFailed(const Command& command, std::string_view error) {
+    stats_->Count(command, error);
+  }
+  // So many commands have been answered together after this time.
+  void CountWrites(size_t count, int64_t ns);
+  void CountReads(size_t count, int64_t ns) {
+    stats_->read_latency.Record(static_cast<uint64_t>(ns) / 1000, count);
+  }
   void CountLookups(types::LookupCounts lookups) { stats_->CountLookups(lookups); }
   // Adds what scripts have called to the statistics.
   void CountCalls(const std::vector<commands::CallStats>& calls);

@@ -4,8 +4,8 @@ namespace metastore::server {
 
 HeldReplies::Held& HeldReplies::Begin(Session* session, int64_t at_most_ns) {
   Held& hold = holds_[session];
-  if (session->pipeline.hold == Hold::kNone) {
-    session->pipeline.hold = Hold::kOutput;
+  if (session->pipeline.hold() == Hold::kNone) {
+    session->pipeline.HoldOutput();
     hold.deadline_ns = turn_->boot_ns() + replica::PatienceNs(*replica_, at_most_ns);
   }
   return hold;
@@ -14,7 +14,7 @@ HeldReplies::Held& HeldReplies::Begin(Session* session, int64_t at_most_ns) {
 void HeldReplies::AwaitRounds(Session* session, uint64_t index) {
   if (index == 0 || session->closed() || session->kind() != SessionKind::kResp) return;
   Begin(session, kMaxRoundHoldNs).round = index;
-  session->pipeline.hold = Hold::kAll;
+  session->pipeline.HoldAll();
 }
 
 void HeldReplies::AwaitReport(Session* session, uint64_t report) {
@@ -54,10 +54,10 @@ void HeldReplies::EndOfTurn(uint64_t oldest_round, uint64_t answered_report) {
     const bool waits =
         (oldest_round != 0 && oldest_round <= hold.round) || answered_report < hold.report;
     if (waits && turn_->boot_ns() < hold.deadline_ns) {
-      session->pipeline.hold = Hold::kAll;
+      session->pipeline.HoldAll();
       ++it;
     } else {
-      session->pipeline.hold = Hold::kNone;
+      session->pipeline.Release();
       sessions_->MarkDirty(session);
       it = holds_.erase(it);
     }

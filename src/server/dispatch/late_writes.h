@@ -7,29 +7,20 @@
 #include <utility>
 
 #include "replica/patience.h"
+#include "resp/refusal.h"
 #include "server/session/session.h"
 #include "server/session/turn_clock.h"
 
 namespace metastore::server {
 
-inline constexpr std::string_view kNotAppliedError =
-    "CLUSTERDOWN no quorum within the request timeout; the command was not applied";
-inline constexpr std::string_view kWasAwayCause = "this node was away while the others served";
-inline constexpr std::string_view kWasAwayError =
-    "CLUSTERDOWN this node was away while the others served; the command was not applied";
-inline constexpr std::string_view kCatchingUpError =
-    "CLUSTERDOWN this node is catching up with the cluster; the command was not applied";
-inline constexpr std::string_view kClientLeftError =
-    "CLUSTERDOWN the client closed its connection while the command waited; it was not applied";
-
 // A write that has waited for this long, more than an ordinary failover, counts as held.
 inline constexpr int64_t kLongWaitNs = 1'500'000'000;
 
 // For a write of a client that connected before this node's last absence.
-inline std::string_view WasAwayError(const Session& session) {
-  static const std::string after_effect = PartialPipelineError(kWasAwayCause);
-  return session.pipeline.has_effect && session.kind() == SessionKind::kResp ? after_effect
-                                                                             : kWasAwayError;
+inline const resp::Refusal& WasAway(const Session& session) {
+  static constexpr resp::Refusal kAfterEffect = resp::PartialPipeline(resp::kWasAway.reason);
+  const bool has_effect = session.pipeline.has_effect() && session.kind() == SessionKind::kResp;
+  return has_effect ? kAfterEffect : resp::kWasAway;
 }
 
 // What a write has waited for on this node.
@@ -65,42 +56,42 @@ class LateWrites {
   // A library repeats a whole pipeline, so a handover lets one finish that has begun to write.
   bool Holds(const Session& session) const {
     return !is_open_ || (phase_ != Phase::kNone &&
-                         (phase_ == Phase::kHolding || !session.pipeline.in_write_pipeline));
+                         (phase_ == Phase::kHolding || !session.pipeline.in_write_pipeline()));
   }
   bool HasTimedOut(const Session& session) const {
-    return session.pipeline.waits_since_ns != 0 &&
-           session.pipeline.waits_since_ns <= intake_->timed_out_ns;
+    const int64_t since_ns = session.pipeline.delayed_since_ns();
+    return since_ns != 0 && since_ns <= intake_->timed_out_ns;
   }
 
-  // The error for a write that has waited like that, or nothing if it may run. A close alone
+  // The refusal for a write that has waited like that, or null if it may run. A close alone
   // withdraws nothing, because on a healthy node a client may send its commands and close at once.
-  std::string_view Judge(const Session& session, Delay delay) const {
+  const resp::Refusal* Judge(const Session& session, Delay delay) const {
     using enum WaitsFor;
     const auto [cause, since_ns] = delay;
     const bool was_long = turn_->boot_ns() - since_ns > replica::PatienceNs(*replica_, kLongWaitNs);
     // Without peers, the client cannot have gone on elsewhere.
     const bool has_peers = intake_->open_until_ns != INT64_MAX || cause == kSlots;
     // A Sentinel client has had replies to its handshake, unlike one that only sends and closes.
-    const bool may_have_switched = since_ns <= handover_ns_ && session.pipeline.had_replies;
+    const bool may_have_switched = since_ns <= handover_ns_ && session.pipeline.had_replies();
     const bool was_held = cause == kPause || since_ns <= intake_->cut_off_ns || may_have_switched ||
                           (was_long && (has_peers || cause == kIntake));
-    if (was_held && session.HasLeft()) return kClientLeftError;
+    if (was_held && session.HasLeft()) return &resp::kClientLeft;
     const bool awaited_apply =
         cause == kNothing || cause == kReads || cause == kReplies || cause == kLog;
-    return was_long && awaited_apply && since_ns <= intake_->catching_up_ns ? kCatchingUpError : "";
+    return was_long && awaited_apply && since_ns <= intake_->catching_up_ns ? &resp::kCatchingUp
+                                                                            : nullptr;
   }
 
   // The session's next command no longer waits. The verdict holds for all that have arrived.
   void OnResume(Session* session) {
     Pipeline& pipeline = session->pipeline;
-    if (pipeline.waits_since_ns == 0) return;
-    if (pipeline.waits_for == WaitsFor::kIntake && HasTimedOut(*session)) {
-      pipeline.refusal = kNotAppliedError;
+    if (pipeline.delayed_since_ns() == 0) return;
+    if (pipeline.waits_for() == WaitsFor::kIntake && HasTimedOut(*session)) {
+      pipeline.RefuseWrites(&resp::kWriteTimedOut);
       ++intake_->timeouts;
     }
-    const Delay delay = {pipeline.waits_for, std::exchange(pipeline.waits_since_ns, 0)};
-    if (const std::string_view error = Judge(*session, delay); !error.empty())
-      pipeline.refusal = error;
+    const Delay delay = {pipeline.waits_for(), pipeline.StopDelay()};
+    if (const resp::Refusal* refusal = Judge(*session, delay)) pipeline.RefuseWrites(refusal);
   }
 
  private:

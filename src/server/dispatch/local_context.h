@@ -62,6 +62,11 @@ class LocalContext {
     ask_ = std::move(ask);
     then_ = std::move(then);
   }
+  // The same, and the client's next command waits: by default, until this one is answered.
+  void AnswerBeforeNext(Ask ask, WaitsFor cause = WaitsFor::kLog, Then then = nullptr) {
+    AnswerLater(std::move(ask), std::move(then));
+    session_.pipeline.WaitFor(cause);
+  }
   bool continues() const { return then_ != nullptr; }
   Then TakeThen() { return std::exchange(then_, nullptr); }
   void ChangeMembership(replica::MembershipChange change) {

@@ -41,12 +41,6 @@ std::optional<int64_t> StalenessMs(Server& server) {
   return server.replica().freshness().StalenessMs(server.clock().BootNs());
 }
 
-std::unique_ptr<engine::View> NewLocalView(Server& server) {
-  std::unique_ptr<engine::View> view = server.replica().NewView();
-  view->ExpireByEstimate();
-  return view;
-}
-
 LocalReadGate::LocalReadGate(Server& server)
     : shows_answered_(server.replica().ShowAnsweredWrites()),
       timed_out_(server.replica().freshness().timed_out()),

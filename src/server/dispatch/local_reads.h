@@ -11,14 +11,16 @@
 #include "config/limits.h"
 #include "config/staleness.h"
 #include "engine/core/view.h"
+#include "resp/refusal.h"
 #include "server/node/server.h"
 #include "server/session/session.h"
 
 namespace metastore::server {
 
-inline constexpr std::string_view kTooStaleError =
-    "CLUSTERDOWN this node cannot confirm that its state is within the staleness bound, so the "
-    "read was not served; use another node or a larger bound";
+inline constexpr resp::Refusal kTooStale = {resp::Cause::kClusterDown,
+                                            "this node cannot confirm that its state is within the "
+                                            "staleness bound, so the read was not served",
+                                            "use another node or a larger bound"};
 
 // The staleness that the session accepts for this read, or for the reads of this EXEC.
 inline MaxStaleness AcceptedStaleness(const Session& session, const commands::CommandSpec& spec,
@@ -39,10 +41,6 @@ bool MayUseStoredUsers(Server& server, MaxStaleness accepted);
 
 // An upper bound for a View that is taken after this call. Nothing: it is unknown.
 std::optional<int64_t> StalenessMs(Server& server);
-
-// A View in which keys expire by this node's estimate of the time, since a local read cannot wait
-// for a log entry.
-std::unique_ptr<engine::View> NewLocalView(Server& server);
 
 // Decides about the local reads of one turn. Take their View after constructing it.
 class LocalReadGate {

@@ -12,6 +12,7 @@
 #include "machine/shards/published.h"
 #include "machine/shards/removed_shard.h"
 #include "replica/catch_up.h"
+#include "resp/refusal.h"
 #include "server/dispatch/local_access.h"
 #include "server/dispatch/local_reads.h"
 #include "server/dispatch/sentinel_port.h"
@@ -38,9 +39,8 @@ constexpr uint64_t kUsersTicket = 0;
 // For so long commands are refused after the cluster could not be asked: all that have waited.
 constexpr int64_t kNoAnswerNs = 100'000'000;
 
-constexpr std::string_view kHeldError =
-    "UNKNOWNOUTCOME the cluster has no leader yet; the write is held and may be applied once it "
-    "has one";
+constexpr resp::Refusal kHeld = {resp::Cause::kUnknownOutcome, "the cluster has no leader yet",
+                                 "the write is held and may be applied once it has one"};
 
 // Reads and writes, and changes of members and of the leader.
 bool RunsInCluster(const Command& command) {
@@ -261,13 +261,13 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
   }
   const bool knows_users = KnowsUsers();
   if (command.spec->Has(commands::Trait::kLookup) && MayLookUp(*server_, *session)) {
-return Status::Ok();
-}
+    return Status::Ok();
+  }
   if (!knows_users && (RunsInCluster(command) || ClusterOptionsVersion(command, args) != 0) &&
       !ReadsStoredState(*server_, *session, command, args)) {
     if (!has_no_answer_) return Status(Code::kBusy);
-    if (Hold(*session, command, args)) return errors::Custom(kHeldError);
-    return errors::Custom(replica::WithActualCause(kUsersUnknownError, server_->replica().Info()));
+    if (Hold(*session, command, args)) return kHeld.ToStatus();
+    return replica::WithActualCause(resp::kUsersUnknown, server_->replica()).ToStatus();
   }
   // These wait for the cluster's first answer only: without a quorum the operators must get in.
   if (!knows_users && !was_answered_ && NeedsUsers(command, args)) return Status(Code::kBusy);

@@ -22,10 +22,6 @@
 
 namespace metastore::server {
 
-inline constexpr std::string_view kUsersUnknownError =
-    "CLUSTERDOWN no quorum since this node started, so it cannot check permissions; the command "
-    "was not applied";
-
 // The error in the place of a queued command that is not allowed any more. ACL LOG shows it.
 Status RefuseAtExec(Server* server, const Session& session, const Transaction::Queued& queued);
 

@@ -120,11 +120,11 @@ void PresenceReporter::OnReached(uint64_t barrier) {
 }
 
 bool PresenceReporter::CatchUp(Session* session) {
-  if (!active() || session->pipeline.caught_up_bytes_in == session->usage.bytes_in) return true;
-  session->pipeline.caught_up_bytes_in = session->usage.bytes_in;
+  if (!active() || session->pipeline.HasCaughtUp(session->usage.bytes_in)) return true;
+  session->pipeline.OnCaughtUp(session->usage.bytes_in);
   if (!HasPeersAndLeader() || server_->replica().MayReadNow()) return true;
   AwaitBarrier(session);
-  session->pipeline.hold = Hold::kAll;
+  session->pipeline.HoldAll();
   return false;
 }
 

@@ -7,6 +7,7 @@
 #include "base/coding.h"
 #include "machine/presence/items.h"
 #include "machine/presence/wait_queues.h"
+#include "resp/refusal.h"
 
 namespace metastore::server {
 
@@ -185,7 +186,7 @@ void QueuedWaits::OnReportFailed(uint64_t last_cancellation) {
     const auto* state = std::get_if<waiting::Leaving>(&waiter->state);
     if (state != nullptr && state->cancellation <= last_cancellation) leaving.push_back(waiter);
   }
-  const std::string_view reply = NothingCanBeServed() ? "" : replica::kLostWaitReply;
+  const std::string reply = NothingCanBeServed() ? "" : resp::kLostWait.Reply();
   for (Waiter* waiter : leaving) {
     Remove(waiter);
     on_left_(waiter, reply);

@@ -9,8 +9,8 @@
 #include "engine/reads/disk_wait.h"
 #include "replica/catch_up.h"
 #include "replica/roles/apply_backlog.h"
+#include "resp/refusal.h"
 #include "resp/writer.h"
-#include "server/dispatch/batch_replies.h"
 #include "server/dispatch/local_reads.h"
 
 namespace metastore::server {
@@ -30,7 +30,7 @@ constexpr int64_t kOrdinaryReadNs = 200'000;
 
 Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const TurnClock* turn,
              LoopSessions* sessions, Waits* waits, Executor* executor, Batches* batches,
-             const KnownSlots* slots, LoopStats* stats)
+             const KnownSlots* slots)
     : server_(server),
       replica_(&server->replica()),
       lane_(lane),
@@ -41,10 +41,9 @@ Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const Tur
       executor_(executor),
       batches_(batches),
       slots_(slots),
-      stats_(stats),
       streams_(&server->clock(), &executor->encoding_limits(), sessions, &server->stream_places,
                executor->jobs().threads(),
-               [this](const ReplyStream& stream) { CountStream(stream); }),
+               [executor](const ReplyStream& stream) { executor->CountStream(stream); }),
       parked_(&streams_),
       seeds_(static_cast<uint64_t>(server->clock().BootNs()) + lane) {}
 
@@ -118,7 +117,7 @@ void Reads::RunLocalReads() {
   };
   size_t served = 0;
   while (served < next_.size() && decide(next_.at(served)) == Verdict::kServe) ++served;
-  if (served == next_.size()) return Run(NewLocalView(*server_), TakeNext());
+  if (served == next_.size()) return Run(server_->NewLocalView(), TakeNext());
 
   ReadGroup all = TakeNext();
   ReadGroup local;
@@ -137,8 +136,8 @@ void Reads::RunLocalReads() {
   }
   Recycle(std::move(all));
   // These go first, because a large reply begins only when all earlier ones are complete.
-  for (QueuedRead& read : refused) RefuseWith(read, kTooStaleError);
-  if (!local.empty()) Run(NewLocalView(*server_), std::move(local));
+  for (QueuedRead& read : refused) RefuseWith(read, kTooStale.ToStatus());
+  if (!local.empty()) Run(server_->NewLocalView(), std::move(local));
 }
 
 void Reads::AskForPermission() {
@@ -274,8 +273,7 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
   executor_->uses().Flush();
   if (view != nullptr) view->ReadAhead({});  // a stream may keep the View for long
   executor_->TellMisses();
-  const int64_t elapsed_ns = std::max<int64_t>(0, before_ns - group.start_ns());
-  stats_->read_latency.Record(static_cast<uint64_t>(elapsed_ns) / 1000, group.size());
+  executor_->CountReads(group.size(), std::max<int64_t>(0, before_ns - group.start_ns()));
   Recycle(std::move(group));
 }
 
@@ -317,7 +315,7 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, QueuedRead& r
   Session* session = read.session;
   if (const engine::SlotStates* states = engine::SlotStatesOf(*view)) {
     if (const Status routed = CheckSlots(*states, read); !routed.ok()) {
-      RefuseWith(read, routed.message(), replica::BatchOutcome::kApplied);
+      RefuseWith(read, routed, replica::BatchOutcome::kApplied);
       return true;
     }
   }
@@ -377,7 +375,8 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, QueuedRead& r
   CHECK_GT(reply_bytes, 0u);
   // A script can return any error of its own.
   if ((*out)[start] == '-' && (read.command->spec->categories & commands::kAclScripting) == 0) {
-    session->pipeline.RefuseWritesAfter(std::string_view(*out).substr(start));
+    session->pipeline.RefuseWritesAfter(
+        resp::Refusal::OfReply(std::string_view(*out).substr(start)));
   }
   if (direct) {
     if (session->replies.Drops(read.slot)) out->erase(start).shrink_to_fit();
@@ -419,18 +418,6 @@ void Reads::ServeTrial(const engine::View& view, QueuedRead& trial, int64_t sinc
   Ended(session);
 }
 
-void Reads::CountStream(const ReplyStream& stream) {
-  const Session& session = *stream.session();
-  stats_->CountLookups(stream.lookups.counts);
-  if (!stream.read().timed) {
-    return executor_->Took(session, stream.command(), stream.args(), stream.ran_ns(),
-                           stream.reply_bytes());
-  }
-  stats_->command(stream.command().index).ns.Add(static_cast<uint64_t>(stream.ran_ns()));
-  server_->large_replies().Took(session, stream.command(), stream.args(),
-                                static_cast<int64_t>(stream.reply_bytes()));
-}
-
 void Reads::ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read) {
   Session* session = read.session;
   sessions_->MarkDirty(session);
@@ -460,24 +447,24 @@ void Reads::Refuse(ReadGroup group) {
 }
 
 void Reads::Refuse(QueuedRead& read) {
-  const std::string_view error = read.trial != 0 ? kNotAppliedError : kReadRefusedError;
-  RefuseWith(read, replica::WithActualCause(error, replica_->Info()));
+  const resp::Refusal& timeout = read.trial != 0 ? resp::kWriteTimedOut : resp::kReadTimedOut;
+  RefuseWith(read, replica::WithActualCause(timeout, *replica_).ToStatus());
 }
 
-void Reads::RefuseWith(QueuedRead& read, std::string_view why, replica::BatchOutcome outcome) {
+void Reads::RefuseWith(QueuedRead& read, const Status& why, replica::BatchOutcome outcome) {
   std::string error;
-  resp::Writer(&error, 2).Error(why);
+  resp::Writer(&error, 2).Error(why.message());
   Session* session = read.session;
   if (read.place == Place::kTaken) streams_.GivePlaceBack();
   session->in_flight.job.reset();
   const bool is_try = IsTry(*session, read.slot);
-  if (!is_try) stats_->Count(*read.command, error);
+  if (!is_try) executor_->CountFailed(*read.command, error);
   if ((read.command->spec->flags & commands::kExecutes) != 0 && read.transaction() == nullptr) {
     executor_->DropTransaction(session);
   }
   const bool goes_on = is_try && waits_->TryEnded(session, outcome, error, &read.slot);
   if (!goes_on && !session->closed()) {
-    session->pipeline.RefuseWritesAfter(error);
+    session->pipeline.RefuseWritesAfter(resp::Refusal::Of(why));
     std::move(read.slot).Fill(std::string_view(error));
     sessions_->MarkDirty(session);
   }

@@ -39,15 +39,12 @@
 
 namespace metastore::server {
 
-inline constexpr std::string_view kReadRefusedError =
-    "CLUSTERDOWN no quorum within the request timeout; the read was not served";
-
 class Reads {
  public:
   // The pointers outlive the object.
   Reads(Server* server, replica::Lane lane, const Limits* limits, const TurnClock* turn,
         LoopSessions* sessions, Waits* waits, Executor* executor, Batches* batches,
-        const KnownSlots* slots, LoopStats* stats);
+        const KnownSlots* slots);
 
   // The arguments are copied. The read gets the consistency that its session has chosen.
   void Add(QueuedRead&& read, commands::Args args);
@@ -100,14 +97,13 @@ class Reads {
   bool Serve(const std::shared_ptr<const engine::View>& view, QueuedRead& read, int64_t* clock_ns);
   // Answers the write on trial whose arguments are in args_, or moves it to the log.
   void ServeTrial(const engine::View& view, QueuedRead& trial, int64_t since_ns, int64_t* clock_ns);
-  void CountStream(const ReplyStream& stream);
   // The same where the reply is known to be a large one: the read becomes a stream, or is parked
   // until there is a place for that.
   void ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read);
   void Refuse(ReadGroup group);
   void Refuse(QueuedRead& read);
   // With kNotApplied, a blocked client keeps waiting.
-  void RefuseWith(QueuedRead& read, std::string_view why,
+  void RefuseWith(QueuedRead& read, const Status& why,
                   replica::BatchOutcome outcome = replica::BatchOutcome::kNotApplied);
   void AwaitTime(QueuedRead read);
   // Looks up together what the next reads will look for, and moves *next behind them.
@@ -126,7 +122,6 @@ class Reads {
   Executor* const executor_;
   Batches* const batches_;
   const KnownSlots* const slots_;
-  LoopStats* const stats_;
 
   ReadGroup next_;               // for the end of this turn
   ReadGroup deferred_;           // likewise

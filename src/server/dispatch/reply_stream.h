@@ -21,14 +21,12 @@
 #include "commands/core/context.h"
 #include "resp/writer.h"
 #include "server/offload/disk_task.h"
+#include "server/offload/read_job.h"
 #include "server/session/queued_read.h"
 #include "server/session/session.h"
 
 namespace metastore::server {
 
-// A reply up to here is made like any other, in place. It is made anew by a stream when it turns
-// out to be longer, so that no small reply pays for what large ones need.
-inline constexpr size_t kShortReplyBytes = 256 << 10;
 // What a stream gathers before it hands it to the session's output.
 inline constexpr size_t kStreamChunkBytes = 64 << 10;
 // A stream works so long without a pause, however fast its client is.

@@ -12,14 +12,15 @@
 #include "commands/core/errors.h"
 #include "commands/core/needs_user.h"
 #include "resp/parser.h"
+#include "resp/refusal.h"
 #include "resp/writer.h"
 #include "server/dispatch/dispatcher.h"
 #include "server/dispatch/local_reads.h"
 #include "server/dispatch/sealed_args.h"
+#include "server/dispatch/shard_forwarding.h"
 #include "server/dispatch/sync_arguments.h"
 #include "server/dispatch/write_pause.h"
 #include "server/options/declared_settings.h"
-#include "server/options/shard_forwarding.h"
 
 namespace metastore::server {
 namespace {
@@ -73,26 +74,25 @@ bool Dispatcher::MayServe(Session* session) {
   // These waits are the client's own doing, so they make no write late.
   if (session->close_after_reply || !replies.HasRoomForReplies() || replies.stream() != nullptr ||
       session->usage.blocked) {
-    pipeline.waits_since_ns = 0;
+    pipeline.StopDelay();
     return false;
   }
   // Whether a dismissed client's input is answered depends on the outcome of what is in flight.
   if (session->waiter != nullptr || replies.slot_count() >= kMaxSlots ||
-      pipeline.hold == Hold::kAll || session->in_flight.reads_parked ||
+      pipeline.hold() == Hold::kAll || session->in_flight.reads_parked ||
       (session->is_dismissed() ? replies.has_slots()
-                               : pipeline.waits_for != WaitsFor::kNothing && MustWait(session))) {
-    if (pipeline.waits_since_ns == 0) pipeline.waits_since_ns = turn_.boot_ns();
+                               : pipeline.waits_for() != WaitsFor::kNothing && MustWait(session))) {
+    pipeline.StartDelay(turn_.boot_ns());
     return false;
   }
-  if (pipeline.waits_for == WaitsFor::kNothing && pipeline.waits_since_ns == 0) return true;
+  if (pipeline.waits_for() == WaitsFor::kNothing && pipeline.delayed_since_ns() == 0) return true;
   late_writes_.OnResume(session);
-  if (pipeline.waits_for == WaitsFor::kPause) server_->blocked_clients.fetch_sub(1);
-  pipeline.waits_for = WaitsFor::kNothing;
+  if (pipeline.Resume() == WaitsFor::kPause) server_->blocked_clients.fetch_sub(1);
   return true;
 }
 
 bool Dispatcher::MustWait(Session* session) {
-  switch (session->pipeline.waits_for) {
+  switch (session->pipeline.waits_for()) {
     case WaitsFor::kNothing:
       break;
     case WaitsFor::kReads:
@@ -122,122 +122,121 @@ bool Dispatcher::MustWait(Session* session) {
       return late_writes_.IsResuming();
     case WaitsFor::kIntake:
       BeginTurn();
-      return session->pipeline.refusal.empty() && late_writes_.Holds(*session) &&
+      return session->pipeline.refusal() == nullptr && late_writes_.Holds(*session) &&
              !late_writes_.HasTimedOut(*session);
   }
   return false;
 }
 
-bool Dispatcher::RefuseLate(Session* session, const Command& command, bool writes) {
+Dispatcher::Verdict Dispatcher::RefuseLate(Session* session, const Command& command, bool writes) {
   const commands::CommandSpec& spec = *command.spec;
   const bool administers = (spec.flags & commands::kAdmin) != 0 && !session->sync.is_streaming;
-  const Pipeline& pipeline = session->pipeline;
+  const resp::Refusal* refusal = session->pipeline.refusal();
   if (batches_.IsOutdated(*session) && (writes || administers)) {
     if (session->kind() == SessionKind::kHttp) {
-      return Reroute(session, command, errors::Custom(kWasAwayError));
+      return Reroute(session, command, resp::kWasAway.ToStatus());
     }
     // It has never written, or it would be dismissed. Its library sends the rest again.
-    Drop(session);
-    return true;
+    return Drop(session);
   }
-  const bool has_left = pipeline.refusal == kClientLeftError;
+  const bool has_left = refusal == &resp::kClientLeft;
   // Such a read would only wait for a timeout of its own.
   const bool is_futile = !late_writes_.is_open() && spec.handler.local == nullptr &&
                          !OpenTransactions::IsOpen(*session) &&
                          AcceptedStaleness(*session, spec, limits_) == kLinearizable;
-  if (pipeline.refusal.empty() || !(writes || is_futile || (administers && has_left))) return false;
-  if (has_left && session->identity.Has(Quirk::kResendsOnlyUnanswered)) {
-    Drop(session);
-    return true;
-  }
+  if (refusal == nullptr || !(writes || is_futile || (administers && has_left))) return {};
+  if (has_left && session->identity.Has(Quirk::kResendsOnlyUnanswered)) return Drop(session);
   // A worker that has been released connects again, and may write before it waits. Libraries
   // repeat a pipeline after LOADING, so no earlier write of that may have run.
   const bool is_worker =
       commands::BlockingOf(spec) != nullptr
           ? session->kind() == SessionKind::kResp && !session->MayHaveEffect()
-          : !pipeline.has_written && session->identity.Has(Quirk::kRetriesAfterLoading);
-  return Reroute(
-      session, command,
-      errors::Custom(is_worker && server_->was_cut_off ? kWorkerCutOffError : pipeline.refusal));
+          : !session->pipeline.has_written() && session->identity.Has(Quirk::kRetriesAfterLoading);
+  if (is_worker && server_->was_cut_off) refusal = &resp::kWorkerCutOff;
+  return Reroute(session, command, refusal->ToStatus());
 }
 
-bool Dispatcher::Dispatch(Session* session, Args args) {
-  BeginTurn();
-  batches_.Heard(session);
-  CHECK(!args.empty());
-  if (session->is_dismissed()) [[unlikely]] {
-    session->pipeline.has_effect
-        ? ReplyError(session, errors::Custom(PartialPipelineError(session->pipeline.dismissal)))
-        : Drop(session);
-    return true;
+bool Dispatcher::Reject(Session* session, Args args, const Status& refusal) {
+  if (refusal.code() == Code::kBusy) return Postpone(session, WaitsFor::kUsers);
+  IsHttpLine(args) ? TurnAway(session) : ReplyError(session, Refuse(session, args[0], refusal));
+  return true;
+}
+
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::CheckSlot(Session* session,
+                                                                        const Command& command,
+                                                                        Args args) {
+  if (!router_.active()) return {};
+  const Status routed = router_.Route(session, command, args);
+  return routed.ok() ? Verdict() : Reroute(session, command, routed);
+}
+
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::CheckIntake(Session* session,
+                                                                          const Command& command,
+                                                                          Args args, bool writes) {
+  if (!writes) {
+    const bool waits = late_writes_.IsResuming() && (command.spec->flags & commands::kAdmin) != 0;
+    return waits ? Postpone(session, WaitsFor::kResumption) : Verdict();
   }
-  Status refusal;
-  const Command* command = admission_.Find(session, args, &refusal);
-  if (command == nullptr) {
-    if (refusal.code() == Code::kBusy) return Postpone(session, WaitsFor::kUsers);
-    if (IsHttpLine(args)) {
-      TurnAway(session);
-    } else {
-      ReplyError(session, Refuse(session, args[0], refusal));
-    }
-    return true;
+  const uint64_t max_bytes = server_->replica().intake().max_request_bytes;
+  if (const uint64_t bytes = LoggedBytes(*session, args, max_bytes); bytes > max_bytes) {
+    return Reroute(session, command, commands::RequestTooLarge(bytes, max_bytes));
   }
-  const bool starts_write = StartsWrite(*session, *command->spec);
-  // The door into the log would refuse a write too, but only after it has been counted and shown.
-  if (!batches_.Refusal(*session).empty()) [[unlikely]] {
-    if (RefuseLate(session, *command, starts_write)) return true;
+  if (late_writes_.Holds(*session)) {
+    session->pipeline.OnWriteWaits(/*had_replies=*/session->usage.bytes_out > 0);
+    return Postpone(session, WaitsFor::kIntake);
   }
-  if (router_.active()) {
-    const Status routed = router_.Route(session, *command, args);
-    if (!routed.ok()) return Reroute(session, *command, routed);
+  session->pipeline.OnWriteAdmitted();
+  if (session->cues.awaits_promotion && ShowsChoice(*session, *command.spec)) [[unlikely]] {
+    session->cues.awaits_promotion = false;
   }
-  if (starts_write) {
-    const uint64_t max_bytes = server_->replica().intake().max_request_bytes;
-    if (const uint64_t bytes = LoggedBytes(*session, args, max_bytes); bytes > max_bytes) {
-      return Reroute(session, *command, commands::RequestTooLarge(bytes, max_bytes));
-    }
-    if (late_writes_.Holds(*session)) {
-      session->pipeline.had_replies = session->usage.bytes_out > 0;
-      return Postpone(session, WaitsFor::kIntake);
-    }
-    session->pipeline.has_written = session->pipeline.in_write_pipeline = true;
-    if (session->cues.awaits_promotion && ShowsChoice(*session, *command->spec)) [[unlikely]] {
-      session->cues.awaits_promotion = false;
-    }
-  } else if (late_writes_.IsResuming() && (command->spec->flags & commands::kAdmin) != 0) {
-    return Postpone(session, WaitsFor::kResumption);
+  return {};
+}
+
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::CheckOrder(Session* session,
+                                                                         const Command& command,
+                                                                         Args args) {
+  if ((command.spec->flags & commands::kAfterReplies) == 0) return {};
+  const commands::Handler& handler = command.spec->handler;
+  if (handler.write != nullptr && session->replies.has_slots()) {
+    return Postpone(session, WaitsFor::kReplies);
   }
-  const commands::Handler& handler = command->spec->handler;
+  if (!permissions_.DelaysRefusal(session, WouldRefuseLogin(*server_, session, handler, args))) {
+    return {};
+  }
+  return Postpone(session, WaitsFor::kUsers);
+}
+
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::CheckTransaction(
+    Session* session, const Command* command, Args args) {
   const uint32_t flags = command->spec->flags;
   const bool in_multi = OpenTransactions::IsOpen(*session);
-  if ((flags & commands::kAfterReplies) != 0) {
-    if (handler.write != nullptr && session->replies.has_slots()) {
-      return Postpone(session, WaitsFor::kReplies);
-    }
-    if (permissions_.DelaysRefusal(session, WouldRefuseLogin(*server_, session, handler, args))) {
-      return Postpone(session, WaitsFor::kUsers);
-    }
-  }
   if (in_multi && (flags & commands::kExecutes) != 0) return TakeExec(session, command, args);
   if (in_multi && (flags & (commands::kNeverQueued | commands::kWatches)) == 0) {
     Enqueue(session, command, args);
     return true;
   }
-  if ((flags & commands::kWatches) != 0) {
-    if (in_multi || !transactions_.Fits(*session, ArgumentBytes(args))) {
-      ReplyError(session, errors::Custom(in_multi ? "ERR WATCH inside MULTI is not allowed"
-                                                  : kTransactionTooLargeError));
-      return true;
-    }
-    // In the log it could run between two writes of one entry, which have one version.
-    if (session->in_flight.in_log > 0) return Postpone(session, WaitsFor::kLog);
+  if ((flags & commands::kWatches) == 0) return {};
+  if (in_multi || !transactions_.Fits(*session, ArgumentBytes(args))) {
+    ReplyError(session, errors::Custom(in_multi ? "ERR WATCH inside MULTI is not allowed"
+                                                : kTransactionTooLargeError));
+    return true;
   }
-  const bool write = handler.write != nullptr;
-  if (const PauseMode pause = server_->pause_mode(); pause != PauseMode::kNone) {
-    if (pause == PauseMode::kAll || IsPausedAsWrite(server_->replica(), *command, args)) {
-      return HoldBack(session);
-    }
-  }
+  // In the log it could run between two writes of one entry, which have one version.
+  return session->in_flight.in_log > 0 ? Postpone(session, WaitsFor::kLog) : Verdict();
+}
+
+[[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::CheckPause(Session* session,
+                                                                         const Command& command,
+                                                                         Args args) {
+  const PauseMode pause = server_->pause_mode();
+  if (pause == PauseMode::kNone) return {};
+  const bool waits = pause == PauseMode::kAll || IsPausedAsWrite(server_->replica(), command, args);
+  return waits ? HoldBack(session) : Verdict();
+}
+
+[[gnu::always_inline]] inline bool Dispatcher::Take(Session* session, const Command* command,
+                                                    Args args, bool is_last) {
+  const commands::Handler& handler = command->spec->handler;
   if (handler.local != nullptr && (handler.is_read == nullptr || !handler.is_read(args))) {
     return TakeLocal(session, command, args);
   }
@@ -250,7 +249,33 @@ bool Dispatcher::Dispatch(Session* session, Args args) {
     if (!session->sync.rdb_only) return TakeLocal(session, command, args);
     return TakeRead(session, command, SyncArguments(session->sync));
   }
-  return write ? TakeWrite(session, command, args) : TakeRead(session, command, args);
+  return handler.write != nullptr ? TakeWrite(session, command, args, is_last)
+                                  : TakeRead(session, command, args);
+}
+
+bool Dispatcher::Dispatch(Session* session, Args args, bool is_last) {
+  BeginTurn();
+  batches_.Heard(session);
+  CHECK(!args.empty());
+  if (session->is_dismissed()) [[unlikely]] {
+    if (!session->pipeline.has_effect()) return Drop(session);
+    ReplyError(session, resp::PartialPipeline(session->pipeline.dismissal()).ToStatus());
+    return true;
+  }
+  Status refusal;
+  const Command* command = admission_.Find(session, args, &refusal);
+  if (command == nullptr) return Reject(session, args, refusal);
+  const bool writes = StartsWrite(*session, *command->spec);
+  // The door into the log would refuse a write too, but only after it has been counted and shown.
+  if (batches_.Refusal(*session) != nullptr) [[unlikely]] {
+    if (const Verdict verdict = RefuseLate(session, *command, writes)) return *verdict;
+  }
+  if (const Verdict verdict = CheckSlot(session, *command, args)) return *verdict;
+  if (const Verdict verdict = CheckIntake(session, *command, args, writes)) return *verdict;
+  if (const Verdict verdict = CheckOrder(session, *command, args)) return *verdict;
+  if (const Verdict verdict = CheckTransaction(session, command, args)) return *verdict;
+  if (const Verdict verdict = CheckPause(session, *command, args)) return *verdict;
+  return Take(session, command, args, is_last);
 }
 
 bool Dispatcher::Reroute(Session* session, const Command& command, const Status& routed) {
@@ -264,12 +289,12 @@ bool Dispatcher::Reroute(Session* session, const Command& command, const Status&
 
 // Redis counts such clients among the blocked ones.
 bool Dispatcher::HoldBack(Session* session) {
-  if (session->pipeline.waits_for != WaitsFor::kPause) server_->blocked_clients.fetch_add(1);
+  if (session->pipeline.waits_for() != WaitsFor::kPause) server_->blocked_clients.fetch_add(1);
   return Postpone(session, WaitsFor::kPause);
 }
 
 bool Dispatcher::Taken(Session* session, const Command* command, Args args) {
-  session->pipeline.waits_for = WaitsFor::kNothing;
+  session->pipeline.Resume();
   session->home = &sessions_;
   session->usage.last_command = command;
   session->usage.last_command_ms = turn_.wall_ms();
@@ -346,9 +371,8 @@ bool Dispatcher::TakeBlocking(Session* session, const Command* command,
 }
 
 bool Dispatcher::IsWorthATrial(const Session& session, IdleWrites::Signature signature, Args args) {
-  // A pipeline is cheaper as one entry, and its later writes must not wait in the input.
-  if (!session.pipeline.input_is_drained || session.replies.has_slots() ||
-      signature == IdleWrites::kNeverIdle || !server_->idle_writes.IsLikelyIdle(signature)) {
+  if (session.replies.has_slots() || signature == IdleWrites::kNeverIdle ||
+      !server_->idle_writes.IsLikelyIdle(signature)) {
     return false;
   }
   if (!shortcuts::kTrials) return false;
@@ -360,17 +384,18 @@ bool Dispatcher::IsWorthATrial(const Session& session, IdleWrites::Signature sig
          server_->replica().interest().machine_version() == engine::kMachineVersion;
 }
 
-bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args) {
+bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args, bool is_last) {
   const IdleWrites::Signature signature = IdleWrites::SignatureOf(*command, session->db, args);
-  if (IsWorthATrial(*session, signature, args)) {
+  // A pipeline is cheaper as one entry, and its later writes must not wait in the input.
+  if (is_last && IsWorthATrial(*session, signature, args)) {
     Taken(session, command, args);
     QueuedRead trial = {session,     session->replies.AddSlot(), command,
                         session->db, session->protocol,          false};
     trial.trial = signature;
     reads_.Add(std::move(trial), args);
     session->in_flight.has_trial = true;
-    session->pipeline.had_replies = session->usage.bytes_out > 0;
-    session->pipeline.waits_for = WaitsFor::kReads;
+    session->pipeline.OnWriteWaits(/*had_replies=*/session->usage.bytes_out > 0);
+    session->pipeline.WaitFor(WaitsFor::kReads);
     return true;
   }
   // The session's earlier reads must not see this write.
@@ -404,7 +429,7 @@ bool Dispatcher::TakeUserChange(Session* session, const Command* command, Args a
     AddToBatch(session, command, sealed.args(), /*read=*/false, /*track=*/false);
   }
   // What follows is looked at with the rights that this leaves.
-  session->pipeline.waits_for = WaitsFor::kLog;
+  session->pipeline.WaitFor(WaitsFor::kLog);
   return true;
 }
 
@@ -463,8 +488,7 @@ void Dispatcher::RunLocal(Session* session, const Command* command, Args args) {
   }
   if (const std::optional<CopiesWait> wait = context.TakeCopiesWait()) {
     // A WAIT that is likely to time out holds up the next commands, as every WAIT does in Redis.
-    if (!waits_.Begin(session, command, args, *wait))
-      session->pipeline.waits_for = WaitsFor::kReplies;
+    if (!waits_.Begin(session, command, args, *wait)) session->pipeline.WaitFor(WaitsFor::kReplies);
     return;
   }
   transactions_.Changed(session);
@@ -545,7 +569,7 @@ void Dispatcher::ReplyError(Session* session, const Status& status) {
   resp::Writer writer(&line, session->protocol);
   commands::WriteError(status, writer);
   stats_->CountError(line);
-  session->pipeline.RefuseWritesAfter(line);
+  session->pipeline.RefuseWritesAfter(resp::Refusal::Of(status));
   Answer(session, line);
 }
 

@@ -4,12 +4,13 @@
 
 #include "commands/core/errors.h"
 #include "machine/prefix.h"
+#include "resp/refusal.h"
 #include "server/dispatch/dispatcher.h"
 #include "server/dispatch/sealed_args.h"
+#include "server/dispatch/shard_forwarding.h"
 #include "server/dispatch/write_pause.h"
 #include "server/node/key_profile.h"
 #include "server/offload/disk_task.h"
-#include "server/options/shard_forwarding.h"
 #include "server/session/transaction.h"
 
 namespace metastore::server {
@@ -57,6 +58,10 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
     FromMemory([&] { certainly = write_gate_.IsOutOfMemory(*server_->replica().NewView()); });
     return certainly;
   };
+  const auto refuse = [this, session](const Status& why) {
+    session->transaction->Break();
+    ReplyError(session, why);
+  };
   std::string_view refusal;
   if ((command->spec->flags & commands::kNoMulti) != 0) {
     refusal = "ERR Command not allowed inside a transaction";
@@ -71,14 +76,10 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
              is_out_of_memory()) {
     // Only a node that is up to date and need not wait for its disk can tell this early. Otherwise
     // EXEC is refused in apply, where a retry under ONCE gets its first reply instead.
-    refusal = engine::kOutOfMemoryError;
+    return refuse(resp::kOverMaxMemory.ToStatus());
   } else {
     refusal = GuardRefusal(*session->transaction, *command, args);
   }
-  const auto refuse = [this, session](const Status& why) {
-    session->transaction->Break();
-    ReplyError(session, why);
-  };
   if (!refusal.empty()) return refuse(errors::Custom(refusal));
   const SealedArgs sealed(*command->spec, args, limits_.requirepass);
   if (!sealed.status().ok()) return refuse(sealed.status());
@@ -100,28 +101,28 @@ Status Dispatcher::Refuse(Session* session, std::string_view name, const Status&
   return errors::Custom("EXECABORT Transaction discarded because of: " + std::string(why));
 }
 
-bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
+Dispatcher::Verdict Dispatcher::AbortExec(Session* session, const Command* command, Args args) {
   const Transaction& transaction = *session->transaction;
-  std::string_view refusal;
-  if (transaction.broken()) {
-    refusal = "EXECABORT Transaction discarded because of previous errors.";
-  } else if (transaction.may_grow_data() && server_->DiskNearlyFull()) {
-    refusal = "EXECABORT Transaction discarded because of: the disk is nearly full";
+  const bool is_broken = transaction.broken();
+  if (!is_broken && !(transaction.may_grow_data() && server_->DiskNearlyFull())) return {};
+  LoopStats::PerCommand& counters = stats_->command(command->index);
+  if (is_broken) {
+    Taken(session, command, args);
+    counters.calls.Add(1);
   }
-  if (!refusal.empty()) {
-    LoopStats::PerCommand& counters = stats_->command(command->index);
-    if (transaction.broken()) {
-      Taken(session, command, args);
-      counters.calls.Add(1);
-      counters.failed.Add(1);
-    } else {
-      counters.rejected.Add(1);
-    }
-    transactions_.End(session);
-    ReplyError(session, errors::Custom(refusal));
-    Show(*session, *command, args);
-    return true;
-  }
+  (is_broken ? counters.failed : counters.rejected).Add(1);
+  transactions_.End(session);
+  ReplyError(
+      session,
+      errors::Custom(is_broken
+                         ? "EXECABORT Transaction discarded because of previous errors."
+                         : "EXECABORT Transaction discarded because of: the disk is nearly full"));
+  Show(*session, *command, args);
+  return true;
+}
+
+Dispatcher::Verdict Dispatcher::CheckQueuedRights(Session* session, Args args) {
+  const Transaction& transaction = *session->transaction;
   for (size_t i = 0; i < transaction.size() && !permissions_.MayDoEverything(*session); ++i) {
     const Transaction::Queued queued = transaction.at(i);
     if (queued.kind == Transaction::Kind::kRefused) continue;  // EXEC has had to wait
@@ -135,15 +136,17 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
                Refuse(session, args[0], RefuseAtExec(server_, *session, transaction.at(i))));
     return true;
   }
+  return {};
+}
+
+Dispatcher::Verdict Dispatcher::PostponeExec(Session* session, bool is_read) {
+  const Transaction& transaction = *session->transaction;
   const bool writes = transaction.writes() > 0;
   const PauseMode pause = server_->pause_mode();
   if (pause == PauseMode::kAll ||
       (pause == PauseMode::kWrites && IsPausedAsWrite(server_->replica(), transaction))) {
     return HoldBack(session);
   }
-  // Such a transaction is pipelined like a single read.
-  const bool is_read =
-      transaction.OnlyReads() && transaction.bytes() <= kMaxPipelinedTransactionBytes;
   if (is_read && session->in_flight.in_log == 0 ? LacksRoomForRead(*session)
                                                 : session->has_reads()) {
     return Postpone(session, WaitsFor::kReads);
@@ -153,9 +156,20 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
   if (!writes && session->in_flight.in_log > 0 && !(is_read && MayLogPlaceholder(session))) {
     return Postpone(session, WaitsFor::kLog);
   }
+  return {};
+}
+
+bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
+  if (const Verdict verdict = AbortExec(session, command, args)) return *verdict;
+  if (const Verdict verdict = CheckQueuedRights(session, args)) return *verdict;
+  const Transaction& transaction = *session->transaction;
+  // Such a transaction is pipelined like a single read.
+  const bool is_read =
+      transaction.OnlyReads() && transaction.bytes() <= kMaxPipelinedTransactionBytes;
+  if (const Verdict verdict = PostponeExec(session, is_read)) return *verdict;
   using enum Races::Verdict;
   const Races::Verdict race =
-      writes && !transaction.watched().empty() ? races_.Judge(session) : kSubmit;
+      transaction.writes() > 0 && !transaction.watched().empty() ? races_.Judge(session) : kSubmit;
   if (race == kYield) return Postpone(session, WaitsFor::kRace);
   const bool track = Taken(session, command, args);
   if (race == kLost) {
@@ -166,32 +180,41 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
     Show(*session, *command, args);
     return true;
   }
+  ShowQueued(*session);
+  Show(*session, *command, args);
+  SubmitExec(session, command, args, is_read, track);
+  return true;
+}
+
+void Dispatcher::ShowQueued(const Session& session) {
+  const Transaction& transaction = *session.transaction;
   const bool is_monitored = server_->monitors().any();
   for (size_t i = 0; i < transaction.size(); ++i) {
     if (!is_monitored && !AuditLog::Watches(transaction.command(i))) continue;
     const Transaction::Queued queued = transaction.at(i);
     if (queued.kind == Transaction::Kind::kRefused) continue;
-    server_->audit().Ran(AuditLog::Actor::Of(*session), queued.db, *queued.command, queued.args);
-    pushes_.Show(*session, queued.db, *queued.command, queued.args, turn_.wall_ms());
+    server_->audit().Ran(AuditLog::Actor::Of(session), queued.db, *queued.command, queued.args);
+    pushes_.Show(session, queued.db, *queued.command, queued.args, turn_.wall_ms());
   }
-  Show(*session, *command, args);
+}
+
+void Dispatcher::SubmitExec(Session* session, const Command* command, Args args, bool is_read,
+                            bool track) {
+  const Transaction& transaction = *session->transaction;
   if (is_read && session->in_flight.in_log > 0) {
-    AddPlaceholder(session, command, transactions_.Take(session), track);
-    return true;
+    return AddPlaceholder(session, command, transactions_.Take(session), track);
   }
   if (is_read) {
     QueuedRead exec = {session,     session->replies.AddSlot(), command,
                        session->db, session->protocol,          track};
     exec.own =
         std::make_unique<QueuedRead::Own>(QueuedRead::Own{nullptr, transactions_.Take(session)});
-    reads_.Add(std::move(exec), args);
-    return true;
+    return reads_.Add(std::move(exec), args);
   }
   // What follows may depend on what the transaction's local commands do.
-  if (!writes) {
+  if (transaction.writes() == 0) {
     AddRead(session, command, args, track);
-    session->pipeline.waits_for = WaitsFor::kReads;
-    return true;
+    return session->pipeline.WaitFor(WaitsFor::kReads);
   }
   Batches::Target target = {session, session->replies.AddSlot(), command};
   target.track = track;
@@ -200,7 +223,6 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
     if (queued.in_log()) Profile(*queued.command, queued.args, &target);
   }
   executor_.SubmitTransaction(std::move(target));
-  return true;
 }
 
 }  // namespace metastore::server

@@ -32,8 +32,7 @@ class VersionGate {
     if (version <= replica_->interest().machine_version()) return Status::Ok();
     if (clock_->BootNs() < refuse_until_ns_) {
       if (committed_) return NeedsUpgrade(what, version);
-      return commands::errors::Custom(replica::WithActualCause(
-          "CLUSTERDOWN no quorum; the command was not applied", replica_->Info()));
+      return replica::WithActualCause(resp::kNoQuorum, *replica_).ToStatus();
     }
     if (!waiting_) replica_->LogTime(lane_, kTicket);
     waiting_ = true;

@@ -18,7 +18,7 @@ namespace {
 // A library may repeat a whole pipeline after LOADING or a closed connection, and a shared
 // connection has other callers.
 bool IsAlone(const Session& session) {
-  return !session.pipeline.has_effect && session.replies.slot_count() == 1;
+  return !session.pipeline.has_effect() && session.replies.slot_count() == 1;
 }
 
 bool IsStrandedWorker(const Server& server, const Session& session) {
@@ -128,11 +128,9 @@ void Waits::Handle(const replica::ReadPermission& permission) {
   const auto read = renewal_reads_.extract(permission.ticket);
   if (read.empty()) return;
   if (permission.granted) return RenewWaitsBefore(read.mapped());
-  std::string error;
-  resp::Writer(&error, 2).Error(
-      replica::WithActualCause(kNotAppliedError, server_->replica().Info()));
+  const resp::Refusal refusal = replica::WithActualCause(resp::kWriteTimedOut, server_->replica());
   while (!to_renew_.empty() && to_renew_.begin()->first < read.mapped()) {
-    Answer(to_renew_.begin()->second->session, error);
+    Answer(to_renew_.begin()->second->session, refusal);
   }
 }
 
@@ -254,13 +252,13 @@ bool Waits::TryEnded(Session* session, const engine::View& view, Args args, std:
   return TryEnded(session, BatchOutcome::kApplied, reply, slot);
 }
 
-void Waits::Answer(Session* session, std::string_view reply) {
-  session->pipeline.RefuseWritesAfter(reply);
+void Waits::Answer(Session* session, const resp::Refusal& refusal, std::string_view reply) {
+  session->pipeline.RefuseWritesAfter(refusal);
   std::string owned(reply);  // it may be the waiter's
   if (IsStrandedWorker(*server_, *session)) [[unlikely]] {
-    if (owned.starts_with("-CLUSTERDOWN ")) owned = "-" + std::string(kWorkerCutOffError) + "\r\n";
+    if (refusal.is_cluster_down()) owned = resp::kWorkerCutOff.Reply();
     // A closed connection says the same, and is what a worker sees when Redis crashes.
-    if (owned.starts_with("-UNKNOWNOUTCOME ")) return Abandon(session);
+    if (refusal.cause == resp::Cause::kUnknownOutcome) return Abandon(session);
   }
   if (session->waiter->for_lock()) LeaveLockQueue(*session->waiter);
   End(session, owned).Fill(std::string_view(owned));
@@ -278,9 +276,9 @@ void Waits::EndDismissed(Waiter* waiter) {
   Session* session = waiter->session;
   const bool is_alone = IsAlone(*session);
   if (!is_alone && waiter->Is<CopiesWait>()) return Answer(session, waiter->timeout_reply);
-  if (waiter->end == Waiter::End::kCutOff) return Answer(session, kCutOffError);
+  if (waiter->end == Waiter::End::kCutOff) return Answer(session, kWaitCutOff);
   if (is_alone) return Abandon(session);
-  Answer(session, "-" + PartialPipelineError(session->pipeline.dismissal) + "\r\n");
+  Answer(session, resp::PartialPipeline(session->pipeline.dismissal()));
 }
 
 void Waits::LeaveLockQueue(const Waiter& waiter) {
@@ -330,9 +328,9 @@ void Waits::Refuse(Session* session, const Status& why) {
 ReplySlot Waits::End(Session* session, std::string_view reply) {
   Waiter& waiter = *session->waiter;
   const bool has_run = !reply.empty() && !commands::FoundNothing(reply) &&
-                       (!reply.starts_with('-') || reply.starts_with("-UNKNOWNOUTCOME "));
-  if (has_run && waiter.command->spec->handler.write != nullptr)
-    session->pipeline.has_effect = true;
+                       (!reply.starts_with('-') ||
+                        resp::Refusal::OfReply(reply).cause == resp::Cause::kUnknownOutcome);
+  if (has_run && waiter.command->spec->handler.write != nullptr) session->pipeline.OnEffect();
   const std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
   executor_->Count(*session, *waiter.command, args, reply, waiter.ran_ns);
   executor_->CountLookups(waiter.lookups);

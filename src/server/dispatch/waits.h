@@ -21,12 +21,13 @@
 #include "commands/blocking.h"
 #include "engine/core/view.h"
 #include "replica/replica.h"
+#include "resp/refusal.h"
+#include "server/dispatch/blocked.h"
 #include "server/dispatch/queued_waits.h"
 #include "server/dispatch/stream_waits.h"
 #include "server/node/server.h"
 #include "server/polling/claim_timers.h"
 #include "server/polling/poll_shapes.h"
-#include "server/session/blocked.h"
 #include "server/session/copies.h"
 #include "server/session/loop_sessions.h"
 #include "server/session/turn_clock.h"
@@ -38,12 +39,9 @@ class Executor;
 
 inline constexpr std::string_view kUnblockedError =
     "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n";
-inline constexpr std::string_view kCutOffError =
-    "-CLUSTERDOWN this node is cut off from the cluster, so the wait has ended; use another "
-    "node\r\n";
-// Workers outlive a Redis that restarts, which answers LOADING. Some exit at any other error.
-inline constexpr std::string_view kWorkerCutOffError =
-    "LOADING this node is cut off from the cluster; the command was not applied";
+inline constexpr resp::Refusal kWaitCutOff = {
+    resp::Cause::kClusterDown, "this node is cut off from the cluster, so the wait has ended",
+    "use another node"};
 
 // From this many blocked clients on a node, the timeouts of repeated polls are aligned.
 inline constexpr int64_t kManyBlockedClients = 16;
@@ -139,7 +137,13 @@ class Waits : public EventListener {
   void CountAsBlocked(Session* session);
   // The same for a command that waits for keys, and whose try has given this reply.
   void Block(Waiter* waiter, std::string_view reply);
-  void Answer(Session* session, std::string_view reply);
+  void Answer(Session* session, std::string_view reply) {
+    Answer(session, resp::Refusal::OfReply(reply), reply);
+  }
+  void Answer(Session* session, const resp::Refusal& refusal) {
+    Answer(session, refusal, refusal.Reply());
+  }
+  void Answer(Session* session, const resp::Refusal& refusal, std::string_view reply);
   // Gives up the waiter's place, ahead of its client's next command.
   void LeaveLockQueue(const Waiter& waiter);
   // Ends the wait as soon as it is certain that the command has no effect.

@@ -1,6 +1,5 @@
 #include "server/node/announced_modules.h"
 
-#include "server/dispatch/local_spec.h"
 #include "server/node/server.h"
 
 namespace metastore::server {
@@ -13,13 +12,13 @@ std::span<const commands::Module> AnnouncedModules(Server& server) {
 }
 
 void WriteModules(std::span<const commands::Module> modules, resp::Writer& reply) {
+  using namespace std::string_view_literals;
   reply.Array(modules.size());
   for (const commands::Module& module : modules) {
     reply.Map(4);
-    WriteField("name", module.name, reply);
-    WriteField("ver", kModuleVersion, reply);
-    WriteField("path", "", reply);
-    reply.Bulk("args");
+    for (const std::string_view word : {"name"sv, module.name, "ver"sv}) reply.Bulk(word);
+    reply.Integer(kModuleVersion);
+    for (const std::string_view word : {"path", "", "args"}) reply.Bulk(word);
     reply.Array(0);
   }
 }

@@ -43,7 +43,7 @@ inline void NoteRoleQuestion(Server& server, Session* session) {
       limits.cluster_enabled
           ? session->identity.Has(Quirk::kReadsRolesInClusterMode) &&
                 AnnouncedRoleOf(info, server, session->identity.port) == AnnouncedRole::kReplica
-          : !limits.announces_master || !session->pipeline.has_written;
+          : !limits.announces_master || !session->pipeline.has_written();
   session->cues.awaits_promotion = relies_on_role && info.role != raft::Role::kLeader &&
                                    session->identity.port == ClientPort::kRedis;
 }

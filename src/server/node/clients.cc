@@ -119,7 +119,7 @@ bool ClientRegistry::Unblock(uint64_t id, bool with_error) {
 void ClientRegistry::CancelWaitsBefore(uint64_t absences) {
   MutexLock lock(mutex_);
   for (const auto& [id, client] : clients_) {
-    if (client.session->pipeline.absences >= absences) continue;
+    if (!client.session->pipeline.Predates(absences)) continue;
     wait_ids_->CancelEarly(client.session->signals.queued_wait_id.exchange(0));
   }
 }

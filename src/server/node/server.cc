@@ -11,9 +11,9 @@
 #include "replica/patience.h"
 #include "replica/scripts/supervisor.h"
 #include "server/node/declared_users.h"
+#include "server/node/disk_readers.h"
 #include "server/node/key_profile.h"
 #include "server/node/node_service.h"
-#include "server/offload/disk_readers.h"
 
 namespace metastore::server {
 namespace {

@@ -38,7 +38,7 @@ class DeclaredUsers;       // server/node/declared_users.h
 class DeclaredSettings;    // server/options/declared_settings.h
 class PropagatedSettings;  // server/options/propagated_settings.h
 class KeyProfile;          // server/node/key_profile.h
-class DiskReaders;         // server/offload/disk_readers.h
+class DiskReaders;         // server/node/disk_readers.h
 class NodeService;         // server/node/node_service.h
 struct Settings;
 
@@ -72,6 +72,13 @@ class Server {
   SlowLog& slow_log() { return slow_log_; }
   SlowLog& large_requests() { return large_requests_; }
   SlowLog& large_replies() { return large_replies_; }
+  // A View in which keys expire by this node's estimate of the time, since a local read cannot wait
+  // for a log entry.
+  std::unique_ptr<engine::View> NewLocalView() {
+    std::unique_ptr<engine::View> view = replica_->NewView();
+    view->ExpireByEstimate();
+    return view;
+  }
   DiskReaders& disk_readers() { return *disk_readers_; }
   KeyProfile& key_profile() { return *key_profile_; }
   // For LATENCY: a command of this node's clients ran so long.

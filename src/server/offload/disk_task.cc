@@ -4,7 +4,7 @@
 
 #include "base/check.h"
 #include "replica/replica.h"
-#include "server/offload/disk_readers.h"
+#include "server/node/disk_readers.h"
 
 namespace metastore::server {
 

@@ -20,7 +20,6 @@
 #include "machine/routing/command_slot.h"
 #include "machine/space_limit.h"
 #include "replica/scripts/supervisor.h"
-#include "server/dispatch/reply_stream.h"
 #include "server/session/transaction.h"
 #include "types/core/keyspace.h"
 #include "types/core/watch.h"

@@ -25,6 +25,10 @@
 
 namespace metastore::server {
 
+// A reply up to here is made like any other, in place. It is made anew by a stream when it turns
+// out to be longer, so that no small reply pays for what large ones need.
+inline constexpr size_t kShortReplyBytes = 256 << 10;
+
 // What reads that ran on one View have produced.
 struct ReadResults {
   bool holds = true;         // false: a watched key has changed, and nothing has run

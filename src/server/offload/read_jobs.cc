@@ -5,8 +5,7 @@
 #include <utility>
 
 #include "base/shortcuts.h"
-#include "server/dispatch/local_reads.h"
-#include "server/offload/disk_readers.h"
+#include "server/node/disk_readers.h"
 #include "server/session/session.h"
 
 namespace metastore::server {
@@ -119,8 +118,8 @@ ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) 
   if (read.is_deferred()) {
     input.view = read.own->view;
   } else {
-    input.view =
-        read.max_staleness == kLinearizable ? server_->replica().NewView() : NewLocalView(*server_);
+    input.view = read.max_staleness == kLinearizable ? server_->replica().NewView()
+                                                     : server_->NewLocalView();
   }
   const auto add = [&](const commands::CommandSpec* spec, int db, commands::Args words) {
     input.reads.push_back({spec, db, {words.begin(), words.end()}});

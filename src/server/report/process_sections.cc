@@ -12,7 +12,7 @@
 #include "replica/scripts/supervisor.h"
 #include "server/node/announced_modules.h"
 #include "server/node/announced_role.h"
-#include "server/offload/disk_readers.h"
+#include "server/node/disk_readers.h"
 #include "server/report/info.h"
 #include "server/report/sections.h"
 

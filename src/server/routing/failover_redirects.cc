@@ -99,8 +99,8 @@ Status FailoverRedirects::CheckClient(Session* session, const Command& command,
     return Status::Ok();
   }
   // The library repeats a whole pipeline after a redirect, so none of it may run.
-  if (session->replies.has_slots() || session->pipeline.in_write_pipeline) return Status::Ok();
-  session->pipeline.RefuseWritesAfter("-TRYAGAIN ");
+  if (session->replies.has_slots() || session->pipeline.in_write_pipeline()) return Status::Ok();
+  session->pipeline.RefuseWritesAfterRedirect();
   client.epoch = view_.epoch;
   client.strayed_ns = 0;
   const uint16_t port =

@@ -6,6 +6,7 @@
 
 #include "commands/core/errors.h"
 #include "machine/routing/gate.h"
+#include "resp/refusal.h"
 #include "server/session/open_transactions.h"
 
 namespace metastore::server {
@@ -60,7 +61,7 @@ Status KnownSlots::Redirect(const Session& session, int slot) const {
   const std::shared_ptr<const shards::ShardMap> map = published_.map();
   const shards::Shard* owner = map == nullptr ? nullptr : map->Find(map->OwnerOf(slot).shard);
   const replica::TopologyNode* node = owner == nullptr ? nullptr : NodeToAsk(owner->topology);
-  if (node == nullptr) return commands::errors::Custom(routing::kNotServedError);
+  if (node == nullptr) return resp::kSlotNotServed.ToStatus();
   return commands::errors::Custom(
       fmt::format("MOVED {} {}:{}", slot, node->host, node->PortFor(session.identity.by_tls)));
 }

@@ -1,13 +1,14 @@
 // Pipeline: the commands of one client that have arrived and are not taken yet, and what the node
 // remembers in order to decide whether they may still run (server/dispatch/late_writes.h).
-// Owning loop only.
+// server/README.md draws its states. Owning loop only.
 #pragma once
 
 #include <cstdint>
-#include <string>
 #include <string_view>
+#include <utility>
 
 #include "base/published.h"
+#include "resp/refusal.h"
 
 namespace metastore::server {
 
@@ -31,40 +32,85 @@ enum class WaitsFor : uint8_t {
 // Set by HeldReplies: nothing is sent to the client, and with kAll no command is taken either.
 enum class Hold : uint8_t { kNone, kOutput, kAll };
 
-// For the rest of a pipeline of which a part has taken effect. Libraries and programs answer
-// CLUSTERDOWN, LOADING, TRYAGAIN and a closed connection by repeating the whole pipeline, so this
-// has the one prefix after which they must not.
-inline std::string PartialPipelineError(std::string_view cause) {
-  return "UNKNOWNOUTCOME " + std::string(cause) +
-         "; earlier commands of the pipeline may have been applied, but this one was not applied";
-}
+class Pipeline {
+ public:
+  // The next command is not taken while this cause holds (Dispatcher::MustWait).
+  void WaitFor(WaitsFor cause) { waits_for_ = cause; }
+  // Returns the cause.
+  WaitsFor Resume() { return std::exchange(waits_for_, WaitsFor::kNothing); }
+  WaitsFor waits_for() const { return waits_for_; }
 
-struct Pipeline {
-  // Libraries repeat a whole pipeline after some errors, so its later writes must not run.
-  void RefuseWritesAfter(std::string_view reply) {
-    if (!refusal.empty()) return;
-    if (reply.starts_with("-CLUSTERDOWN ") || reply.starts_with("-UNKNOWNOUTCOME ")) {
-      refusal =
-          "CLUSTERDOWN an earlier command of the pipeline failed; the command was not applied";
-    } else if (reply.starts_with("-TRYAGAIN ")) {
-      refusal = "TRYAGAIN an earlier command of the pipeline failed; the command was not applied";
-    }
+  // Measures how long the next command waits for this node. Stopping returns the start, or 0.
+  void StartDelay(int64_t now_ns) {
+    if (delayed_since_ns_ == 0) delayed_since_ns_ = now_ns;
   }
+  int64_t StopDelay() { return std::exchange(delayed_since_ns_, 0); }
+  int64_t delayed_since_ns() const { return delayed_since_ns_; }
 
-  WaitsFor waits_for = WaitsFor::kNothing;
-  Hold hold = Hold::kNone;
-  bool input_is_drained = false;   // nothing has arrived after the command that is offered
-  bool has_written = false;        // ever
-  bool had_replies = false;        // when its write began to wait
-  bool in_write_pipeline = false;  // more input follows a write that was taken
-  // A write has or may have been applied since the client last had all its replies.
-  bool has_effect = false;
-  int64_t waits_since_ns = 0;                // 0: no command waits for this node
-  Published<uint64_t> absences{UINT64_MAX};  // that this node had had when the client connected
-  uint64_t caught_up_bytes_in = 0;  // the node has caught up with the log since it had read these
-  // Unless it is empty, the error for all writes that have arrived. The connection clears it.
-  std::string_view refusal;
-  std::string_view dismissal;  // the cause that Session::Dismiss was given, if any
+  void HoldOutput() { hold_ = Hold::kOutput; }
+  void HoldAll() { hold_ = Hold::kAll; }
+  void Release() { hold_ = Hold::kNone; }
+  Hold hold() const { return hold_; }
+
+  // A write begins to wait outside the log.
+  void OnWriteWaits(bool had_replies) { had_replies_ = had_replies; }
+  void OnWriteAdmitted() { has_written_ = in_write_pipeline_ = true; }
+  void OnInputParsed() { in_write_pipeline_ = false; }
+  // A write has or may have been applied.
+  void OnEffect() { has_effect_ = true; }
+  // The last reply has left, and no input is unread.
+  void OnAnswered() { has_effect_ = false; }
+  bool had_replies() const { return had_replies_; }
+  bool has_written() const { return has_written_; }
+  bool in_write_pipeline() const { return in_write_pipeline_; }
+  bool has_effect() const { return has_effect_; }
+
+  // All writes that have arrived get this refusal, which must be a constant.
+  void RefuseWrites(const resp::Refusal* refusal) { refusal_ = refusal; }
+  // Libraries repeat a whole pipeline after some errors, so its later writes must not run.
+  void RefuseWritesAfter(const resp::Refusal& failure) {
+    if (refusal_ != nullptr || failure.cause == resp::Cause::kNone) return;
+    if (failure.row().retry == resp::Retry::kOnAnyNode) refusal_ = &kAfterFailure;
+    if (failure.cause == resp::Cause::kTryAgain) refusal_ = &kAfterTryAgain;
+  }
+  void RefuseWritesAfterRedirect() { RefuseWritesAfter(kAfterTryAgain); }
+  // The connection has passed the input that the refusal covers.
+  void EndRefusal() { refusal_ = nullptr; }
+  const resp::Refusal* refusal() const { return refusal_; }
+
+  // See Session::Dismiss. The first cause stays.
+  void Dismiss(std::string_view cause) {
+    if (dismissal_.empty()) dismissal_ = cause;
+  }
+  std::string_view dismissal() const { return dismissal_; }
+
+  // The client connected, or is known to be present, after so many absences of this node.
+  void OnPresent(uint64_t absences) { absences_ = absences; }
+  // Any thread.
+  bool Predates(uint64_t absences) const { return absences_ < absences; }
+
+  // The node has caught up with the log since it had read so many bytes from the client.
+  void OnCaughtUp(uint64_t bytes_in) { caught_up_bytes_in_ = bytes_in; }
+  bool HasCaughtUp(uint64_t bytes_in) const { return caught_up_bytes_in_ == bytes_in; }
+
+ private:
+  static constexpr std::string_view kEarlierFailed = "an earlier command of the pipeline failed";
+  static constexpr resp::Refusal kAfterFailure = {resp::Cause::kClusterDown, kEarlierFailed,
+                                                  resp::kNotApplied};
+  static constexpr resp::Refusal kAfterTryAgain = {resp::Cause::kTryAgain, kEarlierFailed,
+                                                   resp::kNotApplied};
+
+  WaitsFor waits_for_ = WaitsFor::kNothing;
+  Hold hold_ = Hold::kNone;
+  bool had_replies_ = false;
+  bool has_written_ = false;
+  bool in_write_pipeline_ = false;
+  bool has_effect_ = false;
+  int64_t delayed_since_ns_ = 0;
+  Published<uint64_t> absences_{UINT64_MAX};
+  uint64_t caught_up_bytes_in_ = 0;
+  const resp::Refusal* refusal_ = nullptr;
+  std::string_view dismissal_;
 };
 
 }  // namespace metastore::server

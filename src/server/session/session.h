@@ -204,19 +204,19 @@ class Session {
   bool has_commands() const { return in_flight.in_log > 0 || has_reads(); }
   // Whether a write could run twice if the client now sent its whole pipeline again.
   bool MayHaveEffect() const {
-    return pipeline.has_effect || in_flight.in_log > 0 || in_flight.has_trial;
+    return pipeline.has_effect() || in_flight.in_log > 0 || in_flight.has_trial;
   }
 
   // The node drops the client, and takes no further command of it. If its pipeline has taken
-  // effect, the commands that have arrived get a PartialPipelineError first. Otherwise they get no
+  // effect, the commands that have arrived get a resp::PartialPipeline first. Otherwise they get no
   // reply, so that its library sends them again elsewhere. `cause` must be a literal.
   void Dismiss(std::string_view cause) {
-    if (!is_dismissed()) pipeline.dismissal = cause;
+    pipeline.Dismiss(cause);
     if (kind_ != SessionKind::kResp || login.is_shard || (!MayHaveEffect() && waiter == nullptr)) {
       close_after_reply = true;
     }
   }
-  bool is_dismissed() const { return !pipeline.dismissal.empty(); }
+  bool is_dismissed() const { return !pipeline.dismissal().empty(); }
   bool is_closing() const { return close_after_reply || is_dismissed(); }
   // Its connection is gone. It lives until no command is in flight.
   void Close() {

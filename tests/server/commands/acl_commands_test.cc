@@ -269,7 +269,7 @@ TEST_F(AclTest, WithoutAQuorumANodeSaysThatItDoesNotKnowItsUsers) {
   replica_.at_once = false;
   EXPECT_FALSE(admin_.Send("SET k v"));
   replica_.Permit(false);
-  EXPECT_EQ(admin_.Run("SET k v"), "-" + std::string(kUsersUnknownError) + "\r\n");
+  EXPECT_EQ(admin_.Run("SET k v"), resp::kUsersUnknown.Reply());
   EXPECT_EQ(admin_.Run("AUTH default x"), "+OK\r\n");
   clock_.Advance(1000);
   loops_[0]->dispatcher().Rest();
@@ -288,7 +288,7 @@ TEST_F(AclTest, WhoCameBeforeTheNodeKnewItsUsersIsLookedAtAgain) {
   EXPECT_EQ(app.Run("AUTH app old"), "+OK\r\n") << "operators must get in";
   Client eager = NewClient();
   EXPECT_EQ(eager.Run("AUTH app old"), "+OK\r\n");
-  EXPECT_EQ(admin_.Run("CONFIG SET requirepass x"), "-" + std::string(kUsersUnknownError) + "\r\n");
+  EXPECT_EQ(admin_.Run("CONFIG SET requirepass x"), resp::kUsersUnknown.Reply());
   listener.Run("SUBSCRIBE news");
   replica_.ApplyElsewhere({"ACL", "SETUSER", "app", "resetpass", ">new"});
   replica_.ApplyElsewhere({"ACL", "SETUSER", "default", "off"});

@@ -316,7 +316,7 @@ TEST_F(DispatcherTest, RefusedReadsAreClusterDown) {
   ASSERT_TRUE(Send(session, {"GET", "k"}));
   dispatcher_->EndOfTurn();
   replica_.Permit(false);
-  EXPECT_EQ(Replies(session), "-" + std::string(kReadRefusedError) + "\r\n");
+  EXPECT_EQ(Replies(session), resp::kReadTimedOut.Reply());
   EXPECT_EQ(dispatcher_->outstanding(), 0u);
 }
 
@@ -472,7 +472,7 @@ TEST_F(DispatcherTest, OnANearlyFullDiskWhatMayGrowTheDataIsRefused) {
   replica_.disk_nearly_full = true;
   auto session = NewSession();
   ASSERT_TRUE(Send(session, {"SET", "k", "v"}));
-  EXPECT_EQ(Replies(session), "-" + std::string(commands::kDiskFullError) + "\r\n");
+  EXPECT_EQ(Replies(session), resp::kDiskFull.Reply());
   ASSERT_TRUE(Send(session, {"DEL", "k"}));
   ASSERT_TRUE(Send(session, {"GET", "k"}));
   dispatcher_->EndOfTurn();

@@ -404,7 +404,7 @@ TEST_F(LargeReplyTest, ARefusedReadGivesItsPlaceBack) {
   dispatcher_->EndOfTurn();
   ASSERT_EQ(replica_.asked(), 1u);
   replica_.Permit(false);
-  EXPECT_EQ(Replies(second), "-" + std::string(kReadRefusedError) + "\r\n");
+  EXPECT_EQ(Replies(second), resp::kReadTimedOut.Reply());
   replica_.may_read_now = true;
   ASSERT_TRUE(Send(first, kLarge));
   EXPECT_EQ(ReadAll(first), Whole(kLarge));

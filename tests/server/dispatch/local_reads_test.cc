@@ -70,7 +70,7 @@ TEST_F(LocalReadsTest, AReadBeyondItsBoundIsRefusedAtOnceAfterATimeout) {
   Answer(0, /*granted=*/false);
   Get(&session_, 500);
   Get(&session_, 501);
-  EXPECT_EQ(EndTurn(), "-" + std::string(kTooStaleError) + "\r\n" + std::string(kNull));
+  EXPECT_EQ(EndTurn(), kTooStale.Reply() + std::string(kNull));
   EXPECT_EQ(replica_.asked(), 0u);
 }
 

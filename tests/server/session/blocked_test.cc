@@ -1,5 +1,5 @@
 // Commands that wait for keys, as clients of the dispatcher see them.
-#include "server/session/blocked.h"
+#include "server/dispatch/blocked.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -343,7 +343,7 @@ TEST_F(BlockedTest, ATryThatMayHaveBroughtSomethingIsAnError) {
   replica_.ApplyElsewhere({"RPUSH", "k", "a"});
   EndOfTurn();
   replica_.Refuse(0, BatchOutcome::kUnknown);
-  EXPECT_EQ(client.Received(), "-" + std::string(kUnknownOutcomeError) + "\r\n");
+  EXPECT_EQ(client.Received(), resp::kNoAnswer.Reply());
   EXPECT_FALSE(client.session()->usage.blocked);
 }
 
@@ -352,7 +352,7 @@ TEST_F(BlockedTest, WithoutALeaderTheFirstTryIsAnError) {
   ASSERT_TRUE(client.Send("BLPOP k 0"));
   EndOfTurn();
   replica_.Refuse(0, BatchOutcome::kNotApplied);
-  EXPECT_EQ(client.Received(), "-" + std::string(kNotAppliedError) + "\r\n");
+  EXPECT_EQ(client.Received(), resp::kWriteTimedOut.Reply());
 }
 
 TEST_F(BlockedTest, InsideMultiNothingWaits) {

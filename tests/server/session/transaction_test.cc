@@ -62,7 +62,7 @@ class TransactionTest : public testing::Test, public replica::LaneSink {
     return taken;
   }
   static std::string Replies(Session* session) {
-    session->pipeline.refusal = {};  // as a connection does that has no further input
+    session->pipeline.EndRefusal();  // as a connection does that has no further input
     return session->replies.output().TakeAll();
   }
   // Each command alone in its turn, answered before the next.
@@ -284,7 +284,7 @@ TEST_F(TransactionTest, WithoutAQuorumNothingOfItRuns) {
   dispatcher_->EndOfTurn();
   replica_.Refuse(0, BatchOutcome::kNotApplied);
   EXPECT_EQ(Replies(session),
-            "+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + std::string(kNotAppliedError) + "\r\n");
+            "+OK\r\n+QUEUED\r\n+QUEUED\r\n-" + resp::kWriteTimedOut.Line() + "\r\n");
   EXPECT_EQ(session->db, 0) << "its SELECT did not run";
   EXPECT_EQ(Run(session, "GET k"), "$-1\r\n");
 }
@@ -295,7 +295,7 @@ TEST_F(TransactionTest, OneThatOnlyReadsIsOverWhenItIsRefused) {
   for (const char* line : {"MULTI", "GET k", "EXEC"}) Offer(session, line);
   dispatcher_->EndOfTurn();
   replica_.Permit(false);
-  EXPECT_EQ(Replies(session), "+OK\r\n+QUEUED\r\n-" + std::string(kReadRefusedError) + "\r\n");
+  EXPECT_EQ(Replies(session), "+OK\r\n+QUEUED\r\n-" + resp::kReadTimedOut.Line() + "\r\n");
   EXPECT_EQ(Run(session, "SET k v"), "+OK\r\n") << "not queued";
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/text/encodings.h"
 #include "disk/stream_files.h"
+#include "resp/refusal.h"
 #include "server/routing/members.h"
 
 namespace metastore::backup {
@@ -21,7 +22,7 @@ constexpr auto kBusyPatience = std::chrono::seconds(20);
 
 bool IsTransient(const Status& status) {
   return status.code() == Code::kReply &&
-         (status.message().starts_with("TRYAGAIN") || status.message().starts_with("LOADING"));
+         resp::Refusal::Of(status).row().retry == resp::Retry::kLater;
 }
 
 }  // namespace

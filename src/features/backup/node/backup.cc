@@ -14,6 +14,7 @@
 #include "engine/checkpoint_record.h"
 #include "engine/generation.h"
 #include "features/backup/node/checkpoint.h"
+#include "resp/refusal.h"
 
 namespace metastore::replica {
 namespace {
@@ -79,9 +80,7 @@ std::string Backups::checkpoint() const {
 
 void Backups::Write(bool may_read) {
   thread_.Run([this, may_read, changes = changes_()] {
-    const Status written =
-        may_read ? WriteFiles()
-                 : commands::errors::Custom("CLUSTERDOWN no quorum within the request timeout");
+    const Status written = may_read ? WriteFiles() : resp::kBackupTimedOut.ToStatus();
     if (!written.ok()) {
       log::warn("the backup failed: {}", written.message());
       // Its hard links would keep deleted data on disk.

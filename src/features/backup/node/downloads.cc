@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "features/backup/node/checkpoint.h"
+#include "resp/refusal.h"
 
 namespace metastore::backup {
 namespace {
@@ -24,7 +25,7 @@ void Downloads::Begin(const Owner& owner, const Done& done) {
   node_->read_barrier([this, owner, done, taken_ms = node_->clock->WallMs()](bool granted) {
     inbox_.Put([this, owner, done, taken_ms, granted] {
       if (granted) return done(Open(owner, taken_ms));
-      done(Status(Code::kReply, "CLUSTERDOWN no quorum within the request timeout"));
+      done(resp::kBackupTimedOut.ToStatus());
     });
   });
 }

@@ -9,6 +9,7 @@
 #include "engine/core/system_keys.h"
 #include "engine/core/uncharged.h"
 #include "features/coordination/state/lock_rows.h"
+#include "resp/refusal.h"
 #include "types/tree/whole_trees.h"
 #include "types/tree/writable_tree.h"
 
@@ -155,9 +156,10 @@ Status WritableLock::Enqueue(std::string_view owner) {
 
 Status WritableLock::CheckCapacity() const {
   if (CountClaims(txn_) < max_claims_) return Status::Ok();
-  return commands::errors::Limit("OOM the cluster has reached its limit of " +
-                                 std::to_string(max_claims_) +
-                                 " lock holders and waiters; release locks or let them expire");
+  const std::string reason = "the cluster has reached its limit of " + std::to_string(max_claims_) +
+                             " lock holders and waiters";
+  return resp::Refusal{resp::Cause::kOtherMemory, reason, "release locks or let them expire"}
+      .ToStatus(Code::kLimit);
 }
 
 void WritableLock::Put(const std::string& key, const Claim& claim) {

@@ -12,6 +12,7 @@
 #include "commands/core/errors.h"
 #include "features/discovery/node/commands.h"
 #include "machine/shards/published.h"
+#include "resp/refusal.h"
 #include "server/commands/admin_commands.h"
 #include "server/dispatch/local_spec.h"
 #include "server/node/cluster_view.h"
@@ -48,7 +49,9 @@ Status CheckSlotsAreKnown(LocalContext& ctx) {
   if (!ctx.server().was_cut_off) return Status::Ok();
   const replica::ReplicaInfo info = ctx.replica().Info();
   if (info.cluster->topology.leader != info.id) return Status::Ok();
-  return Error("CLUSTERDOWN this node is cut off and may have lost its slots; ask another node");
+  return resp::Refusal{resp::Cause::kClusterDown,
+                       "this node is cut off and may have lost its slots", "ask another node"}
+      .ToStatus();
 }
 
 // The nodes that clients may read from instead of this one.

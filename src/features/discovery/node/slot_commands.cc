@@ -18,10 +18,10 @@
 #include "machine/shards/published.h"
 #include "machine/space_limit.h"
 #include "server/commands/admin_commands.h"
+#include "server/commands/state_reply.h"
 #include "server/dispatch/local_context.h"
 #include "server/node/key_profile.h"
 #include "server/node/topology.h"
-#include "server/offload/state_reply.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/logical_size.h"
 
@@ -264,10 +264,9 @@ Status ClusterSlotStats(server::LocalContext& ctx, Args args, Writer& reply) {
     }));
     return Status::Ok();
   }
-  ctx.AnswerLater([survey](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
+  ctx.AnswerBeforeNext([survey](replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
     replica.SubmitWhenCurrent(lane, ticket, [survey] { return survey->Step(); });
   });
-  ctx.session().pipeline.waits_for = server::WaitsFor::kLog;
   return Status::Ok();
 }
 

@@ -18,6 +18,7 @@
 #include "net/http_server.h"
 #include "net/io_loop.h"
 #include "net/listener.h"
+#include "resp/refusal.h"
 #include "resp/value.h"
 
 namespace metastore::http_commands {
@@ -29,8 +30,9 @@ using net::HttpResponse;
 // For one attempt of another shard's long poll, which needs no permission for MULTI.
 constexpr std::string_view kAttemptRoute = "/-/commands/attempt";
 // A node that drops a session first answers all that it has taken.
-constexpr std::string_view kEndedError =
-    "-CLUSTERDOWN this node has ended the request; the command was not applied\r\n";
+const std::string kEndedError =
+    resp::Refusal{resp::Cause::kClusterDown, "this node has ended the request", resp::kNotApplied}
+        .Reply();
 // A request may always gather this much.
 constexpr size_t kSmallReplyBytes = 64 << 10;
 constexpr size_t kMaxLongPollBytes = 16 << 10;
@@ -208,8 +210,9 @@ std::optional<HttpResponse> CommandRequest::Plan() {
       return HttpResponse::Text(413, "ERR a blocking command may have 16 KB; nothing was run");
     }
     if (totals_->long_polls >= http_.max_connections() / 2) {
-      return HttpResponse::OfCommandError(
-          "TRYAGAIN long polls have half of this node's HTTP connections; nothing was run");
+      return HttpResponse::Of({resp::Cause::kTryAgain,
+                               "long polls have half of this node's HTTP connections",
+                               "nothing was run"});
     }
     is_long_poll_ = true;
     ++totals_->long_polls;
@@ -265,11 +268,11 @@ void CommandRequest::Send() {
     if (is_pipeline && objection.empty() && WaitMs(args)) {
       objection = "ERR a command that blocks needs a request of its own";
     }
-    if (is_long_poll_ && session_->HasLeft()) objection = server::kClientLeftError;
-    session_->pipeline.input_is_drained = sent_ + 1 == CommandsToSend();
-    if (!objection.empty()) {
+    if (is_long_poll_ && session_->HasLeft()) {
+      dispatcher.ReplyError(session_, resp::kClientLeft.ToStatus());
+    } else if (!objection.empty()) {
       dispatcher.ReplyError(session_, commands::errors::Custom(objection));
-    } else if (!dispatcher.Dispatch(session_, args)) {
+    } else if (!dispatcher.Dispatch(session_, args, /*is_last=*/sent_ + 1 == CommandsToSend())) {
       return;
     }
   }
@@ -305,9 +308,10 @@ bool CommandRequest::Count(size_t bytes) {
 void CommandRequest::FinishTooLarge() {
   const std::string_view outcome =
       may_write_ ? "the writes of the request may have been applied" : "nothing was written";
-  exchange_.Finish(HttpResponse::Text(
-      413, fmt::format("{} the response exceeds {} bytes, so ask for less at a time; {}",
-                       may_write_ ? "UNKNOWNOUTCOME" : "OOM", MaxBytes(), outcome)));
+  const std::string reason =
+      fmt::format("the response exceeds {} bytes, so ask for less at a time", MaxBytes());
+  const resp::Cause cause = may_write_ ? resp::Cause::kUnknownOutcome : resp::Cause::kOtherMemory;
+  exchange_.Finish(HttpResponse::Text(413, resp::Refusal{cause, reason, outcome}.Line()));
 }
 
 void CommandRequest::EndLocalWork() {
@@ -323,7 +327,7 @@ void CommandRequest::EndLocalWork() {
   // The sender must see this error, which is untrue if it has lost the answer to an earlier
   // attempt.
   const std::string_view reply = DecidingReply(parts_[0].replies);
-  if (form_ != Form::kPipeline && reply.starts_with("-CLUSTERDOWN ")) {
+  if (form_ != Form::kPipeline && resp::Refusal::OfReply(reply).is_cluster_down()) {
     return exchange_.Finish(ErrorResponse(reply));
   }
   HttpResponse response;
@@ -456,8 +460,8 @@ void CommandRequest::OnInput() {
 void CommandRequest::Tick() {
   if (!is_long_poll_) return;
   if (net::HasHungUp(caller_.fd())) {
-    return exchange_.Finish(HttpResponse::OfCommandError(
-        "UNKNOWNOUTCOME the client closed its connection while the command waited"));
+    return exchange_.Finish(
+        HttpResponse::Of({resp::Cause::kUnknownOutcome, resp::kClientLeft.reason}));
   }
   const bool has_input = poll_ends_ms_ == 0;
   if (session_ == nullptr) {

@@ -12,6 +12,7 @@
 #include "features/migration/state/requests.h"
 #include "features/migration/state/slot_rules.h"
 #include "features/migration/state/steps.h"
+#include "resp/refusal.h"
 
 namespace metastore::migration {
 namespace {
@@ -106,10 +107,12 @@ Result<Position> AskEnd(const ImportNode& node, const Plan& plan, size_t source)
   return ProbeSource(connection->get(), plan.sources[source].slots);
 }
 
-Status Refusal(std::string_view prefix, const std::string& source, const std::string& cause) {
-  return Custom(fmt::format(
-      "{} cannot cut over from {}: {}; REPLICAOF NO ONE FORCE accepts the loss of missing writes",
-      prefix, source, Printable(cause)));
+Status Refusal(const std::string& source, const std::string& cause, bool may_pass = true) {
+  const std::string reason = fmt::format(
+      "cannot cut over from {}: {}; REPLICAOF NO ONE FORCE accepts the loss of missing writes",
+      source, Printable(cause));
+  return may_pass ? resp::Refusal{resp::Cause::kTryAgain, reason}.ToStatus()
+                  : Custom("ERR " + reason);
 }
 
 // Succeeds when the import has reached the end of the source's stream, or the source is gone. An
@@ -117,11 +120,12 @@ Status Refusal(std::string_view prefix, const std::string& source, const std::st
 Status CatchUp(const ImportNode& node, const Import& started, size_t source) {
   const std::string name = started.SourceName(source);
   const Result<Position> end = AskEnd(node, started.plan, source);
-  if (end.code() == Code::kCorruption) return Refusal("ERR", name, end.status().message());
+  if (end.code() == Code::kCorruption)
+    return Refusal(name, end.status().message(), /*may_pass=*/false);
   const std::string unknown_end = "its final offset is unknown: " + end.status().message();
   // A source that rejects the probe is alive, and may have writes that the import lacks.
   if (end.code() == Code::kReply || end.code() == Code::kInvalidArgument) {
-    return Refusal("TRYAGAIN", name, unknown_end);
+    return Refusal(name, unknown_end);
   }
   const auto deadline = steady_clock::now() + kCatchUpTimeout;
   for (;; std::this_thread::sleep_for(kCatchUpPollInterval)) {
@@ -142,11 +146,10 @@ Status CatchUp(const ImportNode& node, const Import& started, size_t source) {
       return Status::Ok();
     }
     if (steady_clock::now() < deadline && !node.log->stopping()) continue;
-    if (!end.ok() && !is_broken) return Refusal("TRYAGAIN", name, unknown_end);
+    if (!end.ok() && !is_broken) return Refusal(name, unknown_end);
     return Refusal(
-        "TRYAGAIN", name,
-        fmt::format("the import has not caught up ({}, offset {} of {})", progress.Phase(),
-                    progress.SettledOffset(), std::max(progress.offset, wanted)));
+        name, fmt::format("the import has not caught up ({}, offset {} of {})", progress.Phase(),
+                          progress.SettledOffset(), std::max(progress.offset, wanted)));
   }
 }
 

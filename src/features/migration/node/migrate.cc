@@ -14,6 +14,7 @@
 #include "engine/core/slot_states.h"
 #include "rdb/rdb.h"
 #include "rdb/rdb_format.h"
+#include "resp/refusal.h"
 #include "types/core/keyspace.h"
 #include "types/core/watch.h"
 
@@ -54,10 +55,11 @@ class Transfer {
     }
     for (; !to_send_.empty(); ++attempt_) {
       if (attempt_ == kMaxMigrateAttempts) {
-        return Custom(fmt::format(
-            "TRYAGAIN the key '{}' kept changing, so it stays here and the target has an older "
+        const std::string reason = fmt::format(
+            "the key '{}' kept changing, so it stays here and the target has an older "
             "copy; pause its writers and repeat MIGRATE with REPLACE",
-            Printable(to_send_.front(), 64)));
+            Printable(to_send_.front(), 64));
+        return resp::Refusal{resp::Cause::kTryAgain, reason}.ToStatus();
       }
       RETURN_IF_ERROR(SendAll(std::exchange(to_send_, {})));
     }
@@ -79,7 +81,9 @@ class Transfer {
     // The command was routed before it waited for a thread, and all its keys have one slot.
     const engine::SlotStates* states = engine::SlotStatesOf(**view);
     if (states != nullptr && !engine::IsReadable(states->OfKey(keys.front()))) {
-      return Custom("TRYAGAIN the slot has moved to another shard during MIGRATE");
+      return resp::Refusal{resp::Cause::kTryAgain,
+                           "the slot has moved to another shard during MIGRATE"}
+          .ToStatus();
     }
     for (const std::string_view key : keys) {
       RETURN_IF_ERROR(Send(**view, key));

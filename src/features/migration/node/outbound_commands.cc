@@ -23,12 +23,11 @@ Status RunOutbound(server::LocalContext& ctx, ImportService::Queue queue,
                    ImportService::Command command) {
   ImportService* service = ctx.server().Find<ImportService>();
   if (service == nullptr) return Custom("ERR this node cannot connect to other servers");
-  ctx.AnswerLater([service, queue, command = std::move(command)](
-                      replica::Replica&, replica::Lane lane, uint64_t ticket) {
+  // Pipelined commands must see the effect.
+  ctx.AnswerBeforeNext([service, queue, command = std::move(command)](
+                           replica::Replica&, replica::Lane lane, uint64_t ticket) {
     service->Run(queue, command, lane, ticket);
   });
-  // Pipelined commands must see the effect.
-  ctx.session().pipeline.waits_for = server::WaitsFor::kLog;
   return Status::Ok();
 }
 

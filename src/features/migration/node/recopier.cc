@@ -11,6 +11,7 @@
 #include "rdb/rdb.h"
 #include "rdb/rdb_format.h"
 #include "rdb/value_reader.h"
+#include "resp/refusal.h"
 
 namespace metastore::migration {
 namespace {
@@ -101,7 +102,9 @@ Status Recopier::Fetch(client::Client* source, const StaleKeys& stale,
       // Other errors pass, such as LOADING and CLUSTERDOWN.
       if (reply->IsError()) {
         const Status refused = CannotCopy(copy.keys[0], reply->text);
-        const bool is_final = reply->text.starts_with("NOPERM") || reply->text.starts_with("ERR");
+        const bool is_final =
+            resp::Refusal::Parse(reply->text).cause == resp::Cause::kNoPermission ||
+            reply->text.starts_with("ERR");
         return is_final ? refused : Status::IoError(refused.message());
       }
       copy.replies = std::move(reply->children);

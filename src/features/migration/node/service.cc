@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "features/migration/node/link.h"
+#include "resp/refusal.h"
 #include "resp/writer.h"
 
 namespace metastore::migration {
@@ -47,7 +48,8 @@ void ImportService::Run(Queue queue, Command command, replica::Lane lane, uint64
   };
   TaskPool& pool = queue == Queue::kControl ? control_ : migrations_;
   if (!pool.Post([this, answer, command = std::move(command)] { answer(command(node_)); })) {
-    answer(Status(Code::kReply, "TRYAGAIN too many commands are waiting for other servers"));
+    answer(resp::Refusal{resp::Cause::kTryAgain, "too many commands are waiting for other servers"}
+               .ToStatus());
   }
 }
 

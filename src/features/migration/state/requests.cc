@@ -10,6 +10,7 @@
 #include "engine/core/slot_states.h"
 #include "features/migration/state/slot_rules.h"
 #include "features/migration/state/steps.h"
+#include "resp/refusal.h"
 #include "types/core/keyspace.h"
 #include "types/script_store.h"
 
@@ -57,7 +58,8 @@ Status Start(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
   if (const engine::SlotStates* states = engine::SlotStatesOf(txn)) {
     std::string_view slots;
     if (TakeFields(&in, slots) && slots != states->Readable().Encode()) {
-      return Custom("TRYAGAIN this shard's slots have just changed");
+      return resp::Refusal{resp::Cause::kTryAgain, "this shard's slots have just changed"}
+          .ToStatus();
     }
   }
   const std::optional<Import> current = ReadImport(txn);
@@ -95,7 +97,9 @@ Status Stop(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
     if (!force) RETURN_IF_ERROR(CheckCutover(*current));
     for (const ImportProgress& progress : current->progress) {
       if (force || progress.stale.offsets.empty()) continue;
-      return Custom("TRYAGAIN the import is still copying keys whose commands could not run here");
+      return resp::Refusal{resp::Cause::kTryAgain,
+                           "the import is still copying keys whose commands could not run here"}
+          .ToStatus();
     }
     EraseImport(txn, current->plan);
     commands::RulesOf(txn).follows_source = engine::SettingsOf(txn).read_only;

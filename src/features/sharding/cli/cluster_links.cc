@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "resp/refusal.h"
 #include "server/routing/members.h"
 
 namespace metastore::sharding {
@@ -22,8 +23,8 @@ Result<std::optional<shards::ShardMap>> FetchShardMap(client::Client* server) {
   if (reply.code() == Code::kReply) {
     const std::string& error = reply.status().message();
     // Taking a shard for the whole cluster would silently leave out the others.
-    const bool has_none =
-        error.starts_with("NOPERM") ? !IsInClusterMode(server) : error.starts_with("ERR unknown");
+    const bool is_denied = resp::Refusal::Parse(error).cause == resp::Cause::kNoPermission;
+    const bool has_none = is_denied ? !IsInClusterMode(server) : error.starts_with("ERR unknown");
     if (has_none) return map;
     return Status(Code::kReply, fmt::format("{} refused: {}", server->endpoint().Name(), error));
   }

@@ -10,6 +10,7 @@
 #include "cli/subcommands/progress.h"
 #include "features/json/parser.h"
 #include "features/json/value.h"
+#include "resp/refusal.h"
 
 namespace metastore::sharding {
 namespace {
@@ -69,9 +70,7 @@ Status AddSlotBytes(ClusterLinks* links, shards::ShardId shard, std::vector<uint
 
 bool MayPass(const Status& status) {
   if (status.code() != Code::kReply) return status.code() == Code::kIoError;
-  const std::string& line = status.message();
-  return line.starts_with("TRYAGAIN ") || line.starts_with("UNKNOWNOUTCOME ") ||
-         line.starts_with("CLUSTERDOWN ") || line.starts_with("LOADING ");
+  return resp::Refusal::Of(status).is_transient();
 }
 
 Result<resp::Value> Persist(int64_t patience_ms, const Attempt& attempt) {

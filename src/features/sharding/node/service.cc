@@ -15,6 +15,7 @@
 #include "features/sharding/node/node_port.h"
 #include "machine/shards/items.h"
 #include "machine/shards/published.h"
+#include "resp/refusal.h"
 #include "resp/writer.h"
 
 namespace metastore::sharding {
@@ -141,9 +142,10 @@ void Service::Run(Work work, replica::Lane lane, uint64_t ticket) {
     replica.Reply(lane, ticket, work(port));
   });
   if (posted) return;
-  std::string reply;
-  resp::Writer(&reply, 2).Error("TRYAGAIN too many commands are waiting for other shards");
-  replica.Reply(lane, ticket, reply);
+  replica.Reply(
+      lane, ticket,
+      resp::Refusal{resp::Cause::kTryAgain, "too many commands are waiting for other shards"}
+          .Reply());
 }
 
 bool Service::Post(std::function<void(Port&)> work) {

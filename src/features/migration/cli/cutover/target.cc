@@ -8,6 +8,7 @@
 
 #include "client/server_info.h"
 #include "features/migration/node/standby/source.h"
+#include "resp/refusal.h"
 
 namespace metastore::migration {
 namespace {
@@ -174,13 +175,15 @@ Status Target::CallAll(client::Client::ArgList args) {
 }
 
 bool MayPass(const Status& status) {
-  const auto mentions = [&](const char* code) {
-    return status.message().find(code) != std::string::npos;
+  if (status.code() != Code::kReply) {
+    return status.code() == Code::kIoError || status.code() == Code::kBusy;
+  }
+  const std::string& text = status.message();
+  const auto is_transient = [&](const resp::RefusalRow& row) {
+    return row.retry != resp::Retry::kNever && resp::Refusal::IsMentioned(row.cause, text);
   };
-  return status.code() == Code::kIoError || status.code() == Code::kBusy ||
-         (status.code() == Code::kReply &&
-          (mentions("CLUSTERDOWN") || mentions("UNKNOWNOUTCOME") || mentions("LOADING") ||
-           mentions("TRYAGAIN") || mentions("MOVED") || mentions("cannot follow")));
+  return std::ranges::any_of(resp::RefusalTable(), is_transient) ||
+         text.find("MOVED") != std::string::npos || text.find("cannot follow") != std::string::npos;
 }
 
 Status Follow(Remote* shard, const client::Endpoint& master, bool is_cluster, bool flush,

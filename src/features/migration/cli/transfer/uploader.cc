@@ -14,6 +14,7 @@
 #include "disk/stream_files.h"
 #include "features/migration/cli/transfer/scratch_file.h"
 #include "rdb/chunk.h"
+#include "resp/refusal.h"
 
 namespace metastore::migration {
 namespace {
@@ -27,16 +28,9 @@ std::string NewImportId() {
   return std::to_string(std::uniform_int_distribution<uint64_t>()(random));
 }
 
-bool IsOverSharedBudget(const Status& status) {
-  return status.message().find("a retry may succeed") != std::string::npos;
-}
-
 bool IsTransient(const Status& status) {
-  const std::string& error = status.message();
   if (status.code() != Code::kReply) return status.code() != Code::kInvalidArgument;
-  return error.starts_with("CLUSTERDOWN") || error.starts_with("UNKNOWNOUTCOME") ||
-         error.starts_with("TRYAGAIN") || error.starts_with("LOADING") ||
-         IsOverSharedBudget(status);
+  return resp::Refusal::Of(status).is_transient();
 }
 
 }  // namespace
@@ -66,7 +60,7 @@ Status Uploader::Recover(const Status& failure, bool /*has_advanced*/, bool was_
     if (failure.code() != Code::kReply) return failure;
     return {Code::kReply, group_.name() + " replied: " + failure.message()};
   }
-  if (IsOverSharedBudget(failure)) max_window_ = (max_window_ + 1) / 2;
+  if (resp::Refusal::Of(failure).is_oom()) max_window_ = (max_window_ + 1) / 2;
   if (!was_stalled) PrintNotice("retrying: " + failure.message());
   group_.FailOver();
   std::this_thread::sleep_for(kRetryPause);

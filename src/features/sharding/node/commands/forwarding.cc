@@ -97,8 +97,7 @@ Status ForwardingToShard0::SetOnAllShards(server::LocalContext& ctx, commands::A
     }
     return set(later, std::vector<std::string_view>(own.begin(), own.end()), {}, out);
   };
-  ctx.AnswerLater(AskShards(ctx.server(), change), set_own);
-  ctx.session().pipeline.waits_for = server::WaitsFor::kSettings;
+  ctx.AnswerBeforeNext(AskShards(ctx.server(), change), server::WaitsFor::kSettings, set_own);
   return Status::Ok();
 }
 

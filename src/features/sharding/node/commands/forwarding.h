@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "server/options/shard_forwarding.h"
+#include "server/dispatch/shard_forwarding.h"
 
 namespace metastore::sharding {
 

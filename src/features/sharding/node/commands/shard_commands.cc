@@ -19,9 +19,10 @@
 #include "features/sharding/node/report.h"
 #include "features/sharding/state/directory_requests.h"
 #include "machine/shards/published.h"
+#include "resp/refusal.h"
 #include "server/commands/admin_commands.h"
+#include "server/commands/state_reply.h"
 #include "server/dispatch/local_spec.h"
-#include "server/offload/state_reply.h"
 #include "server/routing/members.h"
 
 namespace metastore::sharding {
@@ -182,7 +183,8 @@ Status ShardLink(server::LocalContext& ctx, Args args, resp::Writer& reply) {
     return Status(Code::kSyntax);
   }
   const int64_t now_ms = ctx.server().clock().BootNs() / 1'000'000;
-  if (now_ms > deadline_ms) return {Code::kReply, "CLUSTERDOWN the write arrived too late"};
+  if (now_ms > deadline_ms)
+    return resp::Refusal{resp::Cause::kClusterDown, "the write arrived too late"}.ToStatus();
   ctx.session().login.is_shard = true;
   ctx.session().no_evict = true;
   if (args.size() == 3) {
@@ -192,11 +194,11 @@ Status ShardLink(server::LocalContext& ctx, Args args, resp::Writer& reply) {
   // A forwarded HTTP write needs room in the log, so its message must not take that room.
   if (!AsLogMessage(args[3])) ctx.session().usage.argument_bytes = 0;
   // The request is made before the handler's arguments go away.
-  ctx.AnswerLater(
+  ctx.AnswerBeforeNext(
       [service, message = args[3]](replica::Replica&, replica::Lane lane, uint64_t ticket) {
         service->Receive(message, lane, ticket);
-      });
-  ctx.session().pipeline.waits_for = server::WaitsFor::kRoomInLog;
+      },
+      server::WaitsFor::kRoomInLog);
   return Status::Ok();
 }
 

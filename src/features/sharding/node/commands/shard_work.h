@@ -7,6 +7,7 @@
 
 #include "commands/core/errors.h"
 #include "features/sharding/node/service.h"
+#include "resp/refusal.h"
 #include "server/dispatch/local_context.h"
 
 namespace metastore::sharding {
@@ -16,7 +17,9 @@ using ShardWork = std::function<Status(Port&, resp::Writer&)>;
 
 inline std::string ShardErrorLine(const Status& status) {
   if (status.code() == Code::kReply) return "ERR " + status.message();
-  return (status.code() == Code::kBusy ? "TRYAGAIN " : "UNKNOWNOUTCOME ") + status.message();
+  using enum resp::Cause;
+  return resp::Refusal{status.code() == Code::kBusy ? kTryAgain : kUnknownOutcome, status.message()}
+      .Line();
 }
 
 // The client's later commands wait for the reply.
@@ -31,10 +34,9 @@ inline Status RunShardWork(server::LocalContext& ctx, ShardWork work) {
     }
     return reply;
   };
-  ctx.AnswerLater([service, encoded](replica::Replica&, replica::Lane lane, uint64_t ticket) {
+  ctx.AnswerBeforeNext([service, encoded](replica::Replica&, replica::Lane lane, uint64_t ticket) {
     service->Run(encoded, lane, ticket);
   });
-  ctx.session().pipeline.waits_for = server::WaitsFor::kLog;
   return Status::Ok();
 }
 

@@ -8,6 +8,7 @@
 
 #include "features/sharding/node/messages.h"
 #include "machine/shards/move_requests.h"
+#include "resp/refusal.h"
 
 namespace metastore::sharding {
 namespace {
@@ -93,7 +94,8 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
     }
     std::optional<net::HttpResponse> response = DecodeResponse(std::move(reply));
     // The reply is about this attempt alone.
-    if (!response || (may_have_run_ && response->error_code == "CLUSTERDOWN")) {
+    if (!response ||
+        (may_have_run_ && resp::Refusal::Parse(response->error_code + " ").is_cluster_down())) {
       may_have_run_ = !is_read_;
       return Fail(from, "it could not tell the result");
     }
@@ -112,10 +114,9 @@ class Delivery : public std::enable_shared_from_this<Delivery> {
 
   void Fail(shards::ShardId shard, std::string_view cause) {
     if (!may_have_run_) return done_(ShardUnavailable(shard, cause));
-    done_(net::HttpResponse::OfCommandError(
-        fmt::format("UNKNOWNOUTCOME shard {} did not answer ({}); the write may have been applied "
-                    "or may still be",
-                    shard, cause)));
+    done_(net::HttpResponse::Of({resp::Cause::kUnknownOutcome,
+                                 fmt::format("shard {} did not answer ({})", shard, cause),
+                                 "the write may have been applied or may still be"}));
   }
 
   ShardCalls* const calls_;
@@ -165,8 +166,9 @@ std::string EncodeResponse(const net::HttpResponse& response) {
 std::string EncodeRedirect(shards::ShardId owner) { return EncodeFields(0, owner); }
 
 net::HttpResponse ShardUnavailable(shards::ShardId shard, std::string_view cause) {
-  return net::HttpResponse::OfCommandError(fmt::format(
-      "CLUSTERDOWN shard {} is not available ({}); the request had no effect", shard, cause));
+  return net::HttpResponse::Of({resp::Cause::kClusterDown,
+                                fmt::format("shard {} is not available ({})", shard, cause),
+                                "the request had no effect"});
 }
 
 }  // namespace metastore::sharding

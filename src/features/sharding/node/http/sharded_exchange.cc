@@ -12,6 +12,7 @@
 #include "machine/shards/removed_shard.h"
 #include "net/io_loop.h"
 #include "replica/catch_up.h"
+#include "resp/refusal.h"
 
 namespace metastore::sharding {
 namespace {
@@ -89,12 +90,12 @@ void ShardedExchange::Forward(int slot, const net::HttpRequest& request, std::st
     return done(net::HttpResponse::Text(503, kRemovedShardError));
   }
   if (!users_were_known_ && max_staleness_ != server::kAnyStaleness) {
-    return done(net::HttpResponse::OfCommandError(
-        replica::WithActualCause(server::kUsersUnknownError, loop_->server().replica().Info())));
+    return done(net::HttpResponse::Of(
+        replica::WithActualCause(resp::kUsersUnknown, loop_->server().replica())));
   }
   if (!request.is_read() && calls_->WasPausedSince(caller_->connected_ms)) {
     caller_->must_reconnect = true;
-    return done(net::HttpResponse::OfCommandError(server::kWasAwayError));
+    return done(net::HttpResponse::Of(resp::kWasAway));
   }
   const std::string credential = CredentialOf(access_, loop_->dispatcher().limits().requirepass);
   sharding::Forward(

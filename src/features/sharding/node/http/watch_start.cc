@@ -10,6 +10,7 @@
 #include "features/sharding/node/http/forwarder.h"
 #include "features/sharding/node/shared/change_feed.h"
 #include "machine/shards/removed_shard.h"
+#include "resp/refusal.h"
 
 namespace metastore::sharding {
 namespace {
@@ -87,9 +88,9 @@ class PresentSearch : public std::enable_shared_from_this<PresentSearch> {
       return done_({std::nullopt, std::move(before_)});
     }
     before_ = std::move(now);
-    Repeat(
-        net::HttpResponse::OfCommandError("CLUSTERDOWN slots keep moving; send the request again"),
-        ++rounds_ < kPromptRounds);
+    Repeat(net::HttpResponse::Of(
+               {resp::Cause::kClusterDown, "slots keep moving", "send the request again"}),
+           ++rounds_ < kPromptRounds);
   }
 
   void Repeat(net::HttpResponse refusal, bool promptly) {

@@ -11,6 +11,7 @@
 #include "features/sharding/state/link_secret.h"
 #include "machine/shards/items.h"
 #include "machine/shards/move_requests.h"
+#include "resp/refusal.h"
 #include "resp/writer.h"
 
 namespace metastore::sharding {
@@ -66,7 +67,7 @@ std::string EncodeLinkReply(const Result<std::string>& result) {
   if (IsAnswer(result.status())) {
     shards::WriteItemReply(result, &reply);
   } else {
-    resp::Writer(&reply, 2).Error("UNKNOWNOUTCOME " + result.status().message());
+    reply = resp::Refusal{resp::Cause::kUnknownOutcome, result.status().message()}.Reply();
   }
   return reply;
 }

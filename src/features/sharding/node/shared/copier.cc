@@ -22,6 +22,7 @@
 #include "machine/shards/published.h"
 #include "machine/shards/recovery_requests.h"
 #include "machine/shards/removed_shard.h"
+#include "resp/refusal.h"
 #include "resp/writer.h"
 
 namespace metastore::sharding {
@@ -38,6 +39,12 @@ constexpr size_t kMaxCodeInFlight = 32;
 
 std::string SharedMessage(SharedRequest request, std::string_view body = {}) {
   return MessageFor(shards::kSharedStateItem, EncodeRequest(request, body));
+}
+
+using resp::Cause;
+
+std::string RefusalReply(Cause cause, std::string_view text) {
+  return resp::Refusal{cause, text}.Reply();
 }
 
 std::string ErrorReply(std::string_view line) {
@@ -90,17 +97,20 @@ std::string Probe(Port& port, ShardId id, const std::string& message, int64_t ti
   const Status status = CallUntilAnswered(port, {id}, message, timeout_ms).at(id);
   if (status.ok()) return {};
   if (status.code() == Code::kReply) return ErrorReply("ERR " + status.message());
-  return ErrorReply(fmt::format(
-      "CLUSTERDOWN this change needs shard {}, which does not answer; it was not applied", id));
+  return RefusalReply(
+      Cause::kClusterDown,
+      fmt::format("this change needs shard {}, which does not answer; it was not applied", id));
 }
 
 std::string ChangeEverywhere(Port& port, const std::string& message, int64_t timeout_ms) {
   const shards::Published& published = shards::PublishedOf(port.interest());
   std::shared_ptr<const shards::ShardMap> map = published.map();
-  if (map == nullptr) return ErrorReply("TRYAGAIN the last other shard has just been removed");
+  if (map == nullptr)
+    return RefusalReply(Cause::kTryAgain, "the last other shard has just been removed");
   // A node that is cut off from its shard may have let in a client whose rights were revoked.
   if (map->own != shards::kFirstShard && !port.Read().ok()) {
-    return ErrorReply("CLUSTERDOWN this node's shard has no quorum; the change was not applied");
+    return RefusalReply(Cause::kClusterDown,
+                        "this node's shard has no quorum; the change was not applied");
   }
   std::string refusal =
       Probe(port, shards::kFirstShard, SharedMessage(SharedRequest::kReport), timeout_ms);
@@ -110,8 +120,8 @@ std::string ChangeEverywhere(Port& port, const std::string& message, int64_t tim
   std::string_view copy = changed.ok() ? std::string_view(*changed) : std::string_view();
   std::string reply;
   if (!TakeFields(&copy, reply)) {
-    return ErrorReply(
-        "UNKNOWNOUTCOME shard 0 did not answer; the change may have been applied or may still be");
+    return RefusalReply(Cause::kUnknownOutcome,
+                        "shard 0 did not answer; the change may have been applied or may still be");
   }
   if (reply.starts_with('-')) return reply;
   if (auto newer = published.map()) map = std::move(newer);
@@ -119,14 +129,16 @@ std::string ChangeEverywhere(Port& port, const std::string& message, int64_t tim
   for (const auto& [id, stored] :
        CallUntilAnswered(port, ids, SharedMessage(SharedRequest::kStoreCopy, copy), timeout_ms)) {
     if (stored.ok()) continue;
-    return ErrorReply(fmt::format(
-        "UNKNOWNOUTCOME shard 0 has applied the change and keeps sending it to shard {}, which has "
-        "not confirmed it: {}",
-        id, stored.message()));
+    return RefusalReply(
+        Cause::kUnknownOutcome,
+        fmt::format("shard 0 has applied the change and keeps sending it to shard {}, which has "
+                    "not confirmed it: {}",
+                    id, stored.message()));
   }
   // The client's next command must meet the change on this node.
   if (port.Read().ok()) return reply;
-  return ErrorReply("UNKNOWNOUTCOME all shards have applied the change, but this node has not");
+  return RefusalReply(Cause::kUnknownOutcome,
+                      "all shards have applied the change, but this node has not");
 }
 
 class Copier {

@@ -11,11 +11,11 @@
 
 #include "commands/slots/script_slots.h"
 #include "server/dispatch/batches.h"
+#include "server/dispatch/held_commands.h"
 #include "server/node/server.h"
 #include "server/pubsub/pubsub.h"
 #include "server/routing/catch_up.h"
 #include "server/routing/failover_redirects.h"
-#include "server/routing/held_commands.h"
 #include "server/routing/known_slots.h"
 #include "server/session/event_listener.h"
 #include "server/session/turn_clock.h"

@@ -1,4 +1,4 @@
-#include "server/routing/slot_router.h"
+#include "server/dispatch/slot_router.h"
 
 #include <algorithm>
 #include <memory>
@@ -13,6 +13,7 @@
 #include "machine/routing/gate.h"
 #include "machine/shards/removed_shard.h"
 #include "replica/patience.h"
+#include "resp/refusal.h"
 #include "server/session/open_transactions.h"
 
 namespace metastore::server {
@@ -21,9 +22,9 @@ namespace {
 using commands::Args;
 using routing::Verdict;
 
-constexpr std::string_view kNoShardMapError =
-    "CLUSTERDOWN this group has cluster-slots assigned and is not a shard; add a new group with "
-    "'metaStore shard add', or restore one that has lost its data";
+constexpr resp::Refusal kNoShardMap = {
+    resp::Cause::kClusterDown, "this group has cluster-slots assigned and is not a shard",
+    "add a new group with 'metaStore shard add', or restore one that has lost its data"};
 
 Status Wait() { return Status(Code::kBusy); }
 
@@ -46,8 +47,10 @@ Status CheckMessaging(Server& server, const Command& command) {
       !shards::IsCutOff(shards::PublishedOf(server.replica().interest()).map().get())) {
     return Status::Ok();
   }
-  return commands::errors::Custom(
-      "CLUSTERDOWN this shard is removed or detached, and relays no messages; use another shard");
+  return resp::Refusal{resp::Cause::kClusterDown,
+                       "this shard is removed or detached, and relays no messages",
+                       "use another shard"}
+      .ToStatus();
 }
 
 // Several cluster clients stay with a master that is cut off until they are redirected. The node
@@ -55,7 +58,7 @@ Status CheckMessaging(Server& server, const Command& command) {
 // anyway, so a plain client only gets another error.
 Status SendAway(Server& server, Session* session, const routing::Demand& demand) {
   if (!demand.writes() || demand.slot() < 0 || session->kind() != SessionKind::kResp ||
-      session->replies.has_slots() || session->pipeline.in_write_pipeline ||
+      session->replies.has_slots() || session->pipeline.in_write_pipeline() ||
       server.config().settings()->defaults == "0.5") {
     return Status::Ok();
   }
@@ -66,7 +69,7 @@ Status SendAway(Server& server, Session* session, const routing::Demand& demand)
   if (others.empty()) return Status::Ok();
   // It takes turns, because one of them may have failed since.
   const replica::TopologyNode& other = others[server.uptime_s() % others.size()];
-  session->pipeline.RefuseWritesAfter("-TRYAGAIN ");
+  session->pipeline.RefuseWritesAfterRedirect();
   return commands::errors::Custom("MOVED " + std::to_string(demand.slot()) + " " + other.host +
                                   ":" + std::to_string(other.PortFor(session->identity.by_tls)));
 }
@@ -104,7 +107,7 @@ Status SlotRouter::Decide(Session* session, const Command& command, Args args) {
   if (limits_->needs_shard_map && !slots_.has_map() && UsesData(*session, command, args)) {
     if (!HasCaughtUp(session)) return Wait();
     slots_.Refresh();
-    if (!slots_.has_map()) return commands::errors::Custom(kNoShardMapError);
+    if (!slots_.has_map()) return kNoShardMap.ToStatus();
   }
   if (server_->was_cut_off && limits_->cluster_enabled) [[unlikely]] {
     RETURN_IF_ERROR(SendAway(*server_, session, slots_.DemandOf(*session, command, args)));
@@ -142,7 +145,7 @@ Status SlotRouter::Decide(Session* session, const Command& command, Args args) {
 // One request covers the whole pipeline that the session had received when it joined.
 bool SlotRouter::HasCaughtUp(Session* session) {
   const uint64_t bytes_in = session->usage.bytes_in;
-  if (bytes_in != 0 && session->pipeline.caught_up_bytes_in == bytes_in) return true;
+  if (bytes_in != 0 && session->pipeline.HasCaughtUp(bytes_in)) return true;
   if (server_->replica().MayReadNow()) return true;
   Stall& stall = stalled_[session];
   if (stall.catch_up == 0) {
@@ -150,12 +153,12 @@ bool SlotRouter::HasCaughtUp(Session* session) {
     stall.bytes_in = bytes_in;
   }
   if (!catch_up_.IsOver(stall.catch_up)) return false;
-  session->pipeline.caught_up_bytes_in = stall.bytes_in;
+  session->pipeline.OnCaughtUp(stall.bytes_in);
   return true;
 }
 
 Status SlotRouter::AwaitDecision(const Session& session) {
-  if (timed_out_.contains(&session)) return commands::errors::Custom(routing::kHeldTooLongError);
+  if (timed_out_.contains(&session)) return resp::kMoveUndecided.ToStatus();
   int64_t& deadline_ns = stalled_[&session].deadline_ns;
   deadline_ns = std::min(deadline_ns, TimeoutFromNow());
   return Wait();

@@ -4,7 +4,8 @@
 
 #include <string>
 
-#include "server/commands/tls_options.h"
+#include "config/settings.h"
+#include "engine/core/cluster_settings.h"
 #include "server/dispatch/local_context.h"
 #include "server/node/server.h"
 
@@ -13,6 +14,11 @@ namespace metastore::server {
 inline constexpr std::string_view kSharedChangeInMultiError =
     "ERR with several shards, users and shared options cannot change inside MULTI; send the "
     "command outside";
+
+using CheckOptions = Status (*)(const Settings& before, const Settings& now);
+// The rest of a CONFIG SET, given the values that have to go through the log.
+using SetOptions = Status (*)(LocalContext&, commands::Args, const engine::SettingValues& changes,
+                              resp::Writer&);
 
 class ShardForwarding {
  public:

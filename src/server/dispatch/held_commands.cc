@@ -1,4 +1,4 @@
-#include "server/routing/held_commands.h"
+#include "server/dispatch/held_commands.h"
 
 #include <algorithm>
 #include <vector>
@@ -54,11 +54,11 @@ void HeldCommands::Release(Queue* queue, int64_t now_ns) {
     const Session& session = *held.target.session;
     const Delay delay = {WaitsFor::kSlots, held.since_ns};
     const bool abandoned =
-        IsAbandonedTry(held.target) || !batches_->Refusal(session, delay).empty();
+        IsAbandonedTry(held.target) || batches_->Refusal(session, delay) != nullptr;
     if (!abandoned && !MustWait(held.target, item)) {
       batches_->AddAgain(item, held.item.size(), std::move(held.target), delay);
     } else if (abandoned || now_ns >= held.deadline_ns) {
-      batches_->GiveUp(std::move(held.target), routing::kHeldTooLongError);
+      batches_->GiveUp(std::move(held.target), resp::kMoveUndecided);
     } else {
       deadline_ns_ = std::min(deadline_ns_, held.deadline_ns);
       return;

@@ -10,7 +10,7 @@
 
 #include "resp/writer.h"
 #include "server/dispatch/local_context.h"
-#include "server/offload/disk_readers.h"
+#include "server/node/disk_readers.h"
 #include "server/offload/disk_task.h"
 
 namespace metastore::server {
@@ -34,9 +34,8 @@ inline void ReplyFromState(LocalContext& ctx, resp::Writer& reply,
     return bytes;
   };
   if (FromMemory([&] { reply.Raw(encode()); })) return;
-  ctx.AnswerLater(AskDiskReader(ctx.server(), encode));
   // The reply must not show the client's later writes.
-  ctx.session().pipeline.waits_for = WaitsFor::kLog;
+  ctx.AnswerBeforeNext(AskDiskReader(ctx.server(), encode));
 }
 
 // Runs `work` once on a disk reader, and continues the command on its loop with

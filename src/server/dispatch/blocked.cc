@@ -1,4 +1,4 @@
-#include "server/session/blocked.h"
+#include "server/dispatch/blocked.h"
 
 #include <optional>
 #include <utility>

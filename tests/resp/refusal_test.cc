@@ -1,0 +1,97 @@
+#include "resp/refusal.h"
+
+#include <fmt/core.h>
+#include <gtest/gtest.h>
+
+#include <fstream>
+#include <string>
+#include <vector>
+
+#include "base/parse.h"
+
+namespace metastore::resp {
+namespace {
+
+std::string Replace(std::string_view text, char wanted, std::string_view by) {
+  std::string result;
+  for (const char each : text) each == wanted ? result += by : result += each;
+  return result;
+}
+
+TEST(RefusalTest, EachRowIsAtItsCauseAndNoEarlierRowHidesIt) {
+  EXPECT_EQ(RefusalTable().back().cause, Cause::kNeedsUpgrade);
+  for (const RefusalRow& row : RefusalTable()) {
+    EXPECT_EQ(&Refusal{row.cause}.row(), &row) << row.pattern;
+    const std::string line = Replace(row.pattern, '*', "x; y");
+    const Refusal parsed = Refusal::Parse(line);
+    EXPECT_EQ(parsed.cause, row.cause) << line;
+    EXPECT_EQ(parsed.Line(), line);
+  }
+}
+
+TEST(RefusalTest, AConstantHasTheSameCauseAsAValueAndAsText) {
+  for (const Refusal& refusal :
+       {kNoQuorum, kWriteTimedOut, kReadTimedOut, kBackupTimedOut, kUsersUnknown, kCatchingUp,
+        kWasAway, kClientLeft, kSlotNotServed, kMoveUndecided, kWorkerCutOff, kNoAnswer, kLostWait,
+        kOverMaxMemory, kDiskFull, PartialPipeline("why")}) {
+    EXPECT_EQ(Refusal::Of(Status(refusal.ToStatus())).cause, refusal.cause) << refusal.Line();
+    EXPECT_EQ(Refusal::OfReply(refusal.Reply()).cause, refusal.cause) << refusal.Line();
+  }
+}
+
+TEST(RefusalTest, AReplyIsTheCodeTheReasonAndTheEffectOnOneLine) {
+  EXPECT_EQ(kWriteTimedOut.Reply(),
+            "-CLUSTERDOWN no quorum within the request timeout; the command was not applied\r\n");
+  EXPECT_EQ((Refusal{Cause::kTryAgain, "a\r\nb"}.Reply()), "-TRYAGAIN a  b\r\n");
+}
+
+TEST(RefusalTest, ACopiedStatusKeepsItsCauseWhateverItsTextQuotes) {
+  const Status original =
+      Refusal{Cause::kOtherMemory, "'f' says send the command again"}.ToStatus(Code::kLimit);
+  const std::vector<Status> copies = {original};
+  EXPECT_EQ(Refusal::Of(copies[0]).cause, Cause::kOtherMemory);
+}
+
+TEST(RefusalTest, OtherRepliesAreNoRefusals) {
+  for (const std::string_view reply :
+       {"", "-", "+OOM x\r\n", "$5\r\nOOM x\r\n", "-OOM\r\n", "-OOMX y\r\n", "-ERR OOM x\r\n",
+        "-ERR upgrade all members first, or not\r\n", "-WRONGTYPE x\r\n"}) {
+    EXPECT_EQ(Refusal::OfReply(reply).cause, Cause::kNone) << reply;
+  }
+}
+
+TEST(RefusalTest, AQuotedRefusalIsOnlyMentioned) {
+  const std::string text = "shard 1 replied: " + kNoQuorum.Line();
+  EXPECT_EQ(Refusal::Parse(text).cause, Cause::kNone);
+  EXPECT_TRUE(Refusal::IsMentioned(Cause::kClusterDown, text));
+  EXPECT_FALSE(Refusal::IsMentioned(Cause::kTryAgain, text));
+}
+
+// The cells of the manual's rows: errors, cause, applied, HTTP status, and what to do.
+std::vector<std::vector<std::string>> RowsOfManual() {
+  std::ifstream page("docs/using/guarantees.md");
+  std::vector<std::vector<std::string>> rows;
+  for (std::string line; std::getline(page, line);) {
+    if (!line.starts_with("| `")) continue;
+    const auto cells = SplitAtAny(line, "|");
+    if (cells.size() == 5) rows.emplace_back(cells.begin(), cells.end());
+  }
+  return rows;
+}
+
+TEST(RefusalTest, TheManualHasEachRowWithItsOutcomeStatusAndRetry) {
+  const auto manual = RowsOfManual();
+  for (const RefusalRow& row : RefusalTable().subspan(1)) {
+    const std::string label = "`" + Replace(row.pattern, '*', "…") + "`";
+    const auto found = std::ranges::find_if(
+        manual, [&](const auto& cells) { return cells[0].find(label) != std::string::npos; });
+    ASSERT_NE(found, manual.end()) << "the table of errors lacks " << label;
+    const char* const outcomes[] = {" No", " Possibly", " Yes"};
+    EXPECT_TRUE((*found)[2].starts_with(outcomes[static_cast<int>(row.outcome)])) << label;
+    EXPECT_EQ((*found)[3], fmt::format(" {} ", row.http_status)) << label;
+    EXPECT_EQ((*found)[4].starts_with(" Retry"), row.retry != Retry::kNever) << label;
+  }
+}
+
+}  // namespace
+}  // namespace metastore::resp
