@@ -557,6 +557,12 @@ bool Connection::ShouldAwaitWrite() const {
          unread_bytes() < kMaxKeptReplyBytes && !loop_->server().group_commit.holds();
 }
 
+void Connection::ReviewKeptReplies() {
+  if (!awaits_write_) return;
+  const int64_t kept_ms = loop_->dispatcher().now_ms() - kept_since_ms_;
+  std::abs(kept_ms) * 1'000'000 < server::kMaxGatheredBatchNs ? loop_->OnRepliesKept() : Flush();
+}
+
 void Connection::Flush() {
   if (closed()) return;
   const int64_t now_ms = loop_->dispatcher().now_ms();
@@ -564,6 +570,10 @@ void Connection::Flush() {
   if (session_->pipeline.refusal() != nullptr) ReviewRefusal(/*socket_was_emptied=*/false);
   const bool ends_pipeline = session_->pipeline.has_effect() && IsPipelineAnswered(now_ms);
   awaits_write_ = stalled_ && !awaits_write_ && ShouldAwaitWrite();
+  if (awaits_write_) {
+    kept_since_ms_ = now_ms;
+    loop_->OnRepliesKept();
+  }
   const bool held = awaits_write_ || session_->pipeline.hold() != server::Hold::kNone;
   if (unread_bytes() > 0 && !held) {
     const ssize_t sent = sender_.Send(

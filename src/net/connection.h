@@ -69,6 +69,8 @@ class Connection {
   void ReviewRequest();
   // Once a second: idle and output limits.
   void Sweep(int64_t now_ms);
+  // Sends the replies that wait for a later write, if that write is slow.
+  void ReviewKeptReplies();
   // The node is cut off. Ends a client that is blocked, subscribed or tracking keys, or any client
   // with `regardless`.
   void ReleaseIfListening(bool regardless);
@@ -144,6 +146,7 @@ class Connection {
   bool writing_ = false;
   bool stalled_ = false;
   bool awaits_write_ = false;  // the last Flush has kept replies for the write behind them
+  int64_t kept_since_ms_ = 0;
   bool input_ended_ = false;
   bool in_turns_ = false;        // it has joined the InputTurns
   bool awaits_turn_ = false;     // and is not read meanwhile

@@ -483,8 +483,9 @@ void IoLoop::SendReplies() {
 bool IoLoop::EndOfTurn() {
   LimitMemory();  // first: whoever waited behind a client that is closed may have its turn now
   dispatcher_.EndOfTurn();
-  ArmDeadline();
-  const bool is_last = !dispatcher_.batches().OthersFollow();
+  const int64_t follow_ns = dispatcher_.batches().OthersFollowUntil();
+  ArmDeadline(std::min(follow_ns, dispatcher_.next_deadline_ns()));
+  const bool is_last = follow_ns == INT64_MAX;
   const bool is_idle = is_last && dispatcher_.batches().all_wait() && relay_.has_standby();
   if (is_last && !is_idle) server_->replica().EndTurn(false);
   SendReplies();
@@ -552,8 +553,7 @@ void IoLoop::OnDeadline(evutil_socket_t, short, void* self) {
   static_cast<IoLoop*>(self)->armed_deadline_ns_ = INT64_MAX;
 }
 
-void IoLoop::ArmDeadline() {
-  const int64_t deadline_ns = dispatcher_.next_deadline_ns();
+void IoLoop::ArmDeadline(int64_t deadline_ns) {
   if (deadline_ns == armed_deadline_ns_) return;
   armed_deadline_ns_ = deadline_ns;
   if (deadline_ns == INT64_MAX) {
@@ -582,6 +582,9 @@ void IoLoop::Tick() {
   if (guide_.HasNews()) guide_.Tell(AllConnections());
   if (input_turns_->first() != 0) {
     for (Connection* connection : AllConnections()) connection->ReviewRequest();
+  }
+  if (std::exchange(keeps_replies_, false)) {
+    for (Connection* connection : AllConnections()) connection->ReviewKeptReplies();
   }
   if (now_ns - last_sweep_ns_ < kSweepNs) return;
   last_sweep_ns_ = now_ns;

@@ -96,6 +96,8 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   std::vector<std::string> CertifiedNames(const TlsStream& stream);
 
   void AddStalled(Connection* connection);
+  // Asks for Connection::ReviewKeptReplies at the next tick.
+  void OnRepliesKept() { keeps_replies_ = true; }
   // The connection is deleted at the end of the turn.
   void Remove(Connection* connection);
   void AddUnsent(size_t before, size_t after);
@@ -153,7 +155,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   void SendReplies() REQUIRES(role_);
   bool EndOfTurn() REQUIRES(role_);
   // So that a turn comes when the first of the clients that wait has waited long enough.
-  void ArmDeadline();
+  void ArmDeadline(int64_t deadline_ns);
   void ResumeStalled() REQUIRES(role_);
   struct LargestClient {
     uint64_t id = 0;
@@ -230,6 +232,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   uint64_t tracking_bytes_ GUARDED_BY(role_) = 0;  // the part of memory_ that tracked keys have
   uint64_t shared_bytes_ GUARDED_BY(role_) = 0;
   size_t http_backlog_bytes_ = 0;
+  bool keeps_replies_ = false;
   std::atomic<size_t> output_memory_bytes_;  // the option, for the apply role
   int64_t last_sweep_ns_ GUARDED_BY(role_) = 0;
   bool has_ticked_ GUARDED_BY(role_) = false;  // in this turn

@@ -76,6 +76,19 @@ class SharedSyncsTest(ServersCase):
             client.sendall(b"GET a\r\nGET b\r\nSET a 1\r\n")
             self.assertEqual(client.recv(100), b"$-1\r\n$-1\r\n+OK\r\n")
 
+    def test_reads_do_not_wait_long_for_a_write_that_hangs(self):
+        flag = self.servers.directory / "hangs"
+        with mock.patch.dict(os.environ, DISK_HANGS_WHILE=str(flag)):
+            (node,) = self.servers.metastore(extra=["--request-timeout", "600000"])
+        with socket.create_connection((HOST, node.port), timeout=PATIENCE_S) as client:
+            client.sendall(b"SET b 1\r\nGET b\r\n")
+            read_until(client, b"1\r\n")
+            flag.touch()
+            client.sendall(b"GET a\r\nSET a 1\r\n")
+            self.assertEqual(client.recv(100), b"$-1\r\n")
+            flag.unlink()
+            self.assertEqual(client.recv(100), b"+OK\r\n")
+
     def test_reads_do_not_wait_for_a_command_that_blocks(self):
         (node,) = self.servers.metastore()
         with socket.create_connection((HOST, node.port), timeout=PATIENCE_S) as client:

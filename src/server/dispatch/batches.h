@@ -151,8 +151,11 @@ class Batches {
   }
   // The turn has handed over the writes of all clients that have sent anything lately.
   bool all_wait() const { return all_wait_; }
-  // Another loop is about to submit a batch that should share the next sync.
-  bool OthersFollow() const { return group_commit_->IsReleasing(turn_->boot_ns()); }
+  // Until when to wait for other loops whose batches should share the next sync, or INT64_MAX.
+  int64_t OthersFollowUntil() const {
+    const int64_t end_ns = group_commit_->release_end_ns();
+    return turn_->boot_ns() < end_ns ? end_ns : INT64_MAX;
+  }
   // Whether to read the sockets before an answer that this thread has produced itself. Otherwise
   // GroupCommit would never see the callers that arrive during the sync.
   bool LooksForCallers() const {

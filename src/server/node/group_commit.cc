@@ -20,7 +20,7 @@ constexpr int64_t kMinPatienceNs = 1'000'000;
 constexpr int64_t kBatchesPerWindow = 16;
 constexpr int64_t kMinWindowNs = 10'000'000;
 constexpr int64_t kMaxPauseNs = 4'000'000'000;
-// After so long without an answer, the next load may be of another kind.
+// A window with so long a gap between two batches measures nothing.
 constexpr int64_t kIdleNs = 200'000'000;
 // The sync does not wait longer for a loop that is busy with something else.
 constexpr int64_t kMaxReleaseNs = 1'000'000;
@@ -72,11 +72,13 @@ void GroupCommit::Answered(const Loop& loop, const Answer& answer, size_t open_c
   calls_in_flight_ -= answer.calls;
   has_overlapped_ = calls > answer.calls;
   window_.overlaps += has_overlapped_;
-  const int64_t took_ns = std::min(now_ns - answer.submitted_ns, 2 * kMaxGatheredBatchNs);
+  // One slow sync must not lengthen the next holds much.
+  const int64_t most_ns = batch_ns_ == 0 ? INT64_MAX : 4 * batch_ns_ + kMinPatienceNs;
+  const int64_t took_ns =
+      std::min({now_ns - answer.submitted_ns, most_ns, 2 * kMaxGatheredBatchNs});
   batch_ns_ += (took_ns - batch_ns_) / 4;
   window_.writes += answer.writes;
   if (answer.submitted_ns - std::exchange(answered_ns_, now_ns) > kIdleNs) {
-    pause_ns_ = 0;
     holds_ = holding_pays_;
     window_ = {now_ns};
   } else if (now_ns - window_.start_ns >= WindowNs()) {

@@ -48,8 +48,8 @@ class GroupCommit {
   int64_t HoldUntil(Loop* loop, size_t calls, size_t bytes, int64_t now_ns);
   // Follows every submission, and wakes the other loops that hold a batch.
   void Submitted(Loop* loop, size_t calls, int64_t now_ns);
-  // Whether such loops are about to submit. The last of them should start the sync for all.
-  bool IsReleasing(int64_t now_ns) const { return now_ns < release_end_ns_; }
+  // Before this time, such loops are about to submit, and the last should start the sync for all.
+  int64_t release_end_ns() const { return release_end_ns_; }
   // `open_calls` are those in the loop's open batch.
   void Answered(const Loop& loop, const Answer& answer, size_t open_calls, int64_t now_ns);
   // Whether calls are likely to arrive while a batch is synced.

@@ -32,6 +32,7 @@ struct Load {
   int64_t think_ns = 0;          // the mean
   int64_t arrival_gap_ns = 0;    // the mean between independent requests; 0 for none
   size_t call_bytes = 100;
+  int64_t rest_ns = 0;  // these requests pause for so long in each second
 };
 
 struct Figures {
@@ -94,7 +95,7 @@ class Node {
 
   void Arrive(int load_number) {
     if (load_number != load_number_) return;
-    Call(false);
+    if (now_ns_ % kSecond >= load_.rest_ns) Call(false);
     After(Exponential(load_.arrival_gap_ns), [=, this] { Arrive(load_number); });
   }
   void Call(bool is_caller) {
@@ -116,7 +117,7 @@ class Node {
     longest_hold_ns_ = std::max(longest_hold_ns_, now_ns_ - loop.open.front().sent_ns);
     queued_.push_back({&loop, std::exchange(loop.open, {}), now_ns_});
     commit_.Submitted(&loop.seat, calls, now_ns_);
-    if (!commit_.IsReleasing(now_ns_)) Sync();
+    if (now_ns_ >= commit_.release_end_ns()) Sync();
   }
 
   void Sync() {
@@ -204,6 +205,11 @@ TEST(GroupCommitTest, IndependentRequestsDoNotPay) {
       ExpectNoCost(Ratios({{.sync_ns = sync_ns, .arrival_gap_ns = gap_ns}}, 30 * kSecond));
     }
   }
+}
+
+TEST(GroupCommitTest, RequestsThatComeInSpellsDoNotPayForNewTrials) {
+  const Load load = {.sync_ns = 5 * kMs, .arrival_gap_ns = 5 * kMs, .rest_ns = 300 * kMs};
+  ExpectNoCost(Ratios({load}, 60 * kSecond));
 }
 
 TEST(GroupCommitTest, CallersThatThinkDoNotPay) {
