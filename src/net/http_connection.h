@@ -51,6 +51,7 @@ class HttpConnection final : public HttpCaller, public WatchConnection {
   // Responds without reading the rest of the request.
   void Refuse(HttpResponse response);
   void CheckTimeouts();
+  const server::Session* session() const { return exchange_ ? exchange_->session() : nullptr; }
   // Moves the unsent response to disk. Returns whether that has freed memory.
   bool Spill();
   // Whether the client has been silent for so long that its place may go to a new one.

@@ -61,6 +61,7 @@ class HttpExchange {
   void CheckDeadline();
   // Set when the exchange is over.
   std::optional<HttpResponse>& response() { return response_; }
+  const server::Session* session() const { return session_.get(); }
   // Applies if the response is an event stream.
   const WatchRequest& watch() const { return watch_; }
 

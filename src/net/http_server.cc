@@ -317,6 +317,14 @@ bool HttpServer::CloseWorstReader(size_t bytes) {
   return true;
 }
 
+std::vector<const server::Session*> HttpServer::Sessions() const {
+  std::vector<const server::Session*> sessions;
+  for (const auto& [id, connection] : connections_) {
+    if (connection->session() != nullptr) sessions.push_back(connection->session());
+  }
+  return sessions;
+}
+
 size_t HttpServer::requests() const {
   return Sum(&HttpExtension::requests) +
          static_cast<size_t>(

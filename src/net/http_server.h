@@ -60,6 +60,8 @@ class HttpServer {
   bool CloseWorstReader(size_t bytes);
   // Not yet answered.
   size_t requests() const;
+  // Those of the requests, which are not in the ClientRegistry.
+  std::vector<const server::Session*> Sessions() const;
 
   // The rest is for connections and their exchanges.
   void Schedule(uint64_t connection_id) { scheduled_.push_back(connection_id); }

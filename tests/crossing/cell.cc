@@ -106,12 +106,19 @@ void Cell::Alone(const std::function<void()>& just_before, const std::vector<Com
 
 void Cell::Observe(const Condition& reached) {
   if (has_reached_) return;
-  cluster.front().server().clients().VisitAll([&](const server::Session& session) {
-    // Each request has a session of its own.
-    const bool is_client = variant_.http_delay_ns ? session.kind() == server::SessionKind::kHttp
-                                                  : session.id() == client_id_;
-    has_reached_ = has_reached_ || (is_client && reached(session));
-  });
+  if (variant_.http_delay_ns) {
+    const net::HttpServer* const http = cluster.front().loop().http();
+    if (http == nullptr) return;
+    // A request's session ends with its answer, which can come in the turn that reaches the state.
+    const server::Session ended(0, server::SessionKind::kHttp, 0);
+    has_reached_ = reached(ended) ||
+                   std::ranges::any_of(http->Sessions(),
+                                       [&](const auto* session) { return reached(*session); });
+    return;
+  }
+  cluster.front().server().clients().Visit(
+      client_id_,
+      [&](server::Session* session, auto* /*waker*/) { has_reached_ = reached(*session); });
 }
 
 void Cell::Cross(const std::vector<Command>& commands, bool is_alone, Condition reached) {

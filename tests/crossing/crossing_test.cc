@@ -70,7 +70,14 @@ TEST_P(CrossingTest, EveryCallerGetsItsOwnReplyAndItsWriteRunsOnce) {
 }
 
 // The rows whose state no HTTP request can be in. Their commands are crossed all the same.
-const std::set<std::string> kOnlyOverResp = {};
+const std::set<std::string> kOnlyOverResp = {
+    // /-/commands refuses the commands that lead there.
+    "administrative command after a pause", "change of subscriptions", "count of subscribers",
+    "command that awaits all replies", "CONFIG SET", "EXEC that yields",
+    "EXEC whose reads need the log", "EXEC with a local command that answers later", "WAIT",
+    "WATCH behind a write",
+    // A request waits for them before it has a session.
+    "unknown users"};
 
 // A request is interrupted in flight, or when it has come to wait. Each row takes other variants,
 // and further ones until it has been in its state.
