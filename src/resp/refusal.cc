@@ -9,15 +9,15 @@ namespace {
 
 using enum Cause;
 using enum Retry;
-constexpr Outcome kNo = Outcome::kNotApplied;
+constexpr RefusalOutcome kNo = RefusalOutcome::kNotApplied;
 
 // The first row that matches a line decides. Apply classifies the errors of scripts by these
 // patterns (machine/prefixed_commands.cc), so a change to one can change replicated state.
 constexpr RefusalRow kTable[] = {
-    {kNone, "", Outcome::kPerhapsApplied, 500},
+    {kNone, "", RefusalOutcome::kPerhapsApplied, 500},
     {Cause::kNoQuorum, "CLUSTERDOWN no quorum*", kNo, 503, kOnAnyNode},
     {kClusterDown, "CLUSTERDOWN *", kNo, 503, kOnAnyNode},
-    {kUnknownOutcome, "UNKNOWNOUTCOME *", Outcome::kPerhapsApplied, 503, kOnAnyNode},
+    {kUnknownOutcome, "UNKNOWNOUTCOME *", RefusalOutcome::kPerhapsApplied, 503, kOnAnyNode},
     {kLoading, "LOADING *", kNo, 503, kLater},
     {kTryAgain, "TRYAGAIN *", kNo, 503, kLater},
     {kEntryBudget, "OOM the command exceeds command-memory (*a retry may succeed*", kNo, 503,
@@ -37,7 +37,7 @@ constexpr RefusalRow kTable[] = {
     {kNoScript, "NOSCRIPT *", kNo, 500},
     {kOnceFull, "ONCEFULL *", kNo, 429},
     {kOnceMismatch, "ONCEMISMATCH *", kNo, 422},
-    {kOnceReply, "ONCEREPLY *", Outcome::kApplied, 500},
+    {kOnceReply, "ONCEREPLY *", RefusalOutcome::kApplied, 500},
     {kScriptKilled, "ERR Script killed by user with SCRIPT KILL... It had no effect.", kNo, 500},
     {kScriptRanTooLong, "ERR the script was stopped after *", kNo, 500},
     {kScriptLimit, "ERR the script was stopped*(script-*", kNo, 500},
@@ -45,7 +45,7 @@ constexpr RefusalRow kTable[] = {
      "ERR earlier commands in the same log entry have written too much at once; send the command "
      "again",
      kNo, 500},
-    {kReplyDropped, "ERR the reply was dropped*", Outcome::kApplied, 500},
+    {kReplyDropped, "ERR the reply was dropped*", RefusalOutcome::kApplied, 500},
     {kNeedsUpgrade, "ERR *upgrade all members first", kNo, 503},
 };
 

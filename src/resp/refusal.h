@@ -43,14 +43,14 @@ enum class Cause : uint8_t {
   kReplyDropped,
   kNeedsUpgrade,
 };
-enum class Outcome : uint8_t { kNotApplied, kPerhapsApplied, kApplied };
+enum class RefusalOutcome : uint8_t { kNotApplied, kPerhapsApplied, kApplied };
 // Whether our tools send the command again. With kOnAnyNode, they also try another member.
 enum class Retry : uint8_t { kNever, kLater, kOnAnyNode };
 
 struct RefusalRow {
   Cause cause;
   std::string_view pattern;  // of the error line; its first word is the code, and * is any text
-  Outcome outcome;
+  RefusalOutcome outcome;
   int http_status;
   Retry retry = Retry::kNever;
 };

@@ -17,7 +17,6 @@ constexpr int64_t kWindowPollNs = 10'000'000;
 
 Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
     : server_(server),
-      lane_(lane),
       stats_(stats),
       bytes_in_log_(&server->bytes_in_log, kInflightStepBytes),
       bytes_of_reads_(&server->bytes_of_reads, kInflightStepBytes),

@@ -275,7 +275,6 @@ class Dispatcher {
   }
 
   Server* const server_;
-  const replica::Lane lane_;
   LoopStats* const stats_;
 
   Limits limits_;
