@@ -3,9 +3,15 @@
 # The rules are in mk/, one file per job. Objects live in build/<configuration>/, so the
 # configurations never mix.
 
-CONFIG ?= release
+ifeq ($(filter output-sync,$(.FEATURES)),)
+$(error This needs GNU make 4 or newer. On macOS, run 'brew install make' and use gmake)
+endif
+
+# PORTABLE=1 builds on Linux what other systems get (src/base/os/platform.h).
+CONFIG ?= $(if $(filter 1,$(PORTABLE)),portable,release)
+SYSTEM := $(shell uname -s)
 BUILD := build/$(CONFIG)
-JOBS := $(shell nproc)
+JOBS := $(shell nproc 2>/dev/null || getconf _NPROCESSORS_ONLN)
 ifeq ($(filter -j%,$(MAKEFLAGS))$(MAKELEVEL),0)
 MAKEFLAGS += -j$(JOBS)
 endif
@@ -15,11 +21,11 @@ AGAIN := $(MAKE) --no-print-directory
 .DEFAULT_GOAL := all
 .PHONY: clean
 
-include mk/cache.mk mk/toolchain.mk mk/packages.mk mk/build.mk mk/run.mk mk/docs.mk mk/help.mk
+include mk/cache.mk mk/toolchain.mk mk/packages.mk mk/build.mk mk/lua.mk mk/run.mk mk/docs.mk mk/help.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/demanding.mk mk/bench.mk mk/lint.mk
 include mk/clients.mk mk/migrate.mk mk/first_day.mk mk/model.mk mk/instructions.mk
-include mk/lua.mk mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk mk/backup.mk mk/transfer.mk
-include mk/guest.mk mk/release.mk
+include mk/arm64.mk mk/install.mk mk/monitoring.mk mk/deploy.mk mk/backup.mk mk/transfer.mk
+include mk/guest.mk mk/release.mk mk/portable.mk
 
 # dist/ may also hold files of the user.
 clean:

@@ -1,13 +1,11 @@
 # The server: one static library for each folder of src, and cli/main.cc.
 
 # The files that match the pattern $(2) in the folders $(1) and up to three levels of subfolders.
-files_in = $(wildcard $(foreach d,$(1),$(d)/$(2) $(d)/*/$(2) $(d)/*/*/$(2) $(d)/*/*/*/$(2)))
+files_in = $(filter-out $(LEFT_OUT),$(wildcard $(foreach d,$(1),$(d)/$(2) $(d)/*/$(2) $(d)/*/*/$(2) $(d)/*/*/*/$(2))))
 
 MAIN := src/cli/main.cc
 FOLDERS := $(patsubst src/%/,%,$(sort $(dir $(call files_in,src/*,*.cc))))
 LIBS := $(FOLDERS:%=$(BUILD)/lib%.a)
-# A group, because the table of all commands is declared in a low tier and defined in a high one.
-LINK_INPUTS = -Wl,--start-group $^ -Wl,--end-group
 PROTO_HEADERS := $(patsubst src/%.proto,$(BUILD)/%.pb.h,$(call files_in,src/*,*.proto))
 
 include mk/precompiled.mk mk/unity.mk
@@ -20,8 +18,8 @@ ifeq ($(CONFIG),release)
 	@cp -f $< $@.new && mv -f $@.new $@
 endif
 
-# See src/engine/blob_files.cc.
-SERVER_LDFLAGS := -Wl,--wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm
+# See src/base/os/faster_hashes.cc.
+SERVER_LDFLAGS := $(if $(IS_LINUX),-Xlinker --wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm)
 SERVER_LDFLAGS += $(if $(filter debug,$(CONFIG)),$(TEST_LDFLAGS))
 $(BUILD)/metaStore: $(call objects,$(MAIN)) $(LIBS)
 	@echo "LINK $@"
@@ -34,7 +32,7 @@ $(1).list: FORCE
 	@mkdir -p $$(@D)
 	@echo $(2) | cmp -s - $$@ || echo $(2) > $$@
 $(1).a: $(2) $(1).list
-	@rm -f $$@ && ar rcs $$@ $(2)
+	@rm -f $$@ && $$(AR) rcs $$@ $(2)
 endef
 .PHONY: FORCE
 objects_of = $(call objects,$(filter-out $(MAIN),$(wildcard src/$(1)/*.cc))) \

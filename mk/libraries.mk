@@ -2,9 +2,9 @@
 
 PKG_CONFIG ?= pkg-config
 pkg_config = $(shell $(PKG_CONFIG) $(1) 2>/dev/null)
-# Debian's Lua is used if it is installed, the processor is x86-64 and LUA_SOURCE is not set.
+# Debian's Lua is used if it is installed, the system is Linux on x86-64 and LUA_SOURCE is not set.
 # Otherwise mk/lua.mk compiles Lua.
-COMPILES_LUA := $(or $(LUA_SOURCE),$(if $(call pkg_config,--modversion lua5.1-c++),,missing),$(filter-out \
+COMPILES_LUA := $(or $(LUA_SOURCE),$(if $(IS_LINUX),,yes),$(if $(call pkg_config,--modversion lua5.1-c++),,missing),$(filter-out \
 	x86_64%,$(shell $(CXX) -dumpmachine 2>/dev/null || uname -m)))
 LIBRARIES := $(if $(COMPILES_LUA),,lua5.1-c++) libevent libevent_pthreads spdlog fmt protobuf libxxhash \
 	libssl libcrypto libisal liblzf mpfr sleef CLI11 RapidJSON libutf8proc
@@ -13,8 +13,8 @@ LIBRARIES := $(if $(COMPILES_LUA),,lua5.1-c++) libevent libevent_pthreads spdlog
 # directories. SPDLOG_SHARED_LIB would export spdlog's symbols from the server.
 LIBRARY_CPPFLAGS := $(filter-out -I/usr/include -DSPDLOG_SHARED_LIB -DUTF8PROC_EXPORTS,$(patsubst %/lua5.1,%,\
 	$(patsubst %/liblzf,%,$(call pkg_config,--cflags rocksdb $(LIBRARIES)))))
-# Lua is linked statically because the linker wraps its internal functions.
-LIBRARY_LDLIBS := $(patsubst -llua5.1-c++,-l:liblua5.1-c++.a,$(call pkg_config,--libs $(LIBRARIES)))
+# mk/lua.mk adds Lua.
+LIBRARY_LDLIBS := $(filter-out -llua5.1-c++,$(call pkg_config,--libs $(LIBRARIES)))
 # These have no .pc file. hnswlib consists of headers.
 LIBRARY_HEADERS := libstemmer.h hnswlib/hnswlib.h
 LIBRARY_LDLIBS += -lstemmer
@@ -22,8 +22,9 @@ LIBRARY_LDLIBS += -lstemmer
 # The release server links RocksDB statically where the archive is installed, which makes reads and
 # writes 10 % faster. Everything else links the shared library, as does ROCKSDB_LINK=shared.
 ROCKSDB := $(call pkg_config,--libs rocksdb)
-ROCKSDB_LINK ?= $(if $(wildcard $(subst ",,$(call pkg_config,--variable=libdir rocksdb))/librocksdb.a),static,shared)
-LIBRARIES_release := jemalloc
+ROCKSDB_ARCHIVE := $(subst ",,$(call pkg_config,--variable=libdir rocksdb))/librocksdb.a
+ROCKSDB_LINK ?= $(if $(and $(IS_LINUX),$(wildcard $(ROCKSDB_ARCHIVE))),static,shared)
+LIBRARIES_release := $(if $(IS_LINUX),jemalloc)
 ROCKSDB_release := $(ROCKSDB)
 ifeq ($(ROCKSDB_LINK),static)
 # rocksdb.pc does not list the archive's dependencies, and Debian's bzip2 has no .pc file.
@@ -39,10 +40,12 @@ missing=$$(for program in $(firstword $(CXX)) protoc $(firstword $(PKG_CONFIG));
   for library in rocksdb $(LIBRARIES) $(LIBRARIES_$(CONFIG)); do \
     $(PKG_CONFIG) --exists $$library 2>/dev/null || echo $$library; done; \
   for header in $(LIBRARY_HEADERS); do \
-    $(CXX) $(USER_CPPFLAGS) -xc++ -E -include $$header /dev/null >/dev/null 2>&1 || echo $$header; done); \
+    $(CXX) $(SYSTEM_CPPFLAGS) $(USER_CPPFLAGS) -xc++ -E -include $$header /dev/null >/dev/null 2>&1 || echo $$header; done); \
 if [ -n "$$missing" ]; then \
   echo "Cannot build metaStore; not installed:" $$missing >&2; \
-  if command -v apt-get >/dev/null; then \
+  if [ -n "$(INSTALL_ADVICE)" ]; then \
+    printf '%b\n' "$(INSTALL_ADVICE)" >&2; \
+  elif command -v apt-get >/dev/null; then \
     echo "Run 'make deps' to install the Debian packages, then run 'make' again." >&2; \
   else \
     echo "Install them with their development files, or set PKG_CONFIG_PATH (docs/operating/installing.md)." >&2; \
@@ -54,7 +57,7 @@ endef
 OLDEST_LIBRARIES := rocksdb=7.8 lua5.1-c++=5.1.5 libevent=2.1.12 spdlog=1.10 fmt=9.1 protobuf=3.21 \
 	libxxhash=0.8.1 libssl=3.0 libisal=2.30 liblzf=3.6 mpfr=4.2 sleef=3.5.1 CLI11=2.1 RapidJSON=1.1 \
 	libutf8proc=2.6 jemalloc=5.3
-OLDEST_COMPILER = $(if $(findstring clang,$(shell $(CXX) --version 2>/dev/null)),14,12)
+OLDEST_COMPILER = $(if $(IS_CLANG),14,12)
 
 # Fails with a line for each that is older. A library that states no version passes.
 define check_versions

@@ -1,13 +1,13 @@
 # The Debian packages that each job needs.
 
-BUILD_PACKAGES := g++ make pkgconf python3 librocksdb-dev libgflags-dev libsnappy-dev liblz4-dev libzstd-dev \
+BUILD_PACKAGES := g++ make pkgconf procps python3 librocksdb-dev libgflags-dev libsnappy-dev liblz4-dev libzstd-dev \
 	libbz2-dev zlib1g-dev libevent-dev libspdlog-dev libfmt-dev \
 	libprotobuf-dev protobuf-compiler libjemalloc-dev libxxhash-dev libssl-dev \
 	liblua5.1-0-dev libisal-dev liblzf-dev libmpfr-dev libsleef-dev libcli11-dev rapidjson-dev \
 	libhnswlib-dev libstemmer-dev libutf8proc-dev
 # What `make test` runs: the unit tests, their linker, and the clients of the smoke test.
 UNIT_PACKAGES := libgtest-dev libgmock-dev libhiredis-dev mold redis-tools python3-redis curl
-TEST_PACKAGES := $(UNIT_PACKAGES) redis-server python3-rq python3-celery ruby-sidekiq openssl strace procps \
+TEST_PACKAGES := $(UNIT_PACKAGES) redis-server python3-rq python3-celery ruby-sidekiq openssl strace \
 	golang-go golang-gopkg-redis.v5-dev python3-jsonschema git debhelper patchelf spin valgrind \
 	php-cli php-redis php-predis ruby-redis ccache
 BENCH_PACKAGES := libbenchmark-dev python3-matplotlib python3-numpy
@@ -17,7 +17,7 @@ SUDO := $(shell [ "$$(id -u)" = 0 ] || echo sudo)
 # Installs what is missing of the packages given, and asks no network when nothing is.
 # Without apt it lists what the build lacks.
 define install_packages
-	@if ! command -v apt-get >/dev/null; then $(check_libraries); exit 0; fi; \
+	@if [ $(SYSTEM) != Linux ] || ! command -v apt-get >/dev/null; then $(check_libraries); exit 0; fi; \
 	missing=$$(dpkg-query -W -f='$${Package} $${db:Status-Status}\n' $(1) 2>&1 \
 	  | grep -v ' installed$$' | sed -n 's/^dpkg-query: no packages found matching //p; s/ .*//p' | sort -u); \
 	if [ -n "$$missing" ]; then \
@@ -31,7 +31,7 @@ endef
 deps:
 	$(call install_packages,$(BUILD_PACKAGES))
 unit-deps:
-	$(call install_packages,$(BUILD_PACKAGES) $(UNIT_PACKAGES))
+	$(call install_packages,$(BUILD_PACKAGES) $(UNIT_PACKAGES) $(if $(filter portable,$(CONFIG)),clang-14))
 ## test-deps: Installs the packages of all tests. Debian starts its redis-server on port 6379; stop
 ##   that before `make run`.
 test-deps:

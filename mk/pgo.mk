@@ -17,7 +17,7 @@ else ifneq ($(PGO),1)
 PGO_OFF := PGO is $(PGO)
 else ifneq ($(CONFIG),release)
 PGO_OFF := CONFIG is $(CONFIG)
-else ifneq ($(findstring clang,$(shell $(CXX) --version 2>/dev/null)),)
+else ifneq ($(IS_CLANG),)
 PGO_OFF := it needs g++, and CXX is clang
 else ifeq ($(shell $(CXX) -dumpmachine 2>/dev/null | grep "^$$(uname -m)-" 2>/dev/null),)
 PGO_OFF := $(firstword $(CXX)) does not build for this processor, so the training cannot run

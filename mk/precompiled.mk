@@ -13,11 +13,12 @@ $(BUILD)/tests/%.o: PROFILE := test
 $(patsubst %,$(BUILD)/tests/%/%.o,liveness raft replica support types): PROFILE := simulation
 
 # The limits of -O2 leave even the moves and appends of std::string as calls.
-FLAGS_release_hot := $(if $(findstring clang,$(CXX)),,--param=max-inline-insns-single=200 \
+FLAGS_release_hot := $(if $(IS_CLANG),,--param=max-inline-insns-single=200 \
 	--param=max-inline-insns-auto=30 --param=early-inlining-insns=14 --param=large-function-growth=400)
 FLAGS_release_cold := -O1
 FLAGS_release_test := -O0 -g0
 FLAGS_release_simulation := -O1 -g0
+FLAGS_portable_test := -O0 -g0
 FLAGS_asan_test := -O0 -fno-sanitize=undefined
 FLAGS_tsan_test := -O0
 # What the shared test code covers must not guide a fuzzer.
@@ -37,7 +38,7 @@ HEADERS_test := $(HEADERS_hot) gtest/gtest.h
 HEADERS_simulation := $(HEADERS_test)
 
 # clang has a format of its own.
-ifeq ($(filter clang%,$(CXX)),)
+ifeq ($(IS_CLANG),)
 PRECOMPILED := $(BUILD)/common/hot.h.gch $(BUILD)/common/cold.h.gch
 TEST_PRECOMPILED := $(BUILD)/common/test.h.gch $(BUILD)/common/simulation.h.gch
 # Precompiled code does not count as a system header, and g++ 12 sees overflows in std::string.

@@ -11,7 +11,7 @@ count_steps = $(if $(findstring n,$(firstword -$(MAKEFLAGS))),0,$(shell MAKEFLAG
   --keep-going COUNTING=1 CCACHE= $(foreach name,$(COUNTED_WITH),'$(name)=$($(name))') $(MAKECMDGOALS) \
   2>/dev/null | grep -cx ': counted'))
 # The variables that decide what is built.
-COUNTED_WITH := CONFIG BUILD UNITY CXX PREBUILT PGO PGO_BUILD PGO_FOLDERS FUZZERS NEW_FILES
+COUNTED_WITH := CONFIG SYSTEM HOMEBREW BUILD UNITY CXX PREBUILT PGO PGO_BUILD PGO_FOLDERS FUZZERS NEW_FILES
 STEP_COUNT = $(eval STEP_COUNT := $(count_steps))$(STEP_COUNT)
 STEPS_BEGUN :=
 progress = @echo "[$(eval STEPS_BEGUN += x)$(words $(STEPS_BEGUN))/$(STEP_COUNT)] $(1)$(if \

@@ -9,8 +9,7 @@ export TSAN_OPTIONS ?= suppressions='$(CURDIR)/tests/support/tsan.supp':ignore_n
 cluster-test tsan-short: TSAN_OPTIONS := $(TSAN_OPTIONS):symbolize=0
 # It decides the order in which Python iterates over a set of strings.
 export PYTHONHASHSEED ?= 1
-# Debian's interpreter, because it is the one that has python3-redis.
-PYTHON_TEST := METASTORE=$(BUILD)/metaStore PYTHONPATH=tests:tests/compat:tools /usr/bin/python3
+PYTHON_TEST := METASTORE=$(BUILD)/metaStore PYTHONPATH=tests:tests/compat:tools $(PYTHON)
 # The tests that are left to `make long-test`, and a filter for all others.
 LONG_NAMES := $(shell sed 's/\#.*//' tests/long_tests.txt 2>/dev/null)
 SHORT_FILTER := GTEST_FILTER='-$(subst $() *,:*,$(LONG_NAMES:%=*%*))'

@@ -1,5 +1,7 @@
 # The compiler and its options for each configuration.
 
+# Empty for the builds that use only POSIX.
+IS_LINUX := $(if $(filter portable Darwin,$(CONFIG) $(SYSTEM)),,yes)
 include mk/libraries.mk
 
 # Flags from the environment or the command line are added to the project's own. They are kept
@@ -30,9 +32,11 @@ CXXFLAGS_debug := -O0 -g -Wno-return-type
 # libFuzzer is clang's.
 CXXFLAGS_fuzz := -O1 -g1 -fsanitize=address,undefined,fuzzer-no-link -fno-sanitize-recover=all -fno-omit-frame-pointer \
 	-D_GLIBCXX_ASSERTIONS
-ifeq ($(CONFIG),fuzz)
+CXXFLAGS_portable := -O1 -g1 -DMETASTORE_PORTABLE
+ifneq ($(filter fuzz portable,$(CONFIG)),)
 CXX := clang++-14
 endif
+IS_CLANG := $(findstring clang,$(shell $(CXX) --version 2>/dev/null))
 # Test binaries are linked with mold where it is installed. So is the server, but only for debugging.
 TEST_LDFLAGS := $(if $(shell command -v mold 2>/dev/null),-fuse-ld=mold)
 
@@ -43,18 +47,15 @@ CXXFLAGS += -ffp-contract=off $(CXXFLAGS_$(CONFIG)) $(USER_CXXFLAGS)
 # For the same reason, char is signed on every processor, as it is on x86-64.
 CXXFLAGS += $(if $(filter x86_64-%,$(shell $(CXX) -dumpmachine 2>/dev/null)),,-fsigned-char)
 LDFLAGS := -pthread $(filter -fsanitize=address% -fsanitize=thread,$(CXXFLAGS_$(CONFIG))) $(USER_LDFLAGS)
-# Lua's `^` calls pow, whose last bits depend on the processor: src/base/algorithms/elementary.h has another.
-LDFLAGS += -Wl,--wrap=pow -Wl,-u,__wrap_pow
-# See src/base/algorithms/xxh3_dispatch.cc.
-LDFLAGS += -Wl,--wrap=XXH3_64bits -Wl,--wrap=XXH3_64bits_withSeed -Wl,-u,__wrap_XXH3_64bits
-# These count what they do for a script: src/script/lua_work.h.
-LUA_WORK := strcoll _Z10luaO_str2dPKcPd _Z12luaS_newlstrP9lua_StatePKcm \
-	_Z8luaH_getP5TablePK10lua_TValue _Z11luaH_getnumP5Tablei _Z11luaH_getstrP5TableP7TString \
-	_Z8luaH_setP9lua_StateP5TablePK10lua_TValue _Z11luaH_setnumP9lua_StateP5Tablei \
-	_Z11luaH_setstrP9lua_StateP5TableP7TString _Z9luaH_nextP9lua_StateP5TableP10lua_TValue \
-	_Z12luaD_precallP9lua_StateP10lua_TValuei _Z10luaD_throwP9lua_Statei \
-	_Z9luaD_callP9lua_StateP10lua_TValuei _Z9luaH_getnP5Table _Z14luaE_newthreadP9lua_State \
-	lua_checkstack _Z14luaF_findupvalP9lua_StateP10lua_TValue _Z11luaK_concatP9FuncStatePii \
-	_Z10luaK_infixP9FuncState6BinOprP7expdesc
-LDFLAGS += $(LUA_WORK:%=-Wl,--wrap=%) -Wl,-u,__wrap_strcoll
+# See src/base/os/faster_hashes.cc.
+LDFLAGS += $(if $(IS_LINUX),$(addprefix -Xlinker ,--wrap=XXH3_64bits --wrap=XXH3_64bits_withSeed \
+	--undefined=__wrap_XXH3_64bits))
+# A group, because the table of all commands is declared in a low tier and defined in a high one.
+LINK_INPUTS = -Wl,--start-group $^ -Wl,--end-group
+# Debian's interpreter, because it is the one that has python3-redis.
+PYTHON := /usr/bin/python3
 LDLIBS := $(LIBRARY_LDLIBS) $(USER_LDLIBS)
+
+ifeq ($(SYSTEM),Darwin)
+include mk/darwin.mk
+endif

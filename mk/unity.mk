@@ -22,7 +22,7 @@ endif
 
 # g++ takes an included source for a header, and warns about its anonymous namespace. It also
 # inlines less in a large unit than in a small one.
-UNIT_CXXFLAGS := $(if $(findstring clang,$(shell $(CXX) --version 2>/dev/null)),,\
+UNIT_CXXFLAGS := $(if $(IS_CLANG),,\
 	-Wno-subobject-linkage --param=inline-unit-growth=120)
 define compile_unit
 $(call progress,$(call name_of_files,$(FILES_$@)))

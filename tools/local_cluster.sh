@@ -14,7 +14,7 @@ if [[ ! -d $data && -d data/2 && -d data/3 ]]; then data=data; fi
 
 # A pid file can outlive its node, and the pid can then belong to another program.
 is_running() {
-  [[ -f $files$1.pid ]] && grep -qszxF "$files$1.log" "/proc/$(<"$files$1.pid")/cmdline"
+  [[ -f $files$1.pid ]] && [[ $(ps -ww -o args= -p "$(<"$files$1.pid")" 2>/dev/null) == *" $files$1.log" ]]
 }
 
 is_foreign_pid_file() {
@@ -83,7 +83,7 @@ launch() {
 
 # The log line shows that the node itself, and not some other server, owns the ports.
 is_ready() {
-  [[ ! -v pids[$1] || $(new_log "$1") == *"serving Redis clients"* ]] && is_healthy "$1"
+  [[ -z ${pids[$1]:-} || $(new_log "$1") == *"serving Redis clients"* ]] && is_healthy "$1"
 }
 
 fail() {

@@ -24,11 +24,22 @@ source_apt() {
     -o Dir::Etc::SourceParts="$work/sources" "$@"
 }
 
+edit() {
+  file=$1
+  shift
+  sed "$@" "$file" >"$file.new"
+  mv "$file.new" "$file"
+}
+
+sha256_of_input() {
+  python3 -c 'import hashlib, sys; print(hashlib.sha256(sys.stdin.buffer.read()).hexdigest())'
+}
+
 fetch() (
   mkdir -p "$work/lists/partial" "$work/sources"
   for list in /etc/apt/sources.list /etc/apt/sources.list.d/*.list /etc/apt/sources.list.d/*.sources; do
     [ -r "$list" ] || continue
-    sed -E '/^deb-src/d; s/^deb\b/deb-src/; s/^Types:.*/Types: deb-src/' "$list" >"$work/sources/${list##*/}"
+    sed -E '/^deb-src/d; s/^deb([[:space:]])/deb-src\1/; s/^Types:.*/Types: deb-src/' "$list" >"$work/sources/${list##*/}"
   done
   cd "$work"
   # A third-party repository may have no source packages.
@@ -36,7 +47,8 @@ fetch() (
   source_apt source --download-only lua5.1
 )
 
-target=$(realpath -m "$1")
+mkdir -p "$(dirname "$1")"
+target=$(cd "$(dirname "$1")" && pwd)/$(basename "$1")
 source=${2:-}
 work=$target.new
 trap 'rm -rf "$work"' EXIT
@@ -59,13 +71,14 @@ cd "$work/files"
 rm -f lua5.1-deb-multiarch.h
 
 # Debian's only change to Lua's behaviour is the fix of CVE-2014-5461, which makes stacks grow sooner.
-sed -i 's/luaD_checkstack(L, p->maxstacksize);/luaD_checkstack(L, p->maxstacksize + p->numparams);/' ldo.c
+edit ldo.c 's/luaD_checkstack(L, p->maxstacksize);/luaD_checkstack(L, p->maxstacksize + p->numparams);/'
 # Debian's other changes are to the search paths of `require`, which scripts do not have, and to the
 # linkage of the API. The server calls it with C linkage, although Lua is compiled as C++.
-sed -i -e '/^@@ LUA_PATH_DEFAULT /,/^@@ LUA_DIRSEP /d' \
-  -e '/^#if defined(LUA_BUILD_AS_DLL)/,/^\/\* more often than not/c #define LUA_API extern "C"' luaconf.h
+edit luaconf.h -e '/^@@ LUA_PATH_DEFAULT /,/^@@ LUA_DIRSEP /d' \
+  -e '/^#if defined(LUA_BUILD_AS_DLL)/,/^\/\* more often than not/{' -e '/^\/\* more often/!d' \
+  -e 's/.*/#define LUA_API extern "C"/' -e '}'
 
-[ "$(cat ./* | sha256sum)" = "$SHA256  -" ] ||
+[ "$(cat ./* | sha256_of_input)" = "$SHA256" ] ||
   fail "$source differs from Lua 5.1.5, so scripts could give other results than on other replicas"
 rm -rf "$target"
 mv "$work/files" "$target"

@@ -55,3 +55,14 @@ jobs:
         with:
           name: logs-${{ matrix.step }}
           path: build/release-check
+
+  macos:
+    runs-on: macos-15
+    timeout-minutes: 180
+    steps:
+      - uses: actions/checkout@v4
+      - run: brew install make && gmake -s homebrew-packages | xargs brew install
+      - run: python3 -m pip install --break-system-packages redis
+      - run: curl -fsSLO https://www.lua.org/ftp/lua-5.1.5.tar.gz
+      - run: git clone --depth 1 --branch v0.8.0 https://github.com/nmslib/hnswlib build/hnswlib
+      - run: gmake test WERROR=0 LUA_SOURCE=lua-5.1.5.tar.gz HNSWLIB=build/hnswlib

@@ -2,6 +2,8 @@
 
 #include <ctime>
 
+#include "base/os/process.h"
+
 namespace metastore {
 namespace {
 
@@ -14,7 +16,7 @@ class MachineClock : public Clock {
   }
   int64_t BootNs() const override {
     timespec t;
-    clock_gettime(CLOCK_BOOTTIME, &t);
+    clock_gettime(os::kBootClock, &t);
     return t.tv_sec * int64_t{1000000000} + t.tv_nsec;
   }
 };

@@ -1,13 +1,13 @@
 // How many processor cores the process may use.
 #pragma once
 
-#include <sched.h>
-
 #include <algorithm>
 #include <cstdint>
 #include <fstream>
 #include <string>
-#include <thread>
+
+#include "base/os/pages.h"
+#include "base/os/thread.h"
 
 namespace metastore {
 
@@ -36,10 +36,7 @@ inline int64_t CoresOfGroups(const std::string& groups, const std::string& mount
 }
 
 inline int64_t AvailableCores() {
-  cpu_set_t allowed;
-  int64_t cores = std::thread::hardware_concurrency();
-  if (sched_getaffinity(0, sizeof allowed, &allowed) == 0) cores = CPU_COUNT(&allowed);
-  return std::min(cores, CoresOfGroups("/proc/self/cgroup", "/sys/fs/cgroup"));
+  return std::min(os::AllowedCores(), CoresOfGroups(os::kOwnGroupsFile, os::kGroupsDirectory));
 }
 
 // The other half is for apply, the log and compactions.

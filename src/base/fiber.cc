@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/os/pages.h"
 
 // g++ defines the macros of the sanitizers it builds for, clang is asked.
 #if defined(__has_feature)
@@ -54,9 +55,8 @@ char* FiberStacks::Take() {
     spare_.pop_back();
     return stack;
   }
-  void* mapped = ::mmap(nullptr, kStackBytes + PageBytes(), PROT_READ | PROT_WRITE,
-                        MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
-  CHECK_MSG(mapped != MAP_FAILED, "no memory for a stack");
+  void* mapped = os::MapStack(kStackBytes + PageBytes());
+  CHECK_MSG(mapped != nullptr, "no memory for a stack");
   CHECK_EQ(::mprotect(mapped, PageBytes(), PROT_NONE), 0);
   return static_cast<char*>(mapped) + PageBytes();
 }

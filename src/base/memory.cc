@@ -1,13 +1,11 @@
 #include "base/memory.h"
 
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
-#include <cstdio>
 #include <cstdlib>
 #include <fstream>
 #include <functional>
@@ -16,10 +14,6 @@
 #include <utility>
 
 #include "base/queue_bytes.h"
-
-// jemalloc's control function, where it is linked in.
-extern "C" __attribute__((weak)) int mallctl(const char* name, void* old_value, size_t* old_size,
-                                             void* new_value, size_t new_size);
 
 // What jemalloc reads before main; the environment's MALLOC_CONF comes behind it. Threads hand
 // memory on here: what one allocates another frees. With an arena for each, and 10 s until memory
@@ -46,7 +40,7 @@ uint64_t UsableUnderRlimits() {
 uint64_t ReadJemalloc(const char* name) {
   size_t value = 0;
   size_t size = sizeof value;
-  return mallctl(name, &value, &size, nullptr, 0) == 0 ? value : 0;
+  return os::Jemalloc()(name, &value, &size, nullptr, 0) == 0 ? value : 0;
 }
 
 // The sum of these fields of a file whose lines are a name and a number.
@@ -111,26 +105,16 @@ bool HasAddressLimit() { return UsableUnderRlimits() < RLIM_INFINITY / 2; }
 
 MemoryInfo ReadMemoryInfo() {
   MemoryInfo info;
-  const uint64_t page = static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
   info.system_bytes = MachineMemory();
-  if (FILE* statm = std::fopen("/proc/self/statm", "r")) {
-    unsigned long long total = 0, resident = 0;
-    if (std::fscanf(statm, "%llu %llu", &total, &resident) == 2) {
-      info.resident_bytes = resident * page;
-    }
-    std::fclose(statm);
-  }
-  struct rusage usage = {};
-  ::getrusage(RUSAGE_SELF, &usage);
-  info.peak_resident_bytes =
-      std::max(info.resident_bytes, static_cast<uint64_t>(usage.ru_maxrss) * 1024);
+  info.resident_bytes = os::ReadMemoryUse().resident_bytes;
+  info.peak_resident_bytes = std::max(info.resident_bytes, os::PeakResidentBytes());
   info.allocated_bytes = info.resident_bytes;
   info.active_bytes = info.resident_bytes;
-  if (mallctl != nullptr) {
+  if (const os::AllocatorControl control = os::Jemalloc()) {
     // Its statistics are a snapshot that a write to "epoch" renews.
     uint64_t epoch = 1;
     size_t size = sizeof epoch;
-    mallctl("epoch", &epoch, &size, &epoch, size);
+    control("epoch", &epoch, &size, &epoch, size);
     const uint64_t allocated = ReadJemalloc("stats.allocated");
     const uint64_t active = ReadJemalloc("stats.active");
     if (allocated != 0) info.allocated_bytes = allocated;
@@ -143,7 +127,7 @@ MemoryInfo ReadMemoryInfo() {
 
 uint64_t ReadMemoryLimit() {
   return std::min({MachineMemory(), UsableUnderRlimits(),
-                   LimitOfGroups("/proc/self/cgroup", "/sys/fs/cgroup")});
+                   LimitOfGroups(os::kOwnGroupsFile, os::kGroupsDirectory)});
 }
 
 uint64_t MemoryLimit() { return KnownLimit(); }
@@ -170,13 +154,11 @@ int64_t SpareMemory(const std::string& groups, const std::string& mounted,
   const uint64_t available = SumOfFields(meminfo, "MemAvailable:").value_or(machine >> 10) << 10;
   auto spare = static_cast<int64_t>(available - room(machine) / 2);
   // Thread stacks may take more addresses than UsableUnderRlimits has left for them.
-  uint64_t all_pages = 0, data_pages = 0, other = 0;
-  std::ifstream("/proc/self/statm") >> all_pages >> other >> other >> other >> other >> data_pages;
-  for (const auto& [resource, pages] :
-       {std::pair(RLIMIT_AS, all_pages), {RLIMIT_DATA, data_pages}}) {
+  const os::MemoryUse use = os::ReadMemoryUse();
+  for (const auto& [resource, used] :
+       {std::pair(RLIMIT_AS, use.mapped_bytes), {RLIMIT_DATA, use.data_bytes}}) {
     rlimit limit = {};
-    if (::getrlimit(resource, &limit) != 0 || limit.rlim_cur > INT64_MAX) continue;
-    const uint64_t used = pages * static_cast<uint64_t>(::sysconf(_SC_PAGESIZE));
+    if (::getrlimit(resource, &limit) != 0 || limit.rlim_cur >= INT64_MAX) continue;
     spare = std::min(spare, static_cast<int64_t>(limit.rlim_cur / 4 * 3 - used));
   }
   VisitLimits(groups, mounted, [&](const std::string& directory, uint64_t bytes) {
@@ -190,12 +172,10 @@ int64_t SpareMemory(const std::string& groups, const std::string& mounted,
   return spare;
 }
 
-std::string_view AllocatorName() { return mallctl != nullptr ? "jemalloc" : "libc"; }
-
-void AllowHugePages(bool allow) { ::prctl(PR_SET_THP_DISABLE, allow ? 0 : 1, 0, 0, 0); }
+std::string_view AllocatorName() { return os::Jemalloc() != nullptr ? "jemalloc" : "libc"; }
 
 void PurgeMemory() {
-  if (mallctl != nullptr) mallctl("arena.4096.purge", nullptr, nullptr, nullptr, 0);
+  if (os::Jemalloc() != nullptr) os::Jemalloc()("arena.4096.purge", nullptr, nullptr, nullptr, 0);
 }
 
 }  // namespace metastore::server

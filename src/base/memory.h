@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/os/pages.h"
+
 namespace metastore::server {
 
 struct MemoryInfo {
@@ -34,13 +36,11 @@ uint64_t LimitOfGroups(const std::string& groups, const std::string& mounted);
 uint64_t KernelRoom(uint64_t memory_bytes);
 // What all programs on the machine, and in the groups of this process, can still take and leave the
 // kernel the room that a node of this size needs. Negative if memory is short.
-int64_t SpareMemory(const std::string& groups = "/proc/self/cgroup",
-                    const std::string& mounted = "/sys/fs/cgroup",
-                    const std::string& meminfo = "/proc/meminfo");
+int64_t SpareMemory(const std::string& groups = os::kOwnGroupsFile,
+                    const std::string& mounted = os::kGroupsDirectory,
+                    const std::string& meminfo = os::kMemoryFile);
 
 std::string_view AllocatorName();  // "jemalloc", "libc"
-// The allocator asks for transparent huge pages. This decides whether the process gets new ones.
-void AllowHugePages(bool allow);
 // Gives free pages back to the system.
 void PurgeMemory();
 

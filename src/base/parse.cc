@@ -8,6 +8,8 @@
 #include <limits>
 #include <string>
 
+#include "base/os/parsing.h"
+
 namespace metastore {
 namespace {
 
@@ -129,8 +131,7 @@ bool ParseDouble(std::string_view text, double* value) {
   // not take whole (hexadecimal, "inf", "+1", denormals that need errno) strtod decides.
   if (!text.empty() && (IsDigit(text[0]) || text[0] == '-' || text[0] == '.')) {
     double result;
-    auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), result);
-    if (error == std::errc() && end == text.data() + text.size() && std::isfinite(result)) {
+    if (os::ParseDecimal(text, &result) && std::isfinite(result)) {
       *value = result;
       return true;
     }

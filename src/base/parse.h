@@ -35,6 +35,7 @@ int HexDigit(char c);
 // ASCII only, independent of the locale.
 inline bool IsSpace(char c) { return c == ' ' || (c >= '\t' && c <= '\r'); }
 bool EqualsIgnoreCase(std::string_view a, std::string_view b);
+inline char ToUpperAscii(char c) { return c >= 'a' && c <= 'z' ? static_cast<char>(c - 32) : c; }
 inline char ToLowerAscii(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; }
 
 }  // namespace metastore

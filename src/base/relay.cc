@@ -9,13 +9,13 @@ namespace metastore {
 void Relay::Start(std::function<bool()> loop) {
   CHECK(loop_ == nullptr);
   loop_ = std::move(loop);
-  threads_[0] = std::thread([this] { Run(/*begins=*/true); });
-  threads_[1] = std::thread([this] { Run(/*begins=*/false); });
+  threads_[0] = os::Thread([this] { Run(/*begins=*/true); });
+  threads_[1] = os::Thread([this] { Run(/*begins=*/false); });
 }
 
 void Relay::Join() {
-  for (std::thread& thread : threads_) {
-    if (thread.joinable()) thread.join();
+  for (os::Thread& thread : threads_) {
+    if (thread.joinable()) thread.Join();
   }
 }
 

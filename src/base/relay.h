@@ -8,9 +8,9 @@
 #include <chrono>
 #include <cstdint>
 #include <functional>
-#include <thread>
 
 #include "base/mutex.h"
+#include "base/os/thread.h"
 
 namespace metastore {
 
@@ -56,7 +56,7 @@ class Relay {
   CondVar changed_;
   bool handed_over_ GUARDED_BY(mutex_) = false;  // and no thread has taken the loop yet
   bool finished_ GUARDED_BY(mutex_) = false;
-  std::array<std::thread, 2> threads_;
+  std::array<os::Thread, 2> threads_;
 };
 
 }  // namespace metastore

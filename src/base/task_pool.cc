@@ -1,6 +1,5 @@
 #include "base/task_pool.h"
 
-#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <unistd.h>
 
@@ -18,9 +17,8 @@ std::atomic<uint64_t> workers_of_all_pools = 0;
 
 // `ulimit -v` and `ulimit -d` count each thread's whole stack.
 bool HasAddressesForAWorker() {
-  constexpr uint64_t kUsualStackBytes = 8 << 20;
   return !server::HasAddressLimit() ||
-         workers_of_all_pools * kUsualStackBytes < server::MemoryLimit() / 4;
+         workers_of_all_pools * os::kThreadStackBytes < server::MemoryLimit() / 4;
 }
 
 }  // namespace
@@ -41,7 +39,7 @@ bool TaskPool::IsFull() {
 }
 
 void TaskPool::Join() {
-  std::thread last;
+  os::Thread last;
   {
     const MutexLock lock(mutex_);
     stopping_ = true;
@@ -49,7 +47,7 @@ void TaskPool::Join() {
     while (!workers_.empty()) all_exited_.Wait(mutex_);
     last = std::move(exited_);
   }
-  if (last.joinable()) last.join();
+  if (last.joinable()) last.Join();
 }
 
 bool TaskPool::Add(std::function<void()> task, size_t max_queued) {
@@ -77,7 +75,7 @@ void TaskPool::StartWorker() {
   if (workers_.size() >= max_threads_ || (!workers_.empty() && !HasAddressesForAWorker())) return;
   const auto worker = workers_.emplace(workers_.end());
   try {
-    worker->thread = std::thread([this, worker] { Main(worker); });
+    worker->thread = os::Thread([this, worker] { Main(worker); });
     ++workers_of_all_pools;
   } catch (const std::system_error&) {
     // The process may have no more threads, so the existing ones take the task.
@@ -97,8 +95,8 @@ bool TaskPool::AwaitTask(Worker* worker) {
 }
 
 void TaskPool::Main(std::list<Worker>::iterator self) {
-  prctl(PR_SET_NAME, name_);
-  if (niceness_ != 0) setpriority(PRIO_PROCESS, static_cast<id_t>(gettid()), niceness_);
+  os::NameThread(name_);
+  if (niceness_ != 0) os::SetThreadNiceness(niceness_);
   mutex_.Lock();
   while (AwaitTask(&*self)) {
     std::function<void()> task = std::move(tasks_.front());
@@ -110,12 +108,12 @@ void TaskPool::Main(std::list<Worker>::iterator self) {
     mutex_.Lock();
     --running_;
   }
-  std::thread previous = std::exchange(exited_, std::move(self->thread));
+  os::Thread previous = std::exchange(exited_, std::move(self->thread));
   workers_.erase(self);
   --workers_of_all_pools;
   if (workers_.empty()) all_exited_.NotifyAll();
   mutex_.Unlock();
-  if (previous.joinable()) previous.join();
+  if (previous.joinable()) previous.Join();
 }
 
 }  // namespace metastore

@@ -9,10 +9,10 @@
 #include <functional>
 #include <list>
 #include <memory>
-#include <thread>
 #include <vector>
 
 #include "base/mutex.h"
+#include "base/os/thread.h"
 
 namespace metastore {
 
@@ -40,7 +40,7 @@ class TaskPool {
 
  private:
   struct Worker {
-    std::thread thread;
+    os::Thread thread;
     // Shared, because it is notified after the mutex is released, when the worker may be gone.
     const std::shared_ptr<CondVar> called = std::make_shared<CondVar>();
     bool is_called = false;
@@ -61,7 +61,7 @@ class TaskPool {
   std::list<Worker> workers_ GUARDED_BY(mutex_);
   // The last one is called first, so that surplus workers stay idle and exit.
   std::vector<Worker*> idle_ GUARDED_BY(mutex_);
-  std::thread exited_ GUARDED_BY(mutex_);  // each worker that exits joins the previous one
+  os::Thread exited_ GUARDED_BY(mutex_);  // each worker that exits joins the previous one
   CondVar all_exited_;
   size_t running_ GUARDED_BY(mutex_) = 0;
   bool stopping_ GUARDED_BY(mutex_) = false;

@@ -2,14 +2,12 @@
 // for a node's own upkeep; nothing that is replicated or simulated may depend on it.
 #pragma once
 
-#include <sys/prctl.h>
-
 #include <chrono>
 #include <functional>
-#include <thread>
 #include <utility>
 
 #include "base/mutex.h"
+#include "base/os/thread.h"
 
 namespace metastore {
 
@@ -17,7 +15,7 @@ class Ticker {
  public:
   Ticker(const char* thread_name, std::chrono::milliseconds interval, std::function<void()> tick)
       : thread_([this, thread_name, interval, tick = std::move(tick)] {
-          prctl(PR_SET_NAME, thread_name);
+          os::NameThread(thread_name);
           while (Sleep(interval)) tick();
         }) {}
   // Waits for a call that is in progress.
@@ -27,7 +25,7 @@ class Ticker {
       stopping_ = true;
     }
     stopped_.NotifyOne();
-    thread_.join();
+    thread_.Join();
   }
   Ticker(const Ticker&) = delete;
   Ticker& operator=(const Ticker&) = delete;
@@ -45,7 +43,7 @@ class Ticker {
   Mutex mutex_;
   CondVar stopped_;
   bool stopping_ GUARDED_BY(mutex_) = false;
-  std::thread thread_;
+  os::Thread thread_;
 };
 
 }  // namespace metastore

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/os/files.h"
 
 namespace metastore {
 namespace {
@@ -19,8 +20,8 @@ std::string Fingerprint(const server::Settings& settings) {
     struct stat file = {};
     // A pipe can be read only once.
     if (::stat(path->c_str(), &file) == 0 && S_ISFIFO(file.st_mode)) return "";
-    text += fmt::format("{} {} {} {}.{};", file.st_dev, file.st_ino, file.st_size,
-                        file.st_ctim.tv_sec, file.st_ctim.tv_nsec);
+    text +=
+        fmt::format("{} {} {} {};", file.st_dev, file.st_ino, file.st_size, os::ChangedNs(file));
   }
   return text;
 }

@@ -8,9 +8,9 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <utility>
 
+#include "base/os/thread.h"
 #include "net/peer/peer_transport.h"
 #include "replica/peer.pb.h"
 
@@ -39,7 +39,7 @@ class EarlyResponder final : private replica::TransportHandler {
         thread_([this] { transport_->Run(this); }) {}
   ~EarlyResponder() override {
     transport_->Stop();
-    thread_.join();
+    thread_.Join();
   }
   EarlyResponder(const EarlyResponder&) = delete;
   EarlyResponder& operator=(const EarlyResponder&) = delete;
@@ -69,7 +69,7 @@ class EarlyResponder final : private replica::TransportHandler {
 
   const std::unique_ptr<replica::Transport> transport_;
   const Calls calls_;
-  std::thread thread_;
+  os::Thread thread_;
 };
 
 }  // namespace metastore

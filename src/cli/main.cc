@@ -18,9 +18,12 @@
 #include "base/algorithms/elementary.h"
 #include "base/check.h"
 #include "base/clock.h"
-#include "base/heap_gate.h"
 #include "base/log.h"
 #include "base/memory.h"
+#include "base/os/files.h"
+#include "base/os/heap_gate.h"
+#include "base/os/pages.h"
+#include "base/os/process.h"
 #include "base/ticker.h"
 #include "base/version.h"
 #include "cli/certificate_watch.h"
@@ -114,16 +117,6 @@ Descriptors ShareOut(int64_t limit) {
   shares.http = std::min<int64_t>(1024, limit / 16);
   shares.clients = limit - 3 * shares.state_files - shares.http - kOtherDescriptors;
   return shares;
-}
-
-// To all that the system allows.
-int64_t RaiseDescriptorLimit() {
-  rlimit limit;
-  CHECK_EQ(getrlimit(RLIMIT_NOFILE, &limit), 0);
-  const rlim_t before = limit.rlim_cur;
-  limit.rlim_cur = limit.rlim_max;
-  if (setrlimit(RLIMIT_NOFILE, &limit) != 0) limit.rlim_cur = before;
-  return static_cast<int64_t>(std::min<rlim_t>(limit.rlim_cur, INT32_MAX));
 }
 
 // For sizes from which the engine derives allocations at start.
@@ -250,7 +243,7 @@ Status PrepareProcess(Node* node) {
         "the installed SLEEF library computes unexpected results, so this replica would diverge: "
         "install SLEEF 3.5.1 or 3.9.0");
   }
-  const int64_t descriptor_limit = RaiseDescriptorLimit();
+  const int64_t descriptor_limit = os::RaiseDescriptorLimit();
   if (descriptor_limit < kLeastDescriptors) {
     return Status::IoError("only " + std::to_string(descriptor_limit) +
                            " file descriptors may be open, and a node needs " +
@@ -282,7 +275,7 @@ Status OpenDirectory(Node* node) {
   node->pid_file.emplace(settings.pidfile);
   node->declared_settings.emplace(node->config.get(), id);
   log::info("node {} of cluster {}", id, node->directory->identity().cluster_id);
-  node->sector_bytes = engine::HasLargeSectors(settings.data_dir) ? 4096 : 512;
+  node->sector_bytes = os::HasLargeSectors(settings.data_dir) ? 4096 : 512;
   auto log_store = replica::OpenLog(
       {.directory = settings.data_dir, .physical_sector_bytes = node->sector_bytes});
   RETURN_IF_ERROR(log_store.status());
@@ -552,9 +545,8 @@ void GiveNotice(Node& node, server::Server* server) {
   node.replica->HandOver();
   server->stops_at_ns = server->clock().BootNs() + notice_ms * 1'000'000;
   node.replica->intake().WakeLoops();
-  const timespec step = {.tv_sec = 0, .tv_nsec = 20'000'000};
   while (server->clients().count() > 0 && server->clock().BootNs() < server->stops_at_ns) {
-    if (sigtimedwait(&node.signals, nullptr, &step) > 0) return;
+    if (os::AwaitSignal(node.signals, /*timeout_ms=*/20)) return;
   }
 }
 
@@ -668,6 +660,11 @@ int Main(const std::vector<std::string>& flags) {
   node.signals = BlockStopSignals();
 
   log::info("metaStore {}, pid {}", kVersion, getpid());
+  if (os::kIsExperimental) {
+    log::warn(
+        "macOS is experimental and only for development on one machine; this build has been "
+        "compiled, but never tested there. The container image is the alternative");
+  }
   for (const std::string& warning : node.config->loaded().warnings) log::warn("{}", warning);
   const std::string identity = PathOf(node.settings->data_dir, engine::Part::kIdentity);
   if (access(identity.c_str(), F_OK) == 0 || errno == EIO) {
@@ -702,7 +699,8 @@ void OpenStandardStreams() {
 }  // namespace metastore
 
 int main(int argc, char** argv) {
-  metastore::server::AllowHugePages(false);  // see MemoryWatch
+  metastore::os::StartProcess(argv);
+  metastore::os::AllowHugePages(false);  // see MemoryWatch
   metastore::PrepareRestart(argv);
   metastore::OpenStandardStreams();
   const std::vector<std::string> args(argv + std::min(argc, 1), argv + argc);

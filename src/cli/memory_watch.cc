@@ -1,17 +1,16 @@
 #include "cli/memory_watch.h"
 
-#include <sys/prctl.h>
-
 #include <algorithm>
 #include <cmath>
 #include <functional>
 #include <utility>
 
-#include "base/heap_gate.h"
 #include "base/last_words.h"
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/memory_budget.h"
+#include "base/os/heap_gate.h"
+#include "base/os/pages.h"
 #include "base/queue_bytes.h"
 #include "config/memory_total.h"
 
@@ -57,7 +56,7 @@ MemoryWatch::MemoryWatch(const server::Config* config, engine::Engine* engine,
     : config_(config), engine_(engine), replica_(replica) {
   FitCaches(*config->settings());
   engine->ResizeCaches(server::CacheSizesOf(*config->settings()));
-  keeper_ = std::thread([this] { Keep(); });
+  keeper_ = os::Thread([this] { Keep(); });
   if (heap_gate::IsInstalled())
     MemoryBudget::SetMakeRoom(std::bind_front(&MemoryWatch::MakeRoom, this));
 }
@@ -66,11 +65,11 @@ MemoryWatch::~MemoryWatch() {
   MemoryBudget::SetMakeRoom(nullptr);
   is_stopping_ = true;
   if (heap_gate::IsInstalled()) heap_gate::WantRound();
-  keeper_.join();
+  keeper_.Join();
 }
 
 void MemoryWatch::Keep() {
-  prctl(PR_SET_NAME, "memory");
+  os::NameThread("memory");
   // Under a sanitizer, most resident memory is not the node's.
   while (!heap_gate::IsInstalled()) {
     if (is_stopping_) return;
@@ -94,9 +93,9 @@ void MemoryWatch::Keep() {
     const bool purges = headroom(memory) < step / 2 || spare_bytes_ < 0 ||
                         (has_much_free && memory.resident_bytes > memory_bytes / 2);
     // The kernel would otherwise fill the purged parts of huge pages again.
-    server::AllowHugePages(memory.active_bytes >= kLargeHeapBytes && !purges &&
-                           memory.resident_bytes < memory_bytes - memory_bytes / 4 &&
-                           !MemoryBudget::HasLargeCommand());
+    os::AllowHugePages(memory.active_bytes >= kLargeHeapBytes && !purges &&
+                       memory.resident_bytes < memory_bytes - memory_bytes / 4 &&
+                       !MemoryBudget::HasLargeCommand());
     if (purges) {
       server::PurgeMemory();
       heap_bytes = heap_gate::HeapBytes();

@@ -1,5 +1,5 @@
 // MemoryWatch: gives the caches the memory that nothing else holds, and takes it back before the
-// heap grows past the node's budget (base/heap_gate.h).
+// heap grows past the node's budget (base/os/heap_gate.h).
 //
 // Some memory cannot give way, such as the index of ONCE tokens. If that leaves less than
 // command-memory, the node offers its peers a smaller budget, so that a large command is refused
@@ -16,9 +16,9 @@
 #include <atomic>
 #include <chrono>
 #include <cstdint>
-#include <thread>
 #include <utility>
 
+#include "base/os/thread.h"
 #include "config/config.h"
 #include "engine/engine.h"
 #include "replica/replica.h"
@@ -66,7 +66,7 @@ class MemoryWatch {
 
   std::atomic<bool> is_stopping_ = false;
   std::atomic<bool> ends_waits_ = false;
-  std::thread keeper_;
+  os::Thread keeper_;
 };
 
 }  // namespace metastore

@@ -11,12 +11,14 @@
 #include <functional>
 #include <future>
 #include <set>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/os/process.h"
+#include "base/os/sockets.h"
+#include "base/os/thread.h"
 #include "base/parse.h"
 #include "cli/first_member.h"
 #include "disk/data_directory.h"
@@ -53,7 +55,7 @@ Ips ResolveBriefly(const std::string& host) {
   if (!net::ParseAddress(host, 0).empty()) return Resolve(host);
   std::packaged_task<Ips()> task([host] { return Resolve(host); });
   std::future<Ips> ips = task.get_future();
-  std::thread(std::move(task)).detach();
+  os::Thread(std::move(task)).Detach();
   return ips.wait_for(kAdvisoryLookUpTimeout) == std::future_status::ready ? ips.get() : Ips();
 }
 
@@ -63,7 +65,7 @@ bool IsLoopback(const std::string& ip) { return ip.starts_with("127.") || ip == 
 bool IsLocal(const std::string& ip) {
   const std::vector<net::Address> parsed = net::ParseAddress(ip, 0);
   if (parsed.empty()) return false;
-  const int fd = socket(parsed[0].bytes.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const int fd = os::OpenSocket(parsed[0].bytes.ss_family, os::Io::kBlocking);
   if (fd < 0) return false;
   const int bound = bind(fd, reinterpret_cast<const sockaddr*>(&parsed[0].bytes), parsed[0].length);
   close(fd);
@@ -143,7 +145,7 @@ bool HasRemoteMember(const server::Settings& settings, const raft::Membership& k
 
 // "::" if it also accepts IPv4.
 std::string WildcardHost() {
-  const int fd = socket(AF_INET6, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const int fd = os::OpenSocket(AF_INET6, os::Io::kBlocking);
   if (fd < 0) return "0.0.0.0";
   int only_v6 = 1;
   socklen_t size = sizeof only_v6;
@@ -203,8 +205,7 @@ void StartupWait::Report(const std::string& reason) {
 }
 
 bool StartupWait::Sleep(int ms) {
-  const timespec timeout{ms / 1000, int64_t{ms % 1000} * 1'000'000};
-  interrupted_ = interrupted_ || sigtimedwait(&signals_, nullptr, &timeout) > 0;
+  interrupted_ = interrupted_ || os::AwaitSignal(signals_, ms);
   if (interrupted_) engine::storage::StopWaiting();
   return !interrupted_;
 }

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/os/process.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
 
@@ -22,7 +23,6 @@ namespace {
 using engine::Part;
 
 constexpr int kPollMs = 20;
-constexpr char kOwnBinary[] = "/proc/self/exe";
 // An element of restore-from that chooses a shard.
 constexpr std::string_view kShardPrefix = "shard=";
 
@@ -69,9 +69,10 @@ Result<pid_t> Spawn(std::vector<std::string> arguments) {
   posix_spawnattr_setsigmask(&attributes, &none);
   posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
   pid_t child = 0;
-  const int error = posix_spawn(&child, kOwnBinary, nullptr, &attributes, argv.data(), environ);
+  const int error =
+      posix_spawnp(&child, os::OwnProgram(), nullptr, &attributes, argv.data(), os::Environment());
   posix_spawnattr_destroy(&attributes);
-  if (error != 0) return engine::ErrnoStatus("run", kOwnBinary, error);
+  if (error != 0) return engine::ErrnoStatus("run", os::OwnProgram(), error);
   return child;
 }
 

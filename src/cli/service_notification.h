@@ -12,6 +12,7 @@
 #include <system_error>
 
 #include "base/log.h"
+#include "base/os/sockets.h"
 
 namespace metastore {
 
@@ -33,7 +34,7 @@ inline void NotifyServiceManager(std::string_view state) {
   if (name[0] == '@') address.sun_path[0] = '\0';  // the abstract namespace
   const auto length = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + name.size());
 
-  const int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+  const int fd = os::OpenSocket(AF_UNIX, os::Io::kBlocking, SOCK_DGRAM);
   if (fd < 0 || setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &kSendTimeout, sizeof kSendTimeout) != 0 ||
       sendto(fd, state.data(), state.size(), MSG_NOSIGNAL,
              reinterpret_cast<const sockaddr*>(&address), length) < 0) {

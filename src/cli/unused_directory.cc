@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "base/os/files.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
 #include "engine/live_state.h"
@@ -39,7 +40,7 @@ std::optional<std::vector<std::string>> FoundersOfUnused(const std::string& path
   }
   if (engine::CheckLiveStateReaches(path, 1).ok()) return std::nullopt;
   const auto log = engine::LogStore::Open(
-      {.directory = path, .physical_sector_bytes = engine::HasLargeSectors(path) ? 4096U : 512U});
+      {.directory = path, .physical_sector_bytes = os::HasLargeSectors(path) ? 4096U : 512U});
   if (!log.ok() || (*log)->hard_state().term > 0 || (*log)->last_index() > 0) return std::nullopt;
   const raft::Membership founders = (*log)->start_membership();
   for (const raft::Peer& peer : founders.peers) urls.push_back(peer.url);

@@ -17,6 +17,7 @@
 #include <memory>
 
 #include "base/clock.h"
+#include "base/os/sockets.h"
 #include "client/time_limit.h"
 
 namespace metastore::client {
@@ -128,7 +129,7 @@ Status Socket::Connect() {
 Status Socket::ConnectTo(const addrinfo& address) {
   constexpr std::string_view kAction = "connect to";
   if (fd_ >= 0) ::close(fd_);
-  fd_ = ::socket(address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  fd_ = os::OpenSocket(address.ai_family);
   if (fd_ < 0) return Failure(kAction, std::strerror(errno));
   const int on = 1;
   ::setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);

@@ -8,6 +8,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "base/os/files.h"
 #include "config/loader.h"
 #include "config/option_values.h"
 #include "config/options.h"
@@ -55,7 +56,7 @@ Status ReplaceFile(const std::string& path, std::string_view text) {
   };
   const int fd = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   if (fd < 0) return fail(fd);
-  if (!engine::WriteAt(fd, 0, text) || ::fchmod(fd, mode) != 0 || ::fsync(fd) != 0) return fail(fd);
+  if (!engine::WriteAt(fd, 0, text) || ::fchmod(fd, mode) != 0 || !os::Sync(fd)) return fail(fd);
   ::close(fd);
   if (::rename(temporary.c_str(), path.c_str()) != 0) return fail(-1);
   // Where the directory cannot be synced, a crash may bring back the old file.

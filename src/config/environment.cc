@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "base/glob.h"
+#include "base/os/process.h"
 #include "base/parse.h"
 #include "config/text_file.h"
 
@@ -102,7 +103,7 @@ Status ReadVariable(const std::string& name, std::string value, Environment* env
 
 std::vector<std::string> ProcessVariables() {
   std::vector<std::string> variables;
-  for (char** entry = environ; *entry != nullptr; ++entry) variables.emplace_back(*entry);
+  for (char** entry = os::Environment(); *entry != nullptr; ++entry) variables.emplace_back(*entry);
   return variables;
 }
 

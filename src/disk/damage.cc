@@ -7,6 +7,7 @@
 #include "base/dry_run.h"
 #include "base/last_words.h"
 #include "base/log.h"
+#include "base/os/files.h"
 #include "disk/file.h"
 #include "disk/layout.h"
 #include "disk/storage.h"
@@ -25,7 +26,7 @@ void DropCachedPages(const std::string& path) {
   if (const Result<std::vector<std::string>> names = ListDirectory(path); names.ok()) {
     for (const std::string& name : *names) DropCachedPages(path + "/" + name);
   } else if (const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK); fd >= 0) {
-    ::posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
+    os::Advise(fd, os::Advice::kDropCached);
     ::close(fd);
   }
 }

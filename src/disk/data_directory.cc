@@ -8,7 +8,6 @@
 #include <fcntl.h>
 #include <fmt/core.h>
 #include <sys/file.h>
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -20,6 +19,7 @@
 
 #include "base/algorithms/crc32c.h"
 #include "base/check.h"
+#include "base/os/process.h"
 #include "disk/file.h"
 
 namespace metastore::engine {
@@ -34,7 +34,7 @@ constexpr size_t kMaxClusterIdBytes = 4096;
 // Not the seeded generator: two directories must never draw the same number.
 uint64_t DrawUnique() {
   uint64_t random = 0;
-  CHECK_EQ(::getrandom(&random, sizeof random, 0), static_cast<ssize_t>(sizeof random));
+  CHECK(os::FillRandom(&random, sizeof random));
   return random;
 }
 

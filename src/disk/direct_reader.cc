@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "base/os/files.h"
 #include "disk/file.h"
 
 namespace metastore::engine {
@@ -18,7 +19,7 @@ Status DirectReader::Open(const std::string& path) {
   path_ = path;
   fd_ = OpenToRead(path, &size_);
   if (fd_ < 0) return ReadFailure(path, errno);
-  is_direct_ = !rules_.uses_cache && ::fcntl(fd_, F_SETFL, O_DIRECT) == 0;
+  is_direct_ = !rules_.uses_cache && os::BypassCache(fd_);
   return Status::Ok();
 }
 
@@ -35,9 +36,9 @@ Result<std::string_view> DirectReader::Read(uint64_t offset, size_t bytes) {
   int64_t read = ReadAt(fd_, offset - skipped, out, length);
   if (read < 0 && errno == EINVAL && is_direct_) {
     // The file system refuses O_DIRECT, or the unaligned read that finds the end of the file.
-    ::fcntl(fd_, F_SETFL, 0);
+    os::BypassCache(fd_, false);
     read = ReadAt(fd_, offset - skipped, out, length);
-    is_direct_ = read >= 0 && ::fcntl(fd_, F_SETFL, O_DIRECT) == 0;
+    is_direct_ = read >= 0 && os::BypassCache(fd_);
   }
   if (read < 0) return ReadFailure(path_, errno);
   const auto done = static_cast<size_t>(read);

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -25,7 +24,7 @@ std::string Parent(const std::string& path) {
 Status SyncPath(const std::string& path, int flags) {
   int fd = ::open(path.c_str(), flags | O_CLOEXEC);
   if (fd < 0) return ErrnoStatus("open", path, errno);
-  int error = ::fsync(fd) == 0 ? 0 : errno;
+  int error = os::Sync(fd) ? 0 : errno;
   ::close(fd);
   return error == 0 ? Status::Ok() : ErrnoStatus("sync", path, error);
 }
@@ -82,19 +81,6 @@ Status CreateDirectories(const std::string& path) {
   return Status::Ok();
 }
 
-bool HasLargeSectors(const std::string& path) {
-  struct stat about;
-  if (::stat(path.c_str(), &about) != 0) return false;
-  const std::string device = "/sys/dev/block/" + std::to_string(major(about.st_dev)) + ":" +
-                             std::to_string(minor(about.st_dev));
-  // A partition's parent has the queue.
-  for (const char* queue : {"/queue", "/../queue"}) {
-    uint64_t bytes = 0;
-    if (std::ifstream(device + queue + "/physical_block_size") >> bytes) return bytes >= 4096;
-  }
-  return false;
-}
-
 Result<std::vector<std::string>> ListDirectory(const std::string& path) {
   std::error_code error;
   std::filesystem::directory_iterator it(path, error);
@@ -123,16 +109,6 @@ Status Rename(const std::string& from, const std::string& to) {
 
 Status SyncFile(const std::string& path) { return SyncPath(path, O_RDONLY); }
 Status SyncDirectory(const std::string& path) { return SyncPath(path, O_RDONLY | O_DIRECTORY); }
-
-int OpenNameless(const std::string& directory) {
-  int fd = ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, S_IRUSR | S_IWUSR);
-  if (fd >= 0) return fd;
-  // Not every file system supports O_TMPFILE.
-  std::string path = directory + "/spill-XXXXXX";
-  fd = ::mkostemp(path.data(), O_CLOEXEC);
-  if (fd >= 0) ::unlink(path.c_str());
-  return fd;
-}
 
 int OpenToRead(const std::string& path, uint64_t* size) {
   int fd = -1, error = 0;
@@ -192,7 +168,7 @@ Status WriteFileAtomically(const std::string& path, std::string_view bytes) {
     fd = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
   } while (fd < 0 && errno == EEXIST);
   if (fd < 0) return ErrnoStatus("create", temporary, errno);
-  const int error = WriteAt(fd, 0, bytes) && ::fsync(fd) == 0 ? 0 : errno;
+  const int error = WriteAt(fd, 0, bytes) && os::Sync(fd) ? 0 : errno;
   ::close(fd);
   const Status moved =
       error == 0 ? Rename(temporary, path) : ErrnoStatus("write", temporary, error);

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/os/files.h"
 #include "base/status.h"
 
 namespace metastore::engine {
@@ -16,14 +17,13 @@ namespace metastore::engine {
 Status ErrnoStatus(std::string_view what, const std::string& path, int error);
 // The errors that make a file a bad copy: it is missing, or the disk or the file system cannot
 // deliver it. Others, such as a permission or a lack of descriptors, say nothing about the file.
-inline constexpr int kDamageErrors[] = {ENOENT, EIO, ENODATA, EILSEQ, EBADMSG, EUCLEAN};
+inline constexpr int kDamageErrors[] = {ENOENT, EIO,     ENODATA,
+                                        EILSEQ, EBADMSG, os::kBadStructureError};
 // ErrnoStatus for reading a file that must exist: kCorruption for kDamageErrors.
 Status ReadFailure(const std::string& path, int error);
 
-Status CreateDirectories(const std::string& path);  // and parents, durably; existing ones are fine
-// Whether the device under `path` reports physical sectors of 4 KB or more.
-bool HasLargeSectors(const std::string& path);
-// The names in a directory, sorted, without "." and "..". kNotFound when it does not exist.
+Status CreateDirectories(const std::string& path);  // The names in a directory, sorted, without "."
+                                                    // and "..". kNotFound when it does not exist.
 Result<std::vector<std::string>> ListDirectory(const std::string& path);
 // Only for a directory that this process has created. Others go through layout.h.
 Status RemoveTree(const std::string& path);
@@ -32,8 +32,6 @@ Status Rename(const std::string& from, const std::string& to);
 Status SyncFile(const std::string& path);
 Status SyncDirectory(const std::string& path);
 
-// A new file without a name, for reading and writing. Like open, it returns -1 and sets errno.
-int OpenNameless(const std::string& directory);
 // Opens a file for reading and stores its size. Like ReadAt, it waits out an outage of the storage.
 int OpenToRead(const std::string& path, uint64_t* size);
 

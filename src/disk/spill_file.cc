@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <sys/statvfs.h>
-#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -14,6 +13,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/os/files.h"
 #include "disk/file.h"
 
 namespace metastore {
@@ -41,13 +41,11 @@ bool SpilledBytes::Read(size_t from, std::span<char> to) const {
 
 bool SpilledBytes::ReadCached(size_t from, std::span<char> to) const {
   CHECK_LE(from + to.size(), size_);
-  const iovec buffer{to.data(), to.size()};
-  return ::preadv2(file_->fd_, &buffer, 1, static_cast<off_t>(offset_ + from), RWF_NOWAIT) ==
-         std::ssize(to);
+  return os::ReadCached(file_->fd_, to.data(), to.size(), offset_ + from) == std::ssize(to);
 }
 
 Result<std::shared_ptr<SpillFile>> SpillFile::Open(const std::string& directory) {
-  const int fd = engine::OpenNameless(directory);
+  const int fd = os::OpenNameless(directory);
   if (fd < 0) {
     return Status::IoError("cannot create a temporary file in " + directory + ": " + LastError());
   }
@@ -128,10 +126,7 @@ void SpillFile::Release(uint64_t offset, size_t size) {
   // This and the truncation below only save space, so their failure is harmless.
   const uint64_t from = std::max(first_part, round_down(offset + kHoleBytes - 1));
   const uint64_t to = end == end_ ? parts_end : std::min(parts_end, round_down(end));
-  if (from < to) {
-    std::ignore = ::fallocate(fd_, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
-                              static_cast<off_t>(from), static_cast<off_t>(to - from));
-  }
+  if (from < to) os::PunchHole(fd_, from, to - from);
   if (end < end_) {
     gaps_.emplace(offset, end - offset);
     return;

@@ -10,6 +10,7 @@
 
 #include "base/last_words.h"
 #include "base/log.h"
+#include "base/os/files.h"
 #include "disk/damage.h"
 #include "disk/file.h"
 
@@ -34,17 +35,17 @@ std::atomic<bool> is_stopping = false;
 // Reads from the device where the file system allows it, and closes `fd`. Returns errno or 0.
 int ReadAndClose(int fd) {
   alignas(kProbeBytes) char page[kProbeBytes];
-  ::posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
-  ::fcntl(fd, F_SETFL, O_DIRECT);
+  os::Advise(fd, os::Advice::kDropCached);
+  os::BypassCache(fd);
   const int error = ::pread(fd, page, sizeof page, 0) < 0 ? errno : 0;
   ::close(fd);
   return error;
 }
 
 int TryNewFile(const std::string& directory) {
-  const int fd = OpenNameless(directory);
+  const int fd = os::OpenNameless(directory);
   if (fd < 0) return errno;
-  if (WriteAt(fd, 0, std::string(kProbeBytes, 'p')) && ::fsync(fd) == 0) return ReadAndClose(fd);
+  if (WriteAt(fd, 0, std::string(kProbeBytes, 'p')) && os::Sync(fd)) return ReadAndClose(fd);
   const int error = errno;
   ::close(fd);
   return error;
@@ -67,7 +68,7 @@ bool IsAskedToStop() {
 void Pin(const std::string& directory) {
   if (const Place* last = places; last != nullptr && last->path == directory && last->fd >= 0)
     return;
-  places = new Place{directory, ::open(directory.c_str(), O_PATH | O_CLOEXEC), places};
+  places = new Place{directory, os::OpenHandle(directory), places};
 }
 
 void PinIfElsewhere(const std::string& data_directory, Part part) {

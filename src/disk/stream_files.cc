@@ -12,6 +12,7 @@
 #include <memory>
 
 #include "base/log.h"
+#include "base/os/files.h"
 #include "disk/file.h"
 
 namespace metastore {
@@ -112,15 +113,14 @@ Status OutputFile::Write(std::string_view bytes) {
   if (is_regular_ && size_ - written_back_bytes_ >= kWriteBackBytes) {
     // Only a hint. It does not wait, so any write error is left for fsync to report.
     const uint64_t end = size_ - size_ % kWriteBackBytes;
-    ::sync_file_range(fd_, static_cast<off_t>(written_back_bytes_),
-                      static_cast<off_t>(end - written_back_bytes_), SYNC_FILE_RANGE_WRITE);
+    os::StartWriteBack(fd_, written_back_bytes_, end - written_back_bytes_);
     written_back_bytes_ = end;
   }
   return Status::Ok();
 }
 
 Status OutputFile::CommitAs(const std::string& path) {
-  if (is_regular_ && ::fsync(fd_) != 0) return ErrnoStatus("sync", path_, errno);
+  if (is_regular_ && !os::Sync(fd_)) return ErrnoStatus("sync", path_, errno);
   if (::close(std::exchange(fd_, -1)) != 0) return ErrnoStatus("write", path_, errno);
   if (temporary_.empty()) return Status::Ok();
   RETURN_IF_ERROR(engine::Rename(temporary_, path));

@@ -167,9 +167,3 @@ Status VerifyBlobFile(const std::string& path, const ReadRules& rules) {
 }
 
 }  // namespace metastore::engine
-
-// Debian's RocksDB computes the CRC32C of blobs in software. A static link replaces that function.
-extern "C" uint32_t __wrap__ZN7rocksdb6crc32c6ExtendEjPKcm(uint32_t crc, const char* data,
-                                                           size_t size) {
-  return metastore::ExtendCrc32c(crc, {data, size});
-}

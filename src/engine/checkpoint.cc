@@ -18,6 +18,7 @@
 #include "base/algorithms/crc32c.h"
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/os/files.h"
 #include "disk/file.h"
 #include "disk/layout.h"
 
@@ -259,7 +260,7 @@ class Sink final : public CheckpointSink {
     position_.offset += chunk.size();
     if (position_.offset < files_[position_.file].size) return Status::Ok();
     // The next file begins.
-    if (::fsync(open_.fd()) != 0) return ErrnoStatus("sync", path, errno);
+    if (!os::Sync(open_.fd())) return ErrnoStatus("sync", path, errno);
     open_.Reset(-1);
     ++position_.file;
     position_.offset = 0;

@@ -9,11 +9,11 @@
 #include <atomic>
 #include <bit>
 #include <mutex>
-#include <thread>
 #include <utility>
 
 #include "base/check.h"
 #include "base/mailbox.h"
+#include "base/os/thread.h"
 #include "disk/file.h"
 #include "disk/layout.h"
 #include "engine/blob_files.h"
@@ -187,10 +187,10 @@ class Reaper {
  public:
   ~Reaper() {
     databases_.Close();
-    if (thread_.joinable()) thread_.join();
+    if (thread_.joinable()) thread_.Join();
   }
   void Take(std::unique_ptr<Database> database) {
-    std::call_once(started_, [this] { thread_ = std::thread([this] { Run(); }); });
+    std::call_once(started_, [this] { thread_ = os::Thread([this] { Run(); }); });
     databases_.Put(std::move(database));
   }
 
@@ -204,7 +204,7 @@ class Reaper {
 
   Mailbox<std::unique_ptr<Database>> databases_;
   std::once_flag started_;
-  std::thread thread_;
+  os::Thread thread_;
 };
 
 // The generation's owner: the engine and the snapshots of it share it.

@@ -5,6 +5,7 @@
 #include <optional>
 #include <span>
 
+#include "base/charged_bytes.h"
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "engine/core/released_versions.h"
@@ -375,7 +376,7 @@ void TxnImpl::DeleteDeadRange(Family family, std::string_view from, std::string_
   digest_.DeleteRange(family, from, to);
   sought_.DeleteRange(family, from, to);
   dead_ranges_.push_back({family, std::string(from), std::string(to)});
-  bytes_ += static_cast<int64_t>(from.size() + to.size() + sizeof(DeadRange));
+  bytes_ += static_cast<int64_t>(from.size() + to.size() + charged_bytes::kDeadRange);
 }
 
 void TxnImpl::SaveRows() {

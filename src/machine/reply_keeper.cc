@@ -155,7 +155,8 @@ std::optional<std::string> ReplyKeeper::Replace(std::string_view reply, size_t h
   }
   // One string of any length must be possible without a disk too.
   if (reply.size() < kMinDroppedBytes ||
-      lane_->HasRoomForReplies(bytes - std::min(reply.size(), commands::kMaxStringBytes))) {
+      lane_->HasRoomForReplies(bytes -
+                               std::min<uint64_t>(reply.size(), commands::kMaxStringBytes))) {
     return std::nullopt;
   }
   return NoRoomError();

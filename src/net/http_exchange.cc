@@ -7,6 +7,7 @@
 
 #include "base/algorithms/crc16.h"
 #include "base/check.h"
+#include "base/os/sockets.h"
 #include "config/config.h"
 #include "machine/membership_change.h"
 #include "net/http_conditions.h"
@@ -417,7 +418,7 @@ server::Session& HttpExchange::OpenSession() {
   session_->login.user = access_.user;
   session_->pipeline.OnPresent(caller_->absences);
   session_->identity.fd = caller_->fd();
-  session_->identity.has_hung_up = &HasHungUp;
+  session_->identity.has_hung_up = &os::HasHungUp;
   session_->identity.peer_address = caller_->peer().address;
   session_->max_staleness = max_staleness_;
   if (users_were_known_ || step_ == Step::kProbe) return *session_;

@@ -9,6 +9,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/os/sockets.h"
 #include "base/queue_bytes.h"
 #include "config/memory_total.h"
 #include "machine/feature_spec.h"
@@ -59,7 +60,7 @@ void HttpServer::EmptyQueues() {
       sockaddr_storage from = {};
       auto* const address = reinterpret_cast<sockaddr*>(&from);
       socklen_t size = sizeof from;
-      const int fd = ::accept4(socket, address, &size, SOCK_NONBLOCK | SOCK_CLOEXEC);
+      const int fd = os::Accept(socket, address, &size);
       if (fd < 0) break;
       OnAccept(listener, fd, address, static_cast<int>(size), this);
     }

@@ -1,8 +1,6 @@
 #include "net/io_loop.h"
 
 #include <errno.h>
-#include <sys/eventfd.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -10,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/os/thread.h"
 #include "config/config.h"
 #include "engine/reads/disk_wait.h"
 #include "net/connection.h"
@@ -40,9 +39,9 @@ class HandOverOnMiss final : private engine::DiskWait {
   void Await(const std::function<void()>& read) override {
     relay_->HandOver();
     // A thread that tools show as "io" never waits for a read.
-    prctl(PR_SET_NAME, "apply");
+    os::NameThread("apply");
     read();
-    prctl(PR_SET_NAME, "io");
+    os::NameThread("io");
   }
 
   Relay* const relay_;
@@ -64,7 +63,6 @@ IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials*
       stats_(server->AddLoop()),
       dispatcher_(server, lane, stats_),
       base_(NewEventBase()),
-      wake_fd_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
       mailbox_([this] { Wake(); }),
       receive_buffer_(new char[kReceiveBytes]),
       unsent_(&unread->unsent_bytes, kTotalStepBytes),
@@ -76,8 +74,8 @@ IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials*
   intake_.wake = [this] { WakeByDescriptor(); };
   dispatcher_.set_wake(intake_.wake);
   CHECK(base_ != nullptr);
-  CHECK_MSG(wake_fd_ >= 0, "eventfd: out of descriptors");
-  event_assign(&wake_event_, base_, wake_fd_, EV_READ | EV_PERSIST | EV_ET, &OnWake, this);
+  CHECK_MSG(wakeup_.fd() >= 0, "out of descriptors");
+  event_assign(&wake_event_, base_, wakeup_.fd(), EV_READ | EV_PERSIST | EV_ET, &OnWake, this);
   event_assign(&tick_event_, base_, -1, EV_PERSIST, &OnTick, this);
   event_assign(&deadline_event_, base_, -1, 0, &OnDeadline, this);
   CHECK_EQ(event_add(&wake_event_, nullptr), 0);
@@ -105,7 +103,6 @@ IoLoop::~IoLoop() {
   event_del(&tick_event_);
   event_del(&deadline_event_);
   event_base_free(base_);
-  ::close(wake_fd_);
 }
 
 // --- any thread ------------------------------------------------------------------------------
@@ -118,11 +115,7 @@ void IoLoop::Wake() {
   }
 }
 
-void IoLoop::WakeByDescriptor() {
-  uint64_t one = 1;
-  ssize_t n = ::write(wake_fd_, &one, sizeof one);
-  CHECK(n == sizeof one || errno == EAGAIN);
-}
+void IoLoop::WakeByDescriptor() { wakeup_.Signal(); }
 
 void IoLoop::Deliver(replica::BatchReply reply) {
   unread_->mailed_bytes.fetch_add(reply.bytes.size(), std::memory_order_relaxed);
@@ -185,7 +178,7 @@ void IoLoop::Join() { relay_.Join(); }
 // --- loop thread -----------------------------------------------------------------------------
 
 bool IoLoop::Run() {
-  prctl(PR_SET_NAME, "io");
+  os::NameThread("io");
   role_.Bind();
   do {
     if (!Turn(/*may_wait=*/true)) return false;
@@ -284,6 +277,7 @@ bool IoLoop::Drained() const {
 void IoLoop::OnWake(evutil_socket_t, short, void* self) {
   auto* loop = static_cast<IoLoop*>(self);
   loop->role_.Assert();
+  loop->wakeup_.ClearAfterEdge();
   loop->dispatcher_.disk_threads().bell->Reset();
   loop->TakeMail();
 }

@@ -20,6 +20,7 @@
 
 #include "base/mailbox.h"
 #include "base/mutex.h"
+#include "base/os/sockets.h"
 #include "base/relay.h"
 #include "base/shared_total.h"
 #include "base/status.h"
@@ -201,7 +202,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   replica::Intake::Loop& intake_ = server_->replica().intake().loops.emplace_back();
   int64_t returned_ns_ = 0;  // from the last absence
   event_base* base_;
-  int wake_fd_;
+  os::Wakeup wakeup_;
   struct event wake_event_;
   struct event tick_event_;
   struct event deadline_event_;
@@ -238,7 +239,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   bool has_ticked_ GUARDED_BY(role_) = false;  // in this turn
   bool sleeps_ GUARDED_BY(role_) = false;      // it ticks only once a second
 
-  // The loop's own thread has put something into the mailbox, and nothing into wake_fd_.
+  // The loop's own thread has put something into the mailbox, and has not signalled wakeup_.
   std::atomic<bool> woken_here_{false};
 
   bool stopping_ GUARDED_BY(role_) = false;

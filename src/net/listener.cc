@@ -6,7 +6,6 @@
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <poll.h>
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -15,6 +14,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/os/sockets.h"
 #include "config/config.h"
 #include "net/io_loop.h"
 #include "server/dispatch/local_access.h"
@@ -72,7 +72,7 @@ Result<int> OpenOne(const std::string& host, int port, int backlog) {
   // The first address that belongs to this machine.
   for (const addrinfo* at = found; at != nullptr; at = at->ai_next) {
     if (fd >= 0) ::close(fd);
-    fd = ::socket(at->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    fd = os::OpenSocket(at->ai_family);
     if (fd < 0) continue;
     ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof one);
     // Accepted sockets inherit it. Without it the body of an HTTPS reply, a record of its own,
@@ -117,7 +117,7 @@ void RemoveUnusedSocket(const std::string& path) {
   struct sockaddr_un address = {};
   address.sun_family = AF_UNIX;
   path.copy(address.sun_path, sizeof address.sun_path - 1);
-  const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  const int fd = os::OpenSocket(AF_UNIX);
   if (::connect(fd, reinterpret_cast<struct sockaddr*>(&address), sizeof address) != 0 &&
       errno == ECONNREFUSED) {
     ::unlink(path.c_str());
@@ -133,7 +133,7 @@ Result<int> OpenUnixSocket(const std::string& path, mode_t mode, int backlog) {
   }
   path.copy(address.sun_path, path.size());
   RemoveUnusedSocket(path);
-  int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  int fd = os::OpenSocket(AF_UNIX);
   if (fd >= 0 && ::bind(fd, reinterpret_cast<struct sockaddr*>(&address), sizeof address) == 0 &&
       (mode == 0 || ::chmod(path.c_str(), mode) == 0) && ::listen(fd, backlog) == 0) {
     return fd;
@@ -143,15 +143,10 @@ Result<int> OpenUnixSocket(const std::string& path, mode_t mode, int backlog) {
   return Status::IoError("cannot listen on " + path + ": " + ::strerror(reason));
 }
 
-bool HasHungUp(int fd) {
-  pollfd watched = {fd, POLLRDHUP, 0};
-  return ::poll(&watched, 1, 0) > 0;
-}
-
 void DropAcceptQueue(int listening_fd) {
   constexpr int kLongestQueue = 1 << 16;
   for (int i = 0; i < kLongestQueue; ++i) {
-    const int fd = ::accept4(listening_fd, nullptr, nullptr, SOCK_CLOEXEC);
+    const int fd = os::Accept(listening_fd);
     if (fd < 0 && errno != ECONNABORTED) return;
     if (fd >= 0) ::close(fd);
   }
@@ -197,13 +192,14 @@ void Listener::RefuseSentinelClients(bool refuses) {
   for (auto& socket : sockets_) {
     if (socket->port != server::ClientPort::kSentinel || socket->refuses == refuses) continue;
     const auto backlog = static_cast<int>(server_->config().settings()->tcp_backlog);
-    // On Linux, shutdown ends the listening of a socket, and listen resumes it.
-    if ((refuses ? ::shutdown(socket->fd, SHUT_RD) : ::listen(socket->fd, backlog)) != 0) {
-      log::warn("cannot {} the Sentinel port: {}", refuses ? "close" : "open", ::strerror(errno));
-      continue;
+    if (os::kCanPauseListening) {  // otherwise Accept closes the new connections
+      if ((refuses ? ::shutdown(socket->fd, SHUT_RD) : ::listen(socket->fd, backlog)) != 0) {
+        log::warn("cannot {} the Sentinel port: {}", refuses ? "close" : "open", ::strerror(errno));
+        continue;
+      }
+      CHECK_EQ(refuses ? event_del(&socket->event) : event_add(&socket->event, nullptr), 0);
     }
     socket->refuses = refuses;
-    CHECK_EQ(refuses ? event_del(&socket->event) : event_add(&socket->event, nullptr), 0);
     log::info("the Sentinel port {}",
               refuses ? "refuses connections while this node is cut off" : "is open again");
   }
@@ -242,9 +238,9 @@ void Listener::Rest() {
 
 bool Listener::Accept(Socket* socket) {
   for (int i = 0; i < kMaxAcceptsPerTurn; ++i) {
-    int fd = ::accept4(socket->fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    int fd = os::Accept(socket->fd);
     if (fd >= 0) {
-      Welcome(fd, socket->tls, socket->port);
+      socket->refuses ? static_cast<void>(::close(fd)) : Welcome(fd, socket->tls, socket->port);
       continue;
     }
     if (errno == EAGAIN || errno == EWOULDBLOCK) return true;
@@ -253,7 +249,7 @@ bool Listener::Accept(Socket* socket) {
       home_->stats().connections_rejected.Add(1);
       if (reserve_fd_ >= 0) {
         ::close(reserve_fd_);
-        int refused = ::accept4(socket->fd, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+        int refused = os::Accept(socket->fd);
         if (refused >= 0) ::close(refused);
         reserve_fd_ = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
       }
@@ -280,15 +276,7 @@ void Listener::Welcome(int fd, bool by_tls, server::ClientPort port) {
     return;
   }
   if (limits.tcp_keepalive_s > 0) {
-    int one = 1;
-    constexpr int64_t kMaxIdleS = 32767;  // Linux refuses more
-    int idle = static_cast<int>(std::min(limits.tcp_keepalive_s, kMaxIdleS));
-    int interval = std::max(1, idle / 3);
-    int probes = 3;
-    ::setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &one, sizeof one);
-    ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle, sizeof idle);
-    ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval, sizeof interval);
-    ::setsockopt(fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
+    os::SetKeepAlive(fd, static_cast<int>(std::min<int64_t>(limits.tcp_keepalive_s, INT32_MAX)));
   }
   auto session = std::make_unique<server::Session>(
       server_->clients().NextId(), server::SessionKind::kResp, server_->clock().WallMs());
@@ -302,7 +290,7 @@ void Listener::Welcome(int fd, bool by_tls, server::ClientPort port) {
   }
   session->identity.local_address = LocalAddress(fd);
   session->identity.fd = fd;
-  session->identity.has_hung_up = &HasHungUp;
+  session->identity.has_hung_up = &os::HasHungUp;
   session->identity.by_tls = by_tls;
   session->identity.port = port;
   if (!session->identity.by_sentinel_port())

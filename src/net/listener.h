@@ -34,8 +34,6 @@ void RemoveUnusedSocket(const std::string& path);
 // Replaces such a socket, because it outlives a node that is killed.
 Result<int> OpenUnixSocket(const std::string& path, mode_t mode, int backlog);
 
-// Whether the peer has closed the connection or its sending half, even if input is unread.
-bool HasHungUp(int fd);
 // Closes the connections that wait to be accepted.
 void DropAcceptQueue(int listening_fd);
 

@@ -5,7 +5,6 @@
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
-#include <poll.h>
 #include <strings.h>
 
 #include <algorithm>
@@ -18,6 +17,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/os/sockets.h"
 #include "config/settings.h"
 #include "machine/membership_change.h"
 
@@ -138,8 +138,7 @@ void TlsStream::Break(int ssl_error) {
 TlsStream::Handshake TlsStream::ShakeHands() {
   // A client that has given up cannot finish the handshake, and a signature for it would only delay
   // those that still wait.
-  pollfd left = {fd_, POLLRDHUP, 0};
-  if (!std::exchange(begun_, true) && ::poll(&left, 1, 0) > 0) return Handshake::kFailed;
+  if (!std::exchange(begun_, true) && os::HasHungUp(fd_)) return Handshake::kFailed;
   Begin();
   const int result = SSL_do_handshake(ssl_.get());
   if (result == 1) {

@@ -21,10 +21,11 @@ bool Input::Fill(uint64_t size) {
   if (filled > 0) std::memmove(buffer_.data(), unread_.data(), filled);
   while (filled < size) {
     if (filled == buffer_.size()) {
-      buffer_.resize(std::max(std::min(kBufferBytes, size_), std::min(2 * filled, size)));
+      buffer_.resize(
+          std::max(std::min<size_t>(kBufferBytes, size_), std::min<size_t>(2 * filled, size)));
     }
     const Result<size_t> read =
-        source_(buffer_.data() + filled, std::min(buffer_.size() - filled, size_ - end_));
+        source_(buffer_.data() + filled, std::min<size_t>(buffer_.size() - filled, size_ - end_));
     source_status_ = read.status();
     if (!read.ok() || *read == 0) break;
     filled += *read;
@@ -42,7 +43,7 @@ uint64_t Input::Checksum() const {
 
 bool Input::Skip(uint64_t size) {
   for (std::string_view bytes; size > 0; size -= bytes.size()) {
-    if (!Take(std::min(size, kBufferBytes), &bytes)) return false;
+    if (!Take(std::min<uint64_t>(size, kBufferBytes), &bytes)) return false;
   }
   return true;
 }

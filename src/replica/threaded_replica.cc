@@ -1,13 +1,11 @@
 #include "replica/threaded_replica.h"
 
-#include <sys/prctl.h>
-
 #include <algorithm>
 #include <atomic>
-#include <thread>
 #include <utility>
 #include <variant>
 
+#include "base/os/thread.h"
 #include "base/queue_bytes.h"
 #include "base/strand.h"
 #include "disk/damage.h"
@@ -258,7 +256,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     worker_.Start();
     log_role_.Start();
     apply_role_.Start(replies_.lanes());
-    raft_thread_ = std::thread([this] { RaftMain(); });
+    raft_thread_ = os::Thread([this] { RaftMain(); });
     jobs_.Start();
     for (Part* part : parts_) part->Start();
     return Status::Ok();
@@ -287,7 +285,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
       driver().Abandon();
       transport_->Stop();
     });
-    raft_thread_.join();
+    raft_thread_.Join();
     worker_.Stop();
     log_role_.Stop();
     apply_role_.Stop();
@@ -377,7 +375,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   }
 
   void RaftMain() {
-    prctl(PR_SET_NAME, "raft");
+    os::NameThread("raft");
     transport_->Run(&role_);
     raft_.Close();
     raft_.Enter();
@@ -607,7 +605,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   std::atomic<bool> active_expire_;
   std::atomic<bool> leads_{false};
 
-  std::thread raft_thread_;
+  os::Thread raft_thread_;
 };
 
 }  // namespace

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/check.h"
+#include "base/os/pages.h"
 
 namespace metastore::script {
 namespace {
@@ -76,7 +77,7 @@ bool ArenaSpace::Map(uint64_t bytes) {
 void ArenaSpace::Shrink(uint64_t kept_bytes, uint64_t used_bytes) {
   CHECK_LT(kept_bytes, used_bytes);
   if (reserved_) {
-    CHECK_EQ(::madvise(base_ + kept_bytes, used_bytes - kept_bytes, MADV_DONTNEED), 0);
+    CHECK(os::DiscardPages(base_ + kept_bytes, used_bytes - kept_bytes));
     return;
   }
   CHECK_EQ(::munmap(base_ + kept_bytes, mapped_bytes_ - kept_bytes), 0);

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "base/heap_gate.h"
 #include "base/memory_budget.h"
+#include "base/os/heap_gate.h"
 #include "base/unwind.h"
 #include "script/arena.h"
 

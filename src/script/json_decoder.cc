@@ -8,6 +8,7 @@
 #include "script/arena.h"
 #include "script/arena_vector.h"
 #include "script/json_codec.h"
+#include "script/lua_work.h"
 
 namespace metastore::script {
 namespace {
@@ -116,7 +117,7 @@ class Decoder {
   void Open(bool array) {
     open_.push_back({array, 0});
     const int depth = static_cast<int>(open_.size());
-    if (depth > settings_.decode_max_depth || !lua_checkstack(lua_, 2)) {
+    if (depth > settings_.decode_max_depth || !CheckStack(lua_, 2)) {
       luaL_error(lua_, "Found too many nested data structures (%d) at character %d", depth,
                  static_cast<int>(at_));
     }

@@ -9,6 +9,7 @@
 #include "script/arena.h"
 #include "script/arena_vector.h"
 #include "script/json_codec.h"
+#include "script/lua_work.h"
 
 namespace metastore::script {
 namespace {
@@ -66,7 +67,7 @@ class Encoder {
 
   void Open() {
     const int depth = static_cast<int>(open_.size()) + 1;
-    if (depth > settings_.encode_max_depth || !lua_checkstack(lua_, 3)) {
+    if (depth > settings_.encode_max_depth || !CheckStack(lua_, 3)) {
       luaL_error(lua_, "Cannot serialise, excessive nesting (%d)", depth);
     }
     const int length = ArrayLength();

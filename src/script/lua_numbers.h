@@ -1,8 +1,13 @@
 // Makes Lua compute as Debian's x86-64 build does. mk/lua.mk compiles Lua with this header as its
-// LUA_USER_H on other processors; the server's own sources do not include it.
+// LUA_USER_H on other processors and systems; the server's own sources do not include it.
 #pragma once
 
 #include <cmath>
+#include <cstdio>
+#include <cstdlib>
+#include <cstring>
+#include <string>
+#include <type_traits>
 
 #include "base/algorithms/x86_numbers.h"
 
@@ -39,12 +44,35 @@ inline double Scale(Operands x) { return std::ldexp(x.first, static_cast<int>(x.
 struct FormatArgument {
   explicit operator double() const { return value; }
   explicit operator int32_t() const { return x86::ToInt32(value); }
-  explicit operator int64_t() const { return x86::ToInt64(value); }
-  explicit operator uint64_t() const { return x86::ToUint64(value); }
+  explicit operator long() const { return x86::ToInt64(value); }
+  explicit operator unsigned long() const { return x86::ToUint64(value); }
   double value;
 };
 
+// sprintf for one conversion. Not every C library prints the sign of a NaN.
+template <class Value>
+int Print(char* out, const char* format, Value value) {
+  if constexpr (std::is_same_v<Value, double>) {
+    if (std::isnan(value)) {
+      const std::string flags(format + 1, std::strspn(format + 1, "-+ #0"));
+      const int width = std::atoi(format + 1 + flags.size());
+      const auto has = [&](char flag) { return flags.find(flag) != std::string::npos; };
+      std::string word = std::signbit(value) ? "-" : has('+') ? "+" : has(' ') ? " " : "";
+      word += format[std::strlen(format) - 1] <= 'Z' ? "NAN" : "nan";
+      return std::sprintf(out, "%*s", has('-') ? -width : width, word.c_str());
+    }
+  }
+  return std::sprintf(out, format, value);
+}
+
 }  // namespace metastore::lua_numbers
+
+// It is BUFSIZ, and decides how much memory the string functions take.
+#undef LUAL_BUFFERSIZE
+#define LUAL_BUFFERSIZE 8192
+
+#undef lua_number2str
+#define lua_number2str(out, x) metastore::lua_numbers::Print(out, LUA_NUMBER_FMT, x)
 
 #undef luai_numadd
 #undef luai_numsub
@@ -67,6 +95,8 @@ struct FormatArgument {
 #endif
 
 #ifdef lstrlib_c
+#undef sprintf
+#define sprintf metastore::lua_numbers::Print
 #define luaL_checknumber(lua, index) \
   (metastore::lua_numbers::FormatArgument{luaL_checknumber(lua, index)})
 #endif

@@ -10,6 +10,7 @@
 #include <new>
 #include <string_view>
 
+#include "base/algorithms/elementary.h"
 #include "script/arena.h"
 
 namespace metastore::script {
@@ -266,28 +267,25 @@ bool CountsWorkOf(lua_State* lua) {
 // In the place of Lua's own, by their names as the compiler mangles them.
 extern "C" {
 
-String* __real__Z12luaS_newlstrP9lua_StatePKcm(lua_State* lua, const char* text, size_t size);
-const Value* __real__Z8luaH_getP5TablePK10lua_TValue(Table* table, const Value* key);
-const Value* __real__Z11luaH_getnumP5Tablei(Table* table, int key);
-const Value* __real__Z11luaH_getstrP5TableP7TString(Table* table, String* key);
-Value* __real__Z8luaH_setP9lua_StateP5TablePK10lua_TValue(lua_State* lua, Table* table,
-                                                          const Value* key);
-Value* __real__Z11luaH_setnumP9lua_StateP5Tablei(lua_State* lua, Table* table, int key);
-Value* __real__Z11luaH_setstrP9lua_StateP5TableP7TString(lua_State* lua, Table* table, String* key);
-int __real__Z9luaH_nextP9lua_StateP5TableP10lua_TValue(lua_State* lua, Table* table, Value* key);
-int __real__Z12luaD_precallP9lua_StateP10lua_TValuei(lua_State* lua, Value* function, int results);
-int __real__Z9luaH_getnP5Table(Table* table);
-void __real__Z9luaD_callP9lua_StateP10lua_TValuei(lua_State* lua, Value* function, int results);
-lua_State* __real__Z14luaE_newthreadP9lua_State(lua_State* lua);
-int __real_lua_checkstack(lua_State* lua, int size);
+String* _Z12luaS_newlstrP9lua_StatePKcm(lua_State* lua, const char* text, size_t size);
+const Value* _Z8luaH_getP5TablePK10lua_TValue(Table* table, const Value* key);
+const Value* _Z11luaH_getnumP5Tablei(Table* table, int key);
+const Value* _Z11luaH_getstrP5TableP7TString(Table* table, String* key);
+Value* _Z8luaH_setP9lua_StateP5TablePK10lua_TValue(lua_State* lua, Table* table, const Value* key);
+Value* _Z11luaH_setnumP9lua_StateP5Tablei(lua_State* lua, Table* table, int key);
+Value* _Z11luaH_setstrP9lua_StateP5TableP7TString(lua_State* lua, Table* table, String* key);
+int _Z9luaH_nextP9lua_StateP5TableP10lua_TValue(lua_State* lua, Table* table, Value* key);
+int _Z12luaD_precallP9lua_StateP10lua_TValuei(lua_State* lua, Value* function, int results);
+int _Z9luaH_getnP5Table(Table* table);
+void _Z9luaD_callP9lua_StateP10lua_TValuei(lua_State* lua, Value* function, int results);
+lua_State* _Z14luaE_newthreadP9lua_State(lua_State* lua);
 int _Z20luaD_rawrunprotectedP9lua_StatePFvS0_PvES1_(lua_State* lua, void (*run)(lua_State*, void*),
                                                     void* data);
-void* __real__Z14luaF_findupvalP9lua_StateP10lua_TValue(lua_State* lua, Value* variable);
-void __real__Z11luaK_concatP9FuncStatePii(Compiler* compiler, int* list, int jump);
-void __real__Z10luaK_infixP9FuncState6BinOprP7expdesc(Compiler* compiler, int operation,
-                                                      Expression* left);
-[[noreturn]] void __real__Z10luaD_throwP9lua_Statei(lua_State* lua, int status);
-int __real__Z10luaO_str2dPKcPd(const char* text, double* number);
+void* _Z14luaF_findupvalP9lua_StateP10lua_TValue(lua_State* lua, Value* variable);
+void _Z11luaK_concatP9FuncStatePii(Compiler* compiler, int* list, int jump);
+void _Z10luaK_infixP9FuncState6BinOprP7expdesc(Compiler* compiler, int operation, Expression* left);
+[[noreturn]] void _Z10luaD_throwP9lua_Statei(lua_State* lua, int status);
+int _Z10luaO_str2dPKcPd(const char* text, double* number);
 
 void* _Z13luaM_realloc_P9lua_StatePvmm(lua_State* lua, void* block, size_t old_size, size_t size);
 void _Z11luaS_resizeP9lua_Statei(lua_State* lua, int bucket_count);
@@ -318,10 +316,10 @@ static String* InternLong(lua_State* lua, std::string_view text) {
 }
 
 // Makes a string, or finds the one that has the same bytes.
-String* __wrap__Z12luaS_newlstrP9lua_StatePKcm(lua_State* lua, const char* text, size_t size) {
+String* hook__Z12luaS_newlstrP9lua_StatePKcm(lua_State* lua, const char* text, size_t size) {
   String* string = size >= kLongStringBytes && Arena::Holding(lua).hashes_whole_strings
                        ? InternLong(lua, {text, size})
-                       : __real__Z12luaS_newlstrP9lua_StatePKcm(lua, text, size);
+                       : _Z12luaS_newlstrP9lua_StatePKcm(lua, text, size);
   const Object* chained = ChainOf(lua, *string);
   // A new one stands in front, and has been compared with all others.
   if (IsSame(chained, string)) chained = chained->next;
@@ -331,8 +329,8 @@ String* __wrap__Z12luaS_newlstrP9lua_StatePKcm(lua_State* lua, const char* text,
   return string;
 }
 
-const Value* __wrap__Z8luaH_getP5TablePK10lua_TValue(Table* table, const Value* key) {
-  const Value* found = __real__Z8luaH_getP5TablePK10lua_TValue(table, key);
+const Value* hook__Z8luaH_getP5TablePK10lua_TValue(Table* table, const Value* key) {
+  const Value* found = _Z8luaH_getP5TablePK10lua_TValue(table, key);
   // Names of fields and globals, mostly, which stand first in their chains.
   if (key->type == LUA_TSTRING && found->type != LUA_TNIL &&
       found == &FirstNode(*table, *key)->value) {
@@ -341,41 +339,40 @@ const Value* __wrap__Z8luaH_getP5TablePK10lua_TValue(Table* table, const Value* 
   ChargeLookup(*table, *key, found);
   return found;
 }
-const Value* __wrap__Z11luaH_getnumP5Tablei(Table* table, int key) {
-  const Value* found = __real__Z11luaH_getnumP5Tablei(table, key);
+const Value* hook__Z11luaH_getnumP5Tablei(Table* table, int key) {
+  const Value* found = _Z11luaH_getnumP5Tablei(table, key);
   ChargeLookup(*table, KeyOf(key), found);
   return found;
 }
-const Value* __wrap__Z11luaH_getstrP5TableP7TString(Table* table, String* key) {
-  const Value* found = __real__Z11luaH_getstrP5TableP7TString(table, key);
+const Value* hook__Z11luaH_getstrP5TableP7TString(Table* table, String* key) {
+  const Value* found = _Z11luaH_getstrP5TableP7TString(table, key);
   ChargeLookup(*table, KeyOf(key), found);
   return found;
 }
-Value* __wrap__Z8luaH_setP9lua_StateP5TablePK10lua_TValue(lua_State* lua, Table* table,
-                                                          const Value* key) {
+Value* hook__Z8luaH_setP9lua_StateP5TablePK10lua_TValue(lua_State* lua, Table* table,
+                                                        const Value* key) {
   const Node* nodes = table->nodes;
   return ChargeAddition(*table, *key, nodes,
-                        __real__Z8luaH_setP9lua_StateP5TablePK10lua_TValue(lua, table, key));
+                        _Z8luaH_setP9lua_StateP5TablePK10lua_TValue(lua, table, key));
 }
-Value* __wrap__Z11luaH_setnumP9lua_StateP5Tablei(lua_State* lua, Table* table, int key) {
+Value* hook__Z11luaH_setnumP9lua_StateP5Tablei(lua_State* lua, Table* table, int key) {
   const Node* nodes = table->nodes;
   return ChargeAddition(*table, KeyOf(key), nodes,
-                        __real__Z11luaH_setnumP9lua_StateP5Tablei(lua, table, key));
+                        _Z11luaH_setnumP9lua_StateP5Tablei(lua, table, key));
 }
-Value* __wrap__Z11luaH_setstrP9lua_StateP5TableP7TString(lua_State* lua, Table* table,
-                                                         String* key) {
+Value* hook__Z11luaH_setstrP9lua_StateP5TableP7TString(lua_State* lua, Table* table, String* key) {
   const Node* nodes = table->nodes;
   return ChargeAddition(*table, KeyOf(key), nodes,
-                        __real__Z11luaH_setstrP9lua_StateP5TableP7TString(lua, table, key));
+                        _Z11luaH_setstrP9lua_StateP5TableP7TString(lua, table, key));
 }
 
 // Looks for the next slot that has a value.
-int __wrap__Z9luaH_nextP9lua_StateP5TableP10lua_TValue(lua_State* lua, Table* table, Value* key) {
+int hook__Z9luaH_nextP9lua_StateP5TableP10lua_TValue(lua_State* lua, Table* table, Value* key) {
   const size_t array_size = static_cast<size_t>(table->array_size);
   const size_t end = array_size + NodeCount(*table);
   size_t slot = 0;
   if (key->type != LUA_TNIL) {
-    const Value* last = __wrap__Z8luaH_getP5TablePK10lua_TValue(table, key);
+    const Value* last = hook__Z8luaH_getP5TablePK10lua_TValue(table, key);
     if (IsInArray(*table, last)) {
       slot = static_cast<size_t>(last - table->array) + 1;
     } else {
@@ -393,16 +390,16 @@ int __wrap__Z9luaH_nextP9lua_StateP5TableP10lua_TValue(lua_State* lua, Table* ta
     while (slot < end && table->nodes[slot - array_size].value.type == LUA_TNIL) ++slot;
   }
   ChargeIn(lua, (slot - first) / kLinksPerStep);
-  return __real__Z9luaH_nextP9lua_StateP5TableP10lua_TValue(lua, table, key);
+  return _Z9luaH_nextP9lua_StateP5TableP10lua_TValue(lua, table, key);
 }
 
 // The border that `#` finds. Where it meets keys up to the largest number it tries each from 1 on.
-int __wrap__Z9luaH_getnP5Table(Table* table) {
-  const int border = __real__Z9luaH_getnP5Table(table);
+int hook__Z9luaH_getnP5Table(Table* table) {
+  const int border = _Z9luaH_getnP5Table(table);
   if (table->array_size > 0 && table->array[table->array_size - 1].type == LUA_TNIL) return border;
   int64_t key = int64_t{table->array_size} + 1;
   while (key <= INT_MAX &&
-         __wrap__Z11luaH_getnumP5Tablei(table, static_cast<int>(key))->type != LUA_TNIL) {
+         hook__Z11luaH_getnumP5Tablei(table, static_cast<int>(key))->type != LUA_TNIL) {
     key *= 2;
   }
   if (key > INT_MAX) ChargeAt(table, static_cast<size_t>(border));
@@ -410,46 +407,46 @@ int __wrap__Z9luaH_getnP5Table(Table* table) {
 }
 
 // Calls by instructions. Arguments are moved for a function that takes any number of them.
-int __wrap__Z12luaD_precallP9lua_StateP10lua_TValuei(lua_State* lua, Value* function, int results) {
+int hook__Z12luaD_precallP9lua_StateP10lua_TValuei(lua_State* lua, Value* function, int results) {
   ChargeIn(lua, static_cast<size_t>(StateOf(lua).top - function) / kValuesPerStep);
-  return __real__Z12luaD_precallP9lua_StateP10lua_TValuei(lua, function, results);
+  return _Z12luaD_precallP9lua_StateP10lua_TValuei(lua, function, results);
 }
 // Calls by functions of C, as often as they like.
-void __wrap__Z9luaD_callP9lua_StateP10lua_TValuei(lua_State* lua, Value* function, int results) {
+void hook__Z9luaD_callP9lua_StateP10lua_TValuei(lua_State* lua, Value* function, int results) {
   ChargeIn(lua, 1 + static_cast<size_t>(StateOf(lua).top - function) / kValuesPerStep);
-  __real__Z9luaD_callP9lua_StateP10lua_TValuei(lua, function, results);
+  _Z9luaD_callP9lua_StateP10lua_TValuei(lua, function, results);
 }
 
 // A coroutine has a count of instructions of its own, and may end before that is looked at.
-lua_State* __wrap__Z14luaE_newthreadP9lua_State(lua_State* lua) {
+lua_State* hook__Z14luaE_newthreadP9lua_State(lua_State* lua) {
   ChargeIn(lua, kStepsPerCoroutine);
-  lua_State* created = __real__Z14luaE_newthreadP9lua_State(lua);
+  lua_State* created = _Z14luaE_newthreadP9lua_State(lua);
   lua_sethook(created, lua_gethook(lua), LUA_MASKCOUNT, kStepsPerCoroutine);
   return created;
 }
 
 // What a new function has of a variable outside of it, which is looked for among all those that
 // functions have.
-void* __wrap__Z14luaF_findupvalP9lua_StateP10lua_TValue(lua_State* lua, Value* variable) {
+void* hook__Z14luaF_findupvalP9lua_StateP10lua_TValue(lua_State* lua, Value* variable) {
   ChargeIn(lua, kStepsPerUpvalue);
-  return __real__Z14luaF_findupvalP9lua_StateP10lua_TValue(lua, variable);
+  return _Z14luaF_findupvalP9lua_StateP10lua_TValue(lua, variable);
 }
 
 // Jumps to one place: of all `break`s of a loop, all `elseif`s, all parts of an `and` or `or`.
-void __wrap__Z11luaK_concatP9FuncStatePii(Compiler* compiler, int* list, int jump) {
+void hook__Z11luaK_concatP9FuncStatePii(Compiler* compiler, int* list, int jump) {
   ChargeJumps(*compiler, *list);
-  __real__Z11luaK_concatP9FuncStatePii(compiler, list, jump);
+  _Z11luaK_concatP9FuncStatePii(compiler, list, jump);
 }
-void __wrap__Z10luaK_infixP9FuncState6BinOprP7expdesc(Compiler* compiler, int operation,
-                                                      Expression* left) {
+void hook__Z10luaK_infixP9FuncState6BinOprP7expdesc(Compiler* compiler, int operation,
+                                                    Expression* left) {
   ChargeJumps(*compiler, left->jumps_if_true);
   ChargeJumps(*compiler, left->jumps_if_false);
-  __real__Z10luaK_infixP9FuncState6BinOprP7expdesc(compiler, operation, left);
+  _Z10luaK_infixP9FuncState6BinOprP7expdesc(compiler, operation, left);
 }
 
 // coroutine.resume asks for the stack of a coroutine that does not run, where Lua has nobody to
 // tell that there is no memory, and would end the process.
-int __wrap_lua_checkstack(lua_State* lua, int size) {
+int hook_lua_checkstack(lua_State* lua, int size) {
   struct Request {
     int size;
     int granted;
@@ -457,8 +454,8 @@ int __wrap_lua_checkstack(lua_State* lua, int size) {
   Request request = {size, 0};
   const auto grow = [](lua_State* inner, void* data) {
     Request& wanted = *static_cast<Request*>(data);
-    wanted.granted = __real_lua_checkstack(inner, wanted.size);
-    __real_lua_checkstack(inner, 2);  // for the message, should it not start
+    wanted.granted = lua_checkstack(inner, wanted.size);
+    lua_checkstack(inner, 2);  // for the message, should it not start
   };
   return _Z20luaD_rawrunprotectedP9lua_StatePFvS0_PvES1_(lua, grow, &request) == 0 &&
                  request.granted != 0
@@ -467,19 +464,19 @@ int __wrap_lua_checkstack(lua_State* lua, int size) {
 }
 
 // To name what an error was about, Lua has gone through its function from the beginning.
-void __wrap__Z10luaD_throwP9lua_Statei(lua_State* lua, int status) {
+void hook__Z10luaD_throwP9lua_Statei(lua_State* lua, int status) {
   ChargeIn(lua, kStepsPerError + Arena::Holding(lua).longest_text() / kBytesPerStep);
-  __real__Z10luaD_throwP9lua_Statei(lua, status);
+  _Z10luaD_throwP9lua_Statei(lua, status);
 }
 
 // Both are given Lua's strings, whose bytes end with a 0, and are not worth waiting for when the
 // script will be stopped at its next instructions.
-int __wrap__Z10luaO_str2dPKcPd(const char* text, double* number) {
+int hook__Z10luaO_str2dPKcPd(const char* text, double* number) {
   if (!ChargeAt(text, 1 + std::strlen(text))) return 0;
-  return __real__Z10luaO_str2dPKcPd(text, number);
+  return _Z10luaO_str2dPKcPd(text, number);
 }
 // Of bytes, wherever the process runs.
-int __wrap_strcoll(const char* a, const char* b) {
+int hook_strcoll(const char* a, const char* b) {
   constexpr size_t kPiece = 64;
   for (;; a += kPiece, b += kPiece) {
     // One at least: Lua comes here once for each 0 within the strings.
@@ -489,8 +486,13 @@ int __wrap_strcoll(const char* a, const char* b) {
   }
 }
 
+// The last bits of the C library's result depend on the processor.
+double hook_pow(double x, double y) { return Power(x, y); }
+
 }  // extern "C"
 
-void ThrowOutOfMemory(lua_State* lua) { __real__Z10luaD_throwP9lua_Statei(lua, LUA_ERRMEM); }
+bool CheckStack(lua_State* lua, int size) { return hook_lua_checkstack(lua, size) != 0; }
+
+void ThrowOutOfMemory(lua_State* lua) { _Z10luaD_throwP9lua_Statei(lua, LUA_ERRMEM); }
 
 }  // namespace metastore::script

@@ -9,6 +9,7 @@
 #include "script/arena.h"
 #include "script/arena_vector.h"
 #include "script/libraries.h"
+#include "script/lua_work.h"
 
 namespace metastore::script {
 namespace {
@@ -144,7 +145,7 @@ class Packer {
 int Pack(lua_State* lua) {
   const int count = lua_gettop(lua);
   if (count == 0) return luaL_argerror(lua, 0, "MessagePack pack needs input.");
-  if (!lua_checkstack(lua, count)) {
+  if (!CheckStack(lua, count)) {
     return luaL_argerror(lua, 0, "Too many arguments for MessagePack pack.");
   }
   Packer packer(lua);

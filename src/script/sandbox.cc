@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "script/interface.h"
+#include "script/lua_work.h"
 
 namespace metastore::script {
 namespace {
@@ -119,7 +120,7 @@ int Unpack(lua_State* lua) {
   // Limited before adding 1, which would wrap around for the widest range.
   const uint64_t span = static_cast<uint64_t>(last) - static_cast<uint64_t>(first);
   const uint64_t count = std::min<uint64_t>(span, LUAI_MAXCSTACK) + 1;
-  if (count >= LUAI_MAXCSTACK || lua_checkstack(lua, static_cast<int>(count)) == 0) {
+  if (count >= LUAI_MAXCSTACK || !CheckStack(lua, static_cast<int>(count))) {
     return luaL_error(lua, "too many results to unpack");
   }
   Charge(lua, count);

@@ -10,6 +10,7 @@
 #include "base/check.h"
 #include "base/memory_budget.h"
 #include "script/arena.h"
+#include "script/lua_work.h"
 
 namespace metastore::script {
 namespace {
@@ -228,7 +229,7 @@ class ValueWriter {
   }
 
   void WriteTable() {
-    if (lua_checkstack(lua_, 4) == 0) return reply_.Error("ERR reached lua stack limit");
+    if (!CheckStack(lua_, 4)) return reply_.Error("ERR reached lua stack limit");
     if (Has("err", LUA_TSTRING)) {
       MemoryBudget::Hold(MemoryBudget::kReplyCopies * lua_objlen(lua_, -1));
       reply_.Error(Text());

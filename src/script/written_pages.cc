@@ -12,6 +12,7 @@
 #include <numeric>
 
 #include "base/check.h"
+#include "base/os/process.h"
 
 namespace metastore::script {
 namespace {
@@ -37,7 +38,7 @@ struct WatchedRange {
 };
 
 std::array<WatchedRange, WrittenPages::kMaxRanges> watched_ranges;
-struct sigaction previous_fault_action;
+std::array<struct sigaction, NSIG> previous_actions;
 
 }  // namespace
 
@@ -47,12 +48,14 @@ std::unique_ptr<WrittenPages> WrittenPages::Watch(char* base, size_t bytes) {
     struct sigaction action = {};
     action.sa_sigaction = OnFault;
     action.sa_flags = SA_SIGINFO | SA_ONSTACK;
-    CHECK_EQ(::sigaction(SIGSEGV, &action, &previous_fault_action), 0);
+    for (const int signal : os::kProtectionSignals) {
+      CHECK_EQ(::sigaction(signal, &action, &previous_actions[signal]), 0);
+    }
   });
   // A process can inherit a mask that blocks it.
   sigset_t faults;
   sigemptyset(&faults);
-  sigaddset(&faults, SIGSEGV);
+  for (const int signal : os::kProtectionSignals) sigaddset(&faults, signal);
   CHECK_EQ(::pthread_sigmask(SIG_UNBLOCK, &faults, nullptr), 0);
 
   std::unique_ptr<WrittenPages> pages(new WrittenPages(base, bytes));
@@ -128,8 +131,8 @@ void WrittenPages::OnFault(int signal, siginfo_t* info, void* /*context*/) {
       });
   if (!handled) {
     // The instruction runs again, and its fault then ends the process.
-    ::sigaction(signal, &previous_fault_action, nullptr);
-    if (was_sent) static_cast<void>(::raise(signal));
+    ::sigaction(signal, &previous_actions[signal], nullptr);
+    if (was_sent || !os::kKnowsSentSignals) static_cast<void>(::raise(signal));
   }
   errno = saved_errno;
 }

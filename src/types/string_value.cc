@@ -50,7 +50,7 @@ void WriteRows(Txn& txn, const SpreadString& string, uint64_t offset, std::strin
       if (zeros) continue;
       row.clear();
     }
-    row.resize(std::max(row.size(), at + part.size()), '\0');
+    row.resize(std::max<size_t>(row.size(), at + part.size()), '\0');
     std::copy(part.begin(), part.end(), row.begin() + static_cast<ptrdiff_t>(at));
     txn.Put(Family::kData, key, std::move(row));
   }
@@ -63,7 +63,7 @@ void VisitRows(const View& view, const SpreadString& string, uint64_t offset, ui
   const auto take = [&](uint64_t number, std::string_view row) {
     const uint64_t begin = number * string.row_bytes;
     const uint64_t from = std::max(begin, offset);
-    const uint64_t end = std::min(begin + row.size(), offset + count);
+    const uint64_t end = std::min<uint64_t>(begin + row.size(), offset + count);
     if (from < end) visit(from, row.substr(from - begin, end - from));
   };
   const uint64_t first = offset / string.row_bytes;
@@ -186,7 +186,8 @@ void String::Visit(const PieceVisitor& visit) {
   static constexpr char kZeros[4096] = {};
   uint64_t at = 0;
   const auto visit_from = [&](uint64_t from, std::string_view bytes) {
-    for (; at < from; at += sizeof kZeros) visit(at, {kZeros, std::min(sizeof kZeros, from - at)});
+    for (; at < from; at += sizeof kZeros)
+      visit(at, {kZeros, std::min<size_t>(sizeof kZeros, from - at)});
     visit(from, bytes);
     at = from + bytes.size();
   };
@@ -306,7 +307,7 @@ void WritableString::Write(uint64_t offset, std::string_view bytes) {
   GrowTo(offset + bytes.size());
   if (is_spread() && IsInOpenRow(offset, bytes.size())) {
     const uint64_t at = offset % spread_.row_bytes;
-    row_.resize(std::max(row_.size(), at + bytes.size()), '\0');
+    row_.resize(std::max<size_t>(row_.size(), at + bytes.size()), '\0');
     row_.replace(at, bytes.size(), bytes);
     row_changed_ = true;
   } else if (is_spread()) {

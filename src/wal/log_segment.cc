@@ -10,6 +10,7 @@
 #include "base/algorithms/crc32c.h"
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/os/files.h"
 #include "disk/file.h"
 
 namespace metastore::engine {
@@ -281,7 +282,7 @@ Result<uint32_t> SectorWriter::Finish(const std::function<uint64_t(uint64_t end)
 Status PayloadReader::Read(uint64_t at, size_t size, char* out) {
   if (TryRead(at, size, out).ok()) return Status::Ok();
   // The fault may be in the page cache, or in a sector that was only read ahead.
-  ::posix_fadvise(fd_, 0, 0, POSIX_FADV_DONTNEED);
+  os::Advise(fd_, os::Advice::kDropCached);
   buffer_.clear();
   buffer_bytes_ = kSectorBytes;
   return TryRead(at, size, out);

@@ -25,6 +25,7 @@
 #include "base/log.h"
 #include "base/memory.h"
 #include "base/mutex.h"
+#include "base/os/files.h"
 #include "disk/damage.h"
 #include "disk/file.h"
 #include "disk/layout.h"
@@ -197,7 +198,7 @@ bool IsMissingOrShort(const std::string& path, uint64_t bytes) {
 }
 
 Status Sync(const Segment& segment) {
-  if (::fdatasync(segment.fd) == 0) return Status::Ok();
+  if (os::SyncData(segment.fd)) return Status::Ok();
   return ErrnoStatus("sync the Raft log", segment.path, errno);
 }
 

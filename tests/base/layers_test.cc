@@ -317,6 +317,51 @@ TEST(LayersTest, NoTwoFoldersOfTheServerIncludeEachOther) {
   }
 }
 
+// The lines outside base/os that use what only some systems have, or start a thread with the
+// system's default stack.
+std::vector<std::string> SystemNames(const Sources& sources) {
+  const std::regex call(
+      R"re(\b(prctl|accept4|pipe2|eventfd\w*|f(data)?sync|preadv2|posix_fadvise|readahead|madvise)re"
+      R"re(|mallctl|sigtimedwait|getrandom|fallocate|sync_file_range|tgkill|close_range|gettid)re"
+      R"re(|pthread_getcpuclockid|sched_getaffinity|strptime|_Find_\w+)\()re");
+  const std::regex name(
+      R"re(\b(SOCK_(CLOEXEC|NONBLOCK)|POLLRDHUP|O_(DIRECT|PATH|TMPFILE)|MAP_STACK|EUCLEAN|environ)re"
+      R"re(|TCP_(USER_TIMEOUT|KEEPIDLE)|CLOCK_BOOTTIME|st_[acm]tim|ru_maxrss|__wrap_\w+|__linux__)re"
+      R"re(|__APPLE__|METASTORE_LINUX)\b|"/(proc|sys)/|<(linux|mach|jemalloc)/|std::j?thread[ (;>&])re");
+  std::vector<std::string> found;
+  for (const auto& [path, text] : sources) {
+    std::istringstream lines(text);
+    for (std::string line; !path.starts_with("base/os/") && std::getline(lines, line);) {
+      line.resize(std::min(line.size(), line.find("// ")));
+      if (std::regex_search(line, call) || std::regex_search(line, name)) {
+        found.emplace_back(path).append(": ").append(line);
+      }
+    }
+  }
+  return found;
+}
+
+TEST(LayersTest, OnlyTheSystemLayerUsesNamesOfOneSystem) {
+  EXPECT_EQ(SystemNames(ReadSources()), std::vector<std::string>{}) << "use base/os";
+  for (const char* line : {"::fsync(fd)", "std::thread thread_;", "open(\"/proc/self/exe\")"}) {
+    EXPECT_EQ(SystemNames({{"a.cc", line}}).size(), 1u) << line;
+  }
+}
+
+TEST(LayersTest, LittleCodeIsForMacOsAlone) {
+  int count = 0;
+  for (const auto& [path, text] : ReadSources()) {
+    std::istringstream lines(text);
+    bool is_inside = false;
+    for (std::string line; std::getline(lines, line); count += is_inside) {
+      if (line == "#ifdef __APPLE__") is_inside = true;
+      if (line == "#else" || line == "#endif") is_inside = false;
+    }
+  }
+  EXPECT_GT(count, 0);
+  EXPECT_LT(count, 150) << "it has never been run";
+}
+
 TEST(LayersTest, AComparisonOfACommandNameIsFound) {
   for (const char* line :
        {"command->full_name == kMulti", "(*spec)->name != kDelete",

@@ -2,7 +2,12 @@
 // command-memory and with empty caches. It bounds the allocations, the steps and the serial reads.
 #include <fmt/core.h>
 #include <gtest/gtest.h>
+#ifdef __APPLE__
+#include <malloc/malloc.h>
+#define malloc_usable_size malloc_size
+#else
 #include <malloc.h>
+#endif
 
 #include <algorithm>
 #include <cstdlib>

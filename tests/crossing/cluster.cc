@@ -7,6 +7,7 @@
 #include <array>
 #include <sstream>
 
+#include "base/os/sockets.h"
 #include "features/sharding/state/move_source.h"
 #include "machine/settings_item.h"
 #include "machine/shards/move_requests.h"
@@ -166,8 +167,9 @@ int64_t Cluster::Read(const Line& line) {
 }
 
 Client::Client(Cluster* cluster, bool uses_http)
-    : cluster_(*cluster), fd_(socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0)) {
-  sockaddr_un address = {.sun_family = AF_UNIX, .sun_path = {}};
+    : cluster_(*cluster), fd_(os::OpenSocket(AF_UNIX)) {
+  sockaddr_un address = {};
+  address.sun_family = AF_UNIX;
   if (uses_http) http_.emplace();
   cluster->front().path(uses_http).copy(address.sun_path, sizeof address.sun_path - 1);
   CHECK_EQ(connect(fd_, reinterpret_cast<sockaddr*>(&address), sizeof address), 0);

@@ -458,7 +458,7 @@ class Liveness final : public World {
     }
     while (clients.burst > 0 &&
            (clients.in_flight[kLoader] == 0 ||
-            clients.bytes < std::min(max_inflight_bytes_, node.role().window_bytes()))) {
+            clients.bytes < std::min<uint64_t>(max_inflight_bytes_, node.role().window_bytes()))) {
       --clients.burst;
       Ask(node, kLoader);
     }

@@ -16,6 +16,7 @@
 #include <thread>
 #include <vector>
 
+#include "base/os/sockets.h"
 #include "tests/net/node.h"
 #include "tests/support/resp_text.h"
 
@@ -607,7 +608,7 @@ TEST(ListenerTest, AcceptedSocketsSendSmallPiecesAtOnce) {
   const Result<std::vector<int>> listening = OpenListeningSockets({"127.0.0.1"}, &port, 10);
   ASSERT_TRUE(listening.ok());
   Socket client(port);
-  const int accepted = ::accept4(listening->front(), nullptr, nullptr, SOCK_CLOEXEC);
+  const int accepted = os::Accept(listening->front());
   ASSERT_GE(accepted, 0);
   int no_delay = 0;
   socklen_t size = sizeof no_delay;

@@ -15,6 +15,7 @@
 #include <memory>
 #include <string>
 
+#include "base/os/sockets.h"
 #include "config/config.h"
 #include "tests/net/node.h"
 #include "tests/support/fake_clock.h"
@@ -383,7 +384,10 @@ TEST(TlsCredentialsTest, AKeyMayHaveAPassword) {
 
 // Both ends in one thread.
 struct Pair {
-  Pair() { CHECK_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0); }
+  Pair() {
+    CHECK(os::OpenSocketPair(fds));
+    for (const int fd : fds) CHECK_EQ(::fcntl(fd, F_SETFL, O_NONBLOCK), 0);
+  }
   ~Pair() {
     for (int fd : fds) ::close(fd);
   }

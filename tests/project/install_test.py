@@ -136,7 +136,18 @@ class InstallTest(unittest.TestCase):
         commands = make("--dry-run", f"BUILD={self.directory}", "CXXFLAGS=-Os", LDFLAGS="-s",
                         UNITY="").stdout
         self.assertRegex(commands, r"-ffp-contract=off .*-O2 .*-Os ")
-        self.assertRegex(commands, r" -s .*--wrap=strcoll")
+        self.assertRegex(commands, r" -s .*--wrap=XXH3_64bits")
+
+    def test_the_rules_for_macos_need_neither_apt_nor_gnu_tools(self):
+        commands = make("--dry-run", f"BUILD={self.directory}", "SYSTEM=Darwin", "all",
+                        UNITY="").stdout
+        self.assertIn("-D_DARWIN_C_SOURCE", commands)
+        self.assertNotRegex(commands, r"--wrap|--start-group| -l:|jemalloc|-fno-plt")
+        advice = make("SYSTEM=Darwin", "PKG_CONFIG=false", "deps").stdout
+        self.assertRegex(advice, r"brew install .*rocksdb")
+        for script in ("local_cluster.sh", "lua_source.sh", "hook_lua.sh"):
+            self.assertNotRegex((ROOT / "tools" / script).read_text(),
+                                r"/proc|sed -i|realpath|sha256sum|grep -\w*z| -v \w+\[|mapfile")
 
     def test_without_apt_all_missing_libraries_are_listed(self):
         for program in ("nproc", "id", "pkg-config"):

@@ -50,7 +50,7 @@ class RulesTest(ScratchTest):
         commands = re.findall(r".*-fprofile-.*", self.plan("pgo"))
         self.assertGreater(len(commands), 100)
         for command in commands:
-            self.assertRegex(command, "-ffp-contract=off|--wrap=pow")
+            self.assertRegex(command, "-ffp-contract=off|--wrap=XXH3_64bits")
 
     def test_no_folder_is_compiled_a_third_time(self):
         plan = self.plan("pgo", "PGO_FOLDERS=resp")

@@ -29,8 +29,8 @@ uint64_t current_seed = 0;
 void PrintSeedAndLine(const std::string& line) {
   std::fprintf(stderr,
                "%s\nseed %" PRIu64 " fails; the same run again: SEED=%" PRIu64
-               " %s --gtest_filter='RaftSimulatorTest.Invariants*'\n",
-               line.c_str(), current_seed, current_seed, program_invocation_name);
+               " raft_test --gtest_filter='RaftSimulatorTest.Invariants*'\n",
+               line.c_str(), current_seed, current_seed);
 }
 
 uint64_t FromEnvironment(const char* name, uint64_t otherwise) {

@@ -51,6 +51,13 @@ TEST_F(MathTest, FunctionsReturnWhatRedissDo) {
   });
 }
 
+TEST_F(MathTest, ANanIsPrintedWithItsSign) {
+  Check(
+      {{"local a, b = 0 / 0, -(0 / 0) return a .. '', b .. '', "
+        "string.format('%06.2f|%-5G|%+e|% g|%5.1f', a, b, b, b, 1)",
+        R"("-nan", "nan", "  -nan|NAN  |+nan| nan|  1.0")"}});
+}
+
 TEST_F(MathTest, SpecialValuesAreRediss) {
   Check({
       {"return tostring(math.log(-1)), tostring(math.log10(-1)), tostring(math.asin(2)), "

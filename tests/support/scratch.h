@@ -44,7 +44,7 @@ inline std::string Listing(const std::string& directory) {
     auto time = at->last_write_time(error);
     if (error) break;
     lines.push_back(at->path().string() + " " + std::to_string(size) + " " +
-                    std::to_string(time.time_since_epoch().count()) + "\n");
+                    std::to_string(static_cast<int64_t>(time.time_since_epoch().count())) + "\n");
   }
   if (error) return std::string();
   std::sort(lines.begin(), lines.end());

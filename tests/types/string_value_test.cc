@@ -227,13 +227,13 @@ TEST_F(StringValueTest, RandomChangesAgreeWithAStringInMemory) {
           ASSERT_EQ(*AppendString(txn_, 0, "k", bytes), (model += bytes).size());
         } else if (random.OneIn(2)) {
           const uint64_t bit = 8 * place() + random.Uniform(8);
-          model.resize(std::max(model.size(), bit / 8 + 1));
+          model.resize(std::max<size_t>(model.size(), bit / 8 + 1));
           const char mask = static_cast<char>(0x80 >> bit % 8);
           ASSERT_EQ(*SetBit(txn_, 0, "k", bit, true), (model[bit / 8] & mask) != 0);
           model[bit / 8] = static_cast<char>(model[bit / 8] | mask);
         } else {
           const uint64_t at = place();
-          if (!bytes.empty()) model.resize(std::max(model.size(), at + bytes.size()));
+          if (!bytes.empty()) model.resize(std::max<size_t>(model.size(), at + bytes.size()));
           std::copy(bytes.begin(), bytes.end(), model.begin() + static_cast<ptrdiff_t>(at));
           ASSERT_EQ(*OverwriteString(txn_, 0, "k", at, bytes), model.size());
         }
@@ -245,7 +245,7 @@ TEST_F(StringValueTest, RandomChangesAgreeWithAStringInMemory) {
     }
     ASSERT_EQ(found->size(), model.size());
     ASSERT_TRUE(found->Read() == model) << "round " << round;
-    const uint64_t from = std::min(place(), model.size()), count = place();
+    const uint64_t from = std::min<uint64_t>(place(), model.size()), count = place();
     ASSERT_TRUE(found->Read(from, count) == std::string_view(model).substr(from, count));
     for (bool bit : {false, true}) {
       const BitRange range = {static_cast<int64_t>(8 * from + 3), -5, BitUnit::kBit};

@@ -168,5 +168,3 @@ uint64_t MathFingerprint() {
 }
 
 }  // namespace metastore
-
-extern "C" double __wrap_pow(double x, double y) { return metastore::Power(x, y); }

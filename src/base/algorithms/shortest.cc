@@ -155,7 +155,10 @@ char* Print(Decimal number, char* out, char* limit) {
 
 size_t FormatShortest(double value, char* buffer) {
   char* const limit = buffer + kMaxShortestChars;
-  if (value == 0 || !std::isfinite(value)) {
+  if (std::isnan(value)) {  // libraries differ in how they print it
+    return std::string_view(std::signbit(value) ? "-nan" : "nan").copy(buffer, kMaxShortestChars);
+  }
+  if (value == 0 || std::isinf(value)) {
     return static_cast<size_t>(std::to_chars(buffer, limit, value).ptr - buffer);
   }
   char* out = buffer;

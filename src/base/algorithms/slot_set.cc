@@ -1,5 +1,7 @@
 #include "base/algorithms/slot_set.h"
 
+#include <array>
+#include <bit>
 #include <cstdint>
 
 #include "base/coding.h"
@@ -27,8 +29,12 @@ SlotSet& SlotSet::operator-=(const SlotSet& other) {
 
 std::vector<int> SlotSet::Slots() const {
   std::vector<int> slots;
-  for (size_t slot = bits_._Find_first(); slot < bits_.size(); slot = bits_._Find_next(slot)) {
-    slots.push_back(static_cast<int>(slot));
+  // Both C++ libraries store the bits in words, lowest first.
+  const auto words = std::bit_cast<std::array<uint64_t, kSlots / 64>>(bits_);
+  for (int i = 0; i < std::ssize(words); ++i) {
+    for (uint64_t word = words[i]; word != 0; word &= word - 1) {
+      slots.push_back(64 * i + std::countr_zero(word));
+    }
   }
   return slots;
 }

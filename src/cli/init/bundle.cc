@@ -1,6 +1,5 @@
 #include "cli/init/bundle.h"
 
-#include <sys/random.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -15,6 +14,7 @@
 #include <vector>
 
 #include "acl/user.h"
+#include "base/os/process.h"
 #include "base/parse.h"
 #include "base/text/encodings.h"
 #include "cli/init/certificates.h"
@@ -204,7 +204,7 @@ Status WriteBundle(const Plan& plan, const std::string& directory) {
 
 Status MakeSecret(std::string* secret) {
   std::array<unsigned char, kSecretBytes> bytes = {};
-  if (::getrandom(bytes.data(), bytes.size(), 0) != static_cast<ssize_t>(bytes.size())) {
+  if (!os::FillRandom(bytes.data(), bytes.size())) {
     return engine::ErrnoStatus("read", "the system's random source", errno);
   }
   *secret = EncodeHex(bytes);

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/os/sockets.h"
 #include "disk/storage.h"
 #include "net/http_key.h"
 #include "net/http_response.h"
@@ -40,7 +41,7 @@ ProbeResponder::ProbeResponder(const server::Settings& settings, const net::TlsC
       thread_("probes", kAcceptInterval, [this] {
         for (const int listener : listening_.fds) {
           for (int answered = 0; answered < kAnswersPerInterval; ++answered) {
-            const int fd = accept4(listener, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+            const int fd = os::Accept(listener);
             if (fd < 0) break;
             Answer(fd);
             close(fd);

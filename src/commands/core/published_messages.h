@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/charged_bytes.h"
 #include "engine/core/txn.h"
 
 namespace metastore::commands {
@@ -18,7 +19,7 @@ inline constexpr size_t kMaxRelayedBytes = 64 << 20;
 
 struct PublishedMessages {
   struct Message {
-    size_t bytes() const { return sizeof(Message) + channel.size() + text.size(); }
+    size_t bytes() const { return charged_bytes::kPublishedMessage + channel.size() + text.size(); }
     std::string channel;
     std::string text;
   };

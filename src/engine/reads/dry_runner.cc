@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/dry_run.h"
+#include "base/os/thread.h"
 #include "base/unwind.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/txn_impl.h"
@@ -31,12 +32,6 @@ struct Place {
   Family family = Family::kData;
   std::string key = {};
 };
-
-int64_t ThreadCpuNs() {
-  timespec used{};
-  clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
-  return used.tv_sec * int64_t{1'000'000'000} + used.tv_nsec;
-}
 
 }  // namespace
 
@@ -82,7 +77,7 @@ class DryRunner::Misses {
   Misses(Run* run, size_t max_misses) : run_(run), max_misses_(max_misses) {}
 
   void Poll() {
-    const int64_t now_ns = ThreadCpuNs();
+    const int64_t now_ns = os::ThreadCpuNs();
     run_->gain_ns -= now_ns - std::exchange(polled_ns_, now_ns);
     ++run_->progress;
     ended_ = run_->cancelled || run_->gain_ns < -kMaxLossNs;
@@ -136,7 +131,7 @@ class DryRunner::Misses {
 
   Run* const run_;
   const size_t max_misses_;
-  int64_t polled_ns_ = ThreadCpuNs();
+  int64_t polled_ns_ = os::ThreadCpuNs();
   bool ended_ = false;
   uint64_t reads_ = 0;
   int64_t unused_ = 0;

@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <rocksdb/file_system.h>
-#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -14,6 +13,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/os/files.h"
 #include "base/shortcuts.h"
 #include "disk/file.h"
 #include "engine/read_watch.h"
@@ -117,20 +117,20 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
   rocksdb::IOStatus Prefetch(uint64_t offset, size_t n, const rocksdb::IOOptions& /*options*/,
                              rocksdb::IODebugContext* /*dbg*/) override {
     // This is only a hint, and it can block.
-    if (ReadAttempt::current() == nullptr) ::readahead(fd_, static_cast<off_t>(offset), n);
+    if (ReadAttempt::current() == nullptr) os::ReadAhead(fd_, offset, n);
     return rocksdb::IOStatus::OK();
   }
 
   void Hint(AccessPattern pattern) override {
-    if (pattern == kNormal) ::posix_fadvise(fd_, 0, 0, POSIX_FADV_NORMAL);
-    if (pattern == kRandom) ::posix_fadvise(fd_, 0, 0, POSIX_FADV_RANDOM);
-    if (pattern == kSequential) ::posix_fadvise(fd_, 0, 0, POSIX_FADV_SEQUENTIAL);
+    if (pattern == kNormal) os::Advise(fd_, os::Advice::kNormal);
+    if (pattern == kRandom) os::Advise(fd_, os::Advice::kRandom);
+    if (pattern == kSequential) os::Advise(fd_, os::Advice::kSequential);
   }
 
  private:
   // It blocks while the disk's queue is full.
   void StartReading(uint64_t offset, size_t n) const {
-    ::posix_fadvise(fd_, static_cast<off_t>(offset), static_cast<off_t>(n), POSIX_FADV_WILLNEED);
+    os::Advise(fd_, os::Advice::kWillNeed, offset, n);
   }
   // For PretendSlowDisk. Only iterators benefit, because pages are adjacent only by chance.
   bool IsReadAhead(uint64_t offset) const {
@@ -140,8 +140,7 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
   bool ReadFromPageCache(uint64_t offset, size_t n, void* into) const {
     const SteadyClock::time_point start = SteadyClock::now();
     if (start < distrusted_until || pretended_read_ns > 0) return false;
-    const iovec buffer{into, n};
-    const ssize_t got = ::preadv2(fd_, &buffer, 1, static_cast<off_t>(offset), RWF_NOWAIT);
+    const ssize_t got = os::ReadCached(fd_, into, n, offset);
     const bool complete = got == static_cast<ssize_t>(n);
     slow_attempts = complete && WasSlow(start, kSlowAttempt, n) ? slow_attempts + 1 : 0;
     if (slow_attempts >= kMaxSlowAttempts) distrusted_until = start + kDistrustTime;

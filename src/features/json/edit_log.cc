@@ -11,7 +11,8 @@ void EditLog::Add(std::string_view command, std::vector<std::string> arguments) 
   // Servers differ in how they read escapes and empty names in a path.
   if (path_.find('\\') != path_.npos || path_.find("[\"\"]") != path_.npos) GiveUp();
   arguments.insert(arguments.begin(), {std::string(command), path_});
-  for (const std::string& word : arguments) bytes_left_ -= std::min(bytes_left_, word.size());
+  for (const std::string& word : arguments)
+    bytes_left_ -= std::min<uint64_t>(bytes_left_, word.size());
   if (bytes_left_ > 0) commands_.push_back(std::move(arguments));
 }
 

@@ -6,6 +6,7 @@
 
 #include "base/algorithms/elementary.h"
 #include "base/memory_budget.h"
+#include "base/os/parsing.h"
 #include "base/parse.h"
 #include "features/json/text.h"
 
@@ -134,7 +135,7 @@ bool AppendNumber(std::string_view token, Work* work, std::string* text) {
     return false;
   }
   double value = 0;
-  if (std::from_chars(digits.begin(), digits.end(), value).ec != std::errc()) {
+  if (!os::ParseDecimal(digits, &value)) {
     const bool underflows = digits[0] == '0' || (mark != digits.npos && digits[mark + 1] == '-');
     if (!underflows) return false;
     value = 0;
@@ -145,7 +146,7 @@ bool AppendNumber(std::string_view token, Work* work, std::string* text) {
 
 double DoubleOf(std::string_view text) {
   double value = 0;
-  std::from_chars(text.begin(), text.end(), value);
+  os::ParseDecimal(text, &value);
   return value;
 }
 

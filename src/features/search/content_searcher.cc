@@ -12,6 +12,7 @@
 #include <cmath>
 #include <utility>
 
+#include "base/charged_bytes.h"
 #include "base/memory_budget.h"
 #include "base/unwind.h"
 #include "features/search/derived/follower.h"
@@ -378,7 +379,7 @@ class ContentSearcher : public QueryRun {
 
   void Keep(Subject subject) {
     if (!query_.knn || kept_.size() < query_.knn->k) {
-      MemoryBudget::Hold(2 * sizeof(Subject) + subject.match.key.size() +
+      MemoryBudget::Hold(2 * charged_bytes::kSearchSubject + subject.match.key.size() +
                          subject.document->bytes().size() + hits_.size() * sizeof(Frequency));
     }
     kept_.push_back(std::move(subject));

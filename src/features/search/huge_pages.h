@@ -7,6 +7,8 @@
 #include <memory>
 #include <new>
 
+#include "base/os/pages.h"
+
 namespace metastore::search {
 
 // NOLINTBEGIN(readability-identifier-naming): the standard library fixes these names.
@@ -23,7 +25,7 @@ struct HugePageAllocator {
     void* const memory =
         ::mmap(nullptr, Rounded(count), PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (memory == MAP_FAILED) throw std::bad_alloc();
-    (void)::madvise(memory, Rounded(count), MADV_HUGEPAGE);
+    os::PreferHugePages(memory, Rounded(count));
     return static_cast<T*>(memory);
   }
   void deallocate(T* memory, size_t count) {

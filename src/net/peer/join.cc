@@ -1,6 +1,5 @@
 #include "net/peer/join.h"
 
-#include <poll.h>
 #include <sys/socket.h>
 #include <sys/time.h>
 #include <unistd.h>
@@ -10,6 +9,7 @@
 #include <cstring>
 
 #include "base/clock.h"
+#include "base/os/sockets.h"
 #include "machine/membership_change.h"
 #include "net/peer/peer_auth.h"
 #include "net/peer/resolver.h"
@@ -58,7 +58,7 @@ Status Stranger(const std::string& url, const std::string& why) {
 Result<JoinAnswer> AskAt(const Address& address, const std::string& member_url, peer::Join join,
                          const JoinCredentials& credentials, int timeout_ms) {
   Socket socket;
-  socket.fd = ::socket(address.bytes.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  socket.fd = os::OpenSocket(address.bytes.ss_family, os::Io::kBlocking);
   if (socket.fd < 0) return Unreachable(member_url, std::strerror(errno));
   ::setsockopt(socket.fd, SOL_SOCKET, SO_RCVTIMEO, &kConnectTimeout, sizeof kConnectTimeout);
   ::setsockopt(socket.fd, SOL_SOCKET, SO_SNDTIMEO, &kConnectTimeout, sizeof kConnectTimeout);

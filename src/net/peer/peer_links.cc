@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/os/sockets.h"
 #include "machine/membership_change.h"
 #include "net/peer/peer_auth.h"
 
@@ -206,7 +207,7 @@ void PeerLinks::Link::Dial() {
   const Address& address = address_ =
       is_at_source_ ? *peer_->source : named[failed_dials_ % named.size()];
   dialled_ns_ = peer_->loop->now_ns;
-  const int fd = socket(address.bytes.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+  const int fd = os::OpenSocket(address.bytes.ss_family);
   if (fd < 0) return Fail();
   socket_.Open(fd);
   const auto* to = reinterpret_cast<const sockaddr*>(&address.bytes);
@@ -471,7 +472,7 @@ void PeerLinks::Peer::WatchOneWay(int64_t now_ns, int64_t last_contact_ns) {
 PeerLinks::PeerLinks(PeerLoop* loop, PeerHello* hello)
     : loop_(loop),
       hello_(hello),
-      resolver_(loop->options.look_up ? loop->options.look_up : &LookUp, loop->wake_fd) {}
+      resolver_(loop->options.look_up ? loop->options.look_up : &LookUp, loop->wakeup) {}
 
 PeerLinks::~PeerLinks() = default;
 

@@ -12,6 +12,7 @@
 #include <variant>
 
 #include "base/log.h"
+#include "base/os/sockets.h"
 #include "base/queue_bytes.h"
 #include "net/peer/peer_auth.h"
 #include "net/peer/resolver.h"
@@ -73,7 +74,7 @@ struct PeerListener::Connection {
   int64_t accepted_ns = 0;
   raft::NodeId peer = 0;  // 0 until its Hello was accepted
   Channel channel = Channel::kRaft;
-  uint64_t join = 0;  // it has sent a Join and waits for the answer
+  uint64_t join = 0;          // it has sent a Join and waits for the answer
   int64_t held_since_ns = 0;  // when admit_join first replied kBusy to its Join
   std::string input;
   size_t consumed = 0;
@@ -103,8 +104,12 @@ Status PeerListener::Listen() {
   // The first address that belongs to this machine; peers try them all.
   for (const Address& candidate : addresses) {
     address = candidate;
+    if (os::kIsExperimental && !IsLoopback(address)) {
+      return Status::IoError("cannot listen for peers on " + where +
+                             ": on macOS, all members must use loopback addresses");
+    }
     if (fd_ >= 0) close(fd_);
-    fd_ = socket(address.bytes.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    fd_ = os::OpenSocket(address.bytes.ss_family);
     if (fd_ < 0) continue;
     int on = 1;
     setsockopt(fd_, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
@@ -139,7 +144,7 @@ Status PeerListener::Listen() {
 void PeerListener::Accept() {
   loop_->Enter();
   for (;;) {
-    const int fd = accept4(fd_, nullptr, nullptr, SOCK_NONBLOCK | SOCK_CLOEXEC);
+    const int fd = os::Accept(fd_);
     if (fd < 0) {
       // Out of descriptors: the waiting connection would wake the loop again and again.
       if (errno == EMFILE || errno == ENFILE) {

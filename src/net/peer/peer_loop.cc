@@ -2,7 +2,6 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -11,12 +10,9 @@
 namespace metastore::net {
 
 PeerLoop::PeerLoop(const PeerTransportOptions& transport_options)
-    : options(transport_options),
-      base(NewEventBase()),
-      wake_fd(eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {}
+    : options(transport_options), base(NewEventBase()) {}
 
 PeerLoop::~PeerLoop() {
-  if (wake_fd >= 0) close(wake_fd);
   if (base != nullptr) event_base_free(base);
 }
 
@@ -26,8 +22,7 @@ void PeerSocket::Open(int socket) {
   setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
   setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
   // A peer that vanished without a FIN is noticed by unacknowledged data.
-  unsigned int timeout_ms = 5000;
-  setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
+  os::SetSendTimeout(fd, /*timeout_s=*/5);
 }
 
 void PeerSocket::Close() {

@@ -12,6 +12,7 @@
 #include <string_view>
 
 #include "base/clock.h"
+#include "base/os/sockets.h"
 #include "net/peer/peer_transport.h"
 #include "net/tls.h"
 #include "replica/peers/transport.h"
@@ -45,8 +46,9 @@ struct PeerLoop {
   }
 
   const PeerTransportOptions options;
-  event_base* const base;                        // null: out of descriptors
-  const int wake_fd;                             // an eventfd; negative: the same
+  event_base* const base;  // null: out of descriptors
+  // Shared with the resolver's thread, which can outlive the loop.
+  const std::shared_ptr<os::Wakeup> wakeup = std::make_shared<os::Wakeup>();
   replica::TransportHandler* handler = nullptr;  // once the loop runs
   int64_t now_ns = 0;                            // when this turn began
   int64_t sleep_ns = 0;                          // of an idle node, before this turn

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/clock.h"
+#include "base/os/sockets.h"
 #include "base/thread_role.h"
 #include "net/peer/peer_hello.h"
 #include "net/peer/peer_links.h"
@@ -33,8 +34,8 @@ class PeerTransport : public replica::Transport {
   void Run(replica::TransportHandler* handler) override {
     role_.Bind();
     loop_->handler = handler;
-    event* wake =
-        event_new(loop_->base, loop_->wake_fd, EV_READ | EV_PERSIST | EV_ET, &OnWake, nullptr);
+    event* wake = event_new(loop_->base, loop_->wakeup->fd(), EV_READ | EV_PERSIST | EV_ET, &OnWake,
+                            loop_->wakeup.get());
     event_add(wake, nullptr);
     const int64_t tick_ns = loop_->options.tick_ns;
     event* timer = event_new(
@@ -52,7 +53,7 @@ class PeerTransport : public replica::Transport {
       if (!std::exchange(is_ticking, idle_until_ns == 0) || !is_ticking) {
         const int64_t steps = std::max<int64_t>(loop_->sleep_ns, 0) / kClockStepNs + 1;
         const int64_t ns = is_ticking ? tick_ns : steps * kClockStepNs;
-        const timeval wait{ns / 1'000'000'000, (ns % 1'000'000'000) / 1000};
+        const timeval wait{ns / 1'000'000'000, static_cast<suseconds_t>(ns % 1'000'000'000 / 1000)};
         event_add(timer, &wait);
       }
       loop_->Leave();
@@ -67,11 +68,7 @@ class PeerTransport : public replica::Transport {
     event_free(timer);
     event_free(wake);
   }
-  void Wake() override {
-    const uint64_t one = 1;
-    // A full counter means that a wake-up is already due.
-    [[maybe_unused]] const ssize_t written = write(loop_->wake_fd, &one, sizeof one);
-  }
+  void Wake() override { loop_->wakeup->Signal(); }
   void Stop() override {
     stopping_.store(true, std::memory_order_release);
     Wake();
@@ -109,7 +106,9 @@ class PeerTransport : public replica::Transport {
 
  private:
   // The event is edge-triggered, so each write reports it, and the counter need not be read.
-  static void OnWake(evutil_socket_t, short, void*) {}
+  static void OnWake(evutil_socket_t, short, void* wakeup) {
+    static_cast<os::Wakeup*>(wakeup)->ClearAfterEdge();
+  }
 
   const std::unique_ptr<PeerLoop> loop_;
   PeerHello hello_;
@@ -123,7 +122,7 @@ class PeerTransport : public replica::Transport {
 
 Result<std::unique_ptr<replica::Transport>> MakePeerTransport(const PeerTransportOptions& options) {
   auto loop = std::make_unique<PeerLoop>(options);
-  if (loop->base == nullptr || loop->wake_fd < 0) {
+  if (loop->base == nullptr || loop->wakeup->fd() < 0) {
     return Status::IoError("cannot create an event loop");
   }
   auto transport = std::make_unique<PeerTransport>(std::move(loop));

@@ -2,15 +2,14 @@
 
 #include <fcntl.h>
 #include <netdb.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <cstring>
-#include <thread>
 #include <utility>
 
 #include "base/check.h"
 #include "base/mailbox.h"
+#include "base/os/thread.h"
 
 namespace metastore::net {
 namespace {
@@ -46,18 +45,10 @@ std::vector<Address> LookUp(const std::string& host, uint16_t port) {
 }
 
 struct Resolver::Shared {
-  Shared(LookUpFunction function, int fd)
-      : look_up(std::move(function)), wake_fd(fcntl(fd, F_DUPFD_CLOEXEC, 0)), answers([this] {
-          uint64_t one = 1;
-          ssize_t written = write(wake_fd, &one, sizeof one);
-          (void)written;  // a full counter means that a wake-up is already due
-        }) {
-    CHECK_MSG(wake_fd >= 0, "out of descriptors");
-  }
-  ~Shared() { close(wake_fd); }
+  Shared(LookUpFunction function, const std::shared_ptr<os::Wakeup>& wakeup)
+      : look_up(std::move(function)), answers([wakeup] { wakeup->Signal(); }) {}
 
   const LookUpFunction look_up;
-  const int wake_fd;
   Mailbox<Answer> questions;  // without an address yet
   Mailbox<Answer> answers;
 };
@@ -76,8 +67,8 @@ std::string SourceHost(int fd) {
   return host + (std::string_view(host).starts_with(kMapped) ? kMapped.size() : 0);
 }
 
-Resolver::Resolver(LookUpFunction look_up, int wake_fd)
-    : shared_(std::make_shared<Shared>(std::move(look_up), wake_fd)) {}
+Resolver::Resolver(LookUpFunction look_up, const std::shared_ptr<os::Wakeup>& wakeup)
+    : shared_(std::make_shared<Shared>(std::move(look_up), wakeup)) {}
 
 Resolver::~Resolver() { shared_->questions.Close(); }
 
@@ -85,8 +76,8 @@ void Resolver::Ask(const std::string& host, uint16_t port) {
   shared_->questions.Put({host, port, {}});
   if (started_) return;
   started_ = true;
-  std::thread([shared = shared_] {
-    prctl(PR_SET_NAME, "resolver");
+  os::Thread([shared = shared_] {
+    os::NameThread("resolver");
     std::vector<Answer> questions;
     for (;;) {
       shared->questions.WaitAndTakeAll(&questions);
@@ -96,7 +87,7 @@ void Resolver::Ask(const std::string& host, uint16_t port) {
         shared->answers.Put(std::move(question));
       }
     }
-  }).detach();
+  }).Detach();
 }
 
 void Resolver::TakeAnswers(std::vector<Answer>* answers) { shared_->answers.TakeAll(answers); }

@@ -13,6 +13,8 @@
 #include <string>
 #include <vector>
 
+#include "base/os/sockets.h"
+
 namespace metastore::net {
 
 struct Address {
@@ -42,8 +44,8 @@ class Resolver {
     std::vector<Address> addresses;  // empty: it does not resolve
   };
 
-  // After an answer has come, `wake_fd`, an eventfd, is written to.
-  Resolver(LookUpFunction look_up, int wake_fd);
+  // After an answer has come, `wakeup` is signalled.
+  Resolver(LookUpFunction look_up, const std::shared_ptr<os::Wakeup>& wakeup);
   ~Resolver();
   Resolver(const Resolver&) = delete;
   Resolver& operator=(const Resolver&) = delete;

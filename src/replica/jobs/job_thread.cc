@@ -1,7 +1,5 @@
 #include "replica/jobs/job_thread.h"
 
-#include <sys/prctl.h>
-
 #include <chrono>
 #include <utility>
 
@@ -14,17 +12,17 @@ JobThread::JobThread(JobThreadOptions options, const engine::Engine* engine,
                  [this](size_t job, jobs::Step step) { StartStep(job, std::move(step)); }) {}
 
 void JobThread::Start() {
-  thread_ = std::thread([this] { Main(); });
+  thread_ = os::Thread([this] { Main(); });
 }
 
 void JobThread::Stop() {
   stopping_ = true;
   Wake();
-  thread_.join();
+  thread_.Join();
 }
 
 void JobThread::Main() {
-  prctl(PR_SET_NAME, "jobs");
+  os::NameThread("jobs");
   std::vector<std::optional<size_t>> ended;
   while (!stopping_) {
     const jobs::Conditions node = options_.conditions();

@@ -6,10 +6,10 @@
 #include <functional>
 #include <memory>
 #include <optional>
-#include <thread>
 #include <vector>
 
 #include "base/mailbox.h"
+#include "base/os/thread.h"
 #include "replica/jobs/scheduler.h"
 
 namespace metastore::replica {
@@ -44,7 +44,7 @@ class JobThread {
   jobs::Scheduler scheduler_;
   Mailbox<std::optional<size_t>> ended_;  // the jobs whose steps have ended
   std::atomic<bool> stopping_{false};
-  std::thread thread_;
+  os::Thread thread_;
 };
 
 }  // namespace metastore::replica

@@ -1,7 +1,5 @@
 #include "replica/peers/peer_calls.h"
 
-#include <sys/prctl.h>
-
 #include <utility>
 
 #include "base/coding.h"
@@ -34,12 +32,12 @@ PeerCalls::PeerCalls(Options options, const Clock* clock, Transport* transport, 
 }
 
 void PeerCalls::Start(Responder responder) {
-  thread_ = std::thread([this, responder = std::move(responder)] { Respond(responder); });
+  thread_ = os::Thread([this, responder = std::move(responder)] { Respond(responder); });
 }
 
 void PeerCalls::Stop() {
   requests_.Close();
-  if (thread_.joinable()) thread_.join();
+  if (thread_.joinable()) thread_.Join();
 }
 
 bool PeerCalls::Call(std::string request, Done done) {
@@ -111,7 +109,7 @@ void PeerCalls::OnTurn(int64_t now_ns) {
 }
 
 void PeerCalls::Respond(const Responder& responder) {
-  prctl(PR_SET_NAME, "peer-calls");
+  os::NameThread("peer-calls");
   std::vector<Request> requests;
   for (requests_.WaitAndTakeAll(&requests); !requests.empty();
        requests_.WaitAndTakeAll(&requests)) {

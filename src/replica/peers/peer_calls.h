@@ -12,11 +12,11 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <thread>
 #include <vector>
 
 #include "base/clock.h"
 #include "base/mailbox.h"
+#include "base/os/thread.h"
 #include "raft/types.h"
 #include "replica/replica.h"
 
@@ -93,7 +93,7 @@ class PeerCalls {
   std::atomic<size_t> calls_in_flight_{0};
   std::atomic<size_t> requests_waiting_{0};
   Mailbox<Request> requests_;
-  std::thread thread_;
+  os::Thread thread_;
 
   // raft role
   uint64_t next_call_;

@@ -1,7 +1,6 @@
 #include "replica/roles/apply_role.h"
 
 #include <pthread.h>
-#include <sys/prctl.h>
 
 #include <algorithm>
 #include <ctime>
@@ -130,7 +129,7 @@ void ApplyRole::AdoptMembership(const raft::Membership& membership) {
 
 void ApplyRole::Start(const std::vector<LaneSink*>& lanes) {
   lanes_ = lanes;
-  thread_ = std::thread([this] { Main(); });
+  thread_ = os::Thread([this] { Main(); });
 }
 
 void ApplyRole::Stop() {
@@ -141,16 +140,10 @@ void ApplyRole::Stop() {
     read_command_watch_->Cancel();
   }
   strand_.Close();
-  thread_.join();
+  thread_.Join();
 }
 
-int64_t ApplyRole::CpuNs() {
-  clockid_t clock;
-  timespec used;
-  CHECK_EQ(pthread_getcpuclockid(thread_.native_handle(), &clock), 0);
-  CHECK_EQ(clock_gettime(clock, &used), 0);
-  return used.tv_sec * int64_t{1'000'000'000} + used.tv_nsec;
-}
+int64_t ApplyRole::CpuNs() { return thread_.CpuNs(); }
 
 void ApplyRole::Apply(std::vector<raft::Entry> entries) {
   if (options_.scripts != nullptr) options_.scripts->log().OnCommitted(entries, shown());
@@ -177,7 +170,7 @@ void ApplyRole::SetOwnClientSettings(const OwnClientSettings& settings) {
 }
 
 void ApplyRole::Main() {
-  prctl(PR_SET_NAME, "apply");
+  os::NameThread("apply");
   own_thread_.Bind();
   while (strand_.Await()) {
     strand_.Enter();

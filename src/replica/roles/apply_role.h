@@ -12,12 +12,12 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <thread>
 #include <variant>
 #include <vector>
 
 #include "base/clock.h"
 #include "base/mutex.h"
+#include "base/os/thread.h"
 #include "base/strand.h"
 #include "base/thread_role.h"
 #include "engine/engine.h"
@@ -176,7 +176,7 @@ class ApplyRole {
   Strand<Task> strand_;
   ApplyBacklog backlog_{options_.find_command};
   Prefetcher prefetcher_{engine_, options_.node, options_.find_command};
-  std::thread thread_;
+  os::Thread thread_;
   ThreadRole own_thread_;
 
   // The rest, but for the atomics, belongs to whoever plays the role.

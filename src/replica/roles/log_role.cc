@@ -1,7 +1,5 @@
 #include "replica/roles/log_role.h"
 
-#include <sys/prctl.h>
-
 #include <algorithm>
 #include <chrono>
 #include <utility>
@@ -56,14 +54,14 @@ void LogRole::Start() {
     PauseForSpace(stopping_);
     waits_for_room_.store(waited);
   });
-  thread_ = std::thread([this] { Main(); });
+  thread_ = os::Thread([this] { Main(); });
 }
 
 void LogRole::Stop() {
   // Closed first: nobody may write what came behind something that is dropped.
   strand_.Close();
   stopping_.store(true);
-  thread_.join();
+  thread_.Join();
   log_->WaitOnFullDisk(nullptr);
 }
 
@@ -101,7 +99,7 @@ uint64_t LogRole::BytesOfTask(const Task& task) {
 }
 
 void LogRole::Main() {
-  prctl(PR_SET_NAME, "log");
+  os::NameThread("log");
   while (!waiting_.empty() || strand_.Await()) {
     strand_.Enter();
     std::vector<Task>& tasks = strand_.TakeAll();

@@ -7,13 +7,13 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <thread>
 #include <variant>
 #include <vector>
 
 #include "base/clock.h"
 #include "base/histogram.h"
 #include "base/latency_events.h"
+#include "base/os/thread.h"
 #include "base/strand.h"
 #include "wal/log_store.h"
 
@@ -101,7 +101,7 @@ class LogRole {
   Strand<Task> strand_;
   std::vector<Task> waiting_;  // for free space; the role's thread only
   raft::Index flushed_ = 0;    // at the last maintenance
-  std::thread thread_;
+  os::Thread thread_;
   std::atomic<bool> awaits_maintenance_{false};
   std::atomic<int64_t> sync_ns_{0};  // of the last one
   std::atomic<bool> waits_for_room_{false};

@@ -1,7 +1,5 @@
 #include "replica/roles/worker.h"
 
-#include <sys/prctl.h>
-
 #include <chrono>
 #include <optional>
 #include <utility>
@@ -17,16 +15,16 @@ namespace metastore::replica {
 void Worker::Start() {
   flushed_ns_ = applied_ns_ = clock_->BootNs();
   LookAtDisk();
-  thread_ = std::thread([this] { Main(); });
+  thread_ = os::Thread([this] { Main(); });
 }
 
 void Worker::Stop() {
   inbox_.Close();
-  thread_.join();
+  thread_.Join();
 }
 
 void Worker::Main() {
-  prctl(PR_SET_NAME, "worker");
+  os::NameThread("worker");
   std::vector<std::function<void()>> tasks;
   for (;;) {
     bool closed =

@@ -7,11 +7,11 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "base/clock.h"
 #include "base/mailbox.h"
+#include "base/os/thread.h"
 #include "engine/engine.h"
 #include "raft/types.h"
 #include "replica/full_disk.h"
@@ -76,7 +76,7 @@ class Worker {
   engine::Engine* const engine_;
   const Clock* const clock_;
   Mailbox<std::function<void()>> inbox_;
-  std::thread thread_;
+  os::Thread thread_;
   int64_t last_maintenance_ns_ = 0;
   uint64_t log_bytes_at_flush_ = 0;
   raft::Index last_flushed_ = 0;

@@ -2,12 +2,12 @@
 
 #include <fcntl.h>
 #include <fmt/core.h>
-#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 
+#include "base/os/files.h"
 #include "base/text/encodings.h"
 #include "config/config.h"
 #include "config/loader.h"
@@ -30,9 +30,8 @@ bool RefusesNowaitReads(const std::string& path) {
   const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
   if (fd < 0) return false;
   char byte = 0;
-  const iovec buffer{&byte, 1};
   // EAGAIN only means that the byte is not cached.
-  const bool refuses = ::preadv2(fd, &buffer, 1, 0, RWF_NOWAIT) < 0 && errno != EAGAIN;
+  const bool refuses = os::ReadCached(fd, &byte, 1, 0) < 0 && errno != EAGAIN;
   ::close(fd);
   return refuses;
 }

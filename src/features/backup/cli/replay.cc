@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/os/thread.h"
 #include "features/backup/cli/archive_referee.h"
 #include "features/backup/node/log_cursor.h"
 #include "machine/proposal.h"
@@ -130,9 +131,9 @@ Result<raft::Entry> KeepFirstCommands(const raft::Entry& entry, uint64_t count) 
   return shortened;
 }
 
-Status Replay(const Catalog& catalog, const Manifest& base, const std::optional<LogPoint>& until,
-              commands::CommandFinder find_command, const std::string& directory,
-              engine::Engine* engine) {
+static Status ReplayHere(const Catalog& catalog, const Manifest& base,
+                         const std::optional<LogPoint>& until, commands::CommandFinder find_command,
+                         const std::string& directory, engine::Engine* engine) {
   Replayer replayer(&catalog, engine, find_command, directory);
   if (replayer.applied() != base.index) {
     return Status::Corruption("the backup's data does not match its manifest");
@@ -167,6 +168,17 @@ Status Replay(const Catalog& catalog, const Manifest& base, const std::optional<
   }
   replayer.Commit();
   return engine->Flush();
+}
+
+// The main thread's stack may be too small for a script.
+Status Replay(const Catalog& catalog, const Manifest& base, const std::optional<LogPoint>& until,
+              commands::CommandFinder find_command, const std::string& directory,
+              engine::Engine* engine) {
+  Status status;
+  os::Thread([&] {
+    status = ReplayHere(catalog, base, until, find_command, directory, engine);
+  }).Join();
+  return status;
 }
 
 }  // namespace metastore::backup

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/os/files.h"
 #include "disk/damage.h"
 #include "disk/file.h"
 #include "engine/checkpoint_record.h"
@@ -36,8 +37,7 @@ Result<Manifest> Describe(const std::string& checkpoint, const engine::Identity&
     const std::string path = checkpoint + "/" + name;
     struct stat about = {};
     if (::stat(path.c_str(), &about) != 0) return engine::ErrnoStatus("examine", path, errno);
-    const uint64_t modified_ns = static_cast<uint64_t>(about.st_mtim.tv_sec) * 1'000'000'000 +
-                                 static_cast<uint64_t>(about.st_mtim.tv_nsec);
+    const auto modified_ns = static_cast<uint64_t>(os::ModifiedNs(about));
     manifest.files.push_back({name, static_cast<uint64_t>(about.st_size), modified_ns});
   }
   Status unreadable;

@@ -1,7 +1,5 @@
 #include "features/backup/node/job.h"
 
-#include <sys/prctl.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -12,8 +10,8 @@ namespace metastore::backup {
 void Job::Start(std::function<void()> body) {
   MutexLock lock(mutex_);
   running_ = true;
-  thread_ = std::thread([this, body = std::move(body)] {
-    prctl(PR_SET_NAME, name_);
+  thread_ = os::Thread([this, body = std::move(body)] {
+    os::NameThread(name_);
     NoteProgress();
     body();
     MutexLock done(mutex_);
@@ -35,7 +33,7 @@ bool Job::Join(std::chrono::steady_clock::time_point deadline) {
     }
     if (running_) return false;
   }
-  if (thread_.joinable()) thread_.join();
+  if (thread_.joinable()) thread_.Join();
   return true;
 }
 

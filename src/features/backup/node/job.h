@@ -6,10 +6,10 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <thread>
 
 #include "base/clock.h"
 #include "base/mutex.h"
+#include "base/os/thread.h"
 #include "base/status.h"
 
 namespace metastore::backup {
@@ -42,7 +42,7 @@ class Job {
  private:
   const char* const name_;
   const Clock* const clock_;
-  std::thread thread_;
+  os::Thread thread_;
   int64_t next_transfer_ns_ = 0;  // the job's thread
 
   mutable Mutex mutex_;

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <filesystem>
 
+#include "base/os/files.h"
 #include "config/config.h"
 #include "config/loader.h"
 #include "features/backup/node/backup_service.h"
@@ -74,7 +75,7 @@ void AddStaleRdbAlarm(const server::Config& config, int64_t saved_ms, server::Re
     const std::string path = place / loaded.dbfilename;
     struct stat file = {};
     if (::stat(path.c_str(), &file) != 0 || !S_ISREG(file.st_mode)) continue;
-    if (file.st_mtim.tv_sec * 1000 + file.st_mtim.tv_nsec / 1'000'000 >= saved_ms) continue;
+    if (os::ModifiedNs(file) / 1'000'000 >= saved_ms) continue;
     return report->alarms.push_back(
         {"stale_rdb_file", "SAVE and BGSAVE do not write " + path +
                                ", so a job that copies it gets old data. Change that job "

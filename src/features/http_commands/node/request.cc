@@ -7,6 +7,7 @@
 #include <map>
 #include <utility>
 
+#include "base/os/sockets.h"
 #include "commands/blocking.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
@@ -459,7 +460,7 @@ void CommandRequest::OnInput() {
 
 void CommandRequest::Tick() {
   if (!is_long_poll_) return;
-  if (net::HasHungUp(caller_.fd())) {
+  if (os::HasHungUp(caller_.fd())) {
     return exchange_.Finish(
         HttpResponse::Of({resp::Cause::kUnknownOutcome, resp::kClientLeft.reason}));
   }

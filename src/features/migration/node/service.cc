@@ -1,7 +1,5 @@
 #include "features/migration/node/service.h"
 
-#include <sys/prctl.h>
-
 #include <chrono>
 
 #include "features/migration/node/link.h"
@@ -24,13 +22,13 @@ ImportService::ImportService(replica::Replica* replica, replica::Lane lane, Impo
 ImportService::~ImportService() { CHECK(!supervisor_.joinable()); }
 
 void ImportService::Start() {
-  supervisor_ = std::thread([this, stopped = stopped_.get_future()] { Supervise(stopped); });
+  supervisor_ = os::Thread([this, stopped = stopped_.get_future()] { Supervise(stopped); });
 }
 
 void ImportService::Stop() {
   log_.Stop();
   stopped_.set_value();
-  supervisor_.join();
+  supervisor_.Join();
   control_.Stop();
   migrations_.Stop();
 }
@@ -55,7 +53,7 @@ void ImportService::Run(Queue queue, Command command, replica::Lane lane, uint64
 
 // Acting on stale information is safe: apply fences every link but the latest.
 void ImportService::Supervise(const std::future<void>& stopped) {
-  prctl(PR_SET_NAME, "follow");
+  os::NameThread("follow");
   replica::Replica& replica = log_.replica();
   uint64_t running = 0;
   const auto interval = [&] {
@@ -77,7 +75,7 @@ void ImportService::StartLinks(const Plan& plan) {
   links_plan_ = plan;
   for (size_t source = 0; source < plan.sources.size(); ++source) {
     links_.emplace_back([this, source] {
-      prctl(PR_SET_NAME, "link");
+      os::NameThread("link");
       RunLink(node_, links_plan_, source, [this] { return links_cancelled_.load(); });
     });
   }
@@ -85,7 +83,7 @@ void ImportService::StartLinks(const Plan& plan) {
 
 void ImportService::StopLinks() {
   links_cancelled_ = true;
-  for (std::thread& link : links_) link.join();
+  for (os::Thread& link : links_) link.Join();
   links_.clear();
 }
 

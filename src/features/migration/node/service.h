@@ -5,9 +5,9 @@
 #include <atomic>
 #include <functional>
 #include <string>
-#include <thread>
 #include <vector>
 
+#include "base/os/thread.h"
 #include "base/task_pool.h"
 #include "features/migration/node/sources.h"
 #include "replica/log_access.h"
@@ -44,9 +44,9 @@ class ImportService {
   TaskPool control_{"replicaof", 1};
   TaskPool migrations_{"migrate", kMaxConcurrentMigrations};
   std::promise<void> stopped_;
-  std::thread supervisor_;
-  std::vector<std::thread> links_;  // supervisor thread
-  Plan links_plan_;                 // constant while links run
+  os::Thread supervisor_;
+  std::vector<os::Thread> links_;  // supervisor thread
+  Plan links_plan_;                // constant while links run
   std::atomic<bool> links_cancelled_{false};
 };
 

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <map>
-#include <thread>
 #include <vector>
 
 #include "base/mutex.h"
+#include "base/os/thread.h"
 #include "base/parse.h"
 #include "rdb/rdb_format.h"
 #include "script/vm.h"
@@ -70,7 +70,7 @@ bool Loads(Loader loader, std::string_view code) {
   }
   // A thread of its own has none of the running command's budgets.
   Loader refusers = Loader::kAll;
-  std::thread([&] { refusers = RefusersOf(code); }).join();
+  os::Thread([&] { refusers = RefusersOf(code); }).Join();
   const MutexLock lock(mutex);
   if (cache.size() >= kMaxCachedLibraries) cache.clear();
   cache[id] = refusers;

@@ -1,5 +1,6 @@
 #include "features/search/aggregate/cell.h"
 
+#include "base/charged_bytes.h"
 #include "features/search/replies.h"
 
 namespace metastore::search {
@@ -46,14 +47,14 @@ bool IsTrue(const Cell& cell) {
 }
 
 size_t BytesOf(const Cell& cell) {
-  size_t bytes = sizeof(Cell);
+  size_t bytes = charged_bytes::kCell;
   if (const auto* text = std::get_if<std::string>(&cell)) bytes += text->size();
   if (const auto* list = std::get_if<std::vector<std::string>>(&cell)) {
-    for (const std::string& element : *list) bytes += sizeof(std::string) + element.size();
+    for (const std::string& element : *list) bytes += charged_bytes::kString + element.size();
   }
   if (const Styled* const styled = StyleOf(cell)) {
-    bytes +=
-        sizeof(Styled) + BytesOf(styled->value) + styled->text.size() + styled->group_text.size();
+    bytes += charged_bytes::kStyledCell + BytesOf(styled->value) + styled->text.size() +
+             styled->group_text.size();
   }
   return bytes;
 }

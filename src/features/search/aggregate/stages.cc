@@ -5,6 +5,7 @@
 #include <map>
 #include <set>
 
+#include "base/charged_bytes.h"
 #include "base/memory_budget.h"
 
 namespace metastore::search {
@@ -156,7 +157,7 @@ class GroupStage final : public Stage {
   void AddToGroup(const Row& row, std::span<const size_t> places) {
     (*pace_)(16 * (columns_.size() + reducers_.size()));
     Row named;
-    size_t bytes = named.bytes() + reducers_.size() * sizeof(Tally);
+    size_t bytes = named.bytes() + reducers_.size() * charged_bytes::kTally;
     for (size_t i = 0; i < columns_.size(); ++i) {
       const std::vector<std::string>* const list = ListIn(row.cells[columns_[i]]);
       const Cell element = list != nullptr && !list->empty() ? Cell((*list)[places[i]]) : Cell();
@@ -190,7 +191,7 @@ class GroupStage final : public Stage {
 }  // namespace
 
 size_t Row::bytes() const {
-  size_t sum = MemoryBudget::kElementBytes + sizeof(Row) + key.size();
+  size_t sum = MemoryBudget::kElementBytes + charged_bytes::kAggregateRow + key.size();
   for (const Cell& cell : cells) sum += BytesOf(cell);
   for (const auto& [name, value] : others)
     sum += MemoryBudget::kElementBytes + name.size() + value.size();

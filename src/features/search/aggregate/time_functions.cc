@@ -4,6 +4,8 @@
 #include <ctime>
 
 #include "base/memory_budget.h"
+#include "base/os/parsing.h"
+#include "base/parse.h"
 #include "features/search/aggregate/functions.h"
 #include "features/search/arguments.h"
 
@@ -77,8 +79,8 @@ Status CheckConversions(const std::string& format, std::string_view more = {}) {
 }
 
 // Checks the format, and fills in the conversions for which strftime would use the node's time
-// zone.
-Status ResolveConversions(chrono::sys_seconds time, std::string* format) {
+// zone, or which only glibc has.
+Status ResolveConversions(chrono::sys_seconds time, const std::tm& parts, std::string* format) {
   std::string resolved;
   for (size_t at = 0; at < format->size(); ++at) {
     const size_t start = at;
@@ -95,6 +97,14 @@ Status ResolveConversions(chrono::sys_seconds time, std::string* format) {
                             : flag == 'E' ? IsAmong(letter, "cCxXyY")
                                           : IsAmong(letter, "deHIjklmMSuUVwWy");
       if (!is_known) return Unsupported(format->substr(start, at + 1 - start));
+      if (flag == '^' || letter == 'P') {
+        const char plain[] = {'%', letter == 'P' ? 'p' : letter, 0};
+        char name[kMaxConvertedBytes + 1];
+        const size_t size = std::strftime(name, sizeof name, plain, &parts);
+        std::transform(name, name + size, std::back_inserter(resolved),
+                       letter == 'P' ? ToLowerAscii : ToUpperAscii);
+        continue;
+      }
     }
     resolved.append(*format, start, at + 1 - start);
   }
@@ -108,11 +118,11 @@ Result<Cell> FormatTime(Builtin::Values values) {
   const size_t most_bytes =
       format.size() * (kHasMore ? kMaxMoreConvertedBytes : kMaxConvertedBytes) / 2 + 1;
   if (kHasMore) MemoryBudget::Require(most_bytes);
-  RETURN_IF_ERROR(kHasMore ? ResolveConversions(TimeOf(values), &format)
+  const std::tm parts = DateOf(values);
+  RETURN_IF_ERROR(kHasMore ? ResolveConversions(TimeOf(values), parts, &format)
                            : CheckConversions(format));
   MemoryBudget::Hold(most_bytes);
   std::string text(most_bytes, '\0');
-  const std::tm parts = DateOf(values);
   text.resize(std::strftime(text.data(), text.size(), format.c_str(), &parts));
   return Cell(std::move(text));
 }
@@ -128,7 +138,7 @@ Result<Cell> ParseTime(Builtin::Values values) {
   std::tm parts = {};
   parts.tm_year = 70;
   parts.tm_mday = 1;
-  if (::strptime(text.c_str(), format.c_str(), &parts) == nullptr) return Cell();
+  if (!os::ParseTime(text, format, &parts)) return Cell();
   const auto date = chrono::year(parts.tm_year + 1900) / (parts.tm_mon + 1) / parts.tm_mday;
   if (!date.ok()) return Cell();
   return Cell(SecondsOf(chrono::sys_days(date) + chrono::hours(parts.tm_hour) +

@@ -1,6 +1,7 @@
 // The part of the query language that is about words.
 #include <utility>
 
+#include "base/charged_bytes.h"
 #include "base/memory_budget.h"
 #include "features/search/query_scanner.h"
 
@@ -145,7 +146,8 @@ Result<Condition> TakeText(QueryScanner& in, const Language& language, const Fie
     const bool is_part = pattern.form >= Form::kPrefix && pattern.form <= Form::kInfix;
     if (fields.none() || (is_part && patterns.size() == 1 && !HasTwoLetters(pattern.words[0])))
       return Condition::Nothing();
-    MemoryBudget::Hold(sizeof(Pattern) + pattern.words.size() * MemoryBudget::kElementBytes);
+    MemoryBudget::Hold(charged_bytes::kTextPattern +
+                       pattern.words.size() * MemoryBudget::kElementBytes);
     pattern.fields = fields;
     pattern.begins_word = all.empty();
     all.push_back({.kind = Condition::Kind::kText, .field = query->patterns.size()});

@@ -1,14 +1,12 @@
 #include "features/sharding/node/service.h"
 
-#include <sys/prctl.h>
-
 #include <map>
 #include <optional>
-#include <thread>
 #include <tuple>
 #include <utility>
 #include <vector>
 
+#include "base/os/thread.h"
 #include "features/sharding/node/duties.h"
 #include "features/sharding/node/links/wire.h"
 #include "features/sharding/node/messages.h"
@@ -29,7 +27,7 @@ class RunningDuties {
   explicit RunningDuties(PortBase* base) {
     for (const Duty& duty : Duties()) {
       threads_.emplace_back([this, base, duty] {
-        prctl(PR_SET_NAME, duty.name);
+        os::NameThread(duty.name);
         NodePort port(base, &tenure_);
         duty.run(port);
       });
@@ -37,12 +35,12 @@ class RunningDuties {
   }
   ~RunningDuties() {
     tenure_.End();
-    for (std::thread& thread : threads_) thread.join();
+    for (os::Thread& thread : threads_) thread.Join();
   }
 
  private:
   Tenure tenure_;
-  std::vector<std::thread> threads_;
+  std::vector<os::Thread> threads_;
 };
 
 }  // namespace
@@ -72,7 +70,7 @@ class Service::Parts {
     base.answering.Stop();
     const MutexLock lock(mutex_);
     is_started_ = true;
-    for (std::thread& thread : std::exchange(threads_, {})) thread.join();
+    for (os::Thread& thread : std::exchange(threads_, {})) thread.Join();
   }
 
   replica::Replica& replica() const { return base.log.replica(); }
@@ -103,7 +101,7 @@ class Service::Parts {
   }
 
   void Supervise() {
-    prctl(PR_SET_NAME, "shards");
+    os::NameThread("shards");
     std::optional<RunningDuties> duties;
     raft::Term running = 0;
     do {
@@ -117,14 +115,14 @@ class Service::Parts {
   // All shards are restored to one time, and only a later entry proves that an archive is complete
   // up to it. Without these entries, one idle shard would hold back the restore of all.
   void StampLog() {
-    prctl(PR_SET_NAME, "log-stamp");
+    os::NameThread("log-stamp");
     while (base.life.Sleep(archive_interval_)) std::ignore = base.log.CommitEmptyEntry();
   }
 
   const std::chrono::milliseconds archive_interval_;
   Mutex mutex_;
   std::atomic<bool> is_started_{false};
-  std::vector<std::thread> threads_ GUARDED_BY(mutex_);
+  std::vector<os::Thread> threads_ GUARDED_BY(mutex_);
 };
 
 Service::Service(replica::Replica* replica, replica::Lane lane, Options options)

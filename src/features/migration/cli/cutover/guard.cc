@@ -11,6 +11,8 @@
 #include <cstring>
 #include <string>
 
+#include "base/os/sockets.h"
+
 namespace metastore::migration {
 namespace {
 
@@ -60,7 +62,7 @@ Status CannotStart() {
 
 Status Guard::Start(steady_clock::time_point deadline, const Settle& settle) {
   int ends[2];
-  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends) != 0) return CannotStart();
+  if (!os::OpenSocketPair(ends)) return CannotStart();
   socket_ = ends[0];
   std::signal(SIGCHLD, SIG_DFL);  // If it is ignored, the exit code is lost.
   child_ = ::fork();

@@ -2,8 +2,6 @@
 
 #include <fmt/core.h>
 #include <poll.h>
-#include <sys/eventfd.h>
-#include <sys/prctl.h>
 #include <unistd.h>
 
 #include <utility>
@@ -25,18 +23,14 @@ Status LinksStopped() { return {Code::kUnavailable, "the node is stopping"}; }
 Links::Links(const engine::Interest* interest, std::function<client::Endpoint()> defaults)
     : interest_(interest), dialing_{std::move(defaults), nullptr, [this] { Wake(); }} {}
 
-Links::~Links() {
-  Stop();
-  if (wake_fd_ >= 0) ::close(wake_fd_);
-}
+Links::~Links() { Stop(); }
 
 void Links::Send(std::shared_ptr<LinkCall> call) {
   const MutexLock lock(mutex_);
   if (stopped_) return call->done(LinksStopped());
-  if (wake_fd_ < 0) {
-    wake_fd_ = ::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
-    CHECK_GE(wake_fd_, 0);
-    thread_ = std::thread([this] { Serve(); });
+  if (!wakeup_) {
+    CHECK_GE(wakeup_.emplace().fd(), 0);
+    thread_ = os::Thread([this] { Serve(); });
   }
   submitted_.push_back(std::move(call));
   Wake();
@@ -45,16 +39,16 @@ void Links::Send(std::shared_ptr<LinkCall> call) {
 void Links::Stop() {
   {
     const MutexLock lock(mutex_);
-    if (std::exchange(stopped_, true) || wake_fd_ < 0) return;
+    if (std::exchange(stopped_, true) || !wakeup_) return;
   }
   Wake();
-  thread_.join();
+  thread_.Join();
 }
 
-void Links::Wake() const { ::eventfd_write(wake_fd_, 1); }
+void Links::Wake() const { wakeup_->Signal(); }
 
 void Links::Serve() {
-  prctl(PR_SET_NAME, "shard-links");
+  os::NameThread("shard-links");
   TaskPool dialers("shard-dial", kMaxDialThreads);
   dialing_.pool = &dialers;
   int64_t swept_ms = 0;
@@ -113,11 +107,10 @@ void Links::AwaitEvents() {
       entries.push_back(&entry);
     }
   }
-  watched.push_back({wake_fd_, POLLIN, 0});
+  watched.push_back({wakeup_->fd(), POLLIN, 0});
   if (::poll(watched.data(), watched.size(), entries.empty() ? -1 : kLinkSweepMs) <= 0) return;
   for (size_t i = 0; i < entries.size(); ++i) entries[i]->is_ready |= watched[i].revents != 0;
-  eventfd_t count = 0;
-  if (watched.back().revents != 0) ::eventfd_read(wake_fd_, &count);
+  if (watched.back().revents != 0) wakeup_->Clear();
 }
 
 }  // namespace metastore::sharding

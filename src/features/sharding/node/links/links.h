@@ -5,10 +5,11 @@
 #include <functional>
 #include <map>
 #include <memory>
-#include <thread>
 #include <vector>
 
 #include "base/mutex.h"
+#include "base/os/sockets.h"
+#include "base/os/thread.h"
 #include "base/task_pool.h"
 #include "features/sharding/node/links/route.h"
 #include "machine/shards/published.h"
@@ -36,8 +37,8 @@ class Links {
   Mutex mutex_;
   bool stopped_ GUARDED_BY(mutex_) = false;
   std::vector<std::shared_ptr<LinkCall>> submitted_ GUARDED_BY(mutex_);
-  std::thread thread_;  // started under the mutex, as wake_fd_ is opened
-  int wake_fd_ = -1;
+  os::Thread thread_;  // started under the mutex, as wakeup_ is opened
+  std::optional<os::Wakeup> wakeup_;
 
   // The thread's own.
   Dialing dialing_;

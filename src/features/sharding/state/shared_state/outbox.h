@@ -11,6 +11,7 @@
 #include <functional>
 #include <string>
 
+#include "base/charged_bytes.h"
 #include "base/mutex.h"
 #include "commands/core/published_messages.h"
 
@@ -45,7 +46,7 @@ class Outbox {
   struct Message {
     int64_t wall_ms;
     std::string encoded;
-    size_t bytes() const { return sizeof(Message) + encoded.size(); }
+    size_t bytes() const { return charged_bytes::kOutboxMessage + encoded.size(); }
   };
 
   void Trim(int64_t wall_ms) REQUIRES(mutex_);

@@ -1,6 +1,5 @@
-#include "base/heap_gate.h"
+#include "base/os/heap_gate.h"
 
-#include <jemalloc/jemalloc.h>
 #include <sys/mman.h>
 
 #include <atomic>
@@ -9,8 +8,11 @@
 
 #include "base/memory.h"
 #include "base/mutex.h"
+#include "base/os/pages.h"
 
-#pragma weak mallctl
+#if METASTORE_LINUX
+#include <jemalloc/jemalloc.h>
+#endif
 
 namespace metastore::heap_gate {
 namespace {
@@ -25,13 +27,10 @@ constexpr uint64_t kBlockedBytesPerUs = 32;
 // up the small allocations that are made under the caches' locks, so it can wait much longer.
 constexpr size_t kOversizeBytes = 8 << 20;
 constexpr std::chrono::milliseconds kOversizeWait{3000};
-constexpr size_t kLeastUnmappedBytes = 1 << 20;
 
 std::atomic<int64_t> heap_bytes = 0;
 std::atomic<int64_t> wake_level = INT64_MAX;
 std::atomic<int64_t> wait_level = INT64_MAX;
-extent_hooks_t* system_hooks = nullptr;
-extent_hooks_t hooks;
 thread_local bool is_keeper = false;
 
 struct Rounds {
@@ -49,6 +48,12 @@ struct Rounds {
 // It is never destroyed, because threads may allocate while the process exits.
 Rounds* rounds = nullptr;
 
+#if METASTORE_LINUX
+
+constexpr size_t kLeastUnmappedBytes = 1 << 20;
+extent_hooks_t* system_hooks = nullptr;
+extent_hooks_t hooks;
+
 // The hooks return false for success. The allocator is told that new and purged pages are not
 // committed, so it must ask before it uses them.
 bool Commit(extent_hooks_t* /*hooks*/, void* /*start*/, size_t /*size*/, size_t /*offset*/,
@@ -59,7 +64,7 @@ bool Commit(extent_hooks_t* /*hooks*/, void* /*start*/, size_t /*size*/, size_t 
 
 bool Decommit(extent_hooks_t* /*hooks*/, void* start, size_t /*size*/, size_t offset, size_t bytes,
               unsigned /*arena*/) {
-  if (::madvise(static_cast<char*>(start) + offset, bytes, MADV_DONTNEED) != 0) return true;
+  if (!os::DiscardPages(static_cast<char*>(start) + offset, bytes)) return true;
   Return(bytes);
   return false;
 }
@@ -102,8 +107,8 @@ template <typename T>
 T Exchange(const std::string& name, T* value) {
   T old{};
   size_t size = sizeof(old);  // NOLINT(bugprone-sizeof-expression): T may be a pointer
-  mallctl(name.c_str(), static_cast<void*>(&old), &size, static_cast<void*>(value),
-          value == nullptr ? 0 : size);
+  os::Jemalloc()(name.c_str(), static_cast<void*>(&old), &size, static_cast<void*>(value),
+                 value == nullptr ? 0 : size);
   return old;
 }
 
@@ -115,10 +120,13 @@ void Attach(unsigned arena) {
   if (hooks.dalloc == Unmap) Exchange(prefix + ".retain_grow_limit", &step_bytes);
 }
 
+#endif
+
 }  // namespace
 
 void Install() {
-  if (server::AllocatorName() != "jemalloc") return;
+#if METASTORE_LINUX
+  if (os::Jemalloc() == nullptr) return;
   rounds = new Rounds();
   system_hooks = Exchange<extent_hooks_t*>("arena.0.extent_hooks", nullptr);
   hooks = *system_hooks;
@@ -133,6 +141,7 @@ void Install() {
   for (unsigned arena = 0; arena < arenas; ++arena) Attach(arena);
   heap_bytes += kOversizeBytes;
   std::free(oversized);
+#endif
 }
 
 bool IsInstalled() { return rounds != nullptr; }
@@ -165,12 +174,14 @@ void Return(uint64_t bytes) { heap_bytes -= static_cast<int64_t>(bytes); }
 
 void BecomeKeeper() {
   is_keeper = true;
+#if METASTORE_LINUX
   auto arena = Exchange<unsigned>("arenas.create", nullptr);
   Attach(arena);
   Exchange("thread.arena", &arena);
   // What it evicts goes straight back to the allocator, and is not reused for what it copies.
   bool has_cache = false;
   Exchange("thread.tcache.enabled", &has_cache);
+#endif
 }
 
 void AwaitRound(std::chrono::milliseconds interval) {

@@ -1,10 +1,15 @@
-// Makes XXH3 use the processor's widest vectors for long inputs. The results are the same.
+// Faster functions with the same results, to which the linker sends calls on Linux
+// (mk/toolchain.mk, mk/build.mk).
 //
 // libxxhash's plain functions use SSE2 on x86-64. Some builds of it, such as Debian's, also export
-// variants that choose AVX2 or AVX-512 at run time. The linker sends all calls of the plain
-// functions here (mk/toolchain.mk), and a variant that the library lacks is null.
+// variants that choose AVX2 or AVX-512 at run time. A variant that the library lacks is null.
 #include <cstddef>
 #include <cstdint>
+
+#include "base/algorithms/crc32c.h"
+#include "base/os/platform.h"
+
+#if METASTORE_LINUX
 
 namespace {
 
@@ -33,5 +38,12 @@ uint64_t __wrap_XXH3_64bits_withSeed(const void* data, size_t size, uint64_t see
                     : __real_XXH3_64bits_withSeed(data, size, seed);
 }
 
+// Debian's RocksDB computes the CRC32C of blobs in software. A static link replaces that function.
+uint32_t __wrap__ZN7rocksdb6crc32c6ExtendEjPKcm(uint32_t crc, const char* data, size_t size) {
+  return metastore::ExtendCrc32c(crc, {data, size});
+}
+
 }  // extern "C"
 // NOLINTEND(bugprone-reserved-identifier,readability-identifier-naming)
+
+#endif

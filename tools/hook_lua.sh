@@ -1,0 +1,26 @@
+#!/bin/sh
+# Usage: hook_lua.sh ARCHIVE HOOKED
+#
+# Copies Lua's static library, and makes its calls of a function X go to hook_X wherever
+# src/script/lua_work.cc defines that. Calls within the object that defines X stay as they are:
+# counting them would change the steps of scripts, which must be equal on all replicas.
+# AR, NM and OBJCOPY name the tools, and SYMBOL_PREFIX is "_" for Mach-O.
+set -eu
+
+work=$2.parts
+trap 'rm -rf "$work"' EXIT
+rm -rf "$work" "$2"
+mkdir -p "$work"
+cp "$1" "$work/lua.a"
+grep -o 'hook_[A-Za-z0-9_]*' src/script/lua_work.cc | sed "s/^hook_/$SYMBOL_PREFIX/" >"$work/hooked"
+(
+  cd "$work"
+  $AR x lua.a
+  for object in *.o; do
+    $NM -u "$object" | awk '{ print $NF }' | grep -Fx -f hooked |
+      sed "s/^$SYMBOL_PREFIX\(.*\)/& ${SYMBOL_PREFIX}hook_\1/" >renames
+    if [ -s renames ]; then $OBJCOPY --redefine-syms=renames "$object"; fi
+  done
+  $AR rcs hooked.a ./*.o
+)
+mv "$work/hooked.a" "$2"
