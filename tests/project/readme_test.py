@@ -163,6 +163,36 @@ class ReadmeTest(unittest.TestCase):
         self.shell(attach)
         self.assertEqual(self.shell(for_each_key % "get $n").split(), numbers)
 
+    def follow_the_steps_for_goreman(self):
+        """`make guide-test` installs goreman and runs this."""
+        start, *steps, read = first_block("operating/running.md", "## A local cluster").splitlines()
+        self.shell("make")
+        _, log = self.spawn(start)
+        self.wait_until(lambda: log.read_text().count("serving Redis clients") == 3, log.read_text)
+        for step in steps:
+            self.shell(step)
+            if "stop" in step:
+                self.wait_until(lambda: private_network.is_free(22380), log.read_text)
+        self.wait_until(lambda: log.read_text().count("serving Redis clients") == 4, log.read_text)
+        self.assertEqual(self.shell(read).strip(), "bar")
+        self.shell("goreman run stop-all")
+
+    def test_a_copy_of_a_stopped_node_is_a_backup(self):
+        def run_and_stop(command):
+            self.start_server("make run", [])
+            output = self.shell(f"command redis-cli {command}").strip()
+            self.shell("redis-cli shutdown")
+            self.wait_until(lambda: self.running_servers() == 0, lambda: "the node still runs")
+            return output
+
+        save, restore = first_block("operating/backup.md", "## Copying a stopped node").splitlines()
+        run_and_stop("set k saved")
+        self.assertTrue(list(self.directory.glob("data/1/db/[0-9]*/LOG")))
+        self.shell(save)
+        run_and_stop("set k later")
+        self.shell(restore)
+        self.assertEqual(run_and_stop("get k"), "saved")
+
     def test_make_cluster_fails_and_cleans_up_when_a_port_is_taken(self):
         with socket.create_server((HOST, 6380)):
             output = self.shell("make cluster", exit_code=2)
