@@ -20,7 +20,13 @@ grep -o 'hook_[A-Za-z0-9_]*' src/script/lua_work.cc | sed "s/^hook_/$SYMBOL_PREF
     $NM -u "$object" | awk '{ print $NF }' | grep -Fx -f hooked |
       sed "s/^$SYMBOL_PREFIX\(.*\)/& ${SYMBOL_PREFIX}hook_\1/" >renames
     if [ -s renames ]; then $OBJCOPY --redefine-syms=renames "$object"; fi
+    cut -d ' ' -f 1 renames >>renamed
   done
+  # The server would link without a hook, and then count other steps than its peers.
+  if grep -Fxv -f renamed hooked >&2 || [ ! -s hooked ]; then
+    echo "Cannot build metaStore: $NM finds no calls of these functions in $1." >&2
+    exit 1
+  fi
   $AR rcs hooked.a ./*.o
 )
 mv "$work/hooked.a" "$2"

@@ -22,8 +22,8 @@ inline constexpr int kDamageErrors[] = {ENOENT, EIO,     ENODATA,
 // ErrnoStatus for reading a file that must exist: kCorruption for kDamageErrors.
 Status ReadFailure(const std::string& path, int error);
 
-Status CreateDirectories(const std::string& path);  // The names in a directory, sorted, without "."
-                                                    // and "..". kNotFound when it does not exist.
+Status CreateDirectories(const std::string& path);  // and parents, durably; existing ones are fine
+// The names in a directory, sorted, without "." and "..". kNotFound when it does not exist.
 Result<std::vector<std::string>> ListDirectory(const std::string& path);
 // Only for a directory that this process has created. Others go through layout.h.
 Status RemoveTree(const std::string& path);

@@ -53,7 +53,9 @@ std::string_view ReasonOf(int status) {
 }
 
 int StatusOfError(std::string_view line) {
-  const resp::Refusal refusal = resp::Refusal::Parse(line);
+  // A script's error may consist of a code alone.
+  const std::string whole = std::string(line) + (line.find(' ') == line.npos ? " " : "");
+  const resp::Refusal refusal = resp::Refusal::Parse(whole);
   if (refusal.cause != resp::Cause::kNone) return refusal.row().http_status;
   for (const auto& [prefix, code] : kErrorPrefixes) {
     if (line.starts_with(prefix)) return code;

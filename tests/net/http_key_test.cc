@@ -14,6 +14,7 @@ std::string Key(std::string_view target) {
 
 TEST(HttpResponseTest, OnlyACommandThatIsTooLargeByItselfGets413) {
   EXPECT_EQ(HttpResponse::OfCommandError("OOM (4 bytes)").status, 413);
+  EXPECT_EQ(HttpResponse::OfCommandError("TRYAGAIN").status, 503);
   EXPECT_EQ(HttpResponse::OfCommandError(
                 "OOM the command exceeds command-memory (4 bytes, so a retry may succeed)")
                 .status,

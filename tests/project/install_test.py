@@ -149,6 +149,12 @@ class InstallTest(unittest.TestCase):
             self.assertNotRegex((ROOT / "tools" / script).read_text(),
                                 r"/proc|sed -i|realpath|sha256sum|grep -\w*z| -v \w+\[|mapfile")
 
+    def test_a_lua_without_hooks_is_not_built(self):
+        archive = self.directory / "liblua.a"
+        result = make(f"BUILD={self.directory}", "NM=true", str(archive), UNITY="")
+        self.assertIn("finds no calls", result.stdout)
+        self.assertFalse(archive.exists())
+
     def test_without_apt_all_missing_libraries_are_listed(self):
         for program in ("nproc", "id", "pkg-config"):
             (self.directory / program).symlink_to(shutil.which(program))
