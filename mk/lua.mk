@@ -26,7 +26,7 @@ $(LUA_FILES)/lua.h: tools/lua_source.sh | $(BUILD)/packages.ok
 # Whatever compiles a source of the server waits for the protobuf headers, and so for Lua's.
 $(PROTO_HEADERS): | $(LUA_FILES)/lua.h
 
-$(BUILD)/lua/%.o: $(LUA_FILES)/lua.h
+$(LUA_MODULES:%=$(BUILD)/lua/l%.o): $(BUILD)/lua/%.o: $(LUA_FILES)/lua.h
 	@mkdir -p $(@D)
 	$(call progress,lua/$*.c)
 	@$(CCACHE) $(CXX) $(CPPFLAGS) -std=c++20 -O2 -w -ffp-contract=off -fsigned-char \
