@@ -9,7 +9,7 @@ import servers
 from support.clients import connect
 from support.nodes import stopped
 from support.shards import SLOTS, Sharded, tag_in
-from support.waiting import until
+from support.waiting import by_role, until
 from support.web import basic, http_status
 
 HALF = SLOTS // 2
@@ -218,7 +218,7 @@ class ShardsDown(unittest.TestCase):
         extra = ["--request-timeout", "1000"]
         (first,) = group.metastore(extra=["--cluster-enabled", "yes", *extra])
         cluster = Sharded(group, nodes=2, extra=extra, first_group=[first])
-        cut_off, leader = sorted(cluster.groups[1], key=lambda n: connect(n).role()[0] == b"master")
+        leader, cut_off = by_role(cluster.groups[1])
         connect(cut_off).execute_command(*"ACL SETUSER eve on >old >kept ~* +@all".split())
         self.assertEqual(http_status(cut_off, "/k", Authorization=basic("eve:old")), 404)
 
