@@ -23,7 +23,9 @@ class StoppedClockCase(unittest.TestCase):
     def setUp(self):
         group = self.enterContext(servers.Servers())
         self.link = group.directory / "clock"
+        # A batch that is held for other callers would wait for a time that never comes.
         with mock.patch.dict(os.environ, LD_PRELOAD=str(LIBRARY.resolve(strict=True)),
+                             METASTORE_TEST_WITHOUT="group-commit",
                              STOPPED_CLOCK_LINK=str(self.link)):
             self.nodes = group.metastore(3, extra=["--io-threads", "2"])
         self.addCleanup(self.signal_all, signal.SIGKILL)
