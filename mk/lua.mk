@@ -10,7 +10,7 @@ tool_of_compiler = $(shell $(CXX) -print-prog-name=$(1))
 NM ?= $(call tool_of_compiler,nm)
 OBJCOPY ?= $(call tool_of_compiler,objcopy)
 
-$(LUA_ARCHIVE): $(PLAIN_LUA) tools/hook_lua.sh src/script/lua_work.cc | $(BUILD)/packages.ok
+$(LUA_ARCHIVE): $(PLAIN_LUA) tools/hook_lua.sh $(wildcard src/script/lua_work.cc) | $(BUILD)/packages.ok
 	@AR='$(AR)' NM='$(NM)' OBJCOPY='$(OBJCOPY)' SYMBOL_PREFIX=$(SYMBOL_PREFIX) tools/hook_lua.sh $< $@
 $(BUILD)/libscript.a: $(LUA_ARCHIVE)
 

@@ -51,10 +51,10 @@ def plain_names(symbols: list[str]) -> list[str]:
 
 
 def exports_of(library: str) -> set[str]:
-    for suffix, flags in ("so", ["-D"]), ("a", []):
+    for suffix, table in ("so", "--dynamic"), ("a", "--extern-only"):
         (path,) = output("g++", f"-print-file-name=lib{library}.{suffix}")
         if Path(path).is_absolute():
-            lines = output(LLVM / "llvm-nm", "--quiet", "--defined-only", "-j", *flags, path)
+            lines = output(LLVM / "llvm-nm", "--quiet", "--defined-only", "-j", table, path)
             return set(plain_names([line.partition("@")[0] for line in lines]))
     sys.exit(f"Debian's lib{library} is not installed")
 

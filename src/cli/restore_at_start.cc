@@ -70,7 +70,7 @@ Result<pid_t> Spawn(std::vector<std::string> arguments) {
   posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
   pid_t child = 0;
   const int error =
-      posix_spawnp(&child, os::OwnProgram(), nullptr, &attributes, argv.data(), os::Environment());
+      posix_spawn(&child, os::OwnProgram(), nullptr, &attributes, argv.data(), os::Environment());
   posix_spawnattr_destroy(&attributes);
   if (error != 0) return engine::ErrnoStatus("run", os::OwnProgram(), error);
   return child;

@@ -21,6 +21,7 @@ WORDS = {"kDisposable": "disposable", "kScratch": "scratch", "kUnused": "reset",
          "kRestore": "undone", "kSetAside": "set aside", "kCopied": "copied"}
 # These remove, replace or truncate a path without the layout, and why that is safe.
 OTHER_WRITERS = {
+    "base/os/files.cc": "a temporary file that it has just created",
     "disk/file.cc": "the primitives",
     "disk/file.h": "their declarations",
     "disk/layout.cc": "the owner",

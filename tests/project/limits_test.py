@@ -132,7 +132,7 @@ def sources():
         "TLS handshake": [const("net/tls.h", "kHandshakeTimeoutMs"),
                           const("net/http_connection.h", "kHttpHandshakeTimeoutMs")],
         "New TLS handshakes": of("net/tls.h", "kMaxHandshakesPerTurn"),
-        "`tcp-keepalive`": of("net/listener.cc", "kMaxIdleS"),
+        "`tcp-keepalive`": of("base/os/sockets.cc", "kMaxIdleS"),
         "Unread messages": defaults("client-output-buffer-limit")[-3:],
         "Events awaiting": of("net/io_loop.h", "kMaxWaitingEventBytes"),
         "Keys read and": [events / 2],

@@ -12,8 +12,8 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 SRC = ROOT / "src"
 PAGE = (ROOT / "docs/internals/requests.md").read_text()
 FENCED = re.compile(r"^```.*?^```", re.S | re.M)
-# A thread is named by prctl, by its TaskPool, or by the Ticker in a member such as `thread_`.
-THREAD_NAME = re.compile(r'(?:PR_SET_NAME, |TaskPool \w+[{(]|thread\w*\.emplace\()"([\w-]+)"')
+# A thread is named by os::NameThread, by its TaskPool, or by the Ticker in a member such as `thread_`.
+THREAD_NAME = re.compile(r'(?:NameThread\(|TaskPool \w+[{(]|thread\w*\.emplace\()"([\w-]+)"')
 
 
 @functools.cache

@@ -8,10 +8,13 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <cstring>
+#include <string>
 #include <thread>
 
 #include "base/check.h"
+#include "base/parse.h"
 
 #if METASTORE_LINUX
 #include <sys/prctl.h>
@@ -76,14 +79,22 @@ bool AwaitSignal(const sigset_t& signals, int timeout_ms) {
 #else
 
 // The process never changes its directory, so a relative path stays valid.
-static const char* own_program = "metaStore";
+static std::string& own_program = *new std::string();
 
 void StartProcess(char** argv) {
   main_thread = ::pthread_self();
-  if (argv[0] != nullptr) own_program = argv[0];
+  own_program = argv[0] == nullptr ? "" : argv[0];
+  const char* const path = std::getenv("PATH");
+  if (path == nullptr || own_program.find('/') != std::string::npos) return;
+  for (const std::string_view directory : SplitAtAny(path, ":")) {
+    const std::string found = std::string(directory) + "/" + own_program;
+    if (::access(found.c_str(), X_OK) != 0) continue;
+    own_program = found;
+    return;
+  }
 }
 
-const char* OwnProgram() { return own_program; }
+const char* OwnProgram() { return own_program.c_str(); }
 
 bool FillRandom(void* into, size_t bytes) { return ::getentropy(into, bytes) == 0; }
 

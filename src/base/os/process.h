@@ -20,7 +20,7 @@ inline constexpr clockid_t kBootClock = CLOCK_MONOTONIC_RAW;
 
 // Call it first in main.
 void StartProcess(char** argv);
-// For execvp. On Linux this is the running binary even if an upgrade has replaced its file.
+// Its path. On Linux this is the running binary even if an upgrade has replaced its file.
 const char* OwnProgram();
 char** Environment();
 

@@ -22,7 +22,7 @@ std::atomic<bool> is_restarting = false;
 void Execute(int /*signal*/) {
   // A descriptor that stayed open could hold a port or the directory's lock.
   os::CloseDescriptorsAtExec();
-  execvp(os::OwnProgram(), arguments);
+  execv(os::OwnProgram(), arguments);
   EndProcess(EXIT_FAILURE, engine::ErrnoStatus("run", os::OwnProgram(), errno).message());
 }
 
