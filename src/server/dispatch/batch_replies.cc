@@ -47,7 +47,7 @@ bool Writes(const Batches::Batch& batch, const Batches::Target& target) {
 
 }  // namespace
 
-void BatchReplies::Handle(replica::BatchReply reply, int64_t now_ns) {
+void BatchReplies::Handle(replica::BatchReply& reply, int64_t now_ns) {
   Batches::Batch& batch = batches_->Find(reply.ticket);
   if (batches_->Settle(&batch, reply.outcome)) return;
   executor_->CountCalls(reply.script_calls);

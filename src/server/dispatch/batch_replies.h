@@ -32,7 +32,7 @@ class BatchReplies {
         reads_(reads),
         router_(router) {}
 
-  void Handle(replica::BatchReply reply, int64_t now_ns);
+  void Handle(replica::BatchReply& reply, int64_t now_ns);
   // A Batches::Refuse.
   void GiveUp(Batches::Target target, const resp::Refusal& refusal);
 

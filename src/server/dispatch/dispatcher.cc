@@ -142,9 +142,9 @@ int64_t Dispatcher::now_ms() {
   return turn_.wall_ms();
 }
 
-void Dispatcher::Handle(replica::BatchReply reply) {
+void Dispatcher::Handle(replica::BatchReply&& reply) {
   BeginTurn();
-  batch_replies_.Handle(std::move(reply), turn_.boot_ns());
+  batch_replies_.Handle(reply, turn_.boot_ns());
 }
 
 void Dispatcher::Handle(replica::ReadPermission permission) {

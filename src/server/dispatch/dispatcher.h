@@ -22,7 +22,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -124,7 +123,7 @@ class Dispatcher {
   void DropScripts(const Session& session) { batches_.DropScripts(session); }
 
   // Answers of the replica for this lane.
-  void Handle(replica::BatchReply reply);
+  void Handle(replica::BatchReply&& reply);
   void Handle(replica::ReadPermission permission);
   // Events of a commit, in front of its replies, from *next on. False: so much has been put into
   // outputs (kMaxEventOutputBytes) that they are to be sent before this goes on at *next.
@@ -182,9 +181,9 @@ class Dispatcher {
   // Sets this loop's part of a sum, and compares the sum with max-inflight-bytes.
   bool IsOverLimit(SharedTotal* bytes, uint64_t own) const;
 
-  // The stages of Dispatch and TakeExec. Each returns what Dispatch is to return, or nothing to
-  // pass the command on to the next stage.
-  using Verdict = std::optional<bool>;
+  // The stages of Dispatch and TakeExec. A command goes through them until one ends its way.
+  enum class Verdict : uint8_t { kPostponed, kTaken, kNext };
+  static Verdict End(bool is_taken) { return is_taken ? Verdict::kTaken : Verdict::kPostponed; }
   Verdict RefuseLate(Session* session, const Command& command, bool writes);
   Verdict CheckSlot(Session* session, const Command& command, commands::Args args);
   Verdict CheckIntake(Session* session, const Command& command, commands::Args args, bool writes);

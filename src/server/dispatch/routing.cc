@@ -134,18 +134,19 @@ Dispatcher::Verdict Dispatcher::RefuseLate(Session* session, const Command& comm
   const resp::Refusal* refusal = session->pipeline.refusal();
   if (batches_.IsOutdated(*session) && (writes || administers)) {
     if (session->kind() == SessionKind::kHttp) {
-      return Reroute(session, command, resp::kWasAway.ToStatus());
+      return End(Reroute(session, command, resp::kWasAway.ToStatus()));
     }
     // It has never written, or it would be dismissed. Its library sends the rest again.
-    return Drop(session);
+    return End(Drop(session));
   }
   const bool has_left = refusal == &resp::kClientLeft;
   // Such a read would only wait for a timeout of its own.
   const bool is_futile = !late_writes_.is_open() && spec.handler.local == nullptr &&
                          !OpenTransactions::IsOpen(*session) &&
                          AcceptedStaleness(*session, spec, limits_) == kLinearizable;
-  if (refusal == nullptr || !(writes || is_futile || (administers && has_left))) return {};
-  if (has_left && session->identity.Has(Quirk::kResendsOnlyUnanswered)) return Drop(session);
+  if (refusal == nullptr || !(writes || is_futile || (administers && has_left)))
+    return Verdict::kNext;
+  if (has_left && session->identity.Has(Quirk::kResendsOnlyUnanswered)) return End(Drop(session));
   // A worker that has been released connects again, and may write before it waits. Libraries
   // repeat a pipeline after LOADING, so no earlier write of that may have run.
   const bool is_worker =
@@ -153,7 +154,7 @@ Dispatcher::Verdict Dispatcher::RefuseLate(Session* session, const Command& comm
           ? session->kind() == SessionKind::kResp && !session->MayHaveEffect()
           : !session->pipeline.has_written() && session->identity.Has(Quirk::kRetriesAfterLoading);
   if (is_worker && server_->was_cut_off) refusal = &resp::kWorkerCutOff;
-  return Reroute(session, command, refusal->ToStatus());
+  return End(Reroute(session, command, refusal->ToStatus()));
 }
 
 bool Dispatcher::Reject(Session* session, Args args, const Status& refusal) {
@@ -165,9 +166,9 @@ bool Dispatcher::Reject(Session* session, Args args, const Status& refusal) {
 [[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::CheckSlot(Session* session,
                                                                         const Command& command,
                                                                         Args args) {
-  if (!router_.active()) return {};
+  if (!router_.active()) return Verdict::kNext;
   const Status routed = router_.Route(session, command, args);
-  return routed.ok() ? Verdict() : Reroute(session, command, routed);
+  return routed.ok() ? Verdict::kNext : End(Reroute(session, command, routed));
 }
 
 [[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::CheckIntake(Session* session,
@@ -175,63 +176,63 @@ bool Dispatcher::Reject(Session* session, Args args, const Status& refusal) {
                                                                           Args args, bool writes) {
   if (!writes) {
     const bool waits = late_writes_.IsResuming() && (command.spec->flags & commands::kAdmin) != 0;
-    return waits ? Postpone(session, WaitsFor::kResumption) : Verdict();
+    return waits ? End(Postpone(session, WaitsFor::kResumption)) : Verdict::kNext;
   }
   const uint64_t max_bytes = server_->replica().intake().max_request_bytes;
   if (const uint64_t bytes = LoggedBytes(*session, args, max_bytes); bytes > max_bytes) {
-    return Reroute(session, command, commands::RequestTooLarge(bytes, max_bytes));
+    return End(Reroute(session, command, commands::RequestTooLarge(bytes, max_bytes)));
   }
   if (late_writes_.Holds(*session)) {
     session->pipeline.OnWriteWaits(/*had_replies=*/session->usage.bytes_out > 0);
-    return Postpone(session, WaitsFor::kIntake);
+    return End(Postpone(session, WaitsFor::kIntake));
   }
   session->pipeline.OnWriteAdmitted();
   if (session->cues.awaits_promotion && ShowsChoice(*session, *command.spec)) [[unlikely]] {
     session->cues.awaits_promotion = false;
   }
-  return {};
+  return Verdict::kNext;
 }
 
 [[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::CheckOrder(Session* session,
                                                                          const Command& command,
                                                                          Args args) {
-  if ((command.spec->flags & commands::kAfterReplies) == 0) return {};
+  if ((command.spec->flags & commands::kAfterReplies) == 0) return Verdict::kNext;
   const commands::Handler& handler = command.spec->handler;
   if (handler.write != nullptr && session->replies.has_slots()) {
-    return Postpone(session, WaitsFor::kReplies);
+    return End(Postpone(session, WaitsFor::kReplies));
   }
   if (!permissions_.DelaysRefusal(session, WouldRefuseLogin(*server_, session, handler, args))) {
-    return {};
+    return Verdict::kNext;
   }
-  return Postpone(session, WaitsFor::kUsers);
+  return End(Postpone(session, WaitsFor::kUsers));
 }
 
 [[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::CheckTransaction(
     Session* session, const Command* command, Args args) {
   const uint32_t flags = command->spec->flags;
   const bool in_multi = OpenTransactions::IsOpen(*session);
-  if (in_multi && (flags & commands::kExecutes) != 0) return TakeExec(session, command, args);
+  if (in_multi && (flags & commands::kExecutes) != 0) return End(TakeExec(session, command, args));
   if (in_multi && (flags & (commands::kNeverQueued | commands::kWatches)) == 0) {
     Enqueue(session, command, args);
-    return true;
+    return Verdict::kTaken;
   }
-  if ((flags & commands::kWatches) == 0) return {};
+  if ((flags & commands::kWatches) == 0) return Verdict::kNext;
   if (in_multi || !transactions_.Fits(*session, ArgumentBytes(args))) {
     ReplyError(session, errors::Custom(in_multi ? "ERR WATCH inside MULTI is not allowed"
                                                 : kTransactionTooLargeError));
-    return true;
+    return Verdict::kTaken;
   }
   // In the log it could run between two writes of one entry, which have one version.
-  return session->in_flight.in_log > 0 ? Postpone(session, WaitsFor::kLog) : Verdict();
+  return session->in_flight.in_log > 0 ? End(Postpone(session, WaitsFor::kLog)) : Verdict::kNext;
 }
 
 [[gnu::always_inline]] inline Dispatcher::Verdict Dispatcher::CheckPause(Session* session,
                                                                          const Command& command,
                                                                          Args args) {
   const PauseMode pause = server_->pause_mode();
-  if (pause == PauseMode::kNone) return {};
+  if (pause == PauseMode::kNone) return Verdict::kNext;
   const bool waits = pause == PauseMode::kAll || IsPausedAsWrite(server_->replica(), command, args);
-  return waits ? HoldBack(session) : Verdict();
+  return waits ? End(HoldBack(session)) : Verdict::kNext;
 }
 
 [[gnu::always_inline]] inline bool Dispatcher::Take(Session* session, const Command* command,
@@ -266,16 +267,18 @@ bool Dispatcher::Dispatch(Session* session, Args args, bool is_last) {
   const Command* command = admission_.Find(session, args, &refusal);
   if (command == nullptr) return Reject(session, args, refusal);
   const bool writes = StartsWrite(*session, *command->spec);
+  using enum Verdict;
+  Verdict verdict = kNext;
   // The door into the log would refuse a write too, but only after it has been counted and shown.
   if (batches_.Refusal(*session) != nullptr) [[unlikely]] {
-    if (const Verdict verdict = RefuseLate(session, *command, writes)) return *verdict;
+    verdict = RefuseLate(session, *command, writes);
   }
-  if (const Verdict verdict = CheckSlot(session, *command, args)) return *verdict;
-  if (const Verdict verdict = CheckIntake(session, *command, args, writes)) return *verdict;
-  if (const Verdict verdict = CheckOrder(session, *command, args)) return *verdict;
-  if (const Verdict verdict = CheckTransaction(session, command, args)) return *verdict;
-  if (const Verdict verdict = CheckPause(session, *command, args)) return *verdict;
-  return Take(session, command, args, is_last);
+  if (verdict == kNext) verdict = CheckSlot(session, *command, args);
+  if (verdict == kNext) verdict = CheckIntake(session, *command, args, writes);
+  if (verdict == kNext) verdict = CheckOrder(session, *command, args);
+  if (verdict == kNext) verdict = CheckTransaction(session, command, args);
+  if (verdict == kNext) verdict = CheckPause(session, *command, args);
+  return verdict == kNext ? Take(session, command, args, is_last) : verdict == kTaken;
 }
 
 bool Dispatcher::Reroute(Session* session, const Command& command, const Status& routed) {

@@ -104,7 +104,8 @@ Status Dispatcher::Refuse(Session* session, std::string_view name, const Status&
 Dispatcher::Verdict Dispatcher::AbortExec(Session* session, const Command* command, Args args) {
   const Transaction& transaction = *session->transaction;
   const bool is_broken = transaction.broken();
-  if (!is_broken && !(transaction.may_grow_data() && server_->DiskNearlyFull())) return {};
+  if (!is_broken && !(transaction.may_grow_data() && server_->DiskNearlyFull()))
+    return Verdict::kNext;
   LoopStats::PerCommand& counters = stats_->command(command->index);
   if (is_broken) {
     Taken(session, command, args);
@@ -118,7 +119,7 @@ Dispatcher::Verdict Dispatcher::AbortExec(Session* session, const Command* comma
                          ? "EXECABORT Transaction discarded because of previous errors."
                          : "EXECABORT Transaction discarded because of: the disk is nearly full"));
   Show(*session, *command, args);
-  return true;
+  return Verdict::kTaken;
 }
 
 Dispatcher::Verdict Dispatcher::CheckQueuedRights(Session* session, Args args) {
@@ -134,9 +135,9 @@ Dispatcher::Verdict Dispatcher::CheckQueuedRights(Session* session, Args args) {
     if (!replica::IsPrefix(*transaction.command(0).spec) || !HasGuardAt(transaction, 0)) continue;
     ReplyError(session,
                Refuse(session, args[0], RefuseAtExec(server_, *session, transaction.at(i))));
-    return true;
+    return Verdict::kTaken;
   }
-  return {};
+  return Verdict::kNext;
 }
 
 Dispatcher::Verdict Dispatcher::PostponeExec(Session* session, bool is_read) {
@@ -145,28 +146,29 @@ Dispatcher::Verdict Dispatcher::PostponeExec(Session* session, bool is_read) {
   const PauseMode pause = server_->pause_mode();
   if (pause == PauseMode::kAll ||
       (pause == PauseMode::kWrites && IsPausedAsWrite(server_->replica(), transaction))) {
-    return HoldBack(session);
+    return End(HoldBack(session));
   }
   if (is_read && session->in_flight.in_log == 0 ? LacksRoomForRead(*session)
                                                 : session->has_reads()) {
-    return Postpone(session, WaitsFor::kReads);
+    return End(Postpone(session, WaitsFor::kReads));
   }
-  if (writes && AwaitsSpace()) return Postpone(session, WaitsFor::kSpace);
-  if (writes && LacksRoomInLog(*session)) return Postpone(session, WaitsFor::kRoomInLog);
+  if (writes && AwaitsSpace()) return End(Postpone(session, WaitsFor::kSpace));
+  if (writes && LacksRoomInLog(*session)) return End(Postpone(session, WaitsFor::kRoomInLog));
   if (!writes && session->in_flight.in_log > 0 && !(is_read && MayLogPlaceholder(session))) {
-    return Postpone(session, WaitsFor::kLog);
+    return End(Postpone(session, WaitsFor::kLog));
   }
-  return {};
+  return Verdict::kNext;
 }
 
 bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
-  if (const Verdict verdict = AbortExec(session, command, args)) return *verdict;
-  if (const Verdict verdict = CheckQueuedRights(session, args)) return *verdict;
   const Transaction& transaction = *session->transaction;
+  Verdict verdict = AbortExec(session, command, args);
+  if (verdict == Verdict::kNext) verdict = CheckQueuedRights(session, args);
+  if (verdict != Verdict::kNext) return true;
   // Such a transaction is pipelined like a single read.
   const bool is_read =
       transaction.OnlyReads() && transaction.bytes() <= kMaxPipelinedTransactionBytes;
-  if (const Verdict verdict = PostponeExec(session, is_read)) return *verdict;
+  if (PostponeExec(session, is_read) != Verdict::kNext) return false;
   using enum Races::Verdict;
   const Races::Verdict race =
       transaction.writes() > 0 && !transaction.watched().empty() ? races_.Judge(session) : kSubmit;
