@@ -102,11 +102,11 @@ class DocsTest(unittest.TestCase):
         manual = [page for page in ROOT.glob("docs/**/*.md") if page.parent.name != "bench"]
         self.assertEqual([page.name for page in manual if page not in listed], [])
 
-    def test_only_the_upgrading_page_names_commits(self):
+    def test_only_the_upgrading_pages_name_commits(self):
         commit = re.compile(r"\b(6639289|1ced316|d54eab06|commit [0-9a-f]{7,})\b")
         naming = [page.name for page in PAGES
                   if page.parent.name != "bench" and commit.search(page.read_text())]
-        self.assertEqual(naming, ["upgrading.md"])
+        self.assertEqual(naming, ["upgrade-steps.md", "upgrading.md"])
 
     def test_pages_that_the_code_names_exist(self):
         files = [path for folder in CODE for path in (ROOT / folder).rglob("*")
