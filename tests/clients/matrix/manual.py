@@ -12,7 +12,8 @@ import results
 from libraries import EVENTS, LIBRARIES, MODES, SOURCES
 
 DOCS = SOURCES.parents[2] / "docs/using"
-PAGES = (DOCS / "clients.md", DOCS / "libraries.md", DOCS / "first-program.md")
+PAGES = (DOCS / "clients.md", DOCS / "libraries.md", DOCS / "first-program.md",
+         DOCS.parent / "bench/libraries.md")
 EXAMPLES = SOURCES.parents[2] / "examples/first_program"
 PART = re.compile(r"(<!-- matrix: (.+?) -->\n).*?(<!-- end -->)", re.DOTALL)
 EXAMPLE = re.compile(r"(<!-- example: (\S+) (\S+) -->\n).*?(<!-- end -->)", re.DOTALL)
