@@ -12,7 +12,8 @@ import unittest
 from runner.by_name import find_binaries, find_python
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-PAGES = ("CONTRIBUTING.md", "docs/internals/testing.md", "tests/server/scenarios/README.md")
+PAGES = ("CONTRIBUTING.md", "docs/internals/extending.md", "docs/internals/testing.md",
+         "tests/README.md", "tests/server/scenarios/README.md")
 TEXT = "".join((ROOT / page).read_text() for page in PAGES)
 
 

@@ -1,5 +1,6 @@
 // The two reasons for not charging work to the running command. In the scope of either guard,
-// reads and writes count no steps and no weight, and nothing polls. CONTRIBUTING.md has examples.
+// reads and writes count no steps and no weight, and nothing polls.
+// docs/internals/extending.md has examples.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,5 @@
-// A complete feature to copy (CONTRIBUTING.md): one replicated number with two commands, a
+// A complete feature to copy (docs/internals/extending.md): one replicated number with two
+// commands, a
 // cluster-wide limit, a statistic and a check. `make without-test` builds a server with it.
 // The number is a system record, so standbys do not receive it and FLUSHALL keeps it.
 //
