@@ -14,6 +14,9 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 PATTERNS = ("*.md", "docs/**/*.md", "src/**/*.md", "tests/*.md", "bench/*.md")
 PAGES = sorted(page for pattern in PATTERNS for page in ROOT.glob(pattern))
 CODE = ("src", "mk", "bench", "tools", "deploy", "packaging", "conf")
+# The ways in which the source begins an alarm. A live import's have a helper of their own.
+ALARM = re.compile(r'(?:Alarm\{|alarms(?:\.|->)push_back\(\s*\{|alarm = \{|add\(LinkState::\w+,)'
+                   r'\s*(?:\.name = )?"(\w+)"')
 
 
 def anchors(page):
@@ -107,6 +110,21 @@ class DocsTest(unittest.TestCase):
         naming = [page.name for page in PAGES
                   if page.parent.name != "bench" and commit.search(page.read_text())]
         self.assertEqual(naming, ["upgrade-steps.md", "upgrading.md"])
+
+    def test_each_alarm_of_the_source_is_listed_under_one_remedy(self):
+        code = "".join(path.read_text() for path in (ROOT / "src").rglob("*.cc"))
+        section = (ROOT / "docs/operating/symptoms.md").read_text().split("\n## Alarms\n")[1]
+        listed = [name for cell in re.findall(r"^\| (.*?) \|", section, re.M)
+                  for name in re.findall(r"`(\w+)`", cell)]
+        self.assertEqual(sorted(listed), sorted(set(ALARM.findall(code))))
+
+    def test_the_table_of_the_recommended_defaults_is_that_of_the_source(self):
+        code = "".join(path.read_text() for path in (ROOT / "src/config").glob("*.cc"))
+        newer = re.findall(r'\{"([\w-]+)", \{"(\d+\.\d+)", "(\w+)"\}\}', code)
+        rows = re.findall(r"^\| `([\w-]+)` \| `\w+` \| `(\w+)` \| (\d+\.\d+) \|",
+                          (ROOT / "docs/operating/running.md").read_text(), re.M)
+        self.assertGreater(len(newer), 5)
+        self.assertCountEqual([(name, since, value) for name, value, since in rows], newer)
 
     def test_pages_that_the_code_names_exist(self):
         files = [path for folder in CODE for path in (ROOT / folder).rglob("*")
