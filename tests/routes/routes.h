@@ -1,6 +1,5 @@
 // The routes by which a command can run. Each one repeats the sequence of a PlainRun in its own
-// way, and aborts the process where the result differs. tests/README.md lists what must
-// hold.
+// way, and aborts the process where the result differs. tests/README.md lists what must hold.
 #pragma once
 
 #include <string_view>

@@ -1,7 +1,6 @@
 // A complete feature to copy (docs/internals/extending.md): one replicated number with two
-// commands, a
-// cluster-wide limit, a statistic and a check. `make without-test` builds a server with it.
-// The number is a system record, so standbys do not receive it and FLUSHALL keeps it.
+// commands, a cluster-wide limit, a statistic and a check. `make without-test` builds a server with
+// it. The number is a system record, so standbys do not receive it and FLUSHALL keeps it.
 //
 //   "+tally:"  value := the number in decimal
 #include "machine/feature.h"
