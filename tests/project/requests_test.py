@@ -12,7 +12,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 SRC = ROOT / "src"
 PAGE = (ROOT / "docs/internals/requests.md").read_text()
 FENCED = re.compile(r"^```.*?^```", re.S | re.M)
-# A thread is named by os::NameThread, by its TaskPool, or by the Ticker in a member such as `thread_`.
+# os::NameThread names a thread, or its TaskPool, or the Ticker in a member such as `thread_`.
 THREAD_NAME = re.compile(r'(?:NameThread\(|TaskPool \w+[{(]|thread\w*\.emplace\()"([\w-]+)"')
 
 
