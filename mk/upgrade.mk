@@ -1,6 +1,6 @@
 # Compatibility with the releases. RELEASE_<commit> may name an existing binary of one.
 
-.PHONY: upgrade-test upgrade-fixtures previous-release-test
+.PHONY: upgrade-test upgrade-fixtures previous-release-test round-trip-test
 RELEASE_6639289 ?= build/released-6639289/metaStore
 RELEASE_1ced316 ?= build/released-1ced316/metaStore
 RELEASE_d54eab06 ?= build/released-d54eab06/metaStore
@@ -34,10 +34,16 @@ previous-release-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore preloads references
 	$(PYTHON_TEST) -m runner.previous_release --tests-at-once $(TESTS_AT_ONCE) $(PREVIOUS_RELEASE) $(ONLY)
 
+## round-trip-test: Upgrades from the previous release with hold-version, and returns to it.
+round-trip-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore $(RELEASE_$(PREVIOUS_RELEASE))
+	RELEASED_METASTORE=$(RELEASE_$(PREVIOUS_RELEASE)) $(PYTHON_TEST) tests/upgrade/round_trip_test.py
+
 ## upgrade-test: Builds every release, and upgrades three nodes from each under load.
 upgrade-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/reference $(RELEASES)
 	$(PYTHON_TEST) tests/upgrade/runaways_test.py
+	+@$(AGAIN) round-trip-test
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_options_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_modules_test.py
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/mixed_commands_test.py

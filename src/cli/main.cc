@@ -367,6 +367,7 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   options.find_command = server::FindCommandSpec;
   options.shared_options = [node] { return server::SharedOptions(*node->config->settings()); };
   options.commands_per_s = [node] { return node->commands_per_s.load(); };
+  options.holds_version = [node] { return node->config->settings()->hold_version; };
   options.clients_follow_events = [node] {
     return !node->settings->cluster_enabled || node->replica->interest().sentinels().IsInUse();
   };

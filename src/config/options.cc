@@ -55,6 +55,8 @@ constexpr OptionSpec kOptions[] = {
      "Found a new cluster only when every node of `cluster` is up and empty, not just a majority."},
     {"replace-empty-member", kBool, &Settings::replace_empty_member, "no", kAny, kAtStart,
      "With an empty data directory, rejoin through a majority; found only if all nodes are empty."},
+    {"hold-version", kBool, &Settings::hold_version, "no", kAny, kAtRunTime,
+     "Keep the cluster at its state-machine version, so that an upgrade can be undone."},
     {"repairs-per-day", kInteger, &Settings::repairs_per_day, "2", Range(0, 1000, "repairs"),
      kAtStart, "How often a damaged node may fetch its data from a peer; 0 turns repair off."},
     {"cluster-secret", kList, &Settings::cluster_secrets, "none", kAny, kAtRunTime,

@@ -52,6 +52,7 @@ struct Settings : engine::ClusterSettings {
   std::string join_url() const { return join == "yes" || join == "no" ? "" : join; }
   std::string data_dir;
   bool require_all_founders = false;
+  bool hold_version = false;
   bool replace_empty_member = false;
   int64_t repairs_per_day = 0;
 

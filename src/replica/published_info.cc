@@ -74,7 +74,7 @@ void PublishedInfo::PublishFitness(const std::map<raft::NodeId, Placement>& plac
 void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& status,
                             std::vector<raft::Index> copies,
                             const std::vector<raft::NodeId>& behind, std::vector<Alarm> alarms,
-                            int64_t now_ns) {
+                            bool holds_version, int64_t now_ns) {
   WarnOfChanges(driver);
   const raft::Membership& membership = driver.node().membership();
   const raft::Peer* own = raft::FindPeer(membership, status.id);
@@ -84,6 +84,7 @@ void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& st
   info_.term = status.term;
   info_.commit_index = status.commit_index;
   info_.machine_version = driver.MachineVersion();
+  info_.version_is_held = holds_version && info_.machine_version < engine::kMachineVersion;
   info_.alarms = std::move(alarms);
   info_.expiry_offset_ms = driver.stamper().logged().expiry_offset_ms;
   info_.command_memory_bytes = driver.stamper().CommandMemoryBytes(membership);

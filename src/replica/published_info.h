@@ -33,7 +33,7 @@ class PublishedInfo {
   // --- raft role -------------------------------------------------------------------------------
   void Publish(const RaftDriver& driver, const raft::NodeStatus& status,
                std::vector<raft::Index> copies, const std::vector<raft::NodeId>& behind,
-               std::vector<Alarm> alarms, int64_t now_ns);
+               std::vector<Alarm> alarms, bool holds_version, int64_t now_ns);
   void SetCopies(const std::vector<raft::Index>& copies) {
     const MutexLock lock(mutex_);
     info_.copies = copies;

@@ -42,7 +42,7 @@ def contents(client):
 
 def await_archive(node):
     client = connect(node)
-    client.get("barrier")
+    client.dbsize()  # a read makes a follower catch up
     applied = client.info("raft")["raft_applied_index"]
     until(lambda: client.info("persistence")["log_archive_index"] >= applied)
 

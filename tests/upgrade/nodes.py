@@ -66,12 +66,14 @@ class Nodes(servers.Servers):
         with mock.patch.dict(os.environ, METASTORE=released_binary()):
             return self.metastore(*args, **options)
 
-    def single(self, binary, directory, extra=()):
+    def single(self, binary, directory, extra=(), wait=True):
         port, http_port, peer_port = self.ports(3)
         command = [binary, "--data-dir", str(directory), "--cluster", PEER_URL,
                    "--peer-listen", f"{servers.HOST}:{peer_port}",
                    "--redis-port", str(port), "--port", str(http_port), *extra]
-        return self._serving(self._start(directory.name, command, port, http_port))
+        node = self._start(directory.name, command, port, http_port)
+        self._wait_for(node, "PING", "+PONG")
+        return self._serving(node) if wait else node
 
     def replace(self, node, binary):
         """Restarts a node with another binary, and waits until it serves reads."""

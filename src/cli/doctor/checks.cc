@@ -281,6 +281,16 @@ void SuggestDefaults(const Nodes& nodes, std::vector<Verdict>* verdicts) {
                                                server::kRecommendedDefaults, changes)});
 }
 
+// Not a finding: the operator has asked for it.
+void ShowHeldVersion(const Nodes& nodes, std::vector<Verdict>* verdicts) {
+  const auto held = std::ranges::find_if(
+      nodes, [](const Node& node) { return node.Number("held_version") != 0; });
+  if (held == nodes.end()) return;
+  verdicts->push_back({"version", fmt::format("state machine held at {}; to finish the upgrade, "
+                                              "set hold-version no on every node",
+                                              held->Number("held_version"))});
+}
+
 bool IsBeyondLoopback(std::string_view host) {
   if (host.starts_with('-')) host.remove_prefix(1);
   return !host.starts_with("127.") && host != "::1" && host != "localhost";
@@ -364,6 +374,7 @@ std::vector<Verdict> JudgeGroup(const Nodes& members) {
     verdicts.push_back(check(examined));
   }
   SuggestDefaults(examined, &verdicts);
+  ShowHeldVersion(examined, &verdicts);
   CheckZones(members, &verdicts);
   for (const FeatureSpec* spec : FeatureSpecs()) {
     if (spec->judge_group != nullptr) spec->judge_group(examined, &verdicts);

@@ -53,6 +53,7 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
       options_.sentinels->SetPort(from, static_cast<uint16_t>(report.sentinel_port()));
     }
     memory_bytes_[from] = report.memory_bytes();
+    if (options_.on_hold) options_.on_hold(from, report.holds_version());
     if (options_.on_report) {
       options_.on_report(from, wall_ms, report.command_memory_bytes(),
                          report.lasting_command_memory_bytes());
@@ -129,6 +130,7 @@ std::string PeerReports::MakeReport(bool disk_nearly_full) const {
   peer::DiskState report;
   report.set_nearly_full(disk_nearly_full);
   report.set_near_floor(near_floor_);
+  report.set_holds_version(options_.holds_version && options_.holds_version());
   report.set_wall_ms(clock_->WallMs());
   report.set_command_memory_bytes(options_.command_memory_bytes);
   report.set_lasting_command_memory_bytes(lasting_command_memory_bytes_);

@@ -49,6 +49,8 @@ struct PeerReportsOptions {
   raft::NodeId self = raft::kNoNode;
   std::function<uint64_t()> commands_per_s = nullptr;  // of this node's clients
   std::function<void()> on_activity = nullptr;         // a peer has reported some
+  std::function<bool()> holds_version = nullptr;       // this node's hold-version
+  std::function<void(raft::NodeId peer, bool holds_version)> on_hold = nullptr;
 };
 
 class PeerReports {

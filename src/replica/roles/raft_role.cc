@@ -41,7 +41,8 @@ RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport
       known_peers_({.self = options.driver.raft.id,
                     .seeds = options.seeds,
                     .get_record = std::bind_front(&RaftHost::GetRecord, host),
-                    .put_record = std::bind_front(&RaftHost::PutRecord, host)}),
+                    .put_record = std::bind_front(&RaftHost::PutRecord, host),
+                    .holds_version = options.holds_version}),
       reports_(clock,
                [transport](raft::NodeId to, const std::string& frame) {
                  transport->Send(to, wire::Channel::kRaft, frame);
@@ -57,7 +58,9 @@ RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport
                 .sentinels = sentinels,
                 .self = options.driver.raft.id,
                 .commands_per_s = options.commands_per_s,
-                .on_activity = [this] { driver_->OnProgress(); }}),
+                .on_activity = [this] { driver_->OnProgress(); },
+                .holds_version = options.holds_version,
+                .on_hold = std::bind_front(&KnownPeers::OnHold, &known_peers_)}),
       fitness_(
           {.election_timeout_ns = options.driver.raft.election_ticks * options.driver.tick_ns,
            .placement = options.placement,
@@ -418,7 +421,8 @@ void RaftRole::Publish() {
   fitness_.AddAlarms(&alarms);
   info_.PublishFitness(fitness_.placements(), fitness_.state_healths(), fitness_.sick_peers(),
                        fitness_.unserved_ns());
-  info_.Publish(*driver_, status, std::move(copies), reports_.behind(), std::move(alarms), now_ns_);
+  info_.Publish(*driver_, status, std::move(copies), reports_.behind(), std::move(alarms),
+                known_peers_.IsVersionHeld(membership()), now_ns_);
 }
 
 }  // namespace metastore::replica

@@ -41,6 +41,7 @@ struct RaftRoleOptions {
   std::function<std::vector<std::string>()> shared_options;  // see PeerReportsOptions
   std::function<uint64_t()> commands_per_s = nullptr;        // likewise
   std::function<Placement()> placement = nullptr;            // see FitnessOptions
+  std::function<bool()> holds_version = [] { return false; };
   // Whether clients may leave a former leader as soon as its successor is announced.
   std::function<bool()> clients_follow_events = [] { return true; };
 };

@@ -76,7 +76,7 @@ Result<engine::SettingValues> ClusterChanges(replica::Replica& replica, bool in_
     const Settings before =
         WithClusterSettings({}, engine::ReadClusterSettings(*replica.NewView()));
     if (value == FormatValue(*option, before)) continue;
-    if (!supported) return NeedsUpgrade(option->name, version);
+    if (!supported) return NeedsUpgrade(option->name, version, &replica);
     return SetError(args[i], "a cluster-wide option cannot change inside MULTI; set it outside");
   }
   return changes;

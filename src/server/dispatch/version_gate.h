@@ -15,9 +15,13 @@
 
 namespace metastore::server {
 
-inline Status NeedsUpgrade(std::string_view what, uint8_t version) {
-  return commands::errors::Custom("ERR '" + std::string(what) + "' needs state-machine version " +
-                                  std::to_string(version) + ": upgrade all members first");
+// Replicated code passes no `replica`, because its replies must be the same on every node.
+inline Status NeedsUpgrade(std::string_view what, uint8_t version,
+                           const replica::Replica* replica = nullptr) {
+  const bool is_held = replica != nullptr && replica->Info().version_is_held;
+  return commands::errors::Custom(
+      "ERR '" + std::string(what) + "' needs state-machine version " + std::to_string(version) +
+      (is_held ? ": set hold-version no on all nodes, and" : ":") + " upgrade all members first");
 }
 
 class VersionGate {
@@ -31,7 +35,7 @@ class VersionGate {
   Status Require(std::string_view what, uint8_t version) {
     if (version <= replica_->interest().machine_version()) return Status::Ok();
     if (clock_->BootNs() < refuse_until_ns_) {
-      if (committed_) return NeedsUpgrade(what, version);
+      if (committed_) return NeedsUpgrade(what, version, replica_);
       return replica::WithActualCause(resp::kNoQuorum, *replica_).ToStatus();
     }
     if (!waiting_) replica_->LogTime(lane_, kTicket);

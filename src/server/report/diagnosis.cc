@@ -44,6 +44,7 @@ void DiagnosisSection(const Source& s, Report* out) {
   const auto settings = s.server.config().settings();
   out->Field("node_id", info.id);
   out->Field("learner", info.learner ? 1 : 0);
+  if (info.version_is_held) out->Field("held_version", info.machine_version);
   for (const MemberOverview& member : overview.members) {
     out->Field(fmt::format("member_{}", member.id), AnnouncedAddress(info, member.id));
   }

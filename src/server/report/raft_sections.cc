@@ -107,7 +107,9 @@ void RaftSection(const Source& s, Report* out) {
   out->Field("raft_absences", info.absences)
       .Counter("Times this node dropped waiting writes after being away.", "raft_absences_total");
   out->Field("raft_state_machine_version", info.machine_version)
-      .Gauge("Newest version that all members support.");
+      .Gauge("Newest version that all members support and allow.");
+  out->Field("raft_version_held", int{info.version_is_held})
+      .Gauge("1 while hold-version keeps the cluster at an older state-machine version.");
   out->Field("raft_state_compared_index", info.state_compared_index);
   out->Field("raft_state_differs", info.state_differs)
       .Gauge("Peers whose state differed when last compared.");

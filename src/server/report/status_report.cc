@@ -184,9 +184,11 @@ std::vector<Table> TablesOf(const Overview& overview, std::span<const SlowLog::E
 
 std::string Headline(const Overview& overview) {
   const replica::ReplicaInfo& info = overview.replica;
-  return fmt::format("node {}{}, {} in term {}, up {}, version {}", info.id, overview.report.place,
-                     raft::RoleName(info.role), info.term, Period(overview.server.uptime_s()),
-                     kVersion);
+  const std::string held = fmt::format(", state machine held at {}", info.machine_version);
+  return fmt::format("node {}{}, {} in term {}, up {}, version {}{}", info.id,
+                     overview.report.place, raft::RoleName(info.role), info.term,
+                     Period(overview.server.uptime_s()), kVersion,
+                     info.version_is_held ? held : "");
 }
 
 std::string TableText(const Table& table) {

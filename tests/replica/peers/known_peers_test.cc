@@ -89,6 +89,18 @@ TEST_F(KnownPeersTest, EntriesHaveTheNewestVersionThatAllMembersKnow) {
   EXPECT_EQ(peers_->GreetingTo(2, all).machine_version, kNew);
 }
 
+TEST_F(KnownPeersTest, OneMemberThatHoldsTheVersionKeepsTheClusterAtIt) {
+  const uint8_t kLogged = engine::kCoordination, kNew = engine::kMachineVersion;
+  const raft::Membership all = MembersAre({1, 2, 3});
+  peers_->OnGreeting(2, {.machine_version = kNew});
+  peers_->OnGreeting(3, {.machine_version = kNew, .holds_version = true});
+  EXPECT_EQ(peers_->MachineVersion(all, kLogged), kLogged);
+  EXPECT_EQ(peers_->MachineVersion(all, kNew), kNew) << "a new cluster has logged no version";
+  EXPECT_EQ(peers_->MachineVersion(MembersAre({1, 2}), kLogged), kNew) << "node 3 was removed";
+  peers_->OnHold(3, false);
+  EXPECT_EQ(peers_->MachineVersion(all, kLogged), kNew);
+}
+
 TEST_F(KnownPeersTest, AMemberKeepsItsDiskUntilItIsAddedAgain) {
   const raft::Membership founders = MembersAre({1, 2});
   EXPECT_TRUE(peers_->KnowsDisk(2, 77, founders));

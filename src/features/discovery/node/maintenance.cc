@@ -36,7 +36,7 @@ Status MaintNotifications(server::LocalContext& ctx, commands::Args args, resp::
   }
   // Once one node has accepted the command, go-redis may treat a refusal by another as fatal.
   if (on && ctx.replica().interest().machine_version() < kVersion) {
-    return server::NeedsUpgrade("client|maint_notifications", kVersion);
+    return server::NeedsUpgrade("client|maint_notifications", kVersion, &ctx.replica());
   }
   using enum server::Notice;
   session.cues.notice = EqualsIgnoreCase(type, "none") ? kWithoutAddress : kWithAddress;

@@ -13,6 +13,7 @@
 #include "features/migration/state/slot_rules.h"
 #include "features/migration/state/steps.h"
 #include "resp/refusal.h"
+#include "server/dispatch/version_gate.h"
 
 namespace metastore::migration {
 namespace {
@@ -75,9 +76,7 @@ Status RequireMachineVersion(replica::LogAccess* log) {
   const engine::Interest& interest = log->replica().interest();
   if (interest.machine_version() < engine::kMigration) RETURN_IF_ERROR(log->CommitEmptyEntry());
   if (interest.machine_version() >= engine::kMigration) return Status::Ok();
-  return Custom(
-      fmt::format("ERR 'replicaof' needs state-machine version {}: upgrade all members first",
-                  engine::kMigration));
+  return server::NeedsUpgrade("replicaof", engine::kMigration, &log->replica());
 }
 
 Result<std::string> Propose(replica::LogAccess* log, const std::string& request) {

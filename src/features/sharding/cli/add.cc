@@ -165,6 +165,12 @@ class Addition {
           "cluster-strict is off; switch the applications to cluster clients, and then run "
           "CONFIG SET cluster-strict yes");
     }
+    const Result<resp::Value> info = (*node)->Call({"INFO", "raft"});
+    if (info.ok() && client::InfoField(info->text, "raft_version_held") == "1") {
+      return Status::InvalidArgument(
+          "a new shard starts at the newest state-machine version, so it could not be rolled "
+          "back; set hold-version no on all nodes first");
+    }
     return Status::Ok();
   }
 

@@ -1,0 +1,112 @@
+"""hold-version, on the data of 0.6.0, which lacks commands of later releases.
+
+round_trip_test.py returns to a real release.
+"""
+
+import unittest
+
+from checks import output_of
+from nodes import Nodes, info, lead
+from servers import HOST, ask, end_on_signals, metastore_binary
+from support.clients import address, run
+from support.nodes import crash, launch_and_wait
+from support.programs import cli
+from support.versions import newest_machine_version
+from support.waiting import PATIENCE_S, until, until_writable
+from support.web import page
+
+HELD = 13
+HOLD = ("--hold-version", "yes")
+NEW_COMMAND = "DELPREFIX nothing:"
+
+
+def versions(nodes):
+    """Each node writes first, because only an entry can raise the version."""
+    for node in nodes:
+        until_writable(node)
+    return {int(info(node, "raft_state_machine_version")) for node in nodes}
+
+
+class HoldVersionTest(unittest.TestCase):
+    def setUp(self):
+        self.running = self.enterContext(Nodes())
+        self.running.unpack("version13.tar.xz")
+        self.root = self.running.directory
+
+    def restored(self, *flags):
+        url = f"http://{HOST}:{self.running.ports(1)[0]}"
+        output_of([metastore_binary(), "restore", "--from", self.root / "single/backup",
+                   "--peer-url", url, "--data-dir", self.root / "first"])
+        return launch_and_wait(self.running, "first", *flags), url
+
+    def joined(self, name, url, *flags):
+        node = launch_and_wait(self.running, name, "--join", url, "--peer-url",
+                               f"http://{HOST}:{self.running.ports(1)[0]}", *flags)
+        until(lambda: "learner" not in info(node, "raft_role")
+              and ask(node.port, "SET joined 1") == "+OK")
+        return node
+
+    def test_a_node_holds_the_version_and_says_so_until_it_is_released(self):
+        node = self.running.single(metastore_binary(), self.root / "single/killed/0", HOLD)
+        node = crash(self.running, node)
+        self.assertEqual(versions([node]), {HELD})
+        self.assertIn("metastore_raft_version_held 1", page(node, "/-/metrics"))
+        self.assertIn(f"held at {HELD}", page(node, "/-/status.txt"))
+        self.assertRegex(cli("doctor", "--url", address(node)).stdout,
+                         f"ok +version +state machine held at {HELD}.*hold-version no")
+        for line in (NEW_COMMAND, "CONFIG SET key-index yes"):
+            self.assertRegex(ask(node.port, line), "^-ERR .* version 14: set hold-version no")
+        run(node, "CONFIG", "SET", "hold-version", "no")
+        until(lambda: ask(node.port, NEW_COMMAND) == ":0")
+        run(node, "CONFIG", "SET", "hold-version", "yes")
+        node = crash(self.running, node)
+        self.assertEqual(versions([node]), {newest_machine_version()})
+        self.assertEqual(info(node, "raft_version_held"), "0")
+        self.assertNotIn("held at", cli("doctor", "--url", address(node)).stdout)
+
+    def test_one_member_holds_it_under_every_leader_and_while_it_is_down(self):
+        first, url = self.restored(*HOLD)
+        nodes = [first, self.joined("second", url), self.joined("third", url, *HOLD)]
+        first.command = first.command[:-len(HOLD)]
+        nodes[0] = crash(self.running, first)
+        for index in range(3):
+            lead(nodes, index, PATIENCE_S)
+            self.assertEqual(versions(nodes), {HELD})
+        until(lambda: {info(node, "raft_version_held") for node in nodes} == {"1"})
+        self.running.kill(nodes[2])
+        self.assertEqual(versions(nodes[:2]), {HELD})
+        nodes[:2] = [crash(self.running, node) for node in nodes[:2]]
+        self.assertEqual(versions(nodes[:2]), {HELD})
+        nodes[2] = self.running.restart(nodes[2])
+        self.assertEqual(versions(nodes), {HELD})
+        run(nodes[2], "CONFIG", "SET", "hold-version", "no")
+        until(lambda: all(ask(node.port, NEW_COMMAND) == ":0" for node in nodes))
+
+    def test_a_new_cluster_starts_at_the_newest_version(self):
+        for count in (1, 3):
+            nodes = self.running.metastore(count, f"new{count}", HOLD)
+            self.assertEqual(versions(nodes), {newest_machine_version()})
+            self.assertEqual({info(node, "raft_version_held") for node in nodes}, {"0"})
+
+    def test_no_shard_is_added_while_the_version_is_held(self):
+        in_cluster_mode = ("--cluster-enabled", "yes", *HOLD)
+        first, _ = self.restored(*in_cluster_mode)
+        run(first, "FLUSHALL")
+        for index in run(first, "FT._LIST"):
+            run(first, "FT.DROPINDEX", index)
+        run(first, "CONFIG", "SET", "cluster-strict", "yes")
+        (group,) = self.running.metastore(1, "group", in_cluster_mode)
+
+        def add():
+            return cli("shard", "add", address(group), "--url", address(first))
+
+        self.assertIn("set hold-version no", add().stderr)
+        run(first, "CONFIG", "SET", "hold-version", "no")
+        until(lambda: info(first, "raft_version_held") == "0")
+        added = add()
+        self.assertEqual(added.returncode, 0, added.stderr)
+
+
+if __name__ == "__main__":
+    end_on_signals()
+    unittest.main()
