@@ -4,7 +4,8 @@
 ## browser-test: Checks the status page in Chromium. SCREENSHOT=docs/status.png also renews its
 ##   picture.
 browser-test: deps
-	$(call install_packages,chromium chromium-driver python3-selenium python3-redis redis-tools)
+	$(call install_packages,chromium chromium-driver python3-selenium python3-redis redis-tools \
+	  $(if $(SCREENSHOT),pngquant))
 	+@$(AGAIN) $(BUILD)/metaStore
 	$(PYTHON_TEST) tests/project/status_page_test.py
 

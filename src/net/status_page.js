@@ -7,11 +7,11 @@ const TIMEOUT_MS = 4000;
 // The plots use the shortest of these windows that holds all samples.
 const WINDOWS_S = [60, 120, 300];
 const HIDDEN_WHEN_EMPTY = ["alarms", "moves", "snapshots", "import"];
-// One listing, or one click on More, ends at either of these. Pages can be empty.
-const KEYS_PER_STEP = 50;
-const MAX_PAGES_PER_STEP = 20;
-const MAX_LISTED_KEYS = 1000;
+// One listing, or one click on its button, ends at either of these. Responses can be empty.
+const KEYS_PER_PAGE = 100;
+const MAX_REQUESTS_PER_STEP = 20;
 const MAX_PREVIEW_CHARS = 200;
+const MAX_ELEMENT_CHARS = 60; // if there are several
 const LIST_TIMEOUT_MS = 30000;
 const TYPING_PAUSE_MS = 250;
 
@@ -259,14 +259,14 @@ async function fetchJson(path, timeoutMs) {
 }
 
 // The start of a key or value. Binary data and invisible characters appear as escapes.
-function preview(text, base64) {
+function preview(text, base64, maxChars = MAX_PREVIEW_CHARS) {
   const whole = text ?? atob(base64);
   const unprintable = text === undefined ? /[^ -~]/g : /[\p{C}\p{Zl}\p{Zp}]/gu;
-  const start = whole.slice(0, MAX_PREVIEW_CHARS).replace(unprintable, (character) => {
+  const start = whole.slice(0, maxChars).replace(unprintable, (character) => {
     const hex = character.codePointAt(0).toString(16).padStart(2, "0");
     return text === undefined || character < "\x80" ? `\\x${hex}` : `\\u{${hex}}`;
   });
-  return whole.length > MAX_PREVIEW_CHARS ? `${start}…` : start;
+  return whole.length > maxChars ? `${start}…` : start;
 }
 
 function formatTtl(expiresAtMs) {
@@ -277,35 +277,48 @@ function formatTtl(expiresAtMs) {
   return `${Math.round(seconds / length)} ${unit}`;
 }
 
+const counted = (count, plural) =>
+  `${count.toLocaleString("en")} ${count === 1 ? plural.replace(/ies$/, "y").replace(/s$/, "") : plural}`;
+
+// Each element has a box of its own, so no text in it can pass for a separator.
+function valueCell({ elements, has_more: hasMore }) {
+  if (hasMore && elements.length === 0) return { text: "too large to preview", tone: "empty" };
+  const maxChars = elements.length > 1 ? MAX_ELEMENT_CHARS : MAX_PREVIEW_CHARS;
+  const boxes = elements.map(({ name, name_base64: name64, value, value_base64: value64 }) => {
+    const label = name || name64 ? [html("b", "", preview(name, name64, maxChars)), " "] : [];
+    return html("span", "element", ...label, preview(value, value64, maxChars));
+  });
+  return { text: html("span", "", ...boxes, hasMore ? "…" : ""), tone: "code" };
+}
+
 function keyRow(entry) {
   const name = preview(entry.key, entry.key_base64 ?? entry.key_start_base64);
-  const hasValue = "value" in entry || "value_base64" in entry;
   return [
     { text: entry.key_length ? `${name} (${entry.key_length} bytes)` : name, tone: "code" },
     { text: entry.type, tone: "plain" },
     { text: formatTtl(entry.expires_at_ms) },
-    hasValue
-      ? { text: preview(entry.value, entry.value_base64), tone: "code" }
-      : { text: entry.type === "string" ? "too long to preview" : "no preview", tone: "empty" },
+    { text: entry.preview ? counted(entry.preview.size, entry.preview.unit) : "" },
+    entry.preview ? valueCell(entry.preview) : { text: "no permission", tone: "empty" },
   ];
 }
 
 function showKeys({ rows, cursor }, note, failed = false) {
   rows.sort(([a], [b]) => (a.text > b.text) - (a.text < b.text));
-  byId("key-list").replaceChildren(rows.length > 0 ? tableOf(["Key", "Type", "TTL", "Value"], rows) : "");
+  byId("key-list").replaceChildren(rows.length > 0 ? tableOf(["Key", "Type", "TTL", "Size", "Value"], rows) : "");
   Object.assign(byId("key-note"), { className: failed ? "failed" : "empty", textContent: note });
-  byId("more").hidden = !cursor || rows.length >= MAX_LISTED_KEYS;
+  Object.assign(byId("more"), { hidden: !cursor, textContent: rows.length < KEYS_PER_PAGE ? "More" : "Next page" });
 }
 
 // Continues a search. A newer search replaces `listing`, and this one then shows nothing more.
 async function listKeys(search) {
   const { prefix, rows } = search;
-  const wanted = rows.length + KEYS_PER_STEP;
+  if (rows.length >= KEYS_PER_PAGE) search.before += rows.splice(0).length;
+  if (rows.length === 0) byId("key-list").scrollTop = 0;
   Object.assign(byId("key-note"), { className: "empty", textContent: "Listing…" });
   byId("more").hidden = true;
   try {
-    for (let pages = 0; pages < MAX_PAGES_PER_STEP && rows.length < wanted; pages++) {
-      const query = new URLSearchParams({ prefix, limit: wanted - rows.length, values: true });
+    for (let i = 0; i < MAX_REQUESTS_PER_STEP && rows.length < KEYS_PER_PAGE; i++) {
+      const query = new URLSearchParams({ prefix, limit: KEYS_PER_PAGE - rows.length, preview: true });
       if (search.cursor) query.set("cursor", search.cursor);
       const page = await fetchJson(`keys?${query}`, LIST_TIMEOUT_MS);
       if (listing !== search) return;
@@ -313,8 +326,8 @@ async function listKeys(search) {
       search.cursor = page.cursor;
       if (!page.cursor) break;
     }
-    const count = rows.length === 1 ? "1 key" : `${rows.length} keys`;
-    const rest = " so far, which need not be the first by name. Type a longer prefix to narrow the search.";
+    const count = counted(rows.length, "keys") + (search.before > 0 ? ` after the first ${search.before}` : "");
+    const rest = ", which need not be the next by name. Type a longer prefix to narrow the search.";
     showKeys(search, count + (search.cursor ? rest : "."));
   } catch (error) {
     if (listing === search) showKeys(search, `Cannot list keys (${error.message}).`, true);
@@ -324,7 +337,7 @@ async function listKeys(search) {
 function searchKeys(event) {
   event?.preventDefault();
   clearTimeout(typingTimer);
-  listing = { prefix: byId("prefix").value, rows: [] };
+  listing = { prefix: byId("prefix").value, rows: [], before: 0 };
   listKeys(listing);
 }
 

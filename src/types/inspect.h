@@ -7,8 +7,10 @@
 #include <string_view>
 
 #include "engine/core/view.h"
+#include "types/core/elements.h"
 #include "types/core/encoding.h"
 #include "types/core/keyspace.h"
+#include "types/core/module_type.h"
 
 namespace metastore::types {
 
@@ -19,6 +21,12 @@ std::string_view EncodingName(const Record& record, const EncodingLimits& limits
 // collection `samples` are looked at, and the others taken to be like them; 0: all of them.
 uint64_t StoredBytes(const engine::View& view, std::string_view key, const Record& record,
                      uint64_t samples);
+
+Outline OutlineOf(const Record& record);
+// Visits the first elements. Those of a list, set or string have no name; a string is one element.
+// Only strings and stream entries end soon after `enough_bytes`, so `view` must bound other reads.
+void VisitFirst(const engine::View& view, int db, std::string_view key, const Record& record,
+                size_t enough_bytes, const VisitElement& visit);
 
 // Redis's digests (DEBUG DIGEST-VALUE and DEBUG DIGEST): equal data gives equal ones there and
 // here. They read everything.

@@ -15,6 +15,7 @@ from support.waiting import until
 from support.web import basic
 
 HALF = SLOTS // 2
+LOWER = tag_in(0, HALF - 1)
 UPPER = tag_in(HALF, SLOTS - 1)
 
 
@@ -76,6 +77,20 @@ class AnyNode(ShardedApi):
         self.call(403, f"GET /{quote(UPPER)}closed", **reader)
         self.call(401, f"GET /{quote(UPPER)}open", Authorization=basic("reader:wrong"))
         self.assertEqual(sum(self.pages("prefix=", **reader), []), [UPPER + "open"])
+
+    def test_previews_come_from_every_shard_with_the_permissions_of_the_client(self):
+        for name, shard in ((LOWER, 0), (UPPER, 1)):
+            connect(self.cluster.live(shard)).rpush(name + "list", "a")
+        connect(self.cluster.live()).execute_command(
+            *f"ACL SETUSER lister on >secret ~* +get +scan (~{LOWER}* +lrange)".split())
+        lister = {"Authorization": basic("lister:secret")}
+        for name in (LOWER, UPPER):
+            line = f"GET /-/keys?preview&prefix={quote(name)}list"
+            (key,) = self.call(200, line, node=2).json["keys"]
+            self.assertEqual(key["preview"]["elements"], [{"value": "a"}])
+            (key,) = self.call(200, line, node=2, **lister).json["keys"]
+            self.assertEqual("preview" in key, name == LOWER)
+            self.call(204, f"DELETE /-/keys/{quote(name)}list")
 
     def test_every_shard_is_healthy_whichever_slots_it_has(self):
         for node in range(3):

@@ -110,7 +110,7 @@ CHANGE_THE_CLUSTER = """shutdown failover replicaof slaveof raft|add raft|promot
 raft|remove raft|transfer cluster|failover cluster|meet cluster|reset sentinel|failover""".split()
 ROUTES = """/k7 /long /absent /-/keys/k7 /-/keys/long /-/keys/absent /-/keys/hash /-/keys
 /-/keys?values&prefix=k1 /-/keys?consistency=local /-/keys/k7?consistency=local /-/keys?watch
-/-/keys/document /-/keys/k7?watch /-/health /-/live /-/ready /-/may-stop /-/metrics
+/-/keys?preview /-/keys/document /-/keys/k7?watch /-/health /-/live /-/ready /-/may-stop /-/metrics
 /-/status /-/status.json /-/status.txt /-/openapi.json""".split()
 
 

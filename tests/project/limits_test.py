@@ -153,6 +153,8 @@ def sources():
         "[Long polls]": [],
         "Page of a listing": [*of("net/keys/listing.h", "kMaxPageBytes", "kMaxExaminedKeys"),
                               const("types/core/key_query.cc", "kMaxSortedNames")],
+        "[Preview]": of("net/keys/listing.h", "kMaxPreviewElements", "kMaxPreviewTextBytes",
+                        "kMaxPageBytes"),
         "Key in a listing": of("net/keys/json.h", "kMaxJsonKeyBytes"),
         "Connections, without": of("net/io_loop.h", "http_connections"),
         "Watchers": [],

@@ -38,6 +38,17 @@ def start_browser():
     return webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
 
 
+def add_examples(client):
+    client.set("shop:banner", "Read-only until the migration ends", ex=2700)
+    client.hset("shop:cart:7", mapping={"coffee": 2, "mug": 1})
+    client.xadd("shop:orders", {"order": 1042, "state": "paid"}, id="1700000000000-0")
+    client.rpush("shop:outbox", *(f"mail-{i}" for i in range(2500)))
+    client.zadd("shop:sales", {"coffee": 52.5, "mug": 17})
+    client.execute_command("BF.MADD shop:seen a b c")
+    client.execute_command("JSON.SET", "shop:settings", "$", '{"currency": "EUR", "retries": 3}')
+    client.sadd("shop:tags", "new", "sale")
+
+
 class StatusPageTest(ServersCase):
     def setUp(self):
         super().setUp()
@@ -80,7 +91,7 @@ class StatusPageTest(ServersCase):
         """Waits for the key browser, and returns its rows."""
         self.wait(lambda: self.texts("#key-note") != ["Listing…"])
         cells = self.texts("#key-list td")
-        return [cells[i:i + 4] for i in range(0, len(cells), 4)]
+        return [cells[i:i + 5] for i in range(0, len(cells), 5)]
 
     def search(self, prefix):
         field = self.browser.find_element(By.ID, "prefix")
@@ -181,19 +192,19 @@ class StatusPageTest(ServersCase):
         client.mset({"k:" + KEY: KEY, b"k:binary\xff": b"\x00\xfe<b>", "k:empty": "",
                      "k:huge": "v" * 70_000, "k:long": "v" * 201, "k:text": "é\n\u202e",
                      "k:" + "z" * 200_000: "v", "a&b=c #+%?é": "v", "other": "v"})
-        client.hset("k:hash", "field", "v")
+        client.hset("k:hash", KEY, b"\xff" + KEY.encode())
         client.expire("k:hash", 100 * 86400)
         self.open_page(node)
         self.assertEqual(self.search("k:"), [
-            ["k:" + KEY, "string", "none", KEY],
-            [r"k:binary\xff", "string", "none", r"\x00\xfe<b>"],
-            ["k:empty", "string", "none", ""],
-            ["k:hash", "hash", "100 days", "no preview"],
-            ["k:huge", "string", "none", "too long to preview"],
-            ["k:long", "string", "none", "v" * 200 + "…"],
-            ["k:text", "string", "none", r"é\x0a\u{202e}"],
-            ["k:" + "z" * 198 + "… (200002 bytes)", "string", "none", "v"]])
-        self.assertEqual(self.texts("#key-list span *"), [])
+            ["k:" + KEY, "string", "none", f"{len(KEY)} bytes", KEY],
+            [r"k:binary\xff", "string", "none", "5 bytes", r"\x00\xfe<b>"],
+            ["k:empty", "string", "none", "0 bytes", ""],
+            ["k:hash", "hash", "100 days", "1 field", f"{KEY} \\xff{KEY}"],
+            ["k:huge", "string", "none", "70,000 bytes", "v" * 200 + "…"],
+            ["k:long", "string", "none", "201 bytes", "v" * 200 + "…"],
+            ["k:text", "string", "none", "6 bytes", r"é\x0a\u{202e}"],
+            ["k:" + "z" * 198 + "… (200002 bytes)", "string", "none", "1 byte", "v"]])
+        self.assertEqual(self.texts("#key-list td :not(span, .element > b:first-child)"), [])
         self.assertIsNone(self.evaluate("window.injected"))
         self.resize(380, 800)
         self.assertEqual(self.evaluate("document.documentElement.scrollWidth"), 380)
@@ -201,6 +212,25 @@ class StatusPageTest(ServersCase):
         self.assertEqual(self.search("missing"), [])
         self.assertEqual(self.texts("#key-note"), ["0 keys."])
         self.assertEqual(self.browser.get_log("browser"), [])
+
+    def test_the_key_browser_shows_every_type(self):
+        (node,) = self.servers.metastore()
+        client = redis.Redis(servers.HOST, node.port)
+        add_examples(client)
+        client.rpush("shop:huge", "v" * (2 << 20))
+        self.open_page(node)
+        self.assertEqual([row[3:] for row in self.search("shop:")], [
+            ["34 bytes", "Read-only until the migration ends"],
+            ["2 fields", "coffee 2mug 1"],
+            ["1 element", "too large to preview"],
+            ["1 entry", "1700000000000-0 order=1042 state=paid"],
+            ["2,500 elements", "".join(f"mail-{i}" for i in range(10)) + "…"],
+            ["2 members", "mug 17coffee 52.5"],
+            ["3 items", ""],
+            ["30 bytes", '{"currency":"EUR","retries":3}'],
+            ["2 members", "newsale"]])
+        self.resize(380, 800)
+        self.assertEqual(self.evaluate("document.documentElement.scrollWidth"), 380)
 
     def test_the_key_browser_lists_while_the_user_types(self):
         (node,) = self.servers.metastore()
@@ -211,18 +241,16 @@ class StatusPageTest(ServersCase):
 
     def test_the_key_browser_lists_in_bounded_steps(self):
         (node,) = self.servers.metastore()
-        names = [f"k:{i:04}" for i in range(1100)]
+        names = [f"k:{i:04}" for i in range(1050)]
         redis.Redis(servers.HOST, node.port).mset(dict.fromkeys(names, "v"))
         self.open_page(node)
-        self.assertEqual([len(self.search("k:00")), len(self.more())], [50, 100])
+        pages = [self.search("k:")]
+        self.assertEqual(self.texts("#more"), ["Next page"])
         while self.has_more():
-            self.more()
-        self.assertEqual([row[0] for row in self.listed()], names[:100])
-        self.search("k:")
-        while self.has_more():
-            self.more()
-        self.assertEqual(len(self.listed()), 1000)
-        self.assertIn("Type a longer prefix", self.texts("#key-note")[0])
+            pages.append(self.more())
+        self.assertEqual([len(page) for page in pages], [100] * 10 + [50])
+        self.assertEqual(sorted(row[0] for page in pages for row in page), names)
+        self.assertEqual(self.texts("#key-note"), ["50 keys after the first 1000."])
 
         self.answer_listings(json.dumps({"keys": [], "cursor": "1"}))
         self.search("")
@@ -235,10 +263,12 @@ class StatusPageTest(ServersCase):
         (node,) = self.servers.metastore()
         client = redis.Redis(servers.HOST, node.port)
         client.mset({"app:color": "blue", "private:token": "hidden"})
+        client.hset("app:user", "password", "hidden")
         client.execute_command("ACL SETUSER viewer on >v ~app:* +info +scan +get")
         client.config_set("requirepass", PASSWORD)
         self.open_page(node, "viewer:v@")
-        self.assertEqual(self.search(""), [["app:color", "string", "none", "blue"]])
+        self.assertEqual(self.search(""), [["app:color", "string", "none", "4 bytes", "blue"],
+                                           ["app:user", "hash", "none", "", "no permission"]])
         self.assertEqual(self.search("private:"), [])
         admin = redis.Redis(servers.HOST, node.port, password=PASSWORD)
         admin.execute_command("ACL SETUSER viewer -scan")
@@ -302,18 +332,17 @@ class StatusPageTest(ServersCase):
 
     def save_screenshot(self, node):
         client = redis.Redis(servers.HOST, node.port, client_name="nightly-report")
-        client.set("config/checkout", '{"currency": "EUR", "retries": 3}')
-        client.set("config/maintenance", "Read-only until the migration ends", ex=2700)
-        client.hset("config/flags", "dark-mode", "on")
+        add_examples(client)
         client.save()
-        self.search("config/")
+        self.search("shop:")
         self.evaluate("document.activeElement.blur()")
         client.config_set("slowlog-max-len", 1)
         self.wait_for_samples(55)
         client.scan(match="user:*42", count=50_000)
         self.wait_for_samples(57)
         self.resize(1280, self.evaluate("document.body.scrollHeight"))
-        self.browser.save_screenshot(SCREENSHOT)
+        subprocess.run(["pngquant", "--force", "--nofs", "--output", SCREENSHOT, "128", "-"],
+                       input=self.browser.get_screenshot_as_png(), check=True)
 
     def test_markup_stays_text_on_a_page_with_a_password(self):
         (node,) = self.servers.metastore()

@@ -13,6 +13,11 @@ class BloomType final : public types::ModuleType {
  public:
   types::Type type() const override { return kBloomType; }
   std::string_view name() const override { return "MBbloom--"; }
+  types::Outline OutlineOf(const types::Record& record) const override {
+    std::string_view rest = record.payload();
+    const types::CollectionHeader header = types::CollectionHeader::Take(&rest);
+    return {"bf.info", StoredShape(header, rest).items(), "items"};
+  }
 
   // Zeros are left out, so the work follows what is stored.
   void Digest(const engine::View& view, const types::Record& record,

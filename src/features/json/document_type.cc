@@ -1,4 +1,4 @@
-// The JSON type for code that handles keys of any type: its digest and its offline check.
+// The JSON type for code that handles keys of any type: its preview, digest and offline check.
 #include <algorithm>
 #include <vector>
 
@@ -119,6 +119,26 @@ class JsonType final : public types::ModuleType {
   types::Type type() const override { return kJsonType; }
   std::string_view name() const override { return kJsonTypeName; }
   bool repeats_keys() const override { return true; }
+  types::Outline OutlineOf(const types::Record& record) const override {
+    return {"json.get", DocumentBytes(record.payload()), "bytes"};
+  }
+
+  // Visits the root's rows as they are stored, because insertion order needs all of an object's.
+  void VisitFirst(const engine::View& view, const types::Record& record,
+                  const types::VisitElement& visit) const override {
+    constexpr std::string_view kSplitByTag[] = {"", "\"…\"", "[…]", "{…}"};
+    std::string_view rest = record.payload();
+    const types::CollectionHeader header = types::CollectionHeader::Take(&rest);
+    if (!header.spread()) return void(visit({}, rest));
+    const types::Tree tree(view, header.id, types::TreeKind::kElements);
+    for (auto row = tree.At(1); row.Valid() && row.key().starts_with('\0'); row.Next()) {
+      std::string_view slot = row.value();
+      uint64_t order = 0;
+      if (KindOfTag(rest[0]) == Kind::kObject) CHECK(TakeVarint(&slot, &order));
+      if (!slot.empty() && IsTag(slot[0])) slot = kSplitByTag[static_cast<uint8_t>(slot[0])];
+      if (!visit(row.key().substr(1), slot)) return;
+    }
+  }
 
   // The parts have a fixed size, because the chunks follow the rows.
   void Digest(const engine::View& view, const types::Record& record,

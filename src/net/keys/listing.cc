@@ -12,6 +12,7 @@
 #include "types/core/key_query.h"
 #include "types/core/keyspace_rows.h"
 #include "types/core/revision_floor.h"
+#include "types/inspect.h"
 #include "types/string_value.h"
 
 namespace metastore::net {
@@ -36,8 +37,96 @@ int EndOfServedSlots(const engine::View& view, int slot) {
   return slot;
 }
 
-std::string Describe(const engine::View& view, std::string_view key, const types::Header& header,
-                     const types::RevisionFloor& floor, bool with_value) {
+// Throws LimitReached once it has read kMaxPageBytes. A leaf knows the sizes of the values that are
+// stored outside it, so a larger value is refused before it is loaded.
+class BoundedView final : public engine::View {
+ public:
+  explicit BoundedView(const View& base) : base_(base) { ShareTimeOf(base); }
+  uint64_t read_bytes() const { return read_bytes_; }
+
+  bool Get(engine::Family family, std::string_view key, std::string* value) const override {
+    return base_.Get(family, key, value) && (Charge(value->size()), true);
+  }
+  engine::PageRef GetPage(const engine::PageId& id) const override {
+    engine::PageRef page = base_.GetPage(id);
+    if (page != nullptr) Charge(page->bytes());
+    for (size_t i = 0; page != nullptr && page->leaf() && i < page->size(); ++i) {
+      if ((*page)[i].weight() > kMaxPageBytes) throw unwind::LimitReached();
+    }
+    return page;
+  }
+  // Only an unpaged collection needs one, and its rows may have any size.
+  std::unique_ptr<engine::Iterator> NewIterator(engine::Family, std::string_view,
+                                                std::string_view) const override {
+    throw unwind::LimitReached();
+  }
+  const engine::DatabaseMap& databases() const override { return base_.databases(); }
+  engine::KeyCounts Counts(uint8_t prefix) const override { return base_.Counts(prefix); }
+
+ private:
+  void Charge(uint64_t bytes) const {
+    if ((read_bytes_ += bytes) > kMaxPageBytes) throw unwind::LimitReached();
+  }
+
+  const View& base_;
+  mutable uint64_t read_bytes_ = 0;
+};
+
+// Fields and members are stored inside pages, whose size is unknown until they are loaded.
+bool MayHaveHugePages(const types::Record& record) {
+  const types::Type type = record.header().type;
+  std::string_view payload = record.payload();
+  return type != types::Type::kString && type != types::Type::kList &&
+         types::CollectionHeader::Take(&payload).peak_bytes > kMaxPageBytes;
+}
+
+// Does not split a UTF-8 character, which would make the whole text binary.
+std::string_view StartOf(std::string_view bytes) {
+  size_t end = kMaxPreviewTextBytes;
+  while (end < bytes.size() && end + 3 > kMaxPreviewTextBytes && (bytes[end] & 0xc0) == 0x80) --end;
+  return bytes.substr(0, end);
+}
+
+// Returns the bytes that it has read.
+uint64_t AddPreview(const engine::View& view, const commands::User& user, std::string_view key,
+                    JsonObject* entry) {
+  const std::optional<types::Record> record = types::Peek(view, 0, key);
+  if (!record) return 0;
+  const types::Outline outline = types::OutlineOf(*record);
+  // The ACL checks no key patterns unless the number of arguments fits the command.
+  const commands::NamedCommand read = {server::CommandTable::All().Find(outline.command)->spec};
+  std::vector<std::string_view> args(std::abs(read.spec->arity), key);
+  args[0] = outline.command;
+  if (!user.Check(read, args).ok()) return 0;
+  BoundedView bounded(view);
+  // This hides a hash's overdue fields. If the key itself is overdue, the listing is repeated.
+  if (record->header().deadline_ms.value_or(INT64_MAX) > view.now_ms()) bounded.ExpireByEstimate();
+  std::vector<std::string> elements;
+  bool has_more = MayHaveHugePages(*record);
+  const auto add = [&](std::string_view name, std::string_view value) {
+    has_more = elements.size() == kMaxPreviewElements;
+    JsonObject element;
+    if (!name.empty()) element.AddBytes("name", StartOf(name));
+    element.AddBytes("value", StartOf(value));
+    if (!has_more) elements.push_back(element.Finish());
+    return !has_more;
+  };
+  try {
+    if (!has_more) types::VisitFirst(bounded, 0, key, *record, kMaxPreviewTextBytes + 1, add);
+  } catch (const unwind::LimitReached&) {
+    has_more = true;
+  }
+  JsonObject preview;
+  preview.AddNumber("size", outline.size);
+  preview.AddText("unit", outline.unit);
+  preview.AddJson("elements", JsonArray(elements, std::identity()));
+  preview.AddJson("has_more", has_more ? "true" : "false");
+  entry->AddJson("preview", preview.Finish());
+  return record->payload().size() + bounded.read_bytes();
+}
+
+JsonObject Describe(const engine::View& view, std::string_view key, const types::Header& header,
+                    const types::RevisionFloor& floor, bool with_value) {
   JsonObject json;
   AddKey(key, &json);
   json.AddText("type", types::TypeName(header.type));
@@ -47,7 +136,7 @@ std::string Describe(const engine::View& view, std::string_view key, const types
     Result<types::String> value = types::String::Find(view, 0, key);
     if (value.ok() && value->size() <= kMaxListedValueBytes) json.AddBytes("value", value->Read());
   }
-  return json.Finish();
+  return json;
 }
 
 }  // namespace
@@ -84,8 +173,9 @@ KeyPage ListKeys(const engine::View& view, const commands::User& user, const Key
       return false;
     }
     last_place = place;
-    bytes +=
-        listed.emplace_back(key, Describe(view, key, header, floor, query.values)).second.size();
+    JsonObject entry = Describe(view, key, header, floor, query.values);
+    if (query.preview) bytes += AddPreview(view, user, key, &entry);
+    bytes += listed.emplace_back(key, entry.Finish()).second.size();
     if (header.deadline_ms && *header.deadline_ms <= view.now_ms()) page.overdue_key = key;
     return true;
   };

@@ -20,6 +20,10 @@ inline constexpr uint64_t kMaxExaminedKeys = 10'000;
 inline constexpr size_t kMaxPageBytes = 1 << 20;
 // Longer values are left out.
 inline constexpr uint64_t kMaxListedValueBytes = 64 << 10;
+// A preview ends at this many elements, or when it has read kMaxPageBytes. What it reads also
+// counts toward the page's bytes.
+inline constexpr size_t kMaxPreviewElements = 10;
+inline constexpr size_t kMaxPreviewTextBytes = 1 << 10;  // of each name and value
 
 struct KeyPage {
   std::string json;

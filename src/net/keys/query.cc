@@ -113,6 +113,7 @@ void TakeReadOptions(Parameters& parameters, bool has_key, KeysQuery* query) {
     parameters.TakeNumber("cursor", 0, kMaxCursor, &query->cursor);
     parameters.TakeNumber("limit", 1, kMaxListedKeys, &query->limit);
     parameters.TakeFlag("values", &query->values);
+    parameters.TakeFlag("preview", &query->preview);
   }
   if (!query->watch) TakeConsistency(parameters, query);
 }

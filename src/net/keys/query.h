@@ -29,6 +29,7 @@ struct KeysQuery {
   uint64_t cursor = 0;
   uint64_t limit = kDefaultListedKeys;
   bool values = false;
+  bool preview = false;
   bool watch = false;
   std::optional<types::StreamId> after;
   std::string position;                               // see WatchRequest

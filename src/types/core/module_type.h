@@ -16,6 +16,7 @@
 #include "base/status.h"
 #include "engine/core/view.h"
 #include "types/core/collection.h"
+#include "types/core/elements.h"
 #include "types/core/keyspace.h"
 
 namespace metastore::types {
@@ -23,6 +24,13 @@ namespace metastore::types {
 // A module's folder declares a free Type in this range. The numbers are stored.
 inline constexpr Type kFirstModuleType{8};
 inline constexpr Type kLastModuleType{15};
+
+// What a listing can show of a value from its record alone.
+struct Outline {
+  std::string_view command;  // a user must be allowed to run it on the key to see anything
+  uint64_t size = 0;
+  std::string_view unit;  // in the plural
+};
 
 class ModuleType {
  public:
@@ -38,6 +46,10 @@ class ModuleType {
   // For `metaStore check`, which has validated the trees. `rest` follows the header in the record.
   virtual Status Check(const engine::View& view, const CollectionHeader& header,
                        std::string_view rest) const = 0;
+
+  // For the previews of listings; see types/inspect.h.
+  virtual Outline OutlineOf(const Record& record) const = 0;
+  virtual void VisitFirst(const engine::View&, const Record&, const VisitElement&) const {}
 
   // The value as JSON text, for the HTTP API, if it is a document.
   virtual std::optional<std::string> AsJson(const engine::View& /*view*/,
