@@ -17,7 +17,7 @@ from support.relay import Relay
 from support.resp import read_until
 from support.shards import SLOTS, Sharded, tag_in
 from support.slow_reads import SlowDisk
-from support.waiting import PATIENCE_S, by_role, leader_of, until, until_writable
+from support.waiting import PATIENCE_S, leader_of, until, until_writable
 
 HANGING_DISK = preload_library("hanging_disk")
 # The length of a fault. It is well above the time after which a node counts as away.
@@ -310,43 +310,6 @@ class LostQuorumTest(Case):
 
 
 class HandoverTest(Case):
-    # The large read makes the second write wait for the first one's commit.
-    PIPELINE = "INCR n\r\nHGETALL missing\r\nINCR n\r\n"
-
-    def write_until_switch(self, events, port, event):
-        """As go-redis does, it drops its connections at the message. Returns the calls done."""
-        # Without a handshake, a connection whose first write is held would look like a client that
-        # sends and closes on purpose, and such a write must run.
-        pool = {self.send(port, "PING\r\n", b"+PONG\r\n"): b"" for _ in range(8)}
-        for client in pool:
-            client.sendall(self.PIPELINE.encode())
-        calls, ready = 0, []
-        while events not in ready:
-            ready = select.select([events, *pool], [], [], PATIENCE_S)[0]
-            self.assertTrue(ready)
-            for client in pool.keys() & ready:
-                pool[client] += client.recv(4096)
-                if pool[client].count(b"\n") == 3:
-                    calls, pool[client] = calls + 1, b""
-                    client.sendall(self.PIPELINE.encode())
-                    if calls == 50:
-                        event()
-        for client in pool:
-            client.close()
-        return calls
-
-    def test_transfers_and_sigterm_run_no_write_that_they_do_not_answer(self):
-        self.start()
-        calls = 0
-        for stops in (False, False, False, True):
-            leader, other, *_ = by_role(self.nodes)
-            events = self.send(other.port, "SUBSCRIBE +switch-master\r\n", b":1\r\n")
-            calls += self.write_until_switch(
-                events, leader.port, leader.process.terminate if stops
-                else lambda: self.send(other.port, "SENTINEL FAILOVER mymaster\r\n"))
-            leader.process.wait() if stops else until_writable(leader)
-            self.assertEqual(int(run(other, "GET", "n")), 2 * calls)
-
     def test_a_client_may_send_and_close_during_a_transfer(self):
         self.start()
         run(self.leader, "RAFT", "TRANSFER")

@@ -3,6 +3,7 @@
 import concurrent.futures
 import os
 import random
+import select
 import signal
 import socket
 import time
@@ -12,8 +13,8 @@ from unittest import mock
 import servers
 from support.clients import connect
 from support.nodes import preload_library
-from support.resp import encode
-from support.waiting import leader_of, until
+from support.resp import encode, read_until
+from support.waiting import PATIENCE_S, by_role, leader_of, until
 
 LIBRARY = preload_library("stopped_clock")
 QUEUES = [f"queue:background_{i}" for i in range(30)]
@@ -108,6 +109,61 @@ class HandOverTest(StoppedClockCase):
                          [4, 5])
         self.assertEqual(self.client.get("key"), b"5")
         self.assertEqual(self.within(600, lambda: self.client.incr("key")), 6)
+
+
+class SentinelClientsTest(StoppedClockCase):
+    # The large read makes the second write wait for the first one's commit.
+    PIPELINE = b"INCR n\r\nHGETALL missing\r\nINCR n\r\n"
+
+    def open(self, node, request, reply):
+        client = self.enterContext(socket.create_connection((servers.HOST, node.port), PATIENCE_S))
+        client.sendall(request)
+        self.assertIn(reply, read_until(client, reply))
+        return client
+
+    def write_until_switch(self, leader, others, event):
+        """As go-redis does, it drops its connections at the message. Returns the calls done."""
+        events = self.open(others[0], b"SUBSCRIBE +switch-master\r\n", b":1\r\n")
+        # Without a handshake, a connection whose first write is held would look like a client that
+        # sends and closes on purpose, and such a write must run.
+        pool = {self.open(leader, b"PING\r\n", b"+PONG\r\n"): b"" for _ in range(8)}
+        for client in pool:
+            client.sendall(self.PIPELINE)
+        calls, ready = 0, []
+        while events not in ready:
+            ready = select.select([events, *pool], [], [], 0.05)[0]
+            # Time passes only until there is a successor, so the client is never too slow to leave.
+            if not ready and calls >= 50 and not any(
+                    "raft_role:leader" in servers.ask(node.port, "INFO raft") for node in others):
+                self.advance(10)
+            for client in pool.keys() & ready:
+                pool[client] += client.recv(4096)
+                if pool[client].count(b"\n") == 3:
+                    calls, pool[client] = calls + 1, b""
+                    client.sendall(self.PIPELINE)
+                    if calls == 50:
+                        event()
+        for client in pool:
+            client.close()
+        return calls
+
+    def let_time_pass_until(self, condition):
+        until(lambda: self.advance(10) or condition())
+
+    def test_transfers_and_sigterm_run_no_write_that_they_do_not_answer(self):
+        calls = 0
+        for stops in (False, False, False, True):
+            leader, *others = by_role(self.nodes)
+            calls += self.write_until_switch(
+                leader, others, leader.process.terminate if stops
+                else lambda: self.open(others[0], b"SENTINEL FAILOVER mymaster\r\n", b""))
+            if stops:
+                self.let_time_pass_until(lambda: leader.process.poll() is not None)
+            else:
+                probe = self.open(leader, b"SET probe 1\r\n", b"")
+                self.let_time_pass_until(lambda: select.select([probe], [], [], 0)[0])
+                self.assertEqual(probe.recv(100), b"+OK\r\n")
+            self.assertEqual(int(self.clients[self.nodes.index(others[0])].get("n")), 2 * calls)
 
 
 class IdlePollsTest(StoppedClockCase):
