@@ -8,6 +8,7 @@ function roff(text) {
 }
 
 FNR == NR && /^## / { heading = ".SS " substr($0, 4) "\n" }
+FNR == NR && /^### / { heading = ".SS Advanced: " substr($0, 5) "\n" }
 FNR == NR && /^\| `/ && split(substr($0, 3, length($0) - 4), cell, / \| /) == 5 {
   options = options heading ".TP\n\\fB" roff("--" cell[1]) "\\fR (default " roff(cell[2]) ")\n"
   options = options "\\&" roff(cell[5]) "\n"

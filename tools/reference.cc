@@ -8,6 +8,7 @@
 #include <set>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/check.h"
 #include "commands/core/categories.h"
@@ -51,6 +52,9 @@ constexpr auto kCommandGroups = std::to_array<CommandGroup>({
     {"sentinel", "Sentinel"},
 });
 
+constexpr std::string_view kAdvancedHeading = "Advanced";
+constexpr std::string_view kAdvancedNote =
+    "These options tune a node. Most deployments leave them at their defaults.";
 constexpr std::string_view kFixedOptionsHeading = "Redis options with fixed values";
 constexpr std::string_view kInertOptionsHeading = "Redis options without effect";
 
@@ -87,44 +91,97 @@ std::string Values(const OptionSpec& option) {
          (allowed.unit.empty() ? "" : " (" + std::string(allowed.unit) + ")");
 }
 
+struct Topic {
+  std::string_view title;
+  std::vector<const OptionSpec*> options;
+};
+
+// The options of this tier under their topics. The common options count as ordinary ones.
+std::vector<Topic> TopicsOf(OptionTier tier) {
+  std::vector<Topic> topics;
+  for (const OptionSpec& option : Options()) {
+    if (!TopicStartedBy(option).empty()) topics.push_back({TopicStartedBy(option), {}});
+    if (std::max(option.tier, OptionTier::kOrdinary) == tier) {
+      topics.back().options.push_back(&option);
+    }
+  }
+  std::erase_if(topics, [](const Topic& topic) { return topic.options.empty(); });
+  return topics;
+}
+
+void PrintSettings(const Topic& topic) {
+  for (const OptionSpec* option : topic.options) {
+    std::cout << "\n# " << option->why << '\n';
+    if (!option->allowed.unit.empty()) std::cout << "# Unit: " << option->allowed.unit << ".\n";
+    const std::string_view recommended = NewerDefaultOf(*option).value;
+    if (!recommended.empty()) {
+      std::cout << "# With the recommended defaults: " << recommended << ".\n";
+    }
+    // Setting these has an effect even with the default value.
+    if (option->name == "id" || option->name == "module-rules" ||
+        option->name == "request-timeout" || option->name == "defaults" || !recommended.empty()) {
+      std::cout << "# ";
+    }
+    std::cout << option->name << ' ' << OrQuotes(option->default_value) << '\n';
+  }
+}
+
 void PrintConfiguration() {
   std::cout << "# The options of metaStore with their defaults. Load this file with `--config "
                "FILE`; flags of\n"
                "# the same names (`--maxclients 500`) override it. Sizes may end in k, kb, m, mb, "
                "g or gb\n"
                "# (1k = 1000, 1kb = 1024). A percentage is a share of the memory that the process "
-               "may use.\n";
-  for (const OptionSpec& option : Options()) {
-    if (!TopicStartedBy(option).empty()) std::cout << "\n## " << TopicStartedBy(option) << '\n';
-    std::cout << "\n# " << option.why << '\n';
-    if (!option.allowed.unit.empty()) std::cout << "# Unit: " << option.allowed.unit << ".\n";
-    const auto [since, recommended] = NewerDefaultOf(option);
-    if (!recommended.empty()) {
-      std::cout << "# With `defaults " << since << "`: " << recommended << ".\n";
-    }
-    // Setting these has an effect even with the default value.
-    if (option.name == "id" || option.name == "module-rules" || option.name == "request-timeout" ||
-        option.name == "defaults" || !recommended.empty()) {
-      std::cout << "# ";
-    }
-    std::cout << option.name << ' ' << OrQuotes(option.default_value) << '\n';
+               "may use.\n"
+               "# The values shown are the defaults without `defaults`.\n";
+  for (const Topic& topic : TopicsOf(OptionTier::kOrdinary)) {
+    std::cout << "\n## " << topic.title << '\n';
+    PrintSettings(topic);
   }
+  std::cout << "\n## " << kAdvancedHeading << "\n\n# " << kAdvancedNote << '\n';
+  for (const Topic& topic : TopicsOf(OptionTier::kAdvanced)) {
+    std::cout << "\n### " << topic.title << '\n';
+    PrintSettings(topic);
+  }
+  std::cout << "\n## " << kInertOptionsHeading << '\n';
+  for (const Topic& topic : TopicsOf(OptionTier::kInert)) PrintSettings(topic);
 }
 
 void PrintOptionIndex() {
   std::cout << "Topics:\n";
-  for (const OptionSpec& option : Options()) {
-    if (!TopicStartedBy(option).empty()) std::cout << LinkTo(TopicStartedBy(option)) << " ·\n";
+  for (const Topic& topic : TopicsOf(OptionTier::kOrdinary)) {
+    std::cout << LinkTo(topic.title) << " ·\n";
   }
-  std::cout << LinkTo(kFixedOptionsHeading) << " ·\n" << LinkTo(kInertOptionsHeading) << "\n\n";
+  std::cout << LinkTo(kAdvancedHeading) << " ·\n"
+            << LinkTo(kFixedOptionsHeading) << " ·\n"
+            << LinkTo(kInertOptionsHeading) << "\n\n";
+}
+
+void PrintOptionTable(const Topic& topic) {
+  std::cout
+      << "\n| Option | Default | Values | CONFIG SET | Description |\n|---|---|---|---|---|\n";
+  for (const OptionSpec* option : topic.options) {
+    std::cout << "| `" << option->name << "` | `" << OrQuotes(option->default_value) << '`';
+    if (const std::string_view value = NewerDefaultOf(*option).value; !value.empty()) {
+      std::cout << " without `defaults`, `" << value << "` with the recommended defaults";
+    }
+    std::cout << " | " << Values(*option) << " | "
+              << (option->change == OptionChange::kClusterWide  ? "cluster-wide"
+                  : option->change == OptionChange::kPropagated ? "propagated"
+                  : option->change == OptionChange::kAtRunTime  ? "yes"
+                                                                : "no")
+              << " | " << Cell(option->why);
+    if (!option->alias.empty()) std::cout << " Alias: `" << option->alias << "`.";
+    std::cout << " |\n";
+  }
 }
 
 void PrintOptions() {
   std::cout << kGenerated
             << "# Options\n\n"
                "Set an option with a flag (`--name value`) or in a file (`--config FILE`); see\n"
-               "[conf/metastore.conf](../../conf/metastore.conf). A new deployment should set\n"
-               "[`defaults 0.8`](running.md#recommended-defaults).\n\n";
+               "[conf/metastore.conf](../../conf/metastore.conf). A new deployment should use\n"
+               "the [recommended defaults](running.md#recommended-defaults).\n\n";
   PrintOptionIndex();
   std::cout
       << "The column CONFIG SET shows whether an option can change while the node runs:\n\n"
@@ -132,24 +189,14 @@ void PrintOptions() {
          "- `yes`: `CONFIG SET` changes it on the connected node only. Repeat it on each node.\n"
          "- `propagated`: `CONFIG SET` changes it at once, and the other nodes follow.\n"
          "- `cluster-wide`: `CONFIG SET` is ordered through Raft and changes it on every node.\n";
-  for (const OptionSpec& option : Options()) {
-    if (!TopicStartedBy(option).empty()) {
-      std::cout << "\n## " << TopicStartedBy(option)
-                << "\n\n| Option | Default | Values | CONFIG SET | Description "
-                   "|\n|---|---|---|---|---|\n";
-    }
-    std::cout << "| `" << option.name << "` | `" << OrQuotes(option.default_value) << '`';
-    if (const auto [since, value] = NewerDefaultOf(option); !value.empty()) {
-      std::cout << ", or `" << value << "` with `defaults " << since << '`';
-    }
-    std::cout << " | " << Values(option) << " | "
-              << (option.change == OptionChange::kClusterWide  ? "cluster-wide"
-                  : option.change == OptionChange::kPropagated ? "propagated"
-                  : option.change == OptionChange::kAtRunTime  ? "yes"
-                                                               : "no")
-              << " | " << Cell(option.why);
-    if (!option.alias.empty()) std::cout << " Alias: `" << option.alias << "`.";
-    std::cout << " |\n";
+  for (const Topic& topic : TopicsOf(OptionTier::kOrdinary)) {
+    std::cout << "\n## " << topic.title << '\n';
+    PrintOptionTable(topic);
+  }
+  std::cout << "\n## " << kAdvancedHeading << "\n\n" << kAdvancedNote << '\n';
+  for (const Topic& topic : TopicsOf(OptionTier::kAdvanced)) {
+    std::cout << "\n### " << topic.title << '\n';
+    PrintOptionTable(topic);
   }
   std::cout << "\n## " << kFixedOptionsHeading
             << "\n\n| Option | Value | Reason |\n|---|---|---|\n";
@@ -158,10 +205,11 @@ void PrintOptions() {
     std::cout << "| `" << option.name << "` | `" << OrQuotes(option.value) << "` | "
               << Cell(option.why) << " |\n";
   }
-  std::cout << "\n## " << kInertOptionsHeading
-            << "\n\n"
-               "`CONFIG SET` accepts these options, and `CONFIG GET` shows their values until the "
-               "node restarts.\n\n| Option | Default |\n|---|---|\n";
+  std::cout << "\n## " << kInertOptionsHeading << '\n';
+  for (const Topic& topic : TopicsOf(OptionTier::kInert)) PrintOptionTable(topic);
+  std::cout
+      << "\n`CONFIG SET` also accepts these options, and `CONFIG GET` shows their values until the "
+         "node restarts.\n\n| Option | Default |\n|---|---|\n";
   for (const InertOption& option : InertOptions()) {
     std::cout << "| `" << option.name << "`";
     if (!option.alias.empty()) std::cout << ", `" << option.alias << "`";

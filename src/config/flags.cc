@@ -1,5 +1,7 @@
 #include "config/flags.h"
 
+#include <unistd.h>
+
 #include <algorithm>
 #include <set>
 #include <span>
@@ -13,13 +15,18 @@
 namespace metastore::server {
 namespace {
 
-std::string HelpText() {
+// A terminal gets only the common options. Scripts may search the text, so they get all.
+std::string HelpText(bool wants_all) {
+  const bool is_short = !wants_all && isatty(STDOUT_FILENO) != 0;
   std::string text =
       "A Redis-protocol store replicated with Raft. Without options it runs one node on\n"
-      "127.0.0.1, RESP on port 6379 and HTTP on port 12380, with its data in data/1.\n\n"
+      "127.0.0.1, RESP on port 6379 and HTTP on port 12380, with its data in data/1.\n\n";
+  constexpr char kVariables[] =
       "The variable METASTORE_DATA_DIR sets --data-dir, and so on; with the suffix _FILE it\n"
       "names a file that holds the value. Flags override variables, which override the file.\n"
-      "The file overrides METASTORE_DEFAULT_DATA_DIR and the like, which are meant for images.\n\n"
+      "The file overrides METASTORE_DEFAULT_DATA_DIR and the like, which are meant for images.\n\n";
+  if (!is_short) text += kVariables;
+  text +=
       "  REDIS_CONF\n"
       "      A configuration file of Redis or Valkey; its `port` is the Redis port.\n"
       "  --config FILE\n"
@@ -27,6 +34,7 @@ std::string HelpText() {
       "conf/metastore.conf.\n"
       "  --help, --version\n";
   for (const OptionSpec& option : Options()) {
+    if (is_short && option.tier != OptionTier::kCommon) continue;
     const std::string_view topic = TopicStartedBy(option);
     if (!topic.empty()) text += "\n" + std::string(topic) + ":\n";
     text += "  --" + std::string(option.name) + "  (";
@@ -37,6 +45,7 @@ std::string HelpText() {
     }
     text += ")\n      " + std::string(option.why) + '\n';
   }
+  if (is_short) text += "\nTo list all options, run metaStore --help-all.\n";
   return text;
 }
 
@@ -99,8 +108,10 @@ Flags ParseFlags(const std::vector<std::string>& arguments) {
   std::set<const OptionSpec*> given;
   while (!rest.empty()) {
     const bool is_version = rest.front() == "--version" || rest.front() == "-v";
-    if (is_version || rest.front() == "--help" || rest.front() == "-h") {
-      if (is_version || flags.text.empty()) flags.text = is_version ? VersionText() : HelpText();
+    const bool is_all = rest.front() == "--help-all";
+    if (is_version || is_all || rest.front() == "--help" || rest.front() == "-h") {
+      if (is_version) flags.text = VersionText();
+      if (flags.text.empty()) flags.text = HelpText(is_all);
       rest = rest.subspan(1);
       continue;
     }

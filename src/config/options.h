@@ -34,6 +34,10 @@ enum class OptionChange : uint8_t {
   kClusterWide,  // by CONFIG SET, through the log (engine/core/cluster_settings.h)
 };
 
+// The help on a terminal has only kCommon options. The reference and conf/metastore.conf put tuning
+// (kAdvanced) after the others, and options without effect (kInert) last.
+enum class OptionTier : uint8_t { kCommon, kOrdinary, kAdvanced, kInert };
+
 struct AllowedValues {
   int64_t min = 0;  // of numbers and sizes
   int64_t max = 0;
@@ -76,7 +80,8 @@ struct OptionSpec {
   std::string_view default_value;  // as one writes it in the file
   AllowedValues allowed;
   OptionChange change;
-  std::string_view why;         // one line
+  std::string_view why;  // one line
+  OptionTier tier = OptionTier::kOrdinary;
   std::string_view alias = {};  // an older name that Redis still takes
   // What `auto` means for a size that a feature declares, in a process with this much memory.
   uint64_t (*auto_bytes)(uint64_t memory_bytes) = nullptr;

@@ -79,8 +79,7 @@ TEST(ConfigFileTest, TheShippedFileListsEveryOptionWithItsDefaultAndReason) {
       block += "# Unit: " + std::string(option.allowed.unit) + ".\n";
     }
     const std::string recommended(NewerDefaultOf(option).value);
-    const std::string since(NewerDefaultOf(option).since);
-    if (!recommended.empty()) block += "# With `defaults " + since + "`: " + recommended + ".\n";
+    if (!recommended.empty()) block += "# With the recommended defaults: " + recommended + ".\n";
     if (option.name == "id" || option.name == "module-rules" || option.name == "request-timeout" ||
         option.name == "defaults" || !recommended.empty())
       block += "# ";

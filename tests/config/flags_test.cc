@@ -43,7 +43,7 @@ TEST(FlagsTest, ABadFlagIsOneClearLine) {
 }
 
 TEST(FlagsTest, HelpNamesEveryOptionAndVersionTheVersion) {
-  const std::string help = ParseFlags({"--help"}).text;
+  const std::string help = ParseFlags({"--help-all"}).text;
   EXPECT_LT(help.find("\nCommon options:\n  --id "), help.find("\nTLS:\n  --tls-port "));
   for (const OptionSpec& option : Options()) {
     EXPECT_NE(help.find("--" + std::string(option.name) + "  ("), help.npos) << option.name;

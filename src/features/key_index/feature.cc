@@ -23,7 +23,8 @@ namespace {
 constexpr server::OptionSpec kOptionRows[] = {
     {"key-index", server::OptionType::kChoice, server::kShared<&SharedValues::mode>, "auto",
      server::OneOf("auto yes no"), server::OptionChange::kClusterWide,
-     "Whether to index key names for queries by prefix; auto keeps the index while it pays."}};
+     "Whether to index key names for queries by prefix; auto keeps the index while it pays.",
+     server::OptionTier::kAdvanced}};
 constexpr engine::StoredOption kStored[] = {
     {"key-index", engine::kNameIndex, engine::StoreIn<&SharedValues::mode>}};
 constexpr server::OptionGroup kOptionGroup = {

@@ -24,7 +24,7 @@ constexpr server::OptionSpec kOptionRows[] = {
      "Time between the starts of two scrubs, which verify all files; 0 turns the schedule off."},
     {"scrub-rate", server::OptionType::kMemory, server::kOwn<&OptionValues::bytes_per_s>, "8mb",
      server::Range(0, INT64_MAX, "bytes/s"), server::OptionChange::kAtRunTime,
-     "Disk bandwidth of a scrub; 0 means no limit."}};
+     "Disk bandwidth of a scrub; 0 means no limit.", server::OptionTier::kAdvanced}};
 constexpr server::OptionGroup kOptionGroup = {.title = "Scrubbing", .options = kOptionRows};
 
 Status StartScrub(server::LocalContext& ctx, commands::Args /*args*/, resp::Writer& reply) {

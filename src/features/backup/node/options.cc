@@ -21,15 +21,18 @@ constexpr server::OptionSpec kRows[] = {
      "Age beyond which scheduled backups are deleted, except the newest; 0 means no limit."},
     {"backup-rate", kMemory, kOwn<&OptionValues::backup_bytes_per_s>, "64mb",
      Range(0, INT64_MAX, "bytes/s"), kAtStart,
-     "Bandwidth of a scheduled backup, and of all backup downloads together; 0 means no limit."},
+     "Bandwidth of a scheduled backup, and of all backup downloads together; 0 means no limit.",
+     server::OptionTier::kAdvanced},
     {"log-archive", kBool, kOwn<&OptionValues::log_archive>, "no", kAny, kAtStart,
      "Copy committed log entries to backup-dir, for point-in-time recovery."},
     {"log-archive-interval", kInteger, kOwn<&OptionValues::log_archive_interval_ms>, "10000",
      Range(100, 3600000, "ms"), kAtStart,
-     "Time between copies to the log archive; each one that has new entries adds a file."},
+     "Time between copies to the log archive; each one that has new entries adds a file.",
+     server::OptionTier::kAdvanced},
     {"log-archive-backlog", kMemory, kOwn<&OptionValues::log_archive_backlog_bytes>, "1gb",
      Range(1 << 20, INT64_MAX, "bytes"), kAtStart,
-     "Log to keep on the data disk for a failing archive; beyond it, the archive gets a gap."},
+     "Log to keep on the data disk for a failing archive; beyond it, the archive gets a gap.",
+     server::OptionTier::kAdvanced},
 };
 
 std::string_view CheckTogether(const server::Settings& settings) {

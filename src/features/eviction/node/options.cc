@@ -7,6 +7,7 @@ namespace {
 
 using enum server::OptionType;
 using enum server::OptionChange;
+using enum server::OptionTier;
 using server::kShared;
 using server::OneOf;
 using server::Range;
@@ -21,15 +22,17 @@ constexpr server::OptionSpec kRows[] = {
            "allkeys-lfu allkeys-random allkeys-lrm noeviction"),
      kClusterWide, "Which keys to evict above maxmemory; noeviction refuses writes that add data."},
     {"maxmemory-samples", kInteger, kShared<&SharedValues::samples>, "5", Range(1, 64, "keys"),
-     kClusterWide, "Keys examined for each evicted key; more is more precise and slower."},
+     kClusterWide, "Keys examined for each evicted key; more is more precise and slower.",
+     kAdvanced},
     {"lfu-log-factor", kInteger, kShared<&SharedValues::lfu_log_factor>, "10", Range(0, INT32_MAX),
-     kClusterWide, "A higher factor makes a key's access counter rise more slowly."},
+     kClusterWide, "A higher factor makes a key's access counter rise more slowly.", kAdvanced},
     {"lfu-decay-time", kInteger, kShared<&SharedValues::lfu_decay_minutes>, "1",
      Range(0, INT32_MAX, "min"), kClusterWide,
-     "A key's access counter falls by one in this time; 0 disables decay."},
+     "A key's access counter falls by one in this time; 0 disables decay.", kAdvanced},
     {"usage-table", kMemoryOrShare, &Settings::usage_table_bytes, "auto",
      Range(0, INT64_MAX, "bytes"), kAtRunTime,
-     "Memory limit for the access times and counters of keys, at about 12 bytes per key."},
+     "Memory limit for the access times and counters of keys, at about 12 bytes per key.",
+     kAdvanced},
 };
 
 constexpr engine::StoredOption kStored[] = {

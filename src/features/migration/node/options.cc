@@ -28,7 +28,8 @@ constexpr server::OptionSpec kRows[] = {
      "Password for the source of REPLICAOF."},
     {"repl-timeout", kInteger, kOwn<&OptionValues::repl_timeout_s>, "60",
      Range(1, INT32_MAX, "seconds"), kAtRunTime,
-     "Drop a silent link to the source of REPLICAOF or to a standby after this time."},
+     "Drop a silent link to the source of REPLICAOF or to a standby after this time.",
+     server::OptionTier::kAdvanced},
     {"standby-target", kChoice, kOwn<&OptionValues::standby_target>, "redis-7.0",
      OneOf("redis-7.0 redis-7.2 redis-7.4 redis-8.6 redis-8.8 valkey-8 valkey-9"), kAtRunTime,
      "The oldest server that follows this node; redis-8.8 also suits another metaStore cluster."},
@@ -36,7 +37,8 @@ constexpr server::OptionSpec kRows[] = {
      "Whether the standbys can hold JSON documents and Bloom filters; Redis exits on one if not."},
     {"standby-backlog", kMemory, kOwn<&OptionValues::standby_backlog_bytes>, "1gb",
      Range(1 << 20, int64_t{1} << 40, "bytes"), kAtRunTime,
-     "Disk space for writes that a standby lacks; one that falls further behind starts again."},
+     "Disk space for writes that a standby lacks; one that falls further behind starts again.",
+     server::OptionTier::kAdvanced},
 };
 
 }  // namespace

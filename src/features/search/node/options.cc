@@ -14,8 +14,8 @@ uint64_t AutoBytes(uint64_t memory_bytes) {
 constexpr server::OptionSpec kOptionRows[] = {
     {"search-memory", server::OptionType::kMemoryOrShare, server::kOwn<&OptionValues::memory_bytes>,
      "auto", server::Range(0, INT64_MAX, "bytes"), server::OptionChange::kAtRunTime,
-     "Memory for word postings and vectors; queries read the documents that do not fit.", "",
-     AutoBytes},
+     "Memory for word postings and vectors; queries read the documents that do not fit.",
+     server::OptionTier::kAdvanced, "", AutoBytes},
     {"search-default-dialect", server::OptionType::kInteger,
      server::kShared<&SharedValues::default_dialect>, "1", server::Range(1, kLastDialect),
      server::OptionChange::kClusterWide, "The dialect of a query without DIALECT."},

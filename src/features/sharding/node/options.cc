@@ -11,10 +11,12 @@ using server::Range;
 constexpr server::OptionSpec kRows[] = {
     {"shard-move-batch", kMemory, kOwn<&OptionValues::shard_move_batch_bytes>, "1gb",
      Range(1 << 10, INT64_MAX, "bytes"), kPropagated,
-     "Data that changes its shard in one step; a larger slot moves alone."},
+     "Data that changes its shard in one step; a larger slot moves alone.",
+     server::OptionTier::kAdvanced},
     {"shard-move-rate", kMemory, kOwn<&OptionValues::shard_move_bytes_per_s>, "0",
      Range(0, INT64_MAX, "bytes/s"), kPropagated,
-     "Bandwidth of each shard for copying slots to another; 0 adapts it to the clients' load."},
+     "Bandwidth of each shard for copying slots to another; 0 adapts it to the clients' load.",
+     server::OptionTier::kAdvanced},
 };
 
 constexpr engine::StoredOption kStored[] = {{"shard-move-batch", engine::kBoundedWork},
