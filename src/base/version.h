@@ -5,6 +5,6 @@
 
 namespace metastore {
 
-inline constexpr std::string_view kVersion = "0.7.0";
+inline constexpr std::string_view kVersion = "0.8.0";
 
 }  // namespace metastore

@@ -4,6 +4,6 @@
 
 namespace metastore::server {
 
-inline constexpr int kNewestReleased = 14;
+inline constexpr int kNewestReleased = 15;
 
 }  // namespace metastore::server

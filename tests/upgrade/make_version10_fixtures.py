@@ -27,6 +27,9 @@ def record(archive, layout, state):
         (root / "repository").mkdir()
         options = ["--backup-dir", str(root / "repository"), "--log-archive", "yes",
                    "--log-archive-interval", "100"]
+        first_line, second_line = getattr(state, "USER_LINES", (None, None))
+        if first_line:
+            options += ["--user", first_line]
         if layout == "sharded":
             cluster = Sharded(running, extra=options)
             cluster.move(0, 8191, 1)
@@ -51,6 +54,8 @@ def record(archive, layout, state):
         running.stop(nodes)
         add_directories("stopped")
 
+        for node in nodes:
+            node.command = [second_line if word == first_line else word for word in node.command]
         nodes[:] = [running.restart(node) for node in nodes]
         until(lambda: state.describe(nodes) == expected["flushed"], ignoring=redis.RedisError)
         if layout == "sharded":

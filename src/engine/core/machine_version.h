@@ -17,14 +17,6 @@
 
 namespace metastore::engine {
 
-// An item says that it came over HTTP, and its script may then call no administrative command.
-inline constexpr uint8_t kHttpScripts = 15;
-// The key index keeps a balance, its upkeep in one entry is bounded, and DELPREFIX and paged
-// queries choose their route by its cost.
-inline constexpr uint8_t kIndexBalance = 15;
-// ACL SETUSER has a form for edited `user` lines, whose revocations another edit may undo.
-inline constexpr uint8_t kEditedLines = 15;
-
 inline constexpr uint8_t kNewestVersion = kHttpScripts;
 
 }  // namespace metastore::engine

@@ -99,6 +99,14 @@ inline constexpr uint8_t kNameIndex = kLowDiskScripts;
 // A script may have Upstash's flag allow-key-locking, which has no effect here.
 inline constexpr uint8_t kKeyLockingFlag = kLowDiskScripts;
 
+// An item says that it came over HTTP, and its script may then call no administrative command.
+inline constexpr uint8_t kHttpScripts = 15;
+// The key index keeps a balance, its upkeep in one entry is bounded, and DELPREFIX and paged
+// queries choose their route by its cost.
+inline constexpr uint8_t kIndexBalance = kHttpScripts;
+// ACL SETUSER has a form for edited `user` lines, whose revocations another edit may undo.
+inline constexpr uint8_t kEditedLines = kHttpScripts;
+
 // The newest version that this binary computes: kNewestVersion of machine_version.h.
 extern const uint8_t kMachineVersion;
 

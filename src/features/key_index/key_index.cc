@@ -5,7 +5,7 @@
 
 #include "base/log.h"
 #include "base/parse.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/uncharged.h"
 #include "features/key_index/balance.h"
 #include "machine/cleanup_job.h"

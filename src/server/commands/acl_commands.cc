@@ -16,7 +16,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "config/config.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "machine/prefix.h"
 #include "machine/shards/copy.h"
 #include "replica/catch_up.h"

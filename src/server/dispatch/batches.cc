@@ -8,7 +8,6 @@
 #include "commands/core/keys.h"
 #include "commands/core/needs_user.h"
 #include "commands/core/notify.h"
-#include "engine/core/machine_version.h"
 #include "engine/core/released_versions.h"
 #include "machine/logged_reads.h"
 #include "machine/prefix.h"

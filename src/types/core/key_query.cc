@@ -6,7 +6,7 @@
 #include <tuple>
 #include <vector>
 
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "engine/core/uncharged.h"
 #include "engine/reads/disk_wait.h"

@@ -6,7 +6,7 @@
 #include <array>
 #include <vector>
 
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "engine/core/uncharged.h"
 #include "types/core/index_ledger.h"

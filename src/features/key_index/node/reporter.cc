@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "config/config.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/pages/page_read_meter.h"
 #include "features/key_index/balance.h"
 #include "features/key_index/key_index.h"
