@@ -4,7 +4,8 @@
 
 A script stands in for the kubelet. With --guest, the steps of GUEST_STEPS run under a real one.
 Each step installs its own release, and ends by checking that no acknowledged write is lost.
-METASTORE_0_4_0 names the binary of 0.4.0. With KEEP=1, the logs of all pods stay on disk.
+METASTORE_0_4_0 and METASTORE_0_7_0 name the binaries of those releases. With KEEP=1, the logs of
+all pods stay on disk.
 """
 
 import concurrent.futures
@@ -31,8 +32,9 @@ from kube.sandbox import Image
 from kube.volumes import Provisioner
 from servers import ROOT, metastore_binary
 from support.programs import run
+from support.versions import newest_machine_version
 
-RELEASE_0_4_0 = "11332d48"
+RELEASE_0_4_0, RELEASE_0_7_0 = "11332d48", "b6911e86"
 PODS = [f"db-metastore-{ordinal}" for ordinal in range(3)]
 GUEST_STEPS = ["install", "kill", "upgrade"]
 IN_GUEST = "--guest" in sys.argv
@@ -47,6 +49,8 @@ def make_images(directory):
     for name, program, source, variables in (
             ("metastore:new", "metaStore", metastore_binary(), env),
             ("metastore:0.4.0", "metaStore", os.environ["METASTORE_0_4_0"], old_env),
+            ("metastore:0.7.0", "metaStore", os.environ["METASTORE_0_7_0"],
+             {**env, "METASTORE_DEFAULT_DEFAULTS": "0.7"}),
             ("rclone", "rclone", shutil.which("rclone"), {})):
         (directory / name).mkdir()
         shutil.copy(source, directory / name / program)
@@ -190,10 +194,36 @@ class Steps(unittest.TestCase):
         self.assertFalse({pod["spec"]["nodeName"] for pod in self.release.pods().values()}
                          & set(nodes))
 
+    def chart_of(self, commit):
+        (self.directory / commit).mkdir()
+        run("sh", "-c", f"git -C {shlex.quote(str(ROOT))} archive {commit} deploy | tar -x",
+            cwd=self.directory / commit)
+        return self.directory / commit / "deploy/helm/metastore"
+
+    def test_hold_version(self):
+        def seen(field):
+            return {self.release.ask(pod, "INFO", "server", "raft")[field]
+                    for pod in self.release.ready_pods()}
+
+        def upgrade(hold):
+            self.release.upgrade(None, "--set", "image.tag=new",
+                                 "--set", f"config.hold-version={hold}")
+            self.counter.wait_for_writes()
+
+        self.install({"image": {"tag": "0.7.0"}, "shards": 2}, chart=self.chart_of(RELEASE_0_7_0))
+        upgrade("true")
+        self.assertEqual((seen("raft_state_machine_version"), seen("raft_version_held")),
+                         ({14}, {1}))
+        self.release.helm("rollback", "db")
+        self.counter.wait_for_writes()
+        self.assertEqual(seen("metastore_version"), {"0.7.0"})
+        upgrade("true")
+        upgrade("false")
+        self.release.until(lambda: seen("raft_state_machine_version") == {newest_machine_version()})
+        self.assert_nothing_lost()
+
     def test_upgrade(self):
-        run("sh", "-c", f"git -C {shlex.quote(str(ROOT))} archive {RELEASE_0_4_0} deploy | tar -x",
-            cwd=self.directory)
-        self.install({"image": {"tag": "0.4.0"}}, chart=self.directory / "deploy/helm/metastore")
+        self.install({"image": {"tag": "0.4.0"}}, chart=self.chart_of(RELEASE_0_4_0))
         before = self.release.ask(PODS[0], "INFO", "raft")["raft_state_machine_version"]
         self.release.upgrade({"image": {"tag": "new"}})
         self.assert_replaced_one_by_one()

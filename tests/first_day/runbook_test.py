@@ -1,5 +1,5 @@
-"""Upgrades a cluster from 0.5.0 by docs/operating/upgrading.md, and then runs each section of
-docs/operating/runbook.md. The commands of both pages run unchanged."""
+"""Upgrades a cluster from the previous release, and back, by docs/operating/upgrading.md. Then runs
+each section of docs/operating/runbook.md. The commands of both pages run unchanged."""
 
 import contextlib
 import itertools
@@ -49,7 +49,8 @@ class RunbookTest(unittest.TestCase):
         self.boot(FIRST)
         (released,) = (DIRECTORY / "released").glob("*.deb")
         for name, machine in self.machines.items():
-            shutil.copy(released, machine.root / "opt")
+            for folder in ("opt", "home/admin"):
+                shutil.copy(released, machine.root / folder)
             self.shell(name, f"sudo apt install -y /opt/{released.name} curl redis-tools")
         self.shell("host1", "metaStore init host1 host2 host3 --backup-dir /mnt/backup")
         for name in FIRST:
@@ -210,11 +211,21 @@ class RunbookTest(unittest.TestCase):
         self.follow("Restore a lost shard", new=SHARD)
         self.verify(may_lose=lambda key, number: key in keys and number not in archived)
 
+    def upgrade(self):
+        def version():
+            return self.client.call("INFO", "raft")["raft_state_machine_version"]
+
+        released = version()
+        for title in ("Rolling upgrade", "Rolling back", "Rolling upgrade"):
+            self.shell("host1", "sudo rm -f before-upgrade.msb")
+            self.follow(title)
+            self.verify()
+            self.assertEqual(version(), released)
+        self.without_failures("Finishing the upgrade")
+        until(lambda: version() == newest_machine_version())
+
     def test_the_page(self):
-        self.follow("Rolling upgrade")
-        self.verify()
-        self.assertEqual(self.client.call("INFO", "raft")["raft_state_machine_version"],
-                         newest_machine_version())
+        self.upgrade()
         self.without_failures("Renew the certificates")
         self.rotate_password()
         self.without_failures("Rotate the cluster secret")
