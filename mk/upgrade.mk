@@ -76,3 +76,8 @@ upgrade-fixtures: test-deps
 	  tests/upgrade/make_version13_fixtures.py
 	$(patsubst METASTORE=%,METASTORE=$(RELEASE_b6911e86),$(PYTHON_TEST)) \
 	  tests/upgrade/make_version14_fixtures.py
+# A release cannot name its own commit, so its fixtures are written only if its binary is given.
+ifdef RELEASE_0_8_0
+	$(patsubst METASTORE=%,METASTORE=$(RELEASE_0_8_0),$(PYTHON_TEST)) \
+	  tests/upgrade/make_version15_fixtures.py
+endif
