@@ -92,8 +92,10 @@ TEST_F(KnownPeersTest, EntriesHaveTheNewestVersionThatAllMembersKnow) {
 TEST_F(KnownPeersTest, OneMemberThatHoldsTheVersionKeepsTheClusterAtIt) {
   const uint8_t kLogged = engine::kCoordination, kNew = engine::kMachineVersion;
   const raft::Membership all = MembersAre({1, 2, 3});
-  peers_->OnGreeting(2, {.machine_version = kNew});
-  peers_->OnGreeting(3, {.machine_version = kNew, .holds_version = true});
+  Greeting greeting = peers_->GreetingTo(2, all);
+  peers_->OnGreeting(2, greeting);
+  greeting.holds_version = true;
+  peers_->OnGreeting(3, greeting);
   EXPECT_EQ(peers_->MachineVersion(all, kLogged), kLogged);
   EXPECT_EQ(peers_->MachineVersion(all, kNew), kNew) << "a new cluster has logged no version";
   EXPECT_EQ(peers_->MachineVersion(MembersAre({1, 2}), kLogged), kNew) << "node 3 was removed";
