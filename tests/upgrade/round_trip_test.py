@@ -22,6 +22,7 @@ from node_checks import MODULES, why_not_installed
 from nodes import PEER_URL, Nodes, check, info, lead, released_binary
 from servers import ROOT, ask, end_on_signals, metastore_binary
 from support.clients import address, connect, run
+from support.programs import cli
 from support.shards import Sharded, slot_of
 from support.versions import newest_machine_version
 from support.waiting import PATIENCE_S, by_role, leader_of, until
@@ -214,6 +215,17 @@ class RoundTripTest(unittest.TestCase):
         version11.assert_usable(self, cluster.client(), "tail")
         self.assert_the_release_reads_the_directories()
         print(f"{sum(self.counts.values())} counted writes, none lost")
+
+    def test_the_first_upgraded_node_of_any_shard_prevents_a_new_shard(self):
+        with mock.patch.dict(os.environ, METASTORE=released_binary()):
+            cluster = Sharded(self.running, shards=2)
+        (node,) = cluster.groups[1]
+        self.running.stop([node])
+        node.command = [metastore_binary(), *node.command[1:], *HOLD]
+        self.running.restart(node)
+        (group,) = cluster.new_group("new")
+        refused = cli("shard", "add", address(group), "--url", cluster.url(0))
+        self.assertIn("set hold-version no", refused.stderr)
 
     def assert_the_release_restores_the_shards(self, name, expected):
         nodes = []

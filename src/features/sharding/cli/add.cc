@@ -165,13 +165,24 @@ class Addition {
           "cluster-strict is off; switch the applications to cluster clients, and then run "
           "CONFIG SET cluster-strict yes");
     }
-    const Result<resp::Value> info = (*node)->Call({"INFO", "raft"});
-    if (info.ok() && client::InfoField(info->text, "raft_version_held") == "1") {
+    if (IsVersionHeld()) {
       return Status::InvalidArgument(
           "a new shard starts at the newest state-machine version, so it could not be rolled "
           "back; set hold-version no on all nodes first");
     }
     return Status::Ok();
+  }
+
+  // Asks every member, because those that are not upgraded yet know nothing of the hold.
+  bool IsVersionHeld() const {
+    for (const shards::ShardId shard : links_->Shards()) {
+      for (client::Endpoint member : links_->EndpointsOf(shard)) {
+        member.timeout_ms = kMemberCheckMs;
+        const Result<resp::Value> info = CallOnce(member, {"INFO", "raft"});
+        if (info.ok() && client::InfoField(info->text, "raft_version_held") == "1") return true;
+      }
+    }
+    return false;
   }
 
   // Members that cannot be reached are not checked.
