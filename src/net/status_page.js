@@ -285,7 +285,8 @@ function valueCell({ elements, has_more: hasMore }) {
   if (hasMore && elements.length === 0) return { text: "too large to preview", tone: "empty" };
   const maxChars = elements.length > 1 ? MAX_ELEMENT_CHARS : MAX_PREVIEW_CHARS;
   const boxes = elements.map(({ name, name_base64: name64, value, value_base64: value64 }) => {
-    const label = name || name64 ? [html("b", "", preview(name, name64, maxChars)), " "] : [];
+    const isNamed = (name ?? name64) !== undefined;
+    const label = isNamed ? [html("b", "", preview(name, name64, maxChars) || '""'), " "] : [];
     return html("span", "element", ...label, preview(value, value64, maxChars));
   });
   return { text: html("span", "", ...boxes, hasMore ? "…" : ""), tone: "code" };

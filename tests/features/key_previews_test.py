@@ -100,7 +100,7 @@ class PreviewTest(KeysApi):
             "nested": [["a", "[…]"], ["b", "{…}"], ["c", '"…"'], ["d", "[1]"]],
             "wide": [[f"m{i:05}", str(i)] for i in range(10)],
             "array": [[str(i)] for i in range(10)],
-            "text": [["x" * 1024]] * 2})
+            "text": [["x" * 1024]]})
 
     def test_text_is_truncated_between_characters_and_other_bytes_are_base64(self):
         self.client.mset({"text": "€" * 100_000, "row": "v" * 100_000, "binary": b"\x80" * 2000})
@@ -126,6 +126,12 @@ class PreviewTest(KeysApi):
         found = self.previews()
         self.assertEqual([(each["size"], each["elements"], each["has_more"])
                           for each in found.values()], [(1, [], True)] * 6)
+
+    def test_an_empty_name_is_shown(self):
+        self.client.hset("hash", "", "v")
+        self.client.zadd("zset", {"": 1})
+        self.assertEqual(self.previews(), {"hash": preview(1, "fields", ("", "v")),
+                                           "zset": preview(1, "members", ("", "1"))})
 
     def test_what_previews_read_ends_the_preview_and_the_page(self):
         for key in "abc":

@@ -136,7 +136,7 @@ class JsonType final : public types::ModuleType {
       uint64_t order = 0;
       if (KindOfTag(rest[0]) == Kind::kObject) CHECK(TakeVarint(&slot, &order));
       if (!slot.empty() && IsTag(slot[0])) slot = kSplitByTag[static_cast<uint8_t>(slot[0])];
-      if (!visit(row.key().substr(1), slot)) return;
+      if (!visit(row.key().substr(1), slot) || KindOfTag(rest[0]) == Kind::kString) return;
     }
   }
 

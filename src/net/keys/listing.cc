@@ -103,10 +103,12 @@ uint64_t AddPreview(const engine::View& view, const commands::User& user, std::s
   if (record->header().deadline_ms.value_or(INT64_MAX) > view.now_ms()) bounded.ExpireByEstimate();
   std::vector<std::string> elements;
   bool has_more = MayHaveHugePages(*record);
+  const types::Type type = record->header().type;
+  const bool has_names = type == types::Type::kHash || type == types::Type::kZset;
   const auto add = [&](std::string_view name, std::string_view value) {
     has_more = elements.size() == kMaxPreviewElements;
     JsonObject element;
-    if (!name.empty()) element.AddBytes("name", StartOf(name));
+    if (has_names || !name.empty()) element.AddBytes("name", StartOf(name));
     element.AddBytes("value", StartOf(value));
     if (!has_more) elements.push_back(element.Finish());
     return !has_more;
