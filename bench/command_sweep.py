@@ -24,7 +24,7 @@ LOOP_STEP_S = 0.1
 def compare(loads: list[table.Load], options: argparse.Namespace) -> int:
     if not os.access(PEERS[REDIS], os.X_OK):
         raise SystemExit(f"{PEERS[REDIS]} is missing. Run `make references`.")
-    setup = Setup(options.quick, options.dir.resolve(), plain=Path())
+    setup = Setup(options.quick, options.dir.resolve())
     every = table.read()
     if not options.pattern:
         costs.unmeasured_commands(setup, every)

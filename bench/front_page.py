@@ -10,10 +10,12 @@ from pathlib import Path
 from page import between_markers, table
 
 ROOT = Path(__file__).resolve().parents[1]
-SECTIONS = ("applications", "majority", "queues", "failover", "partition")
+SECTIONS = ("applications", "callers", "majority", "types", "queues", "latency", "failover",
+            "partition")
 README_COLUMNS = 160
 
 Row = dict[str, str]  # cells by their column's title
+Ratios = list[tuple[float, str]]  # medians, with the names of their loads
 
 
 def rows(results: str, *first_titles: str) -> list[Row]:
@@ -32,9 +34,9 @@ def figures(cell: str) -> list[float]:
     return [float(text.replace(",", "")) for text in re.findall(r"[\d,.]+", cell)]
 
 
-def ratios(of_rows: Sequence[Row], *columns: str) -> list[tuple[float, str]]:
-    """Each median, with the name of its row."""
-    return [(figures(row[column])[0], next(iter(row.values())))
+def ratios(of_rows: Sequence[Row], *columns: str) -> Ratios:
+    """A name loses the asterisk that refers to a note on the results page."""
+    return [(figures(row[column])[0], next(iter(row.values())).removesuffix(" *"))
             for row in of_rows for column in columns]
 
 
@@ -46,35 +48,47 @@ def application_rows(results: str) -> tuple[list[Row], list[Row]]:
             [{**row, title: f"100 callers, {row[title]}"} for row in rows(of_callers, title)])
 
 
-def throughput_rows(results: str) -> Iterator[list[str]]:
-    """The mean covers only real libraries. The worst case also covers the generator's loads."""
-    libraries, callers = application_rows(results)
-    majority = rows(results, "Calls or jobs per second")
-    real_majority = [row for row in majority if " callers, " not in row["Calls or jobs per second"]]
+def comparisons(results: str) -> Iterator[tuple[str, Ratios, Ratios]]:
+    """Each has a subject, the loads of its mean, and the further loads of its worst case."""
+    libraries, generated = application_rows(results)
+    syncs = " or ".join(dict.fromkeys(re.findall(
+        r"^\| `(?:applications|majority)` \|[^|]* with syncs of ([\d.]+ ms)", results, re.M)))
+    majority = ratios(rows(results, "Calls or jobs per second"), "Ratio")
+    yield (f"Libraries and queues on three nodes, against a Redis that waits for a replica; "
+           f"syncs of {syncs}", [one for one in majority if " callers, " not in one[1]], majority)
+    if callers := rows(results, "Sync, ms", "Callers"):
+        yield (f"Callers that share an ioredis connection to three nodes, against one Redis; syncs "
+               f"of {callers[0]['Sync, ms']} to {callers[-1]['Sync, ms']} ms",
+               [(figures(row[column])[0], f"{row['Callers']} callers, {row['Sync, ms']} ms")
+                for row in callers for column in ("Leader / Redis", "Follower / Redis")], [])
+    for nodes, columns in (("one node", ["One node"]),
+                           ("three nodes", ["Leader", "Follower", "One node down"])):
+        yield (f"Libraries on {nodes}, against one Redis; syncs of {syncs}",
+               ratios(libraries, *columns), ratios(generated, *columns))
+    # A row has the last of its two columns "Ratio", which is that of three nodes.
+    commands = [row for row in rows(results, "Load", "Pipeline") if row["Ratio"]]
     queues = [row for row in rows(results, "Queue", "Nodes", "Redis, jobs/s")
               if row["Nodes"] == "3"]
-    for subject, real, every, columns in (
-            ("Client libraries on one node, against one Redis",
-             libraries, libraries + callers, ["One node"]),
-            ("Client libraries on three nodes, against one Redis",
-             libraries, libraries + callers, ["Leader", "Follower", "One node down"]),
-            ("Job queues on three nodes, against a Redis that does not wait for its two replicas",
-             queues, queues, ["Ratio"]),
-            ("Libraries and queues on three nodes, against a Redis that waits for a replica",
-             real_majority, majority, ["Ratio"])):
-        if real:
-            mean = statistics.geometric_mean(ratio for ratio, _ in ratios(real, *columns))
-            worst, name = min(ratios(every, *columns))
+    disk = "".join(f"; syncs of {figures(row['p50, ms'])[0]} ms"
+                   for row in rows(results, "Request", "Server", "p50, ms", "p99, ms",
+                                   "p50 relative to Redis") if "No server" in row["Server"])
+    yield ("Plain commands and queues on three nodes, against a Redis that does not wait for its "
+           f"two replicas{disk}", ratios(commands + queues, "Ratio"), [])
+
+
+def throughput_rows(results: str) -> Iterator[list[str]]:
+    for subject, typical, further in comparisons(results):
+        if typical:
+            mean = statistics.geometric_mean(ratio for ratio, _ in typical)
+            worst, name = min(typical + further)
             yield [subject, f"{mean:.0%} of its throughput", f"{worst:.0%} ({name})"]
 
 
 def pause_rows(results: str) -> Iterator[list[str]]:
-    events = {"SIGKILL of the leader": "is killed", "SIGSTOP of the leader": "hangs"}
-    for row in rows(results, "Event", "Rounds", "Pause, ms"):
-        if row["Event"] in events:
-            median, _, longest = figures(row["Pause, ms"])
-            yield [f"Pause of writes when the leader {events[row['Event']]}", f"{median:,.0f} ms",
-                   f"{longest:,.0f} ms"]
+    if events := rows(results, "Event", "Rounds", "redis-py, ms"):
+        killed, hung = (figures(row["redis-py, ms"]) for row in events[:2])
+        yield ["Pause of redis-py's writes when the leader is killed; when it hangs",
+               *(f"{killed[place] / 1000:.1f} s; {hung[place] / 1000:.1f} s" for place in (0, 2))]
 
 
 def conditions(results: str) -> str:
@@ -82,15 +96,11 @@ def conditions(results: str) -> str:
     shown = {name: runs[name] for name in SECTIONS if name in runs}
     machines = " or ".join(dict.fromkeys(row["Machine"] for row in shown.values()))
     builds = " or ".join(dict.fromkeys(row["Build"] for row in shown.values()))
-    syncs = " or ".join(dict.fromkeys(re.findall(
-        r"^\| `(?:applications|majority)` \|[^|]* with syncs of ([\d.]+ ms)", results, re.M)))
-    text = f"""Redis syncs every write. A typical percentage is the geometric mean of real programs,
-        and the worst case includes a generator's 100 callers on one connection. All servers and
-        clients shared {machines}. The build is {builds}"""
-    text += "." if builds == "plain" else ", unlike that of `make run`."
-    if syncs:
-        text += f" The library rows use simulated syncs of {syncs}."
-    text += " The pauses are those of a plain client of a follower."
+    build = "the build of `make run`" if builds == "plain" else f"a {builds} build"
+    text = f"""`make bench` measured {build}, and all servers and clients shared {machines}.
+        **The ratios vary with the processor.** Redis syncs every write, and the syncs are simulated
+        in the first four rows. Typical is the geometric mean or the median, and the worst case is
+        that of all loads in the comparison, including generated ones."""
     if doubtful := [name for name, row in shown.items() if row["Warning"]]:
         text += f" **From a quick run or a busy machine: {', '.join(doubtful)}.**"
     return textwrap.fill(" ".join(text.split()), README_COLUMNS, break_on_hyphens=False)

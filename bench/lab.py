@@ -22,7 +22,7 @@ from type_loads import Load
 
 REDIS, VALKEY, KVROCKS = "Redis", "Valkey", "Kvrocks"
 REPLICATED = "Redis with two replicas"
-ONE, PLAIN, THREE = "One node", "One node, plain build", "Three nodes"
+ONE, THREE = "One node", "Three nodes"
 PEERS = {REDIS: ROOT / "build/peers/redis/bin/redis-server",
          VALKEY: ROOT / "build/peers/valkey/bin/valkey-server",
          KVROCKS: ROOT / "build/peers/kvrocks/bin/kvrocks"}
@@ -125,7 +125,6 @@ class Lab(servers.Servers):
 class Setup:
     quick: bool
     directory: Path  # on the disk that is measured
-    plain: Path  # the binary of a plain `make`
     large: bool = False  # sizes that take too long for the usual run
     sizes: Mapping[str, int] = field(default_factory=dict)  # from --size
     rows: Sequence[str] = ()  # from --rows; none means all

@@ -1,16 +1,14 @@
 #!/usr/bin/python3
 """Measures every published figure, and writes docs/bench/results.md and the README's tables.
 
-Each section is published when it finishes, and the page keeps the other sections. With --quick,
-the page is written to build/bench/quick instead, and with --rows to build/bench/rows. The raw
-figures go to build/bench/results.json. The section `size` also stores each row and side in
-build/bench/size, and its page shows all that are stored there for the same sizes.
-METASTORE names the binary that is measured (build/pgo/metaStore), and METASTORE_PLAIN the one that
-the section `types` compares it with (build/release/metaStore).
+Without arguments it runs the published sections. Each replaces its part of the page when it
+finishes. The other sections run when they are named, and their page is in build/bench. With --quick
+it is in build/bench/quick, and with --rows in build/bench/rows. The raw figures go to results.json
+there. The section `size` also stores each row and side in build/bench/size, and its page shows all
+that are stored there for the same sizes. METASTORE names the binary (build/release/metaStore).
 """
 
 import argparse
-import filecmp
 import json
 import os
 import platform
@@ -31,17 +29,18 @@ from driver import ROOT, servers
 from lab import PEERS, Setup
 from page import Page
 from publish import ResultsPage
-from sections import SECTIONS
+from sections import PUBLISHED, SECTIONS
 
 IDLE_CORES = 0.1  # the most that an idle machine uses before a section
 FOREIGN_CORES = 0.25  # and during one, when the kernel's threads also work for the servers
 IDLE_PATIENCE_S = 15
-PGO_BUILD, PLAIN_BUILD = ROOT / "build/pgo/metaStore", ROOT / "build/release/metaStore"
+PLAIN_BUILD = ROOT / "build/release/metaStore"
+BUILDS = {PLAIN_BUILD.resolve(): "plain",
+          (ROOT / "build/pgo/metaStore").resolve(): "profile-guided"}
 
 Results = dict[str, dict[str, Any]]  # by section
 TITLES = {name: section.TITLE for name, section in SECTIONS.items()}
-LONG = [name for name, section in SECTIONS.items() if getattr(section, "LONG", False)]
-USUAL = [name for name in SECTIONS if name not in LONG]
+OTHERS = [name for name in SECTIONS if name not in PUBLISHED]
 SIZES = {name: size for section in SECTIONS.values()
          for name, size in getattr(section, "SIZES", {}).items()}
 ROWS = {row: name for name in ("applications", "memory", "size") for row in SECTIONS[name].ROWS}
@@ -73,11 +72,8 @@ def describe_source() -> str:
     return commit + (", modified" if output("git", "-C", ROOT, "status", "-s", "src") else "")
 
 
-def describe_build(plain: Path) -> str:
-    measured = Path(servers.metastore_binary())
-    if measured.resolve() == PGO_BUILD.resolve():
-        return "profile-guided"
-    return "plain" if filecmp.cmp(measured, plain, shallow=False) else "custom"
+def describe_build() -> str:
+    return BUILDS.get(Path(servers.metastore_binary()).resolve(), "custom")
 
 
 def wait_for_idle_machine(patience_s: float) -> float:
@@ -108,7 +104,7 @@ def observe(run: Callable[[], Any], setup: Setup, insist_on_idle: bool) -> dict[
     return {"figures": figures, "seconds": seconds, "busy_before": busy,
             "busy_during": max(0.0, foreign_seconds() - foreign) / seconds, "quick": setup.quick,
             "date": time.strftime("%Y-%m-%d"), "source": describe_source(),
-            "build": describe_build(setup.plain), "cores": describe_cores(),
+            "build": describe_build(), "cores": describe_cores(),
             "machine": describe_machine(setup.directory), "peers": describe_peers()}
 
 
@@ -148,14 +144,13 @@ def write(name: str, result: dict[str, Any], directory: Path, readme: Path | Non
     section = Page()
     SECTIONS[name].render(result["figures"], section)
     warning = "quick run" if result["quick"] else "" if was_idle(result) else "not idle"
-    page = ResultsPage(directory, TITLES)
+    page = ResultsPage(directory, {key: TITLES[key] for key in PUBLISHED} if readme else TITLES)
     page.replace(name, section, [
         result["date"], result["source"], result["build"], result["cores"],
         f"{result['seconds']:.0f}", f"{result['busy_before']:.2f}, {result['busy_during']:.2f}",
         warning])
     page.write(f"""The latest run measured a {result['build']} build next to {result['peers']}. The
-        servers and the load generator shared {result['machine']}. Other sections may be from
-        earlier runs, which the end of the results lists.""", readme)
+        servers and the load generator shared {result['machine']}.""", readme)
     print(f"{name}: {result['seconds']:.0f} s, {warning or 'idle'}, in {page.path}", flush=True)
 
 
@@ -178,8 +173,8 @@ def parse_rows(text: str) -> list[str]:
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("sections", nargs="*", metavar="SECTION",
-                        help=f"the default is {', '.join(USUAL)}; these take long and run only "
-                             f"when named: {', '.join(LONG)}")
+                        help=f"the default is {', '.join(PUBLISHED)}; these run only when named, "
+                             f"and are not published: {', '.join(OTHERS)}")
     parser.add_argument("--quick", action="store_true", help="little data and short loads")
     parser.add_argument("--large", action="store_true", help="for modules, shards and vectors")
     parser.add_argument("--size", type=parse_size, action="append", default=[], metavar="NAME=N",
@@ -213,13 +208,10 @@ def main() -> int:
     _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))
     os.environ["REDIS_SERVER"] = str(PEERS["Redis"])
-    os.environ.setdefault("METASTORE", str(PGO_BUILD))
-    plain = Path(os.environ.get("METASTORE_PLAIN", PLAIN_BUILD)).absolute()
-    for binary in () if options.render else (servers.metastore_binary(), plain):
-        if not os.access(binary, os.X_OK):
-            raise SystemExit(f"{binary} is missing. Run `make bench`, or name the binaries in "
-                             "METASTORE and METASTORE_PLAIN.")
-    setup = Setup(options.quick, options.dir.resolve(), plain, options.large, dict(options.size),
+    os.environ.setdefault("METASTORE", str(PLAIN_BUILD))
+    if not (options.render or os.access(binary := servers.metastore_binary(), os.X_OK)):
+        raise SystemExit(f"{binary} is missing. Run `make bench`, or name a binary in METASTORE.")
+    setup = Setup(options.quick, options.dir.resolve(), options.large, dict(options.size),
                   options.rows, options.side)
     trial = "rows" if options.rows else "quick" if options.quick else ""
     store = ROOT / "build/bench" / trial / "results.json"
@@ -232,18 +224,18 @@ def main() -> int:
     if options.render and (missing := set(options.sections) - set(results)):
         raise SystemExit(f"{store} has no figures for {', '.join(sorted(missing))}. Run without "
                          "--render to measure them.")
-    publish = options.publish or not trial
-    directory = ROOT / "docs/bench" if publish else store.parent
-    readme = ROOT / "README.md" if publish else None
     failed = []
-    for index, name in enumerate(options.sections or (list(results) if options.render else USUAL)):
+    for index, name in enumerate(options.sections or (results if options.render else PUBLISHED)):
         try:
             if not options.render:
                 # Later sections only record other work, so that a long run is not given up.
                 insist_on_idle = not (index or options.busy or trial)
                 results[name] = run_section(name, setup, insist_on_idle)
                 store.write_text(json.dumps(results, indent=1))
-            write(name, results[name], directory, readme)
+            if name in PUBLISHED and (options.publish or not trial):
+                write(name, results[name], ROOT / "docs/bench", ROOT / "README.md")
+            else:
+                write(name, results[name], store.parent, None)
         except Exception:
             traceback.print_exc()
             failed.append(name)

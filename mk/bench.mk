@@ -56,18 +56,16 @@ bench-tools: test-deps
 	+@$(AGAIN) bench-deps
 	+@$(AGAIN) all $(BUILD)/bench/load
 
-# Every published figure, from the profile-guided build. One table also has the plain build.
+# Every published figure, from the build that `make run` makes.
 bench: bench-tools
 	+@$(AGAIN) sick-members-deps
-	+@$(AGAIN) pgo
 	+@$(AGAIN) $(BUILD)/bench/bare $(BUILD)/bench/own_disk.so $(BUILD)/tests/slow_reads.so \
 	  $(BUILD)/tests/small_machine.so
 	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey build/peers/kvrocks build/bullmq/installed
 	+@$(AGAIN) bench-applications-deps $(BUILD)/bench/majority_proxy
 	+@$(AGAIN) etcd-deps && $(AGAIN) $(addprefix $(BUILD)/bench/,etcdload lockload) || \
 	  echo "etcd is left out: it needs Debian's packages of it"
-	METASTORE=build/pgo/metaStore METASTORE_PLAIN=$(or $(PREBUILT),$(BUILD)/metaStore) \
-	  /usr/bin/python3 bench/run.py $(ARGS)
+	METASTORE=$(or $(METASTORE),$(PREBUILT),$(BUILD)/metaStore) /usr/bin/python3 bench/run.py $(ARGS)
 
 .PHONY: bench-size
 ## bench-size: Measures data of up to ten times the memory, small keys, JSON and imports, in

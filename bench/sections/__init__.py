@@ -1,9 +1,9 @@
-"""The sections of the results page, in order.
+"""The sections of the benchmark, in order.
 
 Each module has a TITLE, `run(setup)`, which returns figures that JSON can store, and
 `render(figures, page)`, which must take every measured number from those figures. It may have
-SIZES, which `--size` overrides. With `LONG = True`, it runs only when it is named. Instead of
-`run`, a long section may have `parts(setup)`, whose figures are stored separately (see parts.py).
+SIZES, which `--size` overrides. Instead of `run`, a long section may have `parts(setup)`, whose
+figures are stored separately (see parts.py).
 """
 
 from typing import Any
@@ -24,3 +24,6 @@ SECTIONS: dict[str, Any] = {
     "standby": standby, "shards": shards,
     "modules": modules, "broad": broad_queries, "text": text, "vectors": vectors,
     "churn": vector_churn}
+# These help a user to decide or to size a cluster, and each release measures them in one run.
+PUBLISHED = ("applications", "callers", "majority", "types", "queues", "slow-reads", "memory",
+             "latency", "fixed-rate", "failover", "partition", "restart")

@@ -117,12 +117,10 @@ def mean_and_worst(rows: Mapping[str, Row], sides: Sequence[str]) -> str:
     return f"{ratio_text(mean)}, worst {worst(rows, sides)}"
 
 
-def add_tables(rows: Mapping[str, Row], page: Page) -> None:
-    page.table(["Throughput / Redis", *OURS],
-               [[name, *(ratio(row, side) for side in OURS)] for name, row in rows.items()])
-    for title, figure in (("Calls per second", "rps"), ("p99, ms", "p99")):
-        page.table([title, REDIS, *OURS], [[name, *(row[side][figure] for side in (REDIS, *OURS))]
-                                           for name, row in rows.items()])
+def add_throughput(rows: Mapping[str, Row], page: Page) -> None:
+    page.table(["Throughput / Redis", "Redis, calls/s", *OURS],
+               [[name, row[REDIS]["rps"], *(ratio(row, side) for side in OURS)]
+                for name, row in rows.items()])
 
 
 def render_libraries(measured: Mapping[str, Row], page: Page) -> None:
@@ -135,7 +133,9 @@ def render_libraries(measured: Mapping[str, Row], page: Page) -> None:
         is in master/slave mode, and waits for the replicas after each lock and unlock.""")
     page.table(["Library", "Load"], [[library.name, f"{library.callers} {library.description}"]
                                      for library in libraries])
-    add_tables(rows, page)
+    add_throughput(rows, page)
+    page.table(["p99, ms", REDIS, *OURS], [[name, *(row[side]["p99"] for side in (REDIS, *OURS))]
+                                           for name, row in rows.items()])
     page.headline(
         f"Real libraries / Redis, with syncs of 1 ms; geometric mean of {len(rows)}",
         f"one node {mean_and_worst(rows, [ONE])}; three nodes {mean_and_worst(rows, CLUSTER)}")
@@ -151,7 +151,7 @@ def render_mixes(measured: Mapping[str, Row], page: Page) -> None:
         cache miss is rueidis's CLIENT CACHING, MULTI, PTTL, GET and EXEC. In the row WAIT, every
         call is a SET, and 10% then wait for all live replicas. In the row SUBSCRIBE, 80% of the
         calls publish and 10% subscribe and unsubscribe, as SignalR does under RESP3.""")
-    add_tables(rows, page)
+    add_throughput(rows, page)
     page.headline(
         f"{CALLERS} callers on one connection / Redis, with syncs of 1 ms; geometric mean of "
         f"{len(rows)} mixes",

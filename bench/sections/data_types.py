@@ -9,8 +9,8 @@ from typing import Any
 
 import measure
 from driver import Driver
-from lab import ONE, PLAIN, REDIS, REPLICATED, THREE, VALKEY, Lab, Row, Setup, run_loads
-from page import Cell, Page, ratios, spread, versus
+from lab import ONE, REDIS, REPLICATED, THREE, VALKEY, Lab, Row, Setup, run_loads
+from page import Cell, Page, spread, versus
 from plot import Panel, bars
 from type_loads import MEMBERS, WORKLOADS, Load, Workload, paired
 
@@ -20,7 +20,6 @@ DATA_SHARE = 1 / 2
 STEP_SHARE = 1 / 4
 # In the other loads, Valkey 9.1 is at most 5% faster than Redis 8.8.
 ON_VALKEY = ("GET", "SET 64 KB", "GET 64 KB", "HSET", "HGET", "SISMEMBER", "sliding-window limiter")
-ON_PLAIN_BUILD = ("SET", "GET")
 LOADS = {load.name: load for workload in WORKLOADS for load in workload.loads}
 
 Ratios = dict[str, list[float]]  # by load
@@ -30,17 +29,15 @@ def servers_for(load: Load) -> list[str]:
     """A leader reads as a single node does, so one read is enough for three nodes."""
     replicated = load.writes or load.name == "GET"
     wanted = {VALKEY: load.name in ON_VALKEY, REDIS: True, ONE: True,
-              PLAIN: load.name in ON_PLAIN_BUILD, REPLICATED: replicated, THREE: replicated}
+              REPLICATED: replicated, THREE: replicated}
     return [name for name in wanted if wanted[name]]
 
 
-def start(setup: Setup, lab: Lab, name: str) -> Driver:
+def start(lab: Lab, name: str) -> Driver:
     if name in (REDIS, VALKEY):
         return lab.peer(name)
     if name == REPLICATED:
         return lab.replicated()
-    if name == PLAIN:
-        return lab.cluster("plain", 1, binary=setup.plain)
     return lab.cluster("one", 1) if name == ONE else lab.cluster("three", 3)
 
 
@@ -61,7 +58,7 @@ def run_workload(setup: Setup, workload: Workload) -> dict[str, Row]:
     rows: dict[str, Row] = {}
     with setup.lab() as lab:
         names = dict.fromkeys(name for load in workload.loads for name in servers_for(load))
-        drivers = {name: start(setup, lab, name) for name in names}
+        drivers = {name: start(lab, name) for name in names}
         for load in workload.fill:
             prepare(drivers, scaled(setup, load))
         if workload.churn:
@@ -115,9 +112,6 @@ def render(figures: dict[str, Any], page: Page) -> None:
     page.table(["Load", "Pipeline", REDIS, ONE, "Ratio", REPLICATED, THREE, "Ratio"],
                [[name + (" *" if faster_peer(row) == VALKEY else ""), LOADS[name].depth,
                  *one[name], *three.get(name, empty)] for name, row in rows.items()])
-    plain = (f"{spread(ratios(rows[name][PLAIN]['rps'], rows[name][ONE]['rps']))} for {name}"
-             for name in ON_PLAIN_BUILD)
-    page.text(f"Relative to the measured build, a plain `make` reaches {' and '.join(plain)}.")
     writes = {name: cells[-1] for name, cells in three.items() if LOADS[name].writes}
     page.headline(f"Throughput, one node / Redis or Valkey, all syncing; geometric mean of "
                   f"{len(one)} loads", summarize({name: cells[-1] for name, cells in one.items()}))

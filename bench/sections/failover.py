@@ -1,12 +1,16 @@
-"""How long a follower's client waits when the leader is killed, frozen or stopped."""
+"""How long redis-py and a follower's client wait when the leader is killed, frozen or stopped."""
 
+import itertools
 import random
 import signal
 import statistics
 import time
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import measure
+from applications.drive import HERE, INSTALLED, SILENCE_S, Ask, program
 from driver import Driver, servers, waiting
 from lab import Client, Setup
 from page import Page, number
@@ -18,6 +22,9 @@ EVENTS = {"SIGKILL of the leader": (signal.SIGKILL, 15),
 # Longer than an election timeout, for which a node that has just started refuses to vote.
 STEADY_S = (0.7, 0.9)
 WRITE_INTERVAL_S = 0.002
+LIBRARY, PLAIN = "redis-py", "Plain client"
+
+Pauses = dict[str, list[float]]  # by client
 
 
 def write(client: Client) -> float:
@@ -52,14 +59,26 @@ def pause_ms(cluster: Driver, signal_number: int) -> tuple[Any, float]:
     return leader, 1000 * longest
 
 
-def run(setup: Setup) -> dict[str, list[float]]:
-    pauses: dict[str, list[float]] = {event: [] for event in EVENTS}
-    with setup.lab() as lab:
+def library_pause_ms(ask: Ask, cluster: Driver, signal_number: int) -> tuple[Any, float]:
+    """Like `pause_ms`, for redis-py."""
+    leader, ports = cluster.leader, " ".join(str(node.port) for node in cluster.nodes)
+    return leader, float(ask(f"{random.uniform(*STEADY_S)} {leader.pid} {signal_number:d} {ports}",
+                             SILENCE_S))
+
+
+def run(setup: Setup) -> dict[str, Pauses]:
+    python = INSTALLED / "python/bin/python"
+    if not python.exists():
+        raise measure.Failed("redis-py is not installed. Run `make bench-applications-deps`.")
+    pauses: dict[str, Pauses] = {event: {LIBRARY: [], PLAIN: []} for event in EVENTS}
+    with setup.lab() as lab, program("redis-py", [python, HERE / "sentinel_writer.py"]) as ask:
         cluster = lab.cluster("three", 3)
-        for event, (signal_number, rounds) in EVENTS.items():
+        clients: dict[str, Callable[[Driver, int], tuple[Any, float]]] = {
+            LIBRARY: partial(library_pause_ms, ask), PLAIN: pause_ms}
+        for (event, (signal_number, rounds)), name in itertools.product(EVENTS.items(), clients):
             for _ in range(setup.rounds(rounds)):
-                leader, pause = pause_ms(cluster, signal_number)
-                pauses[event].append(pause)
+                leader, pause = clients[name](cluster, signal_number)
+                pauses[event][name].append(pause)
                 lab.kill(leader)
                 again = lab.relaunch(leader)
                 waiting.until(lambda: servers.ask(again.port, "SET key value") == "+OK",
@@ -68,12 +87,18 @@ def run(setup: Setup) -> dict[str, list[float]]:
     return pauses
 
 
-def render(figures: dict[str, list[float]], page: Page) -> None:
-    page.text(f"""A client of a follower writes every {1000 * WRITE_INTERVAL_S:.0f} ms while the
-        leader of three nodes with default options receives a signal. The pause is the longest time
-        between two acknowledged writes. A killed process closes its connections. SIGSTOP does not,
-        and stands for a machine that loses power or its network.""")
-    page.table(["Event", "Rounds", "Pause, ms"],
-               [[event, len(pauses), pauses] for event, pauses in figures.items()])
-    killed, frozen = (number(statistics.median(figures[event])) for event in list(EVENTS)[:2])
-    page.headline("Pause when the leader is killed; when it hangs", f"{killed} ms; {frozen} ms")
+def render(figures: dict[str, Pauses], page: Page) -> None:
+    page.text(f"""A client writes every {1000 * WRITE_INTERVAL_S:.0f} ms while the leader of three
+        nodes receives a signal, and the pause is the longest time between two acknowledged writes.
+        SIGSTOP closes no connection, and stands for a machine that loses power or its network.
+        redis-py follows the leader in Sentinel mode, with [the manual's
+        options](../using/libraries.md#redis-py), so it must first time out if that node hangs. The
+        plain client stays on a follower. [Other libraries](../using/clients.md#tested-clients) can
+        take longer.""")
+    page.table(["Event", "Rounds", f"{LIBRARY}, ms", f"{PLAIN}, ms"],
+               [[event, len(row[PLAIN]), row[LIBRARY], row[PLAIN]]
+                for event, row in figures.items()])
+    killed, frozen = (number(statistics.median(figures[event][LIBRARY]))
+                      for event in list(EVENTS)[:2])
+    page.headline("Pause of redis-py when the leader is killed; when it hangs",
+                  f"{killed} ms; {frozen} ms")

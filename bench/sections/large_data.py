@@ -18,7 +18,6 @@ from size.systems import Kvrocks, Limits, MetaStore, System
 from size.trial import Data, Trial
 
 TITLE = "Large data"
-LONG = True
 SPACE_FACTOR = 1.6  # for the logs, and for overwritten values that await compaction
 SYSTEMS: dict[str, type[System]] = {METASTORE: MetaStore, KVROCKS: Kvrocks}
 

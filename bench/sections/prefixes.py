@@ -24,7 +24,6 @@ from plot import log_log
 from type_loads import Load
 
 TITLE = "Keys by prefix"
-LONG = True
 SIZES = {"prefix-keys": 10_000_000, "prefix-churn": 10_000_000}
 FIRST = "One node, first query"
 SIDES = (REDIS, KVROCKS, FIRST, ONE)

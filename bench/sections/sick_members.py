@@ -10,7 +10,6 @@ from lab import Setup
 from page import Page
 
 TITLE = "Sick members"
-LONG = True
 SECONDS = 15
 FAULTS = {"mtu": "Packets above 1,400 bytes are lost",
           "connection": "Its busiest connection stalls",

@@ -16,7 +16,6 @@ from search_loads import (FACTORS, MEMORY, NEAREST, NOISE, Command, Embeddings, 
                           apply_us, knn, pipeline, vector_field, wait_for_index)
 
 TITLE = "Vector search"
-LONG = True
 SIZES = {"vectors": 100_000, "queries": 200}
 DIMENSIONS = 768
 RECALL = 0.98

@@ -1,6 +1,5 @@
 """The rounds of the benchmark, and publishing some of its sections. No server is started."""
 
-import re
 import sys
 import tempfile
 import unittest
@@ -14,11 +13,12 @@ import parts  # noqa: E402
 from lab import Setup, run_loads  # noqa: E402
 from page import Page, spread, versus  # noqa: E402
 from publish import ResultsPage  # noqa: E402
-from sections import SECTIONS, applications, failover, large_data, majority, prefixes  # noqa: E402
+from sections import (PUBLISHED, SECTIONS, applications, failover, large_data,  # noqa: E402
+                      majority, prefixes)
 from size.rows import pace  # noqa: E402
 from type_loads import Load  # noqa: E402
 
-SETUP = Setup(quick=False, directory=Path(), plain=Path())
+SETUP = Setup(quick=False, directory=Path())
 PUSH, POP = Load("push", "LPUSH l x", 100), Load("pop", "RPOP l", 100, consumes=True)
 
 
@@ -148,26 +148,33 @@ class FrontPageTest(unittest.TestCase):
 
     def test_the_build_and_the_sync_time_are_those_of_the_results(self):
         figures = application_figures({"spring": (1, 1, 1, 1)})
-        self.assertRegex(self.publish("applications", figures), r"build\sis\splain\.")
+        self.assertRegex(self.publish("applications", figures), r"the\sbuild\sof\s`make\srun`")
         self.publish("applications", figures, build="profile-guided")
         results = (self.directory / "results.md").read_text().replace("of 1 ms", "of 2.5 ms")
-        text = " ".join(front_page.conditions(results).split())
-        self.assertIn("The build is profile-guided, unlike that of `make run`.", text)
-        self.assertIn("simulated syncs of 2.5 ms.", text)
+        text = " ".join(front_page.updated(self.readme.read_text(), results).split())
+        self.assertIn("measured a profile-guided build", text)
+        self.assertIn("one Redis; syncs of 2.5 ms |", text)
 
     def test_loads_from_a_generator_are_not_shown_as_libraries(self):
-        self.assertNotIn("libraries", self.publish_applications(get=(1, 1, 1, 1)))
+        self.assertNotIn("Libraries", self.publish_applications(get=(1, 1, 1, 1)))
 
-    def test_the_worst_pause_is_that_of_the_longest_round(self):
-        text = self.publish("failover", dict.fromkeys(failover.EVENTS, [200.0, 1500.0, 250.0]))
-        self.assertIn("is killed | 250 ms | 1,500 ms |", text)
+    def test_the_pauses_are_those_of_the_library_and_the_worst_is_its_longest_round(self):
+        pauses = {failover.LIBRARY: [200.0, 1500.0, 300.0], failover.PLAIN: [1.0]}
+        text = self.publish("failover", dict.fromkeys(failover.EVENTS, pauses))
+        self.assertIn("when it hangs | 0.3 s; 0.3 s | 1.5 s; 1.5 s |", text)
+
+    def test_plain_commands_count_with_their_ratio_on_three_nodes(self):
+        results = ("| Load | Pipeline | Ratio | Ratio |\n| --- | --: | --: | --: |\n"
+                   "| SET | 1 | 0.10 | 2.00 |\n| HGET | 1 | 0.10 |  |\n| SADD | 1 | 9 | 0.50 |\n")
+        (row,) = front_page.throughput_rows(results)
+        self.assertEqual(row[1:], ["100% of its throughput", "50% (SADD)"])
 
     def test_the_demo_shows_only_the_lost_writes(self):
         outcome = {"acknowledged": 2000, "lost": 1234, "pause_s": 1.0, "failover_s": 2.0}
         self.assertIn("\n| Redis | 1,234 |\n", self.publish("partition", {"Redis": outcome}))
 
     def test_a_warning_stays_until_its_section_is_measured_again(self):
-        pauses = dict.fromkeys(failover.EVENTS, [1.0])
+        pauses = dict.fromkeys(failover.EVENTS, {failover.LIBRARY: [1.0], failover.PLAIN: [1.0]})
         self.assertIn("failover.**", self.publish("failover", pauses, "not idle"))
         self.assertNotIn("busy", self.publish("failover", pauses))
 
@@ -177,16 +184,13 @@ class FrontPageTest(unittest.TestCase):
         self.assertEqual(readme, front_page.updated(readme, results), "run bench/front_page.py")
         self.assertEqual(len(front_page.rows(readme, "Measure", "Typical", "Worst case")), 6)
 
-    def test_the_remarks_below_the_table_match_the_figures(self):
-        readme, clients = ((front_page.ROOT / name).read_text()
-                           for name in ("README.md", "docs/using/clients.md"))
-        for percentage in re.findall(r"The (\d+%) needs", readme):
-            self.assertIn(f"| {percentage} of its throughput", readme, "update the remark")
-        libraries = front_page.rows(clients, "Library", "Leader killed, s")
-        for column, event in (("Leader killed, s", "kill"), ("Leader hung, s", "hang")):
-            pauses = [front_page.figures(row[column])[0] for row in libraries
-                      if not row[column].startswith("stuck")]
-            self.assertIn(f"{min(pauses)} to {max(pauses)} s after a {event}", readme)
+    def test_the_results_are_the_published_sections_from_one_commit_and_machine(self):
+        results = (front_page.ROOT / "docs/bench/results.md").read_text()
+        runs = front_page.rows(results, "Section", "Date")
+        self.assertEqual(tuple(run["Section"].strip("`") for run in runs), PUBLISHED)
+        ((commit, _, build),) = {(run["Commit"], run["Machine"], run["Build"]) for run in runs}
+        self.assertNotIn("modified", commit)
+        self.assertEqual(build, "plain")
 
 
 class ApplicationsTest(unittest.TestCase):
