@@ -167,7 +167,7 @@ class ReadmeTest(unittest.TestCase):
         """`make guide-test` installs goreman and runs this."""
         start, *steps, read = first_block("operating/running.md", "## A local cluster").splitlines()
         self.shell("make")
-        goreman, log = self.spawn(start)
+        goreman, log = self.spawn(f"exec {start}")
         self.wait_until(lambda: log.read_text().count("serving Redis clients") == 3, log.read_text)
         for step in steps:
             self.shell(step)
@@ -175,9 +175,8 @@ class ReadmeTest(unittest.TestCase):
                 self.wait_until(lambda: private_network.is_free(22380), log.read_text)
         self.wait_until(lambda: log.read_text().count("serving Redis clients") == 4, log.read_text)
         self.assertEqual(self.shell(read).strip(), "bar")
-        os.killpg(goreman.pid, signal.SIGINT)
-        self.wait_until(lambda: all(map(private_network.is_free, (12380, 22380, 32380))),
-                        log.read_text)
+        goreman.send_signal(signal.SIGINT)
+        goreman.wait(TIMEOUT_S)
 
     def test_a_copy_of_a_stopped_node_is_a_backup(self):
         def run_and_stop(command):
