@@ -43,7 +43,6 @@ round-trip-test: test-deps
 upgrade-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/reference $(RELEASES)
 	$(PYTHON_TEST) tests/upgrade/runaways_test.py
-	+@$(AGAIN) round-trip-test
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_options_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_modules_test.py
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/mixed_commands_test.py

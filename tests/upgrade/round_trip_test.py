@@ -1,6 +1,6 @@
 """Upgrades all nodes with hold-version, uses the cluster, and returns to the previous release.
 
-Run it through `make upgrade-test`.
+Run it through `make round-trip-test`.
 """
 
 import contextlib

@@ -42,6 +42,7 @@ def release_steps(seconds: int) -> list[Step]:
         Step("ci", ".ci/run", ("micromamba", "npm")),
         target("previous-release-test", "micromamba", "npm"),
         target("upgrade-test", may_skip=True),
+        target("round-trip-test", "npm"),
         target("instructions-release-test"),
         Step("sim", f"make sim {FIRST} SEEDS={seeds(SIMULATOR_SEEDS_PER_MINUTE // 2, seconds)} "
                     f"REPLICA_SEEDS={seeds(REPLICA_SEEDS_PER_MINUTE // 2, seconds)}"),
