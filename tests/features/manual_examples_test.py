@@ -117,7 +117,8 @@ class ManualExamplesTest(ServersCase):
         self.assertEqual(masked([first, second, entry]), masked(replies))
 
     def test_http(self):
-        put, ttl, document, listing, prefix, local, watch, retry, conditional = blocks("http.md")
+        (put, ttl, document, listing, preview, prefix, local, watch, retry,
+         conditional) = blocks("http.md")
         client = self.start()
         self.assertEqual(self.shell(put), "hello")
         self.assertRegex(self.shell(ttl), r"(?s)MetaStore-TTL-Ms: \d+.*\nalice$")
@@ -128,8 +129,10 @@ class ManualExamplesTest(ServersCase):
         self.assertEqual(client.mget("owner", "config"), ["me", "two"])
 
         client.mset({"config/color": "blue", "config/size": "large"})
-        (command,), page = split(listing, "$ ")
-        self.assertEqual(masked(self.shell(command).splitlines()), masked(page))
+        client.hset("theme", "color", "blue")
+        for example in (listing, preview):
+            (command,), page = split(example, "$ ")
+            self.assertEqual(masked(self.shell(command).splitlines()), masked(page))
 
         client.mset({"cache/a": 1, "cache/b": 2})
         (command,), answer = split(prefix, "$ ")
