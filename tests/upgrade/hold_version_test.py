@@ -89,20 +89,30 @@ class HoldVersionTest(unittest.TestCase):
             self.assertEqual({info(node, "raft_version_held") for node in nodes}, {"0"})
 
     def test_no_shard_is_added_while_the_version_is_held(self):
-        in_cluster_mode = ("--cluster-enabled", "yes", *HOLD)
-        first, _ = self.restored(*in_cluster_mode)
+        in_cluster_mode = ("--cluster-enabled", "yes", "--cluster-strict", "yes")
+        first, url = self.restored(*in_cluster_mode, *HOLD)
         run(first, "FLUSHALL")
         for index in run(first, "FT._LIST"):
             run(first, "FT.DROPINDEX", index)
-        run(first, "CONFIG", "SET", "cluster-strict", "yes")
-        (group,) = self.running.metastore(1, "group", in_cluster_mode)
+        others = [self.joined(name, url, *in_cluster_mode) for name in ("second", "third")]
+        (group,) = self.running.metastore(1, "group", in_cluster_mode + HOLD)
 
         def add():
-            return cli("shard", "add", address(group), "--url", address(first))
+            return cli("shard", "add", address(group), "--url", address(others[0]))
 
         self.assertIn("set hold-version no", add().stderr)
+        run(others[0], "ACL", "SETUSER", "default", "-time")  # which a survey of the members needs
+        self.assertRegex(add().stderr, "cannot tell whether a member has hold-version .*NOPERM")
+        run(first, "ACL", "SETUSER", "default", "+time")
+        self.running.kill(first)
+        others = [crash(self.running, node) for node in others]
+        self.assertEqual({info(node, "raft_version_held") for node in others}, {"0"})
+        self.assertIn("cannot tell whether a member has hold-version", add().stderr)
+        first = self.running.restart(first)
         run(first, "CONFIG", "SET", "hold-version", "no")
-        until(lambda: info(first, "raft_version_held") == "0")
+        until(lambda: {info(node, "raft_version_held") for node in (first, *others)} == {"0"})
+        until(lambda: versions([first, *others]) == {newest_machine_version()})
+        self.running.kill(others[1])
         added = add()
         self.assertEqual(added.returncode, 0, added.stderr)
 

@@ -227,6 +227,17 @@ class RoundTripTest(unittest.TestCase):
         refused = cli("shard", "add", address(group), "--url", cluster.url(0))
         self.assertIn("set hold-version no", refused.stderr)
 
+    def test_a_node_of_the_release_does_not_hide_the_hold_of_an_unsharded_cluster(self):
+        flags = ["--cluster-enabled", "yes", "--cluster-strict", "yes"]
+        with mock.patch.dict(os.environ, METASTORE=released_binary()):
+            old, _, node = self.running.metastore(3, "old", flags)
+        self.running.stop([node])
+        node.command = [metastore_binary(), *node.command[1:], *HOLD]
+        self.running.restart(node)
+        (group,) = self.running.metastore(1, "new", flags)
+        refused = cli("shard", "add", address(group), "--url", address(old))
+        self.assertIn("set hold-version no", refused.stderr)
+
     def assert_the_release_restores_the_shards(self, name, expected):
         nodes = []
         for shard in range(len(self.groups)):

@@ -8,7 +8,10 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
+#include "base/parse.h"
+#include "cli/doctor/survey.h"
 #include "client/server_info.h"
 #include "features/sharding/cli/actions.h"
 #include "features/sharding/cli/requests.h"
@@ -44,6 +47,32 @@ Status CheckPassword(client::Client* node, const std::string& requirepass) {
   return Status::InvalidArgument(fmt::format(
       "{} lacks the cluster's requirepass, which is not copied; set it on every new node",
       node->endpoint().Name()));
+}
+
+std::optional<uint64_t> MachineVersionIn(const Result<resp::Value>& info) {
+  if (!info.ok()) return std::nullopt;
+  const std::string_view field = client::InfoField(info->text, "raft_state_machine_version");
+  uint64_t version = 0;
+  return ParseUint64(field, &version) ? std::optional(version) : std::nullopt;
+}
+
+// Needs every member, because one that is not upgraded yet, or has not heard from the member with
+// hold-version since its start, knows nothing of the hold.
+Status CheckNobodyHoldsVersion(client::Endpoint cluster) {
+  cluster.timeout_ms = kMemberCheckMs;
+  const Result<std::vector<doctor::Node>> members = doctor::Survey(cluster);
+  std::string failure = members.status().message();
+  for (const doctor::Node& member : members.ok() ? *members : std::vector<doctor::Node>()) {
+    if (member.Number("held_version") != 0) {
+      return Status::InvalidArgument(
+          "a new shard starts at the newest state-machine version, so it could not be rolled "
+          "back; set hold-version no on all nodes first");
+    }
+    if (!member.error.empty()) failure = fmt::format("node {}: {}", member.id, member.error);
+  }
+  if (failure.empty()) return Status::Ok();
+  return Status::InvalidArgument(fmt::format(
+      "cannot tell whether a member has hold-version ({}); finish the upgrade first", failure));
 }
 
 bool HaveSameAddress(const replica::TopologyNode& a, const replica::TopologyNode& b) {
@@ -165,24 +194,15 @@ class Addition {
           "cluster-strict is off; switch the applications to cluster clients, and then run "
           "CONFIG SET cluster-strict yes");
     }
-    if (IsVersionHeld()) {
-      return Status::InvalidArgument(
-          "a new shard starts at the newest state-machine version, so it could not be rolled "
-          "back; set hold-version no on all nodes first");
-    }
-    return Status::Ok();
+    return IsGroupNewer() ? CheckNobodyHoldsVersion(links_->endpoint()) : Status::Ok();
   }
 
-  // Asks every member, because those that are not upgraded yet know nothing of the hold.
-  bool IsVersionHeld() const {
-    for (const shards::ShardId shard : links_->Shards()) {
-      for (client::Endpoint member : links_->EndpointsOf(shard)) {
-        member.timeout_ms = kMemberCheckMs;
-        const Result<resp::Value> info = CallOnce(member, {"INFO", "raft"});
-        if (info.ok() && client::InfoField(info->text, "raft_version_held") == "1") return true;
-      }
-    }
-    return false;
+  bool IsGroupNewer() {
+    const std::optional<uint64_t> offered = MachineVersionIn(AskGroup({"INFO", "raft"}));
+    return offered && std::ranges::any_of(links_->Shards(), [&](ShardId shard) {
+             return MachineVersionIn(links_->Call(shard, {"INFO", "raft"})).value_or(*offered) <
+                    *offered;
+           });
   }
 
   // Members that cannot be reached are not checked.
