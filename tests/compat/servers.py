@@ -49,17 +49,23 @@ def end_on_signals():
     signal.signal(signal.SIGINT, end)
 
 
+def reserve_port(held):
+    """A free port, which nobody else is given until the ExitStack `held` is closed."""
+    reservation = held.enter_context(socket.socket())
+    while True:
+        port = random.choice(PORTS)
+        with contextlib.suppress(OSError):
+            # Without SO_REUSEADDR, this fails beside any other socket, including a reservation.
+            reservation.bind((HOST, port))
+            break
+    reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # admits the server
+    return port
+
+
 def free_ports(count):
-    """Ports that nobody listens on, all different."""
+    """Ports that nobody listens on, all different. Tests that run in parallel need `Servers.ports`."""
     with contextlib.ExitStack() as held:
-        ports = []
-        while len(ports) < count:
-            probe = held.enter_context(socket.socket())
-            port = random.choice(PORTS)
-            with contextlib.suppress(OSError):
-                probe.bind((HOST, port))
-                ports.append(port)
-        return ports
+        return [reserve_port(held) for _ in range(count)]
 
 
 def ask(port, line, timeout_s=REPLY_TIMEOUT_S):
@@ -122,12 +128,7 @@ class Servers:
 
     def ports(self, count):
         """Free ports, which parallel tests cannot take while their server starts or is down."""
-        ports = free_ports(count)
-        for port in ports:
-            reservation = self.reservations.enter_context(socket.socket())
-            reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            reservation.bind((HOST, port))
-        return ports
+        return [reserve_port(self.reservations) for _ in range(count)]
 
     def metastore(self, count=1, name="one", extra=()):
         """A cluster of `count` nodes, ready for writes on each of them."""

@@ -9,7 +9,7 @@ import unittest
 
 from import_support import REDIS_8, VALKEY, progress
 from migrate_support import COUNTERS, MigrationCase, refuses_writes, settings
-from servers import HOST, end_on_signals, free_ports
+from servers import HOST, end_on_signals
 from support.certificates import self_signed
 from support.clients import info, run
 from support.nodes import crash
@@ -89,7 +89,7 @@ class ValkeyTest(RedisTest):
 class CredentialsTest(MigrationCase):
     def test_a_source_with_tls_and_a_password(self):
         cert, key = self_signed(self.servers.directory, name="source")
-        (port,) = free_ports(1)
+        (port,) = self.servers.ports(1)
         master = self.redis("--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key,
                             "--tls-auth-clients", "no")
         run(master, "ACL", "SETUSER", "mover", "on", ">s3cret", "+@all", "~*", "&*")

@@ -1,8 +1,12 @@
-"""Tests share code through tests/support and other modules, never through a test file."""
+"""The code that tests share. It is in tests/support and other modules, never in a test file."""
 
 import ast
 import pathlib
+import socket
 import unittest
+from unittest import mock
+
+import servers
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 FOLDERS = ("tests", "bench", "tools", "examples")
@@ -29,6 +33,15 @@ class HelpersTest(unittest.TestCase):
         for source in ("import a_test", "import a_test as a", "from a_test import b",
                        "from features import a_test", "def f():\n    from . import a_test"):
             self.assertIn("a_test", imported_modules(source), source)
+
+    def test_a_port_is_reserved_from_the_moment_that_it_is_found_free(self):
+        with servers.Servers() as first, servers.Servers() as second:
+            with mock.patch("socket.socket.close") as close:
+                (taken,) = first.ports(1)
+            close.assert_not_called()  # Another thread or process could take it in the meantime.
+            with mock.patch("random.choice", side_effect=[taken, *servers.PORTS]):
+                self.assertNotEqual(second.ports(1), [taken])
+            socket.create_server((servers.HOST, taken)).close()
 
 
 if __name__ == "__main__":
