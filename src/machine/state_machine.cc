@@ -386,6 +386,10 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
   CHECK_EQ(count, header.count);
   for (Feature* watcher : host_.item_watchers) watcher->BetweenItems(nullptr);
   if (own) reply->script_calls = scripting_.trace().TakeStats();
+  // The memory limits count a batch's replies by their size. One that went to disk or was dropped
+  // has left its capacity behind. Growth alone leaves less than this.
+  constexpr size_t kSpareBytes = 1024;
+  if (bytes->capacity() > 2 * bytes->size() + kSpareBytes) bytes->shrink_to_fit();
 }
 
 void StateMachine::RunItem(const Item& item, bool own, std::string* out) {

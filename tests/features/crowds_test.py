@@ -15,6 +15,7 @@ import os
 import pathlib
 import re
 import resource
+import subprocess
 import threading
 import time
 import unittest
@@ -221,6 +222,9 @@ class CrowdsTest(unittest.TestCase):
                 print(f"{cell}: {small.run(cell)}, {time.monotonic() - began:.1f} s", flush=True)
             except (AssertionError, OSError) as error:
                 failed.append(str(cell))
+                # A killed node's connections close before its exit code is known.
+                with contextlib.suppress(subprocess.TimeoutExpired):
+                    small.node.process.wait(2)
                 print(f"{cell}: FAILED {error!r}; exit code {small.node.process.poll()}\n"
                       f"  {small.node.log_tail(1)}", flush=True)
                 small.close()

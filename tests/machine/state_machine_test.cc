@@ -12,6 +12,7 @@
 #include "acl/user_store.h"
 #include "base/parse.h"
 #include "commands/core/command_spec.h"
+#include "disk/spill_file.h"
 #include "engine/core/system_keys.h"
 #include "resp/value.h"
 #include "tests/support/backlog.h"
@@ -765,6 +766,35 @@ TEST(StateMachineTest, ALargeReplyWithoutRoomInMemoryOrOnDiskIsAnErrorAndTheComm
       std::string_view(reply.bytes).substr(reply.ends[1].at, reply.ends[2].at - reply.ends[1].at);
   EXPECT_TRUE(getdel.starts_with("-ERR the reply was dropped")) << getdel;
   EXPECT_EQ(reply.bytes.substr(reply.ends[2].at), "$-1\r\n");
+}
+
+// Many batches wait for their I/O thread at once, and only their sizes are counted.
+TEST(StateMachineTest, ABatchKeepsNoMemoryForAReplyThatWentToDiskOrWasDropped) {
+  struct FullLane : LaneSink {
+    void Deliver(BatchReply /*reply*/) override {}
+    void Deliver(ReadPermission /*permission*/) override {}
+    SpillFile* SpillFileFor(size_t /*bytes*/) const override { return file.get(); }
+    bool HasRoomForReplies(size_t /*bytes*/) const override { return false; }
+    std::shared_ptr<SpillFile> file;
+  } sink;
+  const std::string value(1 << 20, 'v');
+  for (const bool has_disk : {false, true}) {
+    if (has_disk) sink.file = *SpillFile::Open(testing::TempDir());
+    testing_support::MemoryEngine engine;
+    StateMachine machine(&engine, 2, 1, FindCommand);
+    machine.set_lanes([&](Lane /*lane*/) { return &sink; });
+    std::vector<LaneReply> replies;
+    machine.Apply(CommandAt(1, 1000, 1, {"SET", "k", value}), &replies);
+    machine.Apply(CommandAt(2, 1000, 2, {"GETEX", "k"}), &replies);
+    machine.Apply(CommandAt(3, 1000, 3, {"EVAL", "return redis.call('GET', 'k')", "0"}), &replies);
+    machine.Apply(TransactionAt(4, 4, {}, {3, {ItemKind::kWrite, "GETEX k"}}), &replies);
+    machine.Commit();
+    ASSERT_EQ(replies.size(), 4u);
+    for (const LaneReply& each : std::span(replies).subspan(1)) {
+      EXPECT_EQ(!each.reply.spilled.empty(), has_disk) << each.reply.ticket;
+      EXPECT_LT(each.reply.bytes.capacity(), 2048u) << each.reply.ticket;
+    }
+  }
 }
 
 // One turn of apply may pass the end of an earlier member of an id and the addition of the next.
