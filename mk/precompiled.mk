@@ -25,6 +25,8 @@ FLAGS_tsan_test := -O0
 ifeq ($(CONFIG),fuzz)
 $(BUILD)/tests/routes/%.o $(BUILD)/tests/support/%.o: PROFILE := fixture
 FLAGS_fuzz_fixture := -fno-sanitize=undefined,fuzzer-no-link
+# The other parsers that the fuzzers reach work in place, and do not use RapidJSON's stack.
+$(BUILD)/features/http_commands/%.o: PROFILE_FLAGS += -fsanitize-ignorelist=tests/fuzz/ignorelist.txt
 endif
 PROFILE_FLAGS = $(FLAGS_$(CONFIG)_$(PROFILE))
 
