@@ -98,9 +98,11 @@ def conditions(results: str) -> str:
     builds = " or ".join(dict.fromkeys(row["Build"] for row in shown.values()))
     build = "the build of `make run`" if builds == "plain" else f"a {builds} build"
     text = f"""`make bench` measured {build}, and all servers and clients shared {machines}.
-        **The ratios vary with the processor.** Redis syncs every write, and the syncs are simulated
-        in the first four rows. Typical is the geometric mean or the median, and the worst case is
-        that of all loads in the comparison, including generated ones."""
+        **The ratios vary with the processor,** and
+        [between runs](docs/operating/performance.md#method) on a virtual machine. Redis syncs every
+        write, and the syncs are simulated in the first four rows. Typical is the geometric mean or
+        the median, and the worst case is that of all loads in the comparison, including generated
+        ones."""
     if doubtful := [name for name, row in shown.items() if row["Warning"]]:
         text += f" **From a quick run or a busy machine: {', '.join(doubtful)}.**"
     return textwrap.fill(" ".join(text.split()), README_COLUMNS, break_on_hyphens=False)
