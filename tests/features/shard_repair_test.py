@@ -376,8 +376,9 @@ class ConversionTest(unittest.TestCase):
         self.assertEqual(connect(nodes[0]).config_get("cluster-strict"), {"cluster-strict": "no"})
         done = cli(*convert)
         self.assertEqual(done.returncode, 0, done.stderr)
+        connect(nodes[0]).dbsize()  # SHARD STATUS does not wait for a follower to catch up.
         status = json.loads(connect(nodes[0]).execute_command("SHARD", "STATUS"))
-        self.assertTrue(all(shard["slots"] for shard in status["shards"]))
+        self.assertTrue(all(shard["slots"] for shard in status["shards"]), status)
         for number, group in enumerate(groups, 1):
             cli("shard", "move", "0-16383", "--to", number, "--url", address(nodes[0]))
             self.assertEqual(ask(group.port, "ONCE token INCR counter"), ":1")

@@ -104,15 +104,17 @@ class HoldVersionTest(unittest.TestCase):
         run(others[0], "ACL", "SETUSER", "default", "-time")  # which a survey of the members needs
         self.assertRegex(add().stderr, "cannot tell whether a member has hold-version .*NOPERM")
         run(first, "ACL", "SETUSER", "default", "+time")
-        until(lambda: {info(node, "raft_version_held") for node in others} == {"1"})
-        run(others[0], "ACL", "SETUSER", "default", "-info")  # the tool cannot see the upgrade
-        self.assertIn("set hold-version no", add().stderr)
-        run(first, "ACL", "SETUSER", "default", "+info")
         self.running.kill(first)
         others = [crash(self.running, node) for node in others]
         self.assertEqual({info(node, "raft_version_held") for node in others}, {"0"})
         self.assertIn("cannot tell whether a member has hold-version", add().stderr)
         first = self.running.restart(first)
+        versions([first, *others])
+        until(lambda: {info(node, "raft_version_held") for node in others} == {"1"})
+        run(others[0], "ACL", "SETUSER", "default", "-info")  # the tool cannot see the upgrade
+        self.assertIn("set hold-version no", add().stderr)
+        for node in (first, *others):  # Each replies when it has applied the change itself.
+            run(node, "ACL", "SETUSER", "default", "+info")
         run(first, "CONFIG", "SET", "hold-version", "no")
         until(lambda: {info(node, "raft_version_held") for node in (first, *others)} == {"0"})
         until(lambda: versions([first, *others]) == {newest_machine_version()})
