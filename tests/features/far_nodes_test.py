@@ -10,7 +10,7 @@ import urllib.request
 import redis
 
 from servers import HOST, Servers, end_on_signals
-from support.clients import connect
+from support.clients import address, connect
 from support.nodes import flag, launch, launch_behind
 from support.programs import checked_tool
 from support.relay import Relay
@@ -61,6 +61,22 @@ class ElectionsTest(FarTest):
                   "(the connection to the leader|the leader has been silent|no leader)")
         self.assertRegex(log, "became pre-candidate" + reason)
         self.assertRegex(log, "became candidate at term")
+
+
+class ShardsTest(FarTest):
+    def test_shard_add_returns_when_the_followers_know_of_it(self):
+        old = self.found("--cluster-enabled", "yes")
+        self.servers = self.enterContext(Servers())
+        new = self.found("--cluster-enabled", "yes")
+        connect(new[0]).delete("founded")
+        cluster = Sharded(self.servers, shards=1, first_group=old)
+        self.servers.kill(new.pop())
+        self.distance.round_trip_s = ROUND_TRIP_S / 2
+        cluster.cli("add", address(new[0]))
+        for node in reversed(old + new):
+            shards = json.loads(connect(node).execute_command("SHARD", "STATUS"))["shards"]
+            self.assertEqual([shard["status"] for shard in shards], ["active", "active"])
+        connect(new[1]).execute_command("ACL", "SETUSER", "forwarded")
 
 
 class FeaturesTest(FarTest):

@@ -12,6 +12,7 @@
 
 #include "base/parse.h"
 #include "cli/doctor/survey.h"
+#include "cli/subcommands/progress.h"
 #include "client/server_info.h"
 #include "features/sharding/cli/actions.h"
 #include "features/sharding/cli/requests.h"
@@ -100,6 +101,25 @@ Status CheckAddressesAreFree(const replica::Topology& group, const shards::Shard
     }
   }
   return Status::Ok();
+}
+
+// A follower that has not applied the addition yet still has its old users, and does not forward
+// changes of them. A member that cannot be reached is left to catch up by itself.
+void AwaitMember(client::Endpoint member, ShardId added) {
+  member.timeout_ms = kMemberCheckMs;
+  const auto confirm = [&]() -> Result<resp::Value> {
+    const Result<resp::Value> reply = CallOnce(member, {"SHARD", "MAP"});
+    if (reply.code() == Code::kIoError) return resp::Value::Null();
+    if (!reply.ok()) return Status::IoError(reply.status().message());
+    const std::optional<shards::ShardMap> map = shards::ShardMap::Decode(reply->text);
+    const shards::Shard* const shard = map ? map->Find(added) : nullptr;
+    if (shard != nullptr && shard->status != shards::ShardStatus::kJoining) return reply;
+    return Status::IoError("it is behind");
+  };
+  if (const Status confirmed = Persist(kMemberCheckMs, confirm).status(); !confirmed.ok()) {
+    PrintNotice(
+        fmt::format("{} has not confirmed the new shard: {}", member.Name(), confirmed.message()));
+  }
 }
 
 class Addition {
@@ -252,6 +272,11 @@ class Addition {
       return {status.code(),
               fmt::format("{}. Run this command again, or give up with metaStore shard remove {}",
                           status.message(), id)};
+    }
+    if (RefreshDirectory(links_).ok()) {
+      for (const ShardId shard : {shards::kFirstShard, id}) {
+        for (const client::Endpoint& member : links_->EndpointsOf(shard)) AwaitMember(member, id);
+      }
     }
     cli::PrintLine(fmt::format(
         "Added {} as shard {}. It has no slots until metaStore shard rebalance has run.",
