@@ -6,6 +6,7 @@ all of them and removes the directories, also when the program is told to end (s
 
 import atexit
 import contextlib
+import errno
 import os
 import pathlib
 import random
@@ -54,10 +55,13 @@ def reserve_port(held):
     reservation = held.enter_context(socket.socket())
     while True:
         port = random.choice(PORTS)
-        with contextlib.suppress(OSError):
+        try:
             # Without SO_REUSEADDR, this fails beside any other socket, including a reservation.
             reservation.bind((HOST, port))
             break
+        except OSError as error:
+            if error.errno != errno.EADDRINUSE:
+                raise
     reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # admits the server
     return port
 
