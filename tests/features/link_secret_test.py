@@ -171,6 +171,8 @@ class RotationTest(RepairCase):
         new = secret_of(self.node(0))
         for lost in (1, 0):
             self.restore(lost)
+            # It is detached by the last entry of its log, which it applies after an election.
+            until(lambda: self.cluster.status(lost)["detached"])
             self.assertFalse(any(opened_by(self.cluster, old)))
             self.attach(lost, 1 - lost)
             self.assertEqual(secret_of(self.node(lost)), new)

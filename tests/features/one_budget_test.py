@@ -104,6 +104,7 @@ class CachesTest(Case):
         follower = next(node for node in nodes if node is not leader)
         self.write(leader, WRITE_STRINGS, ["hot", "cold"])
         self.write(leader, WRITE_FIELDS, ["hot", "cold"])
+        run(follower, "DBSIZE")  # Writes that it applied later would fill its caches again.
         self.assertEqual(run(follower, "DEBUG", "RELOAD"), b"OK")
         rounds = itertools.cycle([READ_STRINGS, READ_FIELDS])
 

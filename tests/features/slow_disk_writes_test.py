@@ -131,8 +131,12 @@ class SlowDiskWrites(unittest.TestCase):
             with self.subTest(name):
                 self.chill(*nodes)
                 self.start_prefetching(*nodes)
-                self.run_on(self.leader, (c for i in range(COUNT) for c in load(i, i * SPACING)))
-                self.await_applied(*nodes)
+                # Each blocking pop is an entry of its own, and dry runs keep 12 entries ahead.
+                step = 8 if name == "blocking pops" else COUNT
+                for first in range(0, COUNT, step):
+                    self.run_on(self.leader, (c for i in range(first, first + step)
+                                              for c in load(i, i * SPACING)))
+                    self.await_applied(*nodes)
                 for disk in map(self.disk, nodes):
                     self.assertGreater(disk.reads, COUNT / 2)
                     self.assertLess(disk.apply_reads, COUNT / 4)
