@@ -214,6 +214,9 @@ TEST(NewClusterTest, CopiesOfDifferentMomentsEndWithWhatIsToBeDone) {
     Client client(node.redis_port());
     for (int i = 0; i < 300; ++i) ASSERT_EQ(client.Run({"INCR", "counter"}).integer, i + 1);
   }
+  // This write needs both others. If one were behind, the old copy's vote could make it the leader.
+  node.Kill();
+  ASSERT_TRUE(WaitFor([&] { return Ask(cluster.node(1), {"SET", "both", "1"}) == "OK"; }));
   cluster.KillAll();
   std::filesystem::rename(node.data_dir(), node.data_dir() + ".newer");
   std::filesystem::rename(node.data_dir() + ".copy", node.data_dir());
