@@ -31,6 +31,21 @@ class ClusterTest(LongCase):
         until(lambda: client(leader).zcard("whole") == MEMBERS, ignoring=redis.ResponseError)
         self.assertFalse(client(leader).exists("half"))
 
+    def test_a_node_that_gets_an_earlier_write_at_the_same_time_serves_reads(self):
+        leader, behind, *_ = by_role(self.start(3))
+        self.fill(leader)
+        parts = [("ZUNIONSTORE", "half", 10_000, *["z"] * 10_000)] * 10
+        for name, commands in (("command", [UNION]), ("transaction", transaction(*parts))):
+            with self.subTest(name):
+                until_writable(behind)
+                with stopped(behind, wait=True):
+                    client(leader).set(name, "v" * 10_000)
+                    caller = self.hold(leader, "zunionstore", commands)
+                until(lambda: running(behind) == "zunionstore")
+                self.assertEqual(client(behind).exists("ready", name, "half"), 2)
+                self.kill(leader)
+                self.assert_fails(caller, KILLED)
+
     def test_a_node_that_missed_the_verdict_leaves_the_transaction_for_a_snapshot(self):
         nodes = self.start(3, "--log-retain", "1mb", "--log-flush", "1mb")
         leader, behind, *_ = by_role(nodes)

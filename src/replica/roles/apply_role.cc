@@ -281,14 +281,14 @@ void ApplyRole::Do(std::vector<Task>& tasks) {
 }
 
 // Reads of keys that were just written would otherwise wait for a long entry. Under load, when
-// entries and their effects are large, a commit for each would cost throughput. A script may never
-// end, so it always gets one.
+// entries and their effects are large, a commit for each would cost throughput. An entry that would
+// otherwise delay all reads, perhaps without end, always gets one.
 bool ApplyRole::MustShowBefore(const raft::Entry& entry) const {
   if (state_machine_.applied().index == shown() || !own_thread_.IsHere()) return false;
   const bool is_quiet =
       std::min(entry.Size(), state_machine_.uncommitted_bytes()) <= kLoneCommandBytes;
   return is_quiet ? !replica::IsBrief(entry, options_.find_command)
-                  : HasScript(entry, options_.find_command);
+                  : MayWriteAnyKey(entry, options_.find_command);
 }
 
 void ApplyRole::Do(std::vector<raft::Entry>& entries) {
@@ -325,7 +325,7 @@ void ApplyRole::Do(std::vector<raft::Entry>& entries) {
       StageIfLarge();
     } else if (own_thread_.IsHere() && entry.Size() <= kLoneCommandBytes) {
       // The next script would need this commit. After the replies, nobody waits for it.
-      must_show_ |= HasScript(entry, options_.find_command);
+      must_show_ |= MayWriteAnyKey(entry, options_.find_command);
     }
   }
 }

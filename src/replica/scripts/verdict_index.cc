@@ -9,16 +9,23 @@
 namespace metastore::replica {
 namespace {
 
+// A quarter of the keys that BusyKeys tracks, because it may count an argument twice, and other
+// entries add theirs.
+constexpr size_t kManyArguments = 1 << 14;
+
 // `harmless` is the last name that was found to run no script, which spares most lookups.
-bool StartsScript(const Item& item, commands::CommandFinder find_command,
-                  std::string_view* harmless) {
+bool TouchesAnyKey(const Item& item, commands::CommandFinder find_command,
+                   std::string_view* harmless) {
   if (item.kind == ItemKind::kTransaction && item.args.size() == 2) {
     std::string_view items = item.args[1];
+    size_t arguments = 0;
     for (Item inner; TakeItem(&items, &inner).ok();) {
-      if (StartsScript(inner, find_command, harmless)) return true;
+      arguments += inner.args.size();
+      if (arguments > kManyArguments || TouchesAnyKey(inner, find_command, harmless)) return true;
     }
     return false;
   }
+  if (item.args.size() > kManyArguments) return true;
   if (item.kind != ItemKind::kWrite || item.args.empty() || item.args[0] == *harmless) return false;
   commands::Args args = item.args;
   const commands::CommandSpec* spec = SkipPrefixes(&args, find_command);
@@ -35,14 +42,14 @@ std::string VerdictBatch(std::string_view record) {
   return batch.Take();
 }
 
-bool HasScript(const raft::Entry& entry, commands::CommandFinder find_command) {
+bool MayWriteAnyKey(const raft::Entry& entry, commands::CommandFinder find_command) {
   EntryReader reader(entry.Data());
   if (entry.type != raft::EntryType::kNormal || !reader.ReadHeader().ok()) return false;
   Item item;
   std::string_view harmless;
   for (BatchHeader header; reader.NextBatch(&header).ok();) {
     while (reader.NextItem(&item).ok()) {
-      if (StartsScript(item, find_command, &harmless)) return true;
+      if (TouchesAnyKey(item, find_command, &harmless)) return true;
     }
   }
   return false;

@@ -16,8 +16,9 @@ namespace metastore::replica {
 // The body of a batch whose one item holds the record.
 std::string VerdictBatch(std::string_view record);
 
-// Whether applying the entry can start a script.
-bool HasScript(const raft::Entry& entry, commands::CommandFinder find_command);
+// Whether the entry can start a script, or has a command or transaction with too many keys to
+// track. While it runs, no read can be shown to be independent of it (roles/apply_backlog.h).
+bool MayWriteAnyKey(const raft::Entry& entry, commands::CommandFinder find_command);
 
 class VerdictIndex {
  public:
