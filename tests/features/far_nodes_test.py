@@ -70,9 +70,9 @@ class ShardsTest(FarTest):
         new = self.found("--cluster-enabled", "yes")
         connect(new[0]).delete("founded")
         cluster = Sharded(self.servers, shards=1, first_group=old)
-        self.servers.kill(new.pop())
+        self.servers.kill(down := new.pop())
         self.distance.round_trip_s = ROUND_TRIP_S / 2
-        cluster.cli("add", address(new[0]))
+        self.assertIn(f"{address(down)} may not know", cluster.cli("add", address(new[0])).stderr)
         for node in reversed(old + new):
             shards = json.loads(connect(node).execute_command("SHARD", "STATUS"))["shards"]
             self.assertEqual([shard["status"] for shard in shards], ["active", "active"])

@@ -35,7 +35,8 @@ class ClusterTest(LongCase):
         leader, behind, *_ = by_role(self.start(3))
         self.fill(leader)
         parts = [("ZUNIONSTORE", "half", 10_000, *["z"] * 10_000)] * 10
-        for name, commands in (("command", [UNION]), ("transaction", transaction(*parts))):
+        for name, commands in (("command", [UNION]), ("transaction", transaction(*parts)),
+                               ("flush", transaction(parts[0], ("FLUSHDB",)))):
             with self.subTest(name):
                 until_writable(behind)
                 with stopped(behind, wait=True):

@@ -281,8 +281,8 @@ void ApplyRole::Do(std::vector<Task>& tasks) {
 }
 
 // Reads of keys that were just written would otherwise wait for a long entry. Under load, when
-// entries and their effects are large, a commit for each would cost throughput. An entry that would
-// otherwise delay all reads, perhaps without end, always gets one.
+// entries and their effects are large, a commit for each would cost throughput. An entry that may
+// write any key would delay all reads, so it always gets one.
 bool ApplyRole::MustShowBefore(const raft::Entry& entry) const {
   if (state_machine_.applied().index == shown() || !own_thread_.IsHere()) return false;
   const bool is_quiet =

@@ -13,7 +13,7 @@ namespace {
 // entries add theirs.
 constexpr size_t kManyArguments = 1 << 14;
 
-// `harmless` is the last name that was found to run no script, which spares most lookups.
+// `harmless` is the last name that was found to write only its keys, which spares most lookups.
 bool TouchesAnyKey(const Item& item, commands::CommandFinder find_command,
                    std::string_view* harmless) {
   if (item.kind == ItemKind::kTransaction && item.args.size() == 2) {
@@ -29,8 +29,12 @@ bool TouchesAnyKey(const Item& item, commands::CommandFinder find_command,
   if (item.kind != ItemKind::kWrite || item.args.empty() || item.args[0] == *harmless) return false;
   commands::Args args = item.args;
   const commands::CommandSpec* spec = SkipPrefixes(&args, find_command);
-  if (spec != nullptr && (spec->flags & commands::kRunsScript) != 0) return true;
-  if (spec != nullptr && !IsPrefix(*spec)) *harmless = args[0];
+  if (spec == nullptr) return false;
+  const bool is_keyless_write =
+      (spec->flags & (commands::kWrite | commands::kMovableKeys)) == commands::kWrite &&
+      spec->keys.first == 0;
+  if ((spec->flags & commands::kRunsScript) != 0 || is_keyless_write) return true;
+  if (!IsPrefix(*spec)) *harmless = args[0];
   return false;
 }
 

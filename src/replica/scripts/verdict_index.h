@@ -16,8 +16,8 @@ namespace metastore::replica {
 // The body of a batch whose one item holds the record.
 std::string VerdictBatch(std::string_view record);
 
-// Whether the entry can start a script, or has a command or transaction with too many keys to
-// track. While it runs, no read can be shown to be independent of it (roles/apply_backlog.h).
+// Whether the entry has a script, a write without keys such as FLUSHDB, or a command or transaction
+// with too many keys to track. No read is known to be independent of it (roles/apply_backlog.h).
 bool MayWriteAnyKey(const raft::Entry& entry, commands::CommandFinder find_command);
 
 class VerdictIndex {

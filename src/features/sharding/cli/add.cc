@@ -104,12 +104,12 @@ Status CheckAddressesAreFree(const replica::Topology& group, const shards::Shard
 }
 
 // A follower that has not applied the addition yet still has its old users, and does not forward
-// changes of them. A member that cannot be reached is left to catch up by itself.
+// changes of them. It may also refuse the login, so only a failed connection is not tried again.
 void AwaitMember(client::Endpoint member, ShardId added) {
   member.timeout_ms = kMemberCheckMs;
   const auto confirm = [&]() -> Result<resp::Value> {
     const Result<resp::Value> reply = CallOnce(member, {"SHARD", "MAP"});
-    if (reply.code() == Code::kIoError) return resp::Value::Null();
+    if (reply.code() == Code::kIoError) return Status::InvalidArgument(reply.status().message());
     if (!reply.ok()) return Status::IoError(reply.status().message());
     const std::optional<shards::ShardMap> map = shards::ShardMap::Decode(reply->text);
     const shards::Shard* const shard = map ? map->Find(added) : nullptr;
@@ -117,8 +117,8 @@ void AwaitMember(client::Endpoint member, ShardId added) {
     return Status::IoError("it is behind");
   };
   if (const Status confirmed = Persist(kMemberCheckMs, confirm).status(); !confirmed.ok()) {
-    PrintNotice(
-        fmt::format("{} has not confirmed the new shard: {}", member.Name(), confirmed.message()));
+    PrintNotice(fmt::format("{} may not know of the new shard yet: {}", member.Name(),
+                            confirmed.message()));
   }
 }
 
