@@ -354,7 +354,16 @@ class ShardTest(Case):
         self.assertEqual(run(self.far, "GET", self.key), b"newer")
 
     def test_a_write_that_is_delayed_between_shards_expires(self):
-        self.distance.round_trip_s = 2 * AWAY_S
+        def is_forwarded():
+            return b" 204 " in read_until(self.send(self.near.http_port, put(self.key)), b"\r\n")
+
+        # A link's deadlines also allow three times what its greeting took, which is at most this.
+        began = time.monotonic()
+        self.distance.cut()
+        until(is_forwarded)
+        greeting_s = min(time.monotonic() - began, 0.7)
+        run(self.far, "SET", self.key, "newer")
+        self.distance.round_trip_s = 2 * (AWAY_S + 3 * greeting_s)
         self.check_refused(self.send(self.near.http_port, put(self.key)))
 
     def test_a_paused_node_forwards_no_write_that_waited(self):

@@ -124,9 +124,10 @@ class TlsTest(ServersCase):
             "--tls-auth-clients", "no", "--maxmemory-clients", "2mb", "--max-inflight-bytes", "1mb",
             "--io-threads", "2"])
         context = ssl.create_default_context(cafile=certificate)
-        self.clients = [TlsClient(context, self.enterContext(dial(port)))
-                        for _ in range(self.CLIENTS)]
-        for client in self.clients:
+        self.clients = []
+        for _ in range(self.CLIENTS):
+            self.clients.append(client := TlsClient(context, self.enterContext(dial(port))))
+            # The handshake has a time limit, and its last message is sent with this command.
             client.tls.write(encode("PING"))
             self.assertEqual(client.reply(), b"+PONG\r\n")
             client.tls.write(encode(["SET", "page", b"p" * 40_000]))
