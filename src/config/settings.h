@@ -92,6 +92,11 @@ struct Settings : engine::ClusterSettings {
   std::string tls_ciphersuites;
   bool tls_prefer_server_ciphers = false;
   bool UsesTls() const { return tls_port != 0 || tls_http || tls_cluster; }
+  // The guards that Redis clients meet before a login. Every other port must respect them.
+  bool RequiresCertificates() const {
+    return redis_port == 0 && tls_port != 0 && tls_auth_clients == "yes";
+  }
+  bool HasOnlyUnixSocket() const { return redis_port == 0 && tls_port == 0; }
 
   std::string log_level;
   std::string log_file;
