@@ -1,4 +1,4 @@
-"""The build's cache, its progress lines and its checks before it compiles."""
+"""The build's cache, its progress lines, its checks before it compiles and the image's context."""
 
 import os
 import re
@@ -199,6 +199,45 @@ class PrerequisitesTest(Case):
         output, calls = self.install("echo 'E: No network' >&2; exit 100", succeeds=False)
         self.assertEqual(calls, ["update"])
         self.assertIn("E: No network", output)
+
+
+class ImageContextTest(Case):
+    """Applies the ignore file as Docker does, so that it needs no container engine."""
+
+    WILDCARDS = {"**/": "(.*/)?", "*": "[^/]*", "?": "[^/]"}
+
+    def is_in_context(self, name):
+        """The last rule that matches the file, or a folder above it, decides."""
+        text = (ROOT / "deploy/Dockerfile.dockerignore").read_text()
+        for rule in reversed(re.findall(r"^[^#\n].*", text, re.M)):
+            pattern = "".join(self.WILDCARDS.get(part, re.escape(part))
+                              for part in re.split(r"(\*\*/|\*|\?)", rule.lstrip("!")))
+            if re.fullmatch(f"{pattern}(/.*)?", name):
+                return rule.startswith("!")
+        return True
+
+    def source_files(self):
+        names = subprocess.check_output(["git", "ls-files"], cwd=ROOT, text=True).splitlines()
+        return [name for name in names if not name.startswith(".") and (ROOT / name).exists()]
+
+    def test_it_has_every_file_of_the_source(self):
+        self.assertIn("tools/hook_lua.sh", self.source_files())
+        self.assertEqual([name for name in self.source_files() if not self.is_in_context(name)], [])
+
+    def test_it_has_no_data_secrets_or_results_of_a_build(self):
+        private = ["data/cluster/1/PEER_SECRETS", "cluster/password", "node.key", ".git/config",
+                   "deploy/secrets/password", "deploy/.env", "build/release/metaStore", "metaStore",
+                   "dist/metastore-0.8.0-linux-x86_64.tar.gz", "tests/clients/node_modules/a/b.js"]
+        self.assertEqual(list(filter(self.is_in_context, private)), [])
+
+    def test_make_finds_a_rule_for_everything_in_it(self):
+        tree = self.directory / "context"
+        for name in filter(self.is_in_context, self.source_files()):
+            (tree / name).parent.mkdir(parents=True, exist_ok=True)
+            shutil.copy(ROOT / name, tree / name)
+        for variable in ("PGO=1", "PGO=0"):
+            plan = self.run_in(tree, "make", "--dry-run", "dist", "CCACHE=", variable)
+            self.assertIn("packaging/make_dist.sh", plan)
 
 
 if __name__ == "__main__":
