@@ -15,16 +15,15 @@ $(DEPLOY_TOOLS)/bin/dockerfile-utils:
 
 # All steps run with a stand-in for the kubelet, and then three under a real kubelet in a guest.
 KUBERNETES_TOOLS ?= $(abspath build/kubernetes-tools)
-KUBERNETES_TEST = PATH="$(KUBERNETES_TOOLS)/bin:$$PATH" \
-  METASTORE_0_7_0="$(abspath $(RELEASE_b6911e86))" \
-  METASTORE_0_4_0="$(abspath $(RELEASE_11332d48))" $(PYTHON_TEST) tests/deploy/kubernetes_test.py
+KUBERNETES_TEST = PATH="$(KUBERNETES_TOOLS)/bin:$$PATH" PREVIOUS_RELEASE=$(PREVIOUS_RELEASE) \
+  RELEASED_METASTORE="$(abspath $(RELEASE_$(PREVIOUS_RELEASE)))" $(PYTHON_TEST) tests/deploy/kubernetes_test.py
 .PHONY: kubernetes-test
 ## kubernetes-test: Runs the Helm chart on a real control plane. STEPS="upgrade tls" selects steps.
 ##   It needs root, micromamba and an idle machine.
 kubernetes-test: $(BUILD)/metaStore $(KUBERNETES_TOOLS)/bin/kube-apiserver
 	$(call install_packages,python3-redis iproute2 nftables busybox-static procps curl openssl)
 	$(call install_packages,$(GUEST_PACKAGES) mmdebstrap buildah dpkg-dev patchelf)
-	+@$(AGAIN) $(RELEASE_11332d48) $(RELEASE_b6911e86)
+	+@$(AGAIN) $(RELEASE_$(PREVIOUS_RELEASE))
 	$(KUBERNETES_TEST) $(STEPS)
 	$(KUBERNETES_TEST) --guest $(STEPS)
 

@@ -11,12 +11,14 @@ first-day-root:
 first-day-test: first-day-root
 	FIRST_DAY_DIR="$(FIRST_DAY_DIR)" $(PYTHON_TEST) tests/first_day/first_day_test.py -v
 
-# The runbook begins with the package of the previous release, as that release builds it.
+# The runbook begins with the package of the previous release, as that release builds it. The package
+# gets a low version, because the server keeps that release's number until the next one.
 ## runbook-test: Follows the runbook on up to six systems under systemd-nspawn. It needs root.
 runbook-test: first-day-root
 	+@$(AGAIN) $(RELEASE_$(PREVIOUS_RELEASE))
 	rm -rf "$(FIRST_DAY_DIR)/released"
 	mkdir -p "$(FIRST_DAY_DIR)/released"
 	git archive $(PREVIOUS_RELEASE) | tar -x -C "$(FIRST_DAY_DIR)/released"
-	cd "$(FIRST_DAY_DIR)/released" && packaging/make_deb.sh "$(abspath $(RELEASE_$(PREVIOUS_RELEASE)))" .
+	cd "$(FIRST_DAY_DIR)/released" && DEB_VERSION=0-1 \
+	  packaging/make_deb.sh "$(abspath $(RELEASE_$(PREVIOUS_RELEASE)))" .
 	FIRST_DAY_DIR="$(FIRST_DAY_DIR)" $(PYTHON_TEST) tests/first_day/runbook_test.py -v

@@ -8,11 +8,12 @@ RELEASE_11332d48 ?= build/released-11332d48/metaStore
 RELEASE_595e4d67 ?= build/released-595e4d67/metaStore
 RELEASE_a72d7106 ?= build/released-a72d7106/metaStore
 RELEASE_b6911e86 ?= build/released-b6911e86/metaStore
+RELEASE_e50e8ad8 ?= build/released-e50e8ad8/metaStore
 RELEASES = $(RELEASED_METASTORE) $(RELEASE_1ced316) $(RELEASE_d54eab06) $(RELEASE_11332d48) \
-  $(RELEASE_595e4d67) $(RELEASE_a72d7106) $(RELEASE_b6911e86)
+  $(RELEASE_595e4d67) $(RELEASE_a72d7106) $(RELEASE_b6911e86) $(RELEASE_e50e8ad8)
 # The binary that a single run upgrades from.
 export RELEASED_METASTORE ?= $(RELEASE_6639289)
-PREVIOUS_RELEASE := b6911e86
+PREVIOUS_RELEASE := e50e8ad8
 
 # A release is built once for each compiler, set of libraries and set of flags (mk/cache.mk).
 TOOLCHAIN_HASH = $(firstword $(shell { $(CXX) --version; $(CXX) -dumpmachine; \
@@ -53,6 +54,7 @@ upgrade-test: test-deps
 	RELEASED_METASTORE=$(RELEASE_595e4d67) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
 	RELEASED_METASTORE=$(RELEASE_a72d7106) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
 	RELEASED_METASTORE=$(RELEASE_b6911e86) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
+	RELEASED_METASTORE=$(RELEASE_e50e8ad8) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
 	for released in $(RELEASES); do export RELEASED_METASTORE=$$released; \
 	  $(PYTHON_TEST) tests/upgrade/rolling_test.py && \
 	  $(PYTHON_TEST) tests/upgrade/sharding_test.py ShardingTest.convert_running_cluster || exit; done
@@ -75,8 +77,5 @@ upgrade-fixtures: test-deps
 	  tests/upgrade/make_version13_fixtures.py
 	$(patsubst METASTORE=%,METASTORE=$(RELEASE_b6911e86),$(PYTHON_TEST)) \
 	  tests/upgrade/make_version14_fixtures.py
-# A release cannot name its own commit, so its fixtures are written only if its binary is given.
-ifdef RELEASE_0_8_0
-	$(patsubst METASTORE=%,METASTORE=$(RELEASE_0_8_0),$(PYTHON_TEST)) \
+	$(patsubst METASTORE=%,METASTORE=$(RELEASE_e50e8ad8),$(PYTHON_TEST)) \
 	  tests/upgrade/make_version15_fixtures.py
-endif

@@ -4,8 +4,8 @@
 
 A script stands in for the kubelet. With --guest, the steps of GUEST_STEPS run under a real one.
 Each step installs its own release, and ends by checking that no acknowledged write is lost.
-METASTORE_0_4_0 and METASTORE_0_7_0 name the binaries of those releases. With KEEP=1, the logs of
-all pods stay on disk.
+PREVIOUS_RELEASE names that release's commit, and RELEASED_METASTORE its binary. With KEEP=1, the
+logs of all pods stay on disk.
 """
 
 import concurrent.futures
@@ -34,7 +34,6 @@ from servers import ROOT, metastore_binary
 from support.programs import run
 from support.versions import newest_machine_version
 
-RELEASE_0_4_0, RELEASE_0_7_0 = "11332d48", "b6911e86"
 PODS = [f"db-metastore-{ordinal}" for ordinal in range(3)]
 GUEST_STEPS = ["install", "kill", "upgrade"]
 IN_GUEST = "--guest" in sys.argv
@@ -43,14 +42,10 @@ TLS = {"tls": {"enabled": True, "existingSecret": "certificate"}}
 
 def make_images(directory):
     env = dict(pair.split("=", 1) for pair in shlex.split(image()["ENV"]))
-    old_env = {name.replace("_DEFAULT_", "_"): value for name, value in env.items()
-               if name != "METASTORE_DEFAULT_DEFAULTS"}
     images = {}
     for name, program, source, variables in (
             ("metastore:new", "metaStore", metastore_binary(), env),
-            ("metastore:0.4.0", "metaStore", os.environ["METASTORE_0_4_0"], old_env),
-            ("metastore:0.7.0", "metaStore", os.environ["METASTORE_0_7_0"],
-             {**env, "METASTORE_DEFAULT_DEFAULTS": "0.7"}),
+            ("metastore:previous", "metaStore", os.environ["RELEASED_METASTORE"], env),
             ("rclone", "rclone", shutil.which("rclone"), {})):
         (directory / name).mkdir()
         shutil.copy(source, directory / name / program)
@@ -194,11 +189,13 @@ class Steps(unittest.TestCase):
         self.assertFalse({pod["spec"]["nodeName"] for pod in self.release.pods().values()}
                          & set(nodes))
 
-    def chart_of(self, commit):
-        (self.directory / commit).mkdir()
+    def install_previous_release(self, values):
+        commit = os.environ["PREVIOUS_RELEASE"]
+        (self.directory / commit).mkdir(exist_ok=True)
         run("sh", "-c", f"git -C {shlex.quote(str(ROOT))} archive {commit} deploy | tar -x",
             cwd=self.directory / commit)
-        return self.directory / commit / "deploy/helm/metastore"
+        self.install({"image": {"tag": "previous"}, **values},
+                     chart=self.directory / commit / "deploy/helm/metastore")
 
     def test_hold_version(self):
         def seen(field):
@@ -210,40 +207,35 @@ class Steps(unittest.TestCase):
                                  "--set", f"config.hold-version={hold}")
             self.counter.wait_for_writes()
 
-        self.install({"image": {"tag": "0.7.0"}, "shards": 2}, chart=self.chart_of(RELEASE_0_7_0))
+        def images():
+            return {pod["spec"]["containers"][0]["image"] for pod in self.release.pods().values()
+                    if pod["metadata"]["name"] in PODS}
+
+        self.install_previous_release({"shards": 2})
+        (released,) = seen("raft_state_machine_version")
         upgrade("true")
-        self.assertEqual((seen("raft_state_machine_version"), seen("raft_version_held")),
-                         ({14}, {1}))
+        self.assertEqual((images(), seen("raft_state_machine_version")),
+                         ({"metastore:new"}, {released}))
         self.release.helm("rollback", "db")
         self.counter.wait_for_writes()
-        self.assertEqual(seen("metastore_version"), {"0.7.0"})
+        self.assertEqual(images(), {"metastore:previous"})
         upgrade("true")
         upgrade("false")
         self.release.until(lambda: seen("raft_state_machine_version") == {newest_machine_version()})
         self.assert_nothing_lost()
 
-    def test_upgrade(self):
-        self.install({"image": {"tag": "0.4.0"}}, chart=self.chart_of(RELEASE_0_4_0))
-        before = self.release.ask(PODS[0], "INFO", "raft")["raft_state_machine_version"]
-        self.release.upgrade({"image": {"tag": "new"}})
-        self.assert_replaced_one_by_one()
-        self.release.until(lambda: before < self.release.ask(
-            PODS[0], "INFO", "raft")["raft_state_machine_version"])
-        self.assertEqual(self.roles(), ["master"] * 3)
-        self.assert_nothing_lost()
-
     def roles(self):
         return sorted(self.release.ask(pod, "ROLE")[0] for pod in PODS)
 
-    def test_defaults(self):
-        self.install({"defaults": "0.5"})
-        self.release.upgrade({"defaults": "0.6"})
+    def test_upgrade(self):
+        """With `defaults` 0.5, the pods of 0.8.0 have no balancer port and all claim to lead."""
+        self.install_previous_release({"defaults": "0.5"})
+        self.assertEqual(self.roles(), ["master"] * 3)
+        self.release.upgrade({"image": {"tag": "new"}, "defaults": ""})
         self.assert_replaced_one_by_one()
         self.release.until(lambda: self.roles() == ["master", "slave", "slave"])
         self.assertEqual({self.release.connect().execute_command("ROLE")[0] for _ in range(20)},
                          {"master"})
-        self.release.helm("rollback", "db", "1")
-        self.assertEqual(self.roles(), ["master"] * 3)
         self.assert_nothing_lost()
 
     def test_scale(self):
@@ -464,7 +456,7 @@ def main():
         if not steps:
             return
         if INSIDE not in os.environ:
-            guest_node.build_disk(RELEASE_0_4_0)
+            guest_node.build_disk(os.environ["PREVIOUS_RELEASE"])
     enter_private_network()
     for variable in [name for name in os.environ if name.lower().endswith("_proxy")]:
         del os.environ[variable]

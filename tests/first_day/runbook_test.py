@@ -49,7 +49,8 @@ class RunbookTest(unittest.TestCase):
         self.boot(FIRST)
         (released,) = (DIRECTORY / "released").glob("*.deb")
         for name, machine in self.machines.items():
-            for folder in ("opt", "home/admin"):
+            for folder in ("opt", "home/admin/previous"):
+                (machine.root / folder).mkdir(exist_ok=True)
                 shutil.copy(released, machine.root / folder)
             self.shell(name, f"sudo apt install -y /opt/{released.name} curl redis-tools")
         self.shell("host1", "metaStore init host1 host2 host3 --backup-dir /mnt/backup")

@@ -71,7 +71,8 @@ class MixedClusterTest(unittest.TestCase):
         self.start(released_binary())
         self.assert_numbers_agree()
         self.assert_replicas_agree()
-        self.assertLess(self.version(), newest_machine_version())
+        (alone,) = self.running.released(1, "alone")
+        self.assertEqual(self.version(), int(info(alone, "raft_state_machine_version")))
         for index in range(ARM):
             self.nodes[index] = self.running.replace(self.nodes[index], metastore_binary())
         lead(self.nodes, ARM)

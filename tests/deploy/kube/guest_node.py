@@ -56,9 +56,9 @@ def build_disk(old_release):
         old_dockerfile = store.directory / "Dockerfile"
         old_dockerfile.write_text(run("git", "show", f"{old_release}:deploy/Dockerfile", cwd=ROOT))
         store.build(["-f", "deploy/Dockerfile", "-t", "metastore:new", "."], metastore_binary())
-        store.build(["-f", old_dockerfile, "-t", "metastore:0.4.0", "."],
-                    os.environ["METASTORE_0_4_0"])
-        for image in ("pause:local", "metastore:new", "metastore:0.4.0"):
+        store.build(["-f", old_dockerfile, "-t", "metastore:previous", "."],
+                    os.environ["RELEASED_METASTORE"])
+        for image in ("pause:local", "metastore:new", "metastore:previous"):
             store.export(image, contents / f"{image.replace(':', '-')}.tar")
         guest_files.make_disk(DISK, contents)
 
