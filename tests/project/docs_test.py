@@ -109,7 +109,7 @@ class DocsTest(unittest.TestCase):
         commit = re.compile(r"\b(6639289|1ced316|d54eab06|commit [0-9a-f]{7,})\b")
         naming = [page.name for page in PAGES
                   if page.parent.name != "bench" and commit.search(page.read_text())]
-        self.assertEqual(naming, ["upgrade-steps.md", "upgrading.md"])
+        self.assertEqual(naming, ["CHANGELOG.md", "upgrading.md"])
 
     def test_each_alarm_of_the_source_is_listed_under_one_remedy(self):
         code = "".join(path.read_text() for path in (ROOT / "src").rglob("*.cc"))
