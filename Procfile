@@ -1,5 +1,4 @@
 # Three nodes on this machine, for `make cluster` or a process manager such as goreman or foreman.
-# The variable gives the recommended defaults to new data directories only.
-store1: env METASTORE_DEFAULT_DEFAULTS=0.8 ./metaStore --id 1 --cluster http://127.0.0.1:12379,http://127.0.0.1:22379,http://127.0.0.1:32379 --port 12380 --data-dir data/cluster/1
-store2: env METASTORE_DEFAULT_DEFAULTS=0.8 ./metaStore --id 2 --cluster http://127.0.0.1:12379,http://127.0.0.1:22379,http://127.0.0.1:32379 --port 22380 --data-dir data/cluster/2
-store3: env METASTORE_DEFAULT_DEFAULTS=0.8 ./metaStore --id 3 --cluster http://127.0.0.1:12379,http://127.0.0.1:22379,http://127.0.0.1:32379 --port 32380 --data-dir data/cluster/3
+store1: ./metaStore --id 1 --cluster http://127.0.0.1:12379,http://127.0.0.1:22379,http://127.0.0.1:32379 --port 12380 --data-dir data/cluster/1
+store2: ./metaStore --id 2 --cluster http://127.0.0.1:12379,http://127.0.0.1:22379,http://127.0.0.1:32379 --port 22380 --data-dir data/cluster/2
+store3: ./metaStore --id 3 --cluster http://127.0.0.1:12379,http://127.0.0.1:22379,http://127.0.0.1:32379 --port 32380 --data-dir data/cluster/3

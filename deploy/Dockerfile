@@ -18,16 +18,11 @@ RUN apt-get update && apt-get install -y --no-install-recommends curl redis-tool
     && install -d -o 10001 -g 10001 -m 750 /data
 COPY --from=build /opt/metastore /opt/metastore
 # These are only defaults: a configuration file, METASTORE_* variables and arguments override them.
-# A node that founds a cluster gets `defaults 0.8` and records that in its volume. Other nodes keep
-# 0.5, and the last two variables are for them. Protected mode refuses clients from outside the
-# container until a password is set.
+# Protected mode refuses clients from outside the container until a password is set.
 ENV PATH=/opt/metastore/bin:/usr/sbin:/usr/bin \
     METASTORE_DEFAULT_DATA_DIR=/data/node \
     METASTORE_DEFAULT_BIND="* -::*" \
-    METASTORE_DEFAULT_REDIS_PORT=6379 \
-    METASTORE_DEFAULT_DEFAULTS=0.8 \
-    METASTORE_DEFAULT_PROTECTED_MODE=yes \
-    METASTORE_DEFAULT_ENABLE_DEBUG_COMMAND=no
+    METASTORE_DEFAULT_REDIS_PORT=6379
 USER 10001:10001
 WORKDIR /data
 # As a volume, /tmp stays writable under a read-only root. It is on disk, because checking a backup

@@ -1,4 +1,4 @@
-# Three nodes on one machine. First create .env and the two secret files: see
+# Three nodes on one machine. First create the two secret files: see
 # docs/operating/installing.md#compose.
 name: metastore
 
@@ -9,9 +9,6 @@ x-node: &node
   environment:
     METASTORE_CLUSTER: http://node1:12379,http://node2:12379,http://node3:12379
     METASTORE_REPLACE_EMPTY_MEMBER: "yes"
-    # A new project sets these two in .env. The fallbacks keep the behaviour of older projects.
-    METASTORE_DEFAULTS: "${METASTORE_DEFAULTS:-0.5}"
-    METASTORE_ANNOUNCE_ROLE: "${METASTORE_ANNOUNCE_ROLE:-master}"
     # A client on the host uses one published port, so each of them must lead to a master.
     METASTORE_BALANCER_PORT: "6380"
     METASTORE_PEER_LISTEN: 0.0.0.0:12379

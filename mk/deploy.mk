@@ -6,7 +6,9 @@ DEPLOY_TOOLS ?= $(abspath build/deploy-tools)
 ##   micromamba and npm.
 deploy-test: $(BUILD)/metaStore $(DEPLOY_TOOLS)/bin/dockerfile-utils
 	$(call install_packages,python3-yaml python3-redis iproute2 curl openssl debhelper)
-	PATH="$(DEPLOY_TOOLS)/bin:$$PATH" $(PYTHON_TEST) tests/deploy/deploy_test.py
+	+@$(AGAIN) $(RELEASE_e50e8ad8)
+	PATH="$(DEPLOY_TOOLS)/bin:$$PATH" RELEASED_METASTORE=$(RELEASE_e50e8ad8) \
+	  $(PYTHON_TEST) tests/deploy/deploy_test.py
 
 $(DEPLOY_TOOLS)/bin/dockerfile-utils:
 	$(call conda_install,$(DEPLOY_TOOLS)) \

@@ -1,8 +1,6 @@
 # Running one node or three on this machine.
 
 .PHONY: run cluster shards stop-cluster
-# The variable applies only to a new data directory, which then records it.
-run: export METASTORE_DEFAULT_DEFAULTS ?= 0.8
 run: deps
 	+@$(AGAIN) all
 	exec $(if $(filter release,$(CONFIG)),.,$(BUILD))/metaStore $(ARGS)

@@ -14,8 +14,7 @@ echo "installed $2/bin/metaStore"
 if [ -e "$config" ] || [ -L "$config" ]; then
   echo "kept $config"
 else
-  sed 's/^# defaults 0\.5$/defaults 0.8/' conf/metastore.conf |
-    install -D -m 644 /dev/stdin "$config" ||
+  install -D -m 644 conf/metastore.conf "$config" ||
     fail "Cannot install $config. Use sudo, or set SYSCONFDIR to a directory of your own."
   echo "installed $config"
 fi

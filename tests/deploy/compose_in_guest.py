@@ -207,7 +207,6 @@ def build_disk(disk, prebuilt):
         contents = store.directory / "disk"
         (contents / "deploy").mkdir(parents=True)
         shutil.copy(ROOT / "deploy/compose.yaml", contents / "deploy")
-        shutil.copy(ROOT / "deploy/recommended.env", contents / "deploy/.env")
         shutil.copy(ROOT / "examples/container_test.py", contents)
         run("cp", "-a", store.path, contents)
         guest_files.make_disk(disk, contents)

@@ -50,7 +50,12 @@ class Network:
         self.names = {}
         self.publish("localhost", "127.0.0.1")
         (directory / "bin").mkdir()
-        shutil.copy(metastore_binary(), directory / "bin/metaStore")
+        self.install(metastore_binary())
+
+    def install(self, binary):
+        """Containers that start from now on run this binary."""
+        (self.directory / "bin/metaStore").unlink(missing_ok=True)
+        shutil.copy(binary, self.directory / "bin/metaStore")
 
     def publish(self, name, *addresses):
         self.names[name] = addresses

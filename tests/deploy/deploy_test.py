@@ -29,8 +29,7 @@ CHART = ROOT / "deploy/helm/metastore"
 TLS = {"tls": {"enabled": True, "existingSecret": "certificate"}}
 # Without it, each rendering generates another password.
 OWN_SECRET = {"auth": {"existingSecret": "mine"}}
-# The last commit whose deployments have no `defaults`.
-BEFORE_DEFAULTS = "e4379aa2"
+RELEASE_0_8_0 = "e50e8ad8"
 
 
 def render(values, *options, chart=CHART):
@@ -120,53 +119,26 @@ def service_target(service_objects, pod_objects):
     return port
 
 
-def files_of_0_5_0(case, *paths):
+def files_of_0_8_0(case, *paths):
     directory = pathlib.Path(case.enterContext(tempfile.TemporaryDirectory()))
-    run("git", "-C", ROOT, "archive", "--output", directory / "tar", BEFORE_DEFAULTS, *paths)
+    run("git", "-C", ROOT, "archive", "--output", directory / "tar", RELEASE_0_8_0, *paths)
     run("tar", "-xf", "tar", cwd=directory)
     return directory
 
 
-class DefaultsTest(unittest.TestCase):
-    def setUp(self):
-        self.old = render({}, chart=files_of_0_5_0(self, "deploy/helm") / "deploy/helm/metastore")
+def chart_of_0_8_0(case):
+    return files_of_0_8_0(case, "deploy/helm") / "deploy/helm/metastore"
 
-    def version(self, objects):
-        return variables_of(objects)["METASTORE_DEFAULTS"]
 
-    def test_a_new_release_has_no_separate_overrides(self):
-        mine = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "mine"},
-                "data": {"password": "YQ==", "cluster-secret": "Yg=="}}
-        for objects in (render_beside([], {}), render_beside([mine], OWN_SECRET)):
-            self.assertEqual(self.version(objects), "0.8")
-            self.assertFalse(variables_of(objects).keys() & {"METASTORE_ANNOUNCE_ROLE",
-                                                             "METASTORE_REQUIRE_ALL_FOUNDERS"})
-
-    def test_an_upgrade_of_an_older_chart_keeps_its_options_and_ports(self):
-        for installed in (self.old, of_kind(self.old, "Service")):
-            upgraded = render_beside(installed, {}, "--is-upgrade")
-            self.assertEqual(variables_of(upgraded),
-                             {**variables_of(self.old), "METASTORE_DEFAULTS": "0.5"})
-            self.assertEqual(service_target(upgraded, upgraded), 6379)
-            self.assertEqual(self.version(render_beside(upgraded, {}, "--is-upgrade")), "0.5")
-
-    def test_a_version_lasts_until_the_values_change_it(self):
-        for version, other in (("0.5", 0.6), ("0.6", "0.5")):
-            installed = render({"defaults": version})
-            self.assertEqual(self.version(render_beside(installed, {}, "--is-upgrade")), version)
-            changed = render_beside(installed, {"defaults": other}, "--is-upgrade")
-            self.assertEqual(self.version(changed), str(other))
-            # `helm uninstall` leaves the Secret and the volumes.
-            self.assertEqual(self.version(render_beside(of_kind(installed, "Secret"), {})), version)
-
-    def test_a_rendering_that_cannot_see_the_release_changes_nothing(self):
-        self.assertEqual(self.version(render(OWN_SECRET)), "0.5")
-        self.assertEqual(self.version(render({}, "--is-upgrade")), "0.5")
+class OlderReleaseTest(unittest.TestCase):
+    def test_a_stored_value_of_defaults_changes_nothing(self):
+        for value in ("", "0.8", 0.8):
+            self.assertEqual(render({**OWN_SECRET, "defaults": value}), render(OWN_SECRET))
 
     def test_every_service_reaches_old_and_new_pods(self):
-        new = render({})
-        for service in (self.old, new):
-            self.assertEqual([service_target(service, pods) for pods in (self.old, new)],
+        old, new = render({"defaults": "0.5"}, chart=chart_of_0_8_0(self)), render({})
+        for service in (old, new):
+            self.assertEqual([service_target(service, pods) for pods in (old, new)],
                              [6379, int(variables_of(new)["METASTORE_BALANCER_PORT"])])
 
 
@@ -176,8 +148,7 @@ class PackageTest(unittest.TestCase):
     CONFIG = "/etc/metastore/metastore.conf"
 
     def setUp(self):
-        self.old = files_of_0_5_0(self, "LICENSE", "conf", "debian", "docs/operating/options.md",
-                                  "deploy/monitoring", "packaging", "src/base/version.h")
+        self.old = files_of_0_8_0(self)
         for tree, name in ((self.old, "1"), (ROOT, "2")):
             run("packaging/make_deb.sh", "/bin/true", self.old / name, cwd=tree,
                 env={**os.environ, "DEB_VERSION": f"{name}-1", "SOURCE_DATE_EPOCH": "1"})
@@ -200,11 +171,11 @@ class PackageTest(unittest.TestCase):
                 f"cat {self.CONFIG}; put 2; dpkg --purge metastore >&2; test ! -e /etc/metastore"),
                 2 * (shipped + edit))
 
-    def test_a_new_installation_gets_the_recommended_defaults(self):
+    def test_a_new_installation_gets_a_configuration_that_others_cannot_read(self):
         self.assertEqual(self.isolated(
-            f"put 2; grep ^defaults {self.CONFIG}; stat -c '%U %a' /etc/metastore {self.CONFIG}; "
+            f"put 2; cat {self.CONFIG}; stat -c '%U %a' /etc/metastore {self.CONFIG}; "
             "dpkg --purge metastore >&2; test ! -e /etc/metastore"),
-            "defaults 0.8\nmetastore 750\nmetastore 640\n")
+            (ROOT / "debian/metastore.conf").read_text() + "metastore 750\nmetastore 640\n")
 
 
 class LintTest(unittest.TestCase):
@@ -217,11 +188,6 @@ class LintTest(unittest.TestCase):
             run("helm", "lint", "--strict", CHART, "--values", "-", input=json.dumps(values))
         version = yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"]
         self.assertIn(f" {version} ", run(metastore_binary(), "--version"))
-
-    def test_pods_with_old_defaults_announce_a_master_unless_config_overrides_it(self):
-        for config, role in (({}, "master"), ({"announce-role": "raft"}, "raft")):
-            variables = variables_of(render({"defaults": "0.5", "config": config}))
-            self.assertEqual(variables["METASTORE_ANNOUNCE_ROLE"], role)
 
     def test_selectors_match_the_pods(self):
         objects = render({})
@@ -416,8 +382,7 @@ class LintTest(unittest.TestCase):
         for values, named in (({"tls": {"enabled": True}}, "tls.existingSecret"),
                               ({"replicas": 0}, "replicas"), ({"replica": 3}, "replica"),
                               ({"config": {"id": 1}}, "config.id"),
-                              ({"defaults": "0.1"}, "defaults"),
-                              ({"config": {"defaults": "0.6"}}, "config.defaults"),
+                              ({"defaults": "0.5"}, "--set defaults="),
                               ({"image": {"digest": "latest"}}, "digest"),
                               ({"s3": {"backupPath": "bucket"}}, "backup.enabled"),
                               ({"s3": {"restorePath": "s3://bucket"}}, "restorePath"),
@@ -485,8 +450,8 @@ class ChartTest(RunningTest):
         super().setUp()
         self.secrets = {}
 
-    def pods(self, values, shard=0):
-        objects = render(values)
+    def pods(self, values, shard=0, chart=CHART):
+        objects = render(values, chart=chart)
         for secret in of_kind(objects, "Secret"):
             data = {key: base64.b64decode(text).decode() for key, text in secret["data"].items()}
             kept = self.secrets.setdefault(secret["metadata"]["name"], data)
@@ -596,15 +561,17 @@ class ChartTest(RunningTest):
     def test_the_same_with_tls_and_existing_secrets(self):
         self.issue_certificate()
         self.secrets["mine"] = {"password": "word\n", "cluster-secret": "other\n"}
-        self.exercise({**TLS, **OWN_SECRET, "defaults": "0.6"})
+        self.exercise({**TLS, **OWN_SECRET})
         with self.assertRaises(redis.ConnectionError):
             self.ask(self.nodes[0], "PING", ssl_keyfile=None, ssl_certfile=None)
 
-    def test_the_defaults_change_one_pod_at_a_time(self):
-        self.start(self.pods({"defaults": "0.5"}))
+    def test_a_release_of_0_8_0_with_its_oldest_defaults_is_upgraded_one_pod_at_a_time(self):
+        self.network.install(os.environ["RELEASED_METASTORE"])
+        self.start(self.pods({"defaults": "0.5"}, chart=chart_of_0_8_0(self)))
         self.assert_whole()
         self.assertEqual(self.roles(6379), ["master"] * 3)
-        for pod in self.pods({"defaults": "0.6"}):
+        self.network.install(metastore_binary())
+        for pod in self.pods({}):
             self.nodes.pop(0).stop(signal.SIGTERM)
             self.start([pod])
             self.assert_whole()
@@ -717,32 +684,23 @@ class ChartTest(RunningTest):
 
 
 class ImageTest(RunningTest):
-    def project(self, env_file):
-        return json.loads(run("docker-compose", "--file", ROOT / "deploy/compose.yaml",
-                              "--env-file", env_file, "config", "--format", "json"))
-
-    def test_an_older_compose_project_keeps_its_options(self):
-        for service in self.project(os.devnull)["services"].values():
-            self.assertEqual([service["environment"][f"METASTORE_{name}"]
-                              for name in ("DEFAULTS", "ANNOUNCE_ROLE")], ["0.5", "master"])
-
-    def test_a_volume_keeps_the_defaults_with_which_it_began(self):
-        # An empty variable counts as unset, as in an older image.
-        for name, first, version, scope in (("old", "", "0.5", "node"),
-                                            ("new", "0.6", "0.6", "cluster")):
-            node = Container(self.network, name, name, {"METASTORE_REQUIREPASS": "word"})
-            self.nodes.append(node)
-            for value in (first, "0.8"):
-                node.env["METASTORE_DEFAULT_DEFAULTS"] = value
-                node.start()
-                self.until(lambda: self.write(node))
-                self.assertEqual(
-                    self.ask(node, "CONFIG GET", "defaults", "client-scope", "protected-mode"),
-                    {"defaults": version, "client-scope": scope, "protected-mode": "yes"})
-                node.stop()
+    def test_a_volume_of_an_older_image_gets_the_only_defaults(self):
+        node = Container(self.network, "old", "old", {"METASTORE_REQUIREPASS": "word"})
+        self.network.install(os.environ["RELEASED_METASTORE"])
+        node.env["METASTORE_DEFAULT_DEFAULTS"] = "0.6"
+        self.start([node])
+        self.assert_whole()
+        node.stop()
+        self.assertEqual((node.volume / "node/defaults").read_text(), "0.6\n")
+        self.network.install(metastore_binary())
+        del node.env["METASTORE_DEFAULT_DEFAULTS"]
+        node.start()
+        self.assert_whole()
+        self.assertEqual(self.ask(node, "CONFIG GET", "http-commands"), {"http-commands": "yes"})
 
     def test_compose(self):
-        project = self.project(ROOT / "deploy/recommended.env")
+        project = json.loads(run("docker-compose", "--file", ROOT / "deploy/compose.yaml",
+                                 "config", "--format", "json"))
         self.assertEqual({service["ports"][0]["target"]
                           for service in project["services"].values()}, {6380})
         self.start([Container(self.network, service["hostname"], name, service["environment"],

@@ -140,7 +140,7 @@ class RootsTest(ServersCase):
         cluster = ",".join(f"http://{name}:{port}" for name, port
                            in zip((IN_DNS, IN_HOSTS, IN_DNS), self.servers.ports(3)))
         nodes = [self.launch(root, f"node{number}", "--id", number, "--cluster", cluster,
-                             "--tls-cluster", "yes")
+                             "--tls-cluster", "yes", "--enable-debug-command", "yes")
                  for number, root in enumerate([*self.roots, None], 1)]
         for node in nodes:
             self.await_writes(node)

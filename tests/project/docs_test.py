@@ -118,13 +118,13 @@ class DocsTest(unittest.TestCase):
                   for name in re.findall(r"`(\w+)`", cell)]
         self.assertEqual(sorted(listed), sorted(set(ALARM.findall(code))))
 
-    def test_the_table_of_the_recommended_defaults_is_that_of_the_source(self):
-        code = "".join(path.read_text() for path in (ROOT / "src/config").glob("*.cc"))
-        newer = re.findall(r'\{"([\w-]+)", \{"(\d+\.\d+)", "(\w+)"\}\}', code)
-        rows = re.findall(r"^\| `([\w-]+)` \| `\w+` \| `(\w+)` \| (\d+\.\d+) \|",
-                          (ROOT / "docs/operating/running.md").read_text(), re.M)
-        self.assertGreater(len(newer), 5)
-        self.assertCountEqual([(name, since, value) for name, value, since in rows], newer)
+    def test_only_the_changelog_and_the_upgrade_name_removed_options(self):
+        code = (ROOT / "src/config/removed_options.cc").read_text()
+        names = "|".join(re.findall(r'^ *\{"([\w-]+)",', code, re.M))
+        self.assertIn("announce-role", names)
+        naming = {page.name for page in PAGES if re.search(rf"(`|--)({names})\b", page.read_text())}
+        # memory.md lists the file `defaults`, which older data directories have.
+        self.assertEqual(naming, {"CHANGELOG.md", "SECURITY.md", "upgrading.md", "memory.md"})
 
     def test_pages_that_the_code_names_exist(self):
         files = [path for folder in CODE for path in (ROOT / folder).rglob("*")

@@ -80,7 +80,7 @@ class InstallTest(unittest.TestCase):
     def test_a_second_install_keeps_the_configuration(self):
         config = self.directory / "etc/metastore/metastore.conf"
         self.install(f"DESTDIR={self.directory}")
-        self.assertIn("\ndefaults 0.8\n", config.read_text())
+        self.assertEqual(config.read_text(), (ROOT / "conf/metastore.conf").read_text())
         config.write_text("maxclients 7\n")
         readme = self.directory / "usr/local/share/doc/metastore/README.md"
         readme.write_text("of an older version")
@@ -112,8 +112,9 @@ class InstallTest(unittest.TestCase):
         subprocess.run(["dpkg-deb", "--raw-extract", archive, package], check=True)
         control = {path.name: path.read_text() for path in (package / "DEBIAN").iterdir()}
         self.assertNotIn("conffiles", control)
-        self.assertIn("\ndefaults 0.8\n",
-                      (package / "usr/share/metastore/metastore.conf").read_text())
+        self.assertEqual((package / "usr/share/metastore/metastore.conf").read_text(),
+                         (ROOT / "debian/metastore.conf").read_text())
+        self.assertTrue((package / "usr/share/doc/metastore/CHANGELOG.md").exists())
         self.assertRegex(control["control"], r"Version: 1:2\.3-4\n(?s:.*)Depends: adduser, libc6")
         self.assertRegex(control["control"], r"Built-Using: cli11 .*, lua5\.1 .*, rocksdb ")
         self.assertEqual(re.findall(r"deb-systemd-invoke (\S+)", control["postinst"]),

@@ -215,16 +215,6 @@ class ReadmeTest(unittest.TestCase):
         self.shell("mv data/cluster/* data; rmdir data/cluster")
         self.assertIn('"v"', self.shell("make cluster; redis-cli get k; make stop-cluster"))
 
-    def test_only_new_directories_get_the_recommended_defaults(self):
-        ask_defaults = "redis-cli config get defaults"
-        self.assertIn('"0.8"', self.shell(f"make cluster; {ask_defaults}; make stop-cluster"))
-        for command, version in (("./metaStore", "0.5"), ("make run", "0.5"),
-                                 ("make run ARGS='--data-dir new'", "0.8")):
-            self.start_server(command, [])
-            self.assertIn(f'"{version}"', self.shell(ask_defaults), command)
-            self.shell("redis-cli shutdown")
-            self.wait_until(lambda: not self.running_servers(), lambda: command)
-
     def test_make_without_the_libraries_points_to_make_deps(self):
         output = self.shell("PKG_CONFIG_LIBDIR=. PKG_CONFIG_PATH= make PREBUILT=", exit_code=2)
         self.assertIn("rocksdb", output)

@@ -37,26 +37,6 @@ class MixedClusterTest(unittest.TestCase):
               [option(node, EVENTS) for node in cluster] == ["xE"] * 3)
         self.assertEqual([option(node, "timeout") for node in cluster], ["100", "200", "0"])
 
-    def test_the_defaults_stay_through_an_upgrade_and_a_rollback_and_change_node_by_node(self):
-        running = self.enterContext(nodes.Nodes())
-        cluster = running.released(3)
-        released, binary = cluster[0].command[0], servers.metastore_binary()
-
-        def differing(node):
-            return int(ask(node, "INFO raft").split("raft_options_differ:")[1].split()[0])
-
-        for index, program in ((0, binary), (0, released), (0, binary), (1, binary), (2, binary)):
-            cluster[index] = running.replace(cluster[index], program)
-            self.assertEqual(ask(cluster[index], "SET k v"), "+OK")
-            if program == binary:
-                self.assertEqual(option(cluster[index], "client-scope"), "node")
-                self.assertEqual(differing(cluster[index]), 0)
-        for index, peers in enumerate((2, 1, 0)):
-            cluster[index].command += ["--defaults", "0.6"]
-            cluster[index] = running.replace(cluster[index], binary)
-            until(lambda: differing(cluster[index]) == peers)
-        self.assertEqual([option(node, "client-scope") for node in cluster], ["cluster"] * 3)
-
 
 if __name__ == "__main__":
     unittest.main()

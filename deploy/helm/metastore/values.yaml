@@ -7,11 +7,6 @@ shards: 1
 # Whether each installation and upgrade with several shards evens out their data.
 rebalance: true
 
-# The version of the defaults, "0.5" to "0.8"; see docs/operating/kubernetes.md#defaults-and-roles.
-# Empty means 0.8 for a new release, while an installed one keeps what it has. Set it if you deploy
-# with `helm template`, which cannot tell them apart and uses 0.5.
-defaults: ""
-
 rollout:
   # How an upgrade or rollback replaces the pods; see docs/operating/kubernetes.md#changing-a-release.
   #   OneByOne: a Job replaces broken pods first, then one healthy pod at a time. It replaces all at
@@ -32,8 +27,7 @@ commonLabels: {}
 image:
   # Where you pushed the image built from deploy/Dockerfile.
   repository: metastore
-  # Empty means the chart's appVersion. An image of 0.5.0 or earlier does not open port 6380, so it
-  # also needs `defaults: "0.5"`.
+  # Empty means the chart's appVersion.
   tag: ""
   # If set, as sha256:..., it is used instead of the tag.
   digest: ""

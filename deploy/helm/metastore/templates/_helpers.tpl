@@ -120,31 +120,11 @@ labels:
 {{- toJson .Values.auth.data -}}
 {{- end -}}
 
-{{/*
-The release's version of `defaults`. Unless the values set it, an installed release keeps the one in
-its annotation, which is on objects that outlive the StatefulSet; older charts wrote none. Under
-`helm template` every release looks new, but there the existing Secret cannot be found either.
-*/}}
-{{- define "metastore.defaults" -}}
-{{- $name := include "metastore.name" . -}}
-{{- $installed := lookup "v1" "Service" .Release.Namespace (print $name "-peers") -}}
-{{- if not (or $installed .Values.auth.existingSecret) -}}
-{{- $installed = lookup "v1" "Secret" .Release.Namespace $name -}}
+{{/* A release of 0.8.0 may have stored this value, and `--reuse-values` keeps it. */}}
+{{- define "metastore.checkDefaults" -}}
+{{- if and .Values.defaults (ne (toString .Values.defaults) "0.8") -}}
+{{- fail (printf "defaults %v no longer exists; read CHANGELOG.md, and then upgrade with --set defaults=" .Values.defaults) -}}
 {{- end -}}
-{{- if .Values.defaults -}}
-{{- .Values.defaults -}}
-{{- else if $installed -}}
-{{- get ($installed.metadata.annotations | default dict) "metastore/defaults" | default "0.5" -}}
-{{- else if and .Release.IsInstall (include "metastore.secretData" . | fromJson) -}}
-0.8
-{{- else -}}
-0.5
-{{- end -}}
-{{- end -}}
-
-{{/* Not empty if the pods have a port for the Service, and report their true roles on 6379. */}}
-{{- define "metastore.balancerPort" -}}
-{{- if ne (include "metastore.defaults" .) "0.5" }}6380{{ end -}}
 {{- end -}}
 
 {{/*
@@ -183,12 +163,7 @@ peer-listen: "{{ ternary "[::]" "0.0.0.0" .Values.ipv6 }}:12379"
 data-dir: /data/node
 port: 12380
 replace-empty-member: {{ .Values.replaceEmptyMember }}
-defaults: {{ include "metastore.defaults" . | quote }}
-{{- with include "metastore.balancerPort" . }}
-balancer-port: {{ . }}
-{{- else }}
-require-all-founders: {{ not .Values.replaceEmptyMember }}
-{{- end }}
+balancer-port: 6380
 requirepass-file: /etc/metastore/auth/password
 cluster-secret-file: /etc/metastore/auth/cluster-secret
 redis-port: {{ ternary 0 6379 .Values.tls.enabled }}
@@ -217,12 +192,9 @@ restore-from: /restore
 {{- end -}}
 
 {{- define "metastore.env" -}}
+{{- include "metastore.checkDefaults" . -}}
 {{- $options := include "metastore.options" . | fromYaml -}}
 {{- $reserved := concat (keys $options) (list "id" "peer-url" "join" "requirepass" "cluster-secret") -}}
-{{- if not (include "metastore.balancerPort" .) -}}
-{{- /* The Service gives all pods one address. `config` may override this. */ -}}
-{{- $_ := set $options "announce-role" "master" -}}
-{{- end -}}
 {{- range $name, $value := .Values.config -}}
 {{- if has $name $reserved -}}
 {{- fail (printf "config.%s is managed by the chart; remove it and see values.yaml" $name) -}}

@@ -26,7 +26,6 @@ spec:
         {{- end }}
       ports:
         - port: 6379
-        # Also with defaults 0.5, so that pods that are not yet rolled back stay reachable.
         - port: 6380
         - port: 12380
         {{- if (.Values.sentinel).enabled }}

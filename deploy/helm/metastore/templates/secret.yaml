@@ -8,7 +8,6 @@ metadata:
   annotations:
     # Like the volumes, it outlives the release.
     helm.sh/resource-policy: keep
-    metastore/defaults: {{ include "metastore.defaults" . | quote }}
 type: Opaque
 data:
   {{- range list "password" "cluster-secret" }}

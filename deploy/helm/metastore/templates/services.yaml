@@ -44,8 +44,6 @@ kind: Service
 metadata:
   name: {{ include "metastore.name" . }}-peers
   {{- include "metastore.metadata" . | nindent 2 }}
-  annotations:
-    metastore/defaults: {{ include "metastore.defaults" . | quote }}
 spec:
   clusterIP: None
   # Pods need each other's names to become ready.

@@ -76,14 +76,9 @@ spec:
           env:
             {{- include "metastore.env" . | trim | nindent 12 }}
           ports:
-            {{- with include "metastore.balancerPort" . }}
-            # Kubernetes resolves the Service's target `redis` for each pod. With one name for both
-            # ports, old and new pods stay in the Service while `defaults` changes.
-            - {name: redis, containerPort: {{ . }}}
+            # The Service's target `redis` is the balancer port, on which every pod claims to lead.
+            - {name: redis, containerPort: 6380}
             - {name: node, containerPort: 6379}
-            {{- else }}
-            - {name: redis, containerPort: 6379}
-            {{- end }}
             - {name: peer, containerPort: 12379}
             - {name: http, containerPort: 12380}
             {{- if (.Values.sentinel).enabled }}
