@@ -113,15 +113,8 @@ void PrintSettings(const Topic& topic) {
   for (const OptionSpec* option : topic.options) {
     std::cout << "\n# " << option->why << '\n';
     if (!option->allowed.unit.empty()) std::cout << "# Unit: " << option->allowed.unit << ".\n";
-    const std::string_view recommended = NewerDefaultOf(*option).value;
-    if (!recommended.empty()) {
-      std::cout << "# With the recommended defaults: " << recommended << ".\n";
-    }
     // Setting these has an effect even with the default value.
-    if (option->name == "id" || option->name == "module-rules" ||
-        option->name == "request-timeout" || option->name == "defaults" || !recommended.empty()) {
-      std::cout << "# ";
-    }
+    if (option->name == "id" || option->name == "module-rules") std::cout << "# ";
     std::cout << option->name << ' ' << OrQuotes(option->default_value) << '\n';
   }
 }
@@ -132,8 +125,7 @@ void PrintConfiguration() {
                "# the same names (`--maxclients 500`) override it. Sizes may end in k, kb, m, mb, "
                "g or gb\n"
                "# (1k = 1000, 1kb = 1024). A percentage is a share of the memory that the process "
-               "may use.\n"
-               "# The values shown are the defaults without `defaults`.\n";
+               "may use.\n";
   for (const Topic& topic : TopicsOf(OptionTier::kOrdinary)) {
     std::cout << "\n## " << topic.title << '\n';
     PrintSettings(topic);
@@ -161,11 +153,8 @@ void PrintOptionTable(const Topic& topic) {
   std::cout
       << "\n| Option | Default | Values | CONFIG SET | Description |\n|---|---|---|---|---|\n";
   for (const OptionSpec* option : topic.options) {
-    std::cout << "| `" << option->name << "` | `" << OrQuotes(option->default_value) << '`';
-    if (const std::string_view value = NewerDefaultOf(*option).value; !value.empty()) {
-      std::cout << " without `defaults`, `" << value << "` with the recommended defaults";
-    }
-    std::cout << " | " << Values(*option) << " | "
+    std::cout << "| `" << option->name << "` | `" << OrQuotes(option->default_value) << "` | "
+              << Values(*option) << " | "
               << (option->change == OptionChange::kClusterWide  ? "cluster-wide"
                   : option->change == OptionChange::kPropagated ? "propagated"
                   : option->change == OptionChange::kAtRunTime  ? "yes"
@@ -180,8 +169,7 @@ void PrintOptions() {
   std::cout << kGenerated
             << "# Options\n\n"
                "Set an option with a flag (`--name value`) or in a file (`--config FILE`); see\n"
-               "[conf/metastore.conf](../../conf/metastore.conf). A new deployment should use\n"
-               "the [recommended defaults](running.md#recommended-defaults).\n\n";
+               "[conf/metastore.conf](../../conf/metastore.conf).\n\n";
   PrintOptionIndex();
   std::cout
       << "The column CONFIG SET shows whether an option can change while the node runs:\n\n"

@@ -13,6 +13,7 @@
 #include "config/inert_options.h"
 #include "config/option_values.h"
 #include "config/options.h"
+#include "config/removed_options.h"
 
 namespace metastore::server {
 namespace {
@@ -22,6 +23,11 @@ std::string_view FixedValue(const FixedOption& option, const Settings& settings)
 }
 
 Status SetOne(std::string_view name, std::string_view text, Settings* settings) {
+  if (const RemovedOption* removed = FindRemovedOption(name)) {
+    const Result<std::string> warning = removed->Check(text);
+    if (warning.ok() && warning->empty()) return Status::Ok();
+    return SetError(name, warning.ok() ? *warning : warning.status().message());
+  }
   const OptionSpec* option = FindOption(name);
   const FixedOption* fixed = FindFixedOption(name);
   if (option == nullptr && fixed == nullptr) {
@@ -74,8 +80,6 @@ Result<std::unique_ptr<Config>> Config::FromFlags(const std::vector<std::string>
   for (const std::string& error : flags.errors) loader.AddError("", error);
   for (const Directive& flag : flags.directives) loader.ReadFlag(flag);
   loader.Finish();
-  loader.ChooseDefaults();
-  loader.ApplyDefaults(loader.loaded().settings.defaults);
   loader.CheckDefaultDirectory(environment);
   loader.CheckTogether();
   loader.ReadNamedFiles();
@@ -91,7 +95,6 @@ Result<std::unique_ptr<Config>> Config::FromText(std::string_view file_text,
   Loader loader(Dialect::kNative);
   loader.ReadText(file_text, std::string(file_name), /*on_disk=*/false);
   loader.Finish();
-  loader.ApplyDefaults(loader.loaded().settings.defaults);
   RETURN_IF_ERROR(loader.status());
   *config->loaded_ = loader.loaded();
   RETURN_IF_ERROR(config->Begin(loader.loaded().settings));
@@ -221,9 +224,8 @@ void Config::Resize(uint64_t memory_bytes,
 
 int64_t Config::CutOffTimeoutMs() const {
   // Client libraries commonly repeat a command after 3 or 5 s.
-  constexpr int64_t kDefaultMs = 2000;
-  const bool is_set = loaded_->given.contains(FindOption("request-timeout"));
-  return is_set ? settings()->request_timeout_ms : kDefaultMs;
+  constexpr int64_t kLongestMs = 2000;
+  return std::min(kLongestMs, settings()->request_timeout_ms);
 }
 
 Status Config::Rewrite(const engine::ClusterSettings* shared) {
@@ -241,9 +243,8 @@ Status Config::Rewrite(const engine::ClusterSettings* shared) {
   if (!written.id_is_set) target.skipped.insert(FindOption("id"));
   if (written.http_port < 0) target.skipped.insert(FindOption("port"));
   // Each cluster has its own default, so a copy of the file must not carry it to another.
-  for (const OptionSpec* option : {FindOption("module-rules"), FindOption("defaults")}) {
-    if (!loaded_->given.contains(option)) target.skipped.insert(option);
-  }
+  const OptionSpec* rules = FindOption("module-rules");
+  if (!loaded_->given.contains(rules)) target.skipped.insert(rules);
   // Secrets are passed through the environment to keep them out of the file.
   for (const OptionSpec* option : loaded_->from_environment) {
     if (FormatValue(*option, written) == FormatValue(*option, loaded_->settings))

@@ -31,13 +31,11 @@ std::string FormatLine(const OptionSpec& option, const Settings& settings, Diale
   return name + " " + value + "\n";
 }
 
-// With the running node's `defaults`, which need not come from the file.
 Loader Load(std::string_view text, const RewriteTarget& target, const Settings& settings) {
   Loader loader(target.dialect);
   loader.ReadText(text, target.path, /*on_disk=*/!target.path.empty());
   loader.Finish();
   loader.AssumeNodeMemory(settings.node_memory_bytes);
-  loader.ApplyDefaults(settings.defaults);
   return loader;
 }
 

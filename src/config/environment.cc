@@ -69,7 +69,14 @@ Result<std::string> ReadValueFile(const OptionSpec& option, const std::string& p
 }
 
 Status ReadVariable(const std::string& name, std::string value, Environment* environment) {
-  if (name.starts_with(kDefaultPrefix)) {
+  const bool is_default = name.starts_with(kDefaultPrefix);
+  std::string option_name = name.substr((is_default ? kDefaultPrefix : kPrefix).size());
+  std::ranges::replace(option_name, '_', '-');
+  if (const RemovedOption* removed = FindRemovedOption(option_name)) {
+    environment->removed.push_back({removed, name, std::move(value)});
+    return Status::Ok();
+  }
+  if (is_default) {
     const std::string plain = std::string(kPrefix) + name.substr(kDefaultPrefix.size());
     if (const OptionSpec* option = OptionOf(plain, "")) {
       environment->defaults.push_back({option, name, std::move(value)});

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "config/options.h"
+#include "config/removed_options.h"
 
 namespace metastore::server {
 
@@ -17,9 +18,15 @@ struct Environment {
     std::string variable;
     std::string text;
   };
+  struct Removed {
+    const RemovedOption* option = nullptr;
+    std::string variable;
+    std::string text;
+  };
   std::string config_file;  // METASTORE_CONFIG
   std::vector<Value> values;
   std::vector<Value> defaults;
+  std::vector<Removed> removed;
   std::vector<std::string> unknown;  // names that deserve a warning
   std::vector<std::string> errors;   // these never quote a value
 };

@@ -1,7 +1,5 @@
 #include "config/flags.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <set>
 #include <span>
@@ -15,9 +13,8 @@
 namespace metastore::server {
 namespace {
 
-// A terminal gets only the common options. Scripts may search the text, so they get all.
-std::string HelpText(bool wants_all) {
-  const bool is_short = !wants_all && isatty(STDOUT_FILENO) != 0;
+// The short text has only the common options.
+std::string HelpText(bool is_short) {
   std::string text =
       "A Redis-protocol store replicated with Raft. Without options it runs one node on\n"
       "127.0.0.1, RESP on port 6379 and HTTP on port 12380, with its data in data/1.\n\n";
@@ -39,11 +36,8 @@ std::string HelpText(bool wants_all) {
     if (!topic.empty()) text += "\n" + std::string(topic) + ":\n";
     text += "  --" + std::string(option.name) + "  (";
     if (!option.allowed.unit.empty()) text += std::string(option.allowed.unit) + ", ";
-    text += "default " + Quoted(option.default_value);
-    if (const auto [since, value] = NewerDefaultOf(option); !value.empty()) {
-      text += ", or " + Quoted(value) + " with --defaults " + std::string(since);
-    }
-    text += ")\n      " + std::string(option.why) + '\n';
+    text +=
+        "default " + Quoted(option.default_value) + ")\n      " + std::string(option.why) + '\n';
   }
   if (is_short) text += "\nTo list all options, run metaStore --help-all.\n";
   return text;
@@ -87,10 +81,10 @@ Result<Directive> TakeFlag(Arguments* rest) {
   }
   if (name == "user" && words.size() == 1) return ParseLine("user " + words[0]);
   if (!words.empty() || name == "save" || name == "sentinel") return directive;
-  if (option == nullptr ||
-      (option->type != OptionType::kBool && option->type != OptionType::kSwitch)) {
-    return Status::InvalidArgument(flag + " needs a value");
-  }
+  const bool is_switch =
+      option != nullptr ? option->type == OptionType::kBool || option->type == OptionType::kSwitch
+                        : FindRemovedOption(name) != nullptr;
+  if (!is_switch) return Status::InvalidArgument(flag + " needs a value");
   words.emplace_back("yes");
   return directive;
 }
@@ -111,7 +105,7 @@ Flags ParseFlags(const std::vector<std::string>& arguments) {
     const bool is_all = rest.front() == "--help-all";
     if (is_version || is_all || rest.front() == "--help" || rest.front() == "-h") {
       if (is_version) flags.text = VersionText();
-      if (flags.text.empty()) flags.text = HelpText(is_all);
+      if (flags.text.empty()) flags.text = HelpText(/*is_short=*/!is_all);
       rest = rest.subspan(1);
       continue;
     }

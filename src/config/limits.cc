@@ -48,8 +48,7 @@ Limits LimitsOf(const Settings& settings) {
   limits.usage_table_bytes = static_cast<size_t>(settings.usage_table_bytes);
   limits.latency_threshold_ms = settings.latency_threshold_ms;
   limits.notify_classes = static_cast<uint32_t>(settings.notify_classes);
-  limits.notifies_own_slots = settings.cluster_enabled && settings.cluster_slots == "even" &&
-                              settings.cluster_keyspace_events == "own";
+  limits.notifies_own_slots = settings.cluster_enabled && settings.cluster_slots == "even";
   limits.output_memory_bytes = static_cast<uint64_t>(settings.output_memory_bytes);
   limits.max_inflight_bytes = static_cast<uint64_t>(settings.max_inflight_bytes);
   limits.encoding = EncodingLimitsOf(settings);
@@ -60,7 +59,6 @@ Limits LimitsOf(const Settings& settings) {
   limits.request_timeout_ms = settings.request_timeout_ms;
   limits.cluster_enabled = settings.cluster_enabled;
   limits.needs_shard_map = settings.cluster_enabled && settings.cluster_slots == "assigned";
-  limits.announces_master = settings.announce_role == "master";
   if (settings.read_consistency == "local") {
     const int64_t bound_ms = settings.read_max_staleness_ms;
     limits.max_staleness = bound_ms < 0 ? kAnyStaleness : static_cast<MaxStaleness>(bound_ms);

@@ -44,7 +44,7 @@ struct Limits {
 
   // notify-keyspace-events: engine::NotifyClass.
   uint32_t notify_classes = 0;
-  bool notifies_own_slots = false;  // cluster-keyspace-events, where all nodes are masters
+  bool notifies_own_slots = false;  // where all nodes are masters, each event appears on one
 
   // Unread replies, all loops together. Above it clients that have some are not served; above
   // twice of it the one that has most is closed.
@@ -80,7 +80,6 @@ struct Limits {
 
   // read-consistency and read-max-staleness.
   MaxStaleness max_staleness = kLinearizable;
-  bool announces_master = false;
 };
 
 Limits LimitsOf(const Settings& settings);

@@ -10,11 +10,9 @@
 #include <system_error>
 #include <utility>
 
-#include "base/check.h"
 #include "base/parse.h"
 #include "config/option_values.h"
 #include "config/text_file.h"
-#include "disk/layout.h"
 
 namespace metastore::server {
 namespace {
@@ -74,11 +72,6 @@ Result<std::vector<std::string>> Matches(const std::string& pattern) {
   return paths;
 }
 
-bool IsLoopback(std::string_view address) {
-  if (address.starts_with('-')) address.remove_prefix(1);
-  return address.starts_with("127.") || address == "::1" || address == "localhost";
-}
-
 }  // namespace
 
 Result<Directive> ParseLine(std::string_view line) {
@@ -94,17 +87,13 @@ Result<Directive> ParseLine(std::string_view line) {
 
 bool IsOtherDirective(std::string_view name) {
   return name == "include" || name == "user" || name == "tls-replication" ||
+         FindRemovedOption(name) != nullptr ||
          TreatmentOf(name, "").kind != Treatment::Kind::kUnknown;
 }
 
 Loader::Loader(Dialect dialect) {
   loaded_.dialect = dialect;
   loaded_.settings = Defaults();
-  if (dialect == Dialect::kRedis) {
-    // A file that was written for Redis relies on its stricter defaults.
-    loaded_.settings.protected_mode = true;
-    loaded_.settings.enable_debug_command = "no";
-  }
 }
 
 void Loader::ReadFile(const std::string& path) {
@@ -144,7 +133,6 @@ void Loader::ReadDefaults(const Environment& environment) {
   for (const Environment::Value& value : environment.defaults) {
     const Status set = Set(*value.option, value.text);
     if (!set.ok()) AddError(value.variable, set.message());
-    from_default_variables_.insert(value.option);
   }
 }
 
@@ -173,6 +161,10 @@ void Loader::ReadVariables(const Environment& environment) {
     loaded_.from_environment.insert(value.option);
     loaded_.given[value.option] = false;
   }
+  for (const auto& [option, variable, text] : environment.removed) {
+    const Status taken = TakeRemovedOption(*option, text, variable);
+    if (!taken.ok()) AddError(variable, taken.message());
+  }
   if (environment.unknown.empty()) return;
   Warn("", "ignoring variables that name no option: " + Joined(environment.unknown));
 }
@@ -185,6 +177,9 @@ Status Loader::Take(const Directive& directive, const std::string& place) {
   const auto& [name, words] = directive;
   const OptionSpec* option = FindOptionIn(in_file() ? loaded_.dialect : Dialect::kNative, name);
   if (option != nullptr) return TakeOption(*option, directive, place);
+  if (const RemovedOption* removed = FindRemovedOption(name)) {
+    return TakeRemovedOption(*removed, Joined(words), place);
+  }
   if (name == "user") return AddUserLine(words, &loaded_.users);
   if (name == "include") {
     return words.size() == 1 ? Include(words[0]) : Bad("'include' takes one value");
@@ -258,6 +253,13 @@ Status Loader::TakeRedisOption(const Directive& directive, const std::string& pl
   return Status::Ok();
 }
 
+Status Loader::TakeRemovedOption(const RemovedOption& option, std::string_view value,
+                                 const std::string& place) {
+  const Result<std::string> warning = option.Check(value);
+  if (warning.ok() && !warning->empty()) Warn(place, *warning);
+  return warning.status();
+}
+
 Status Loader::Include(const std::string& pattern) {
   if (in_file() && open_files_.back().empty()) return Bad("'include' is valid only in a file");
   // Redis's place comes first, then the directory of the including file.
@@ -304,38 +306,6 @@ void Loader::Finish() {
       fmt::format("ignoring Redis options that do not apply: {}", fmt::join(ignored_, ", ")));
 }
 
-void Loader::ChooseDefaults() {
-  const OptionSpec* option = FindOption("defaults");
-  if (!from_default_variables_.contains(option) || loaded_.given.contains(option)) return;
-  const Result<Settings> node = Complete(loaded_.settings);
-  if (!node.ok()) return;
-  const fs::path directory = node->data_dir;
-  const std::string path = engine::PathOf(directory, engine::Part::kDefaults);
-  std::error_code error;
-  if (fs::exists(path, error) || error == std::errc::io_error) {
-    const Result<std::string> text = ReadTextFile(path);
-    std::string_view rest = text.ok() ? *text : std::string_view();
-    const Status set =
-        text.ok() ? SetValue(*option, TakeLine(&rest), &loaded_.settings) : text.status();
-    if (!set.ok()) AddError(path, set.message() + "; correct the file, or set defaults");
-    return;
-  }
-  // An empty node that enters a cluster, or restores one, may belong to an old deployment.
-  loaded_.records_defaults =
-      !fs::exists(engine::PathOf(directory, engine::Part::kIdentity), error) && !node->joins() &&
-      !node->replace_empty_member && node->restore_from.empty() &&
-      node->cluster_slots != "assigned";
-  if (!loaded_.records_defaults) loaded_.settings.defaults = option->default_value;
-}
-
-void Loader::ApplyDefaults(std::string_view version) {
-  for (const OptionSpec& option : Options()) {
-    const std::string_view value = NewerDefaultOf(option).Under(version);
-    const bool is_set = IsSet(option.name) || from_default_variables_.contains(&option);
-    if (!value.empty() && !is_set) CHECK_OK(SetValue(option, value, &loaded_.settings));
-  }
-}
-
 void Loader::FinishRedisDialect() {
   Settings& settings = loaded_.settings;
   for (const OptionSpec& option : Options()) {
@@ -344,16 +314,8 @@ void Loader::FinishRedisDialect() {
     std::error_code error;
     if (!path.empty()) path = fs::absolute(fs::path(loaded_.redis_dir) / path, error);
   }
-  if (IsSet("port")) return;
-  if (settings.redis_port == 0 && !settings.tls_http) {
-    // HTTP would bypass the client certificates or the permissions of the socket.
-    settings.http_port = -1;
-    Warn("", "HTTP is off because of `port 0`; set http-port or tls-http to serve it");
-  } else if (!std::all_of(settings.bind.begin(), settings.bind.end(), IsLoopback)) {
-    Warn("",
-         fmt::format("keys are also served over HTTP on port {}; protect it like the Redis port",
-                     settings.http_port));
-  }
+  // For Redis, `port 0` means that no port serves plain text.
+  if (settings.redis_port == 0 && !settings.tls_http && !IsSet("port")) settings.http_port = -1;
 }
 
 void Loader::CheckTogether() {

@@ -39,8 +39,6 @@ struct Loaded {
   // The options that were set, and whether a file has the last word on them.
   std::map<const OptionSpec*, bool> given;
   std::vector<std::string> warnings;
-  // A new data directory must record `defaults` (see Loader::ChooseDefaults).
-  bool records_defaults = false;
   // Where Redis would write its RDB file under this configuration.
   std::string redis_dir;
   std::string dbfilename = "dump.rdb";
@@ -65,11 +63,6 @@ class Loader {
   void Finish();
   // For sources that may lack node-memory, because it comes from elsewhere.
   void AssumeNodeMemory(int64_t bytes);
-  // After Finish: METASTORE_DEFAULT_DEFAULTS applies only to a node that founds a cluster, and then
-  // lasts as long as its data directory, so that a new image does not change an old deployment.
-  void ChooseDefaults();
-  // After Finish: gives the options that no source has set their defaults of this version.
-  void ApplyDefaults(std::string_view version);
   // After Finish: checks the options against each other.
   void CheckTogether();
   // After Finish: reads aclfile, and looks for data that Redis left in the data directory.
@@ -84,6 +77,8 @@ class Loader {
   Status Take(const Directive& directive, const std::string& place);
   Status TakeOption(const OptionSpec& option, const Directive& directive, const std::string& place);
   Status TakeRedisOption(const Directive& directive, const std::string& place);
+  Status TakeRemovedOption(const RemovedOption& option, std::string_view value,
+                           const std::string& place);
   Status Include(const std::string& pattern);
   Status ReadOneFile(const std::string& path);
   void FinishRedisDialect();
@@ -97,7 +92,6 @@ class Loader {
   std::vector<std::string> errors_;
   size_t error_count_ = 0;
   std::map<std::string_view, std::string> places_;  // where each option was last set
-  std::set<const OptionSpec*> from_default_variables_;
   std::set<std::string> ignored_;
   std::vector<std::string> open_files_;
   size_t files_read_ = 0;

@@ -362,14 +362,12 @@ std::string Quoted(std::string_view text) {
   return quoted + '"';
 }
 
-Settings Defaults(std::string_view version, int64_t node_memory_bytes) {
+Settings Defaults(int64_t node_memory_bytes) {
   Settings settings;
   for (const OptionSpec& option : Options()) {
     settings.node_memory_bytes = node_memory_bytes;
-    std::string_view value = NewerDefaultOf(option).Under(version);
-    if (value.empty()) value = option.default_value;
     // "" is the default of texts only, which an unset Settings has already.
-    if (!value.empty()) CHECK_OK(SetValue(option, value, &settings));
+    if (!option.default_value.empty()) CHECK_OK(SetValue(option, option.default_value, &settings));
   }
   settings.id_is_set = false;
   settings.node_memory_bytes = 0;

@@ -29,7 +29,7 @@ inline Settings WithClusterSettings(Settings settings, const engine::ClusterSett
   return settings;
 }
 
-// Every option at its default, under these values of `defaults` and node-memory.
-Settings Defaults(std::string_view version = {}, int64_t node_memory_bytes = 0);
+// Every option at its default, under this value of node-memory.
+Settings Defaults(int64_t node_memory_bytes = 0);
 
 }  // namespace metastore::server

@@ -26,9 +26,6 @@ constexpr OptionSpec kOptions[] = {
      kCommon},
     {"cluster", kList, &Settings::cluster, kDefaultPeerUrl, kAny, kAtStart,
      "Peer URLs (http://host:port) of members 1 to n; use the same list on every node.", kCommon},
-    {"defaults", kChoice, &Settings::defaults, "0.5", OneOf("0.5 0.6 0.7 0.8"), kAtStart,
-     "Unset options get the defaults of this release; 0.8 selects the recommended defaults.",
-     kCommon},
     {"data-dir", kText, &Settings::data_dir, "", kAny, kAtStart,
      "Directory for the log and the data; empty means data/<id>.", kCommon, "dir"},
     {"bind", kList, &Settings::bind, "127.0.0.1", kAny, kAtStart,
@@ -56,8 +53,9 @@ constexpr OptionSpec kOptions[] = {
      "This node's peer URL: required when `join` is a URL; otherwise it selects one of `cluster`."},
     {"peer-listen", kText, &Settings::peer_listen, "", kAny, kAtStart,
      "host:port on which to listen for peers, if it differs from the peer URL."},
-    {"require-all-founders", kBool, &Settings::require_all_founders, "no", kAny, kAtStart,
-     "Found a new cluster only when every node of `cluster` is up and empty, not just a majority."},
+    {"require-all-founders", kBool, &Settings::require_all_founders, "yes", kAny, kAtStart,
+     "Found a cluster only when every node of `cluster` is up and empty; a mere majority could "
+     "found a second one while the node with the data is down."},
     {"replace-empty-member", kBool, &Settings::replace_empty_member, "no", kAny, kAtStart,
      "With an empty data directory, rejoin through a majority; found only if all nodes are empty."},
     {"hold-version", kBool, &Settings::hold_version, "no", kAny, kAtRunTime,
@@ -66,24 +64,23 @@ constexpr OptionSpec kOptions[] = {
      kAtStart, "How often a damaged node may fetch its data from a peer; 0 turns repair off.",
      kAdvanced},
     {"cluster-secret", kList, &Settings::cluster_secrets, "none", kAny, kAtRunTime,
-     "Peers must prove one of these secrets; the word none also admits peers without a secret."},
+     "Peers must prove one of these secrets; none stands for the secrets that the nodes generate."},
     {"join-user", kText, &Settings::join_user, "default", kAny, kAtStart,
      "User with which `join` authenticates; it needs the right to run RAFT ADD."},
     {"join-password", kText, &Settings::join_password, "", kAny, kAtStart,
      "Password of join-user; empty means the value of requirepass."},
-    {"protected-mode", kBool, &Settings::protected_mode, "no", kAny, kAtRunTime,
-     "Refuse clients from other hosts, RESP and HTTP, while the default user has no password."},
-    {"enable-debug-command", kChoice, &Settings::enable_debug_command, "yes", OneOf("no yes local"),
-     kAtStart, "Whether clients may run DEBUG; local: only through loopback or the Unix socket."},
+    {"protected-mode", kBool, &Settings::protected_mode, "yes", kAny, kAtRunTime,
+     "Refuse clients and new peers from other hosts while the default user has no password."},
+    {"enable-debug-command", kChoice, &Settings::enable_debug_command, "no", OneOf("no yes local"),
+     kAtStart,
+     "Whether clients may run DEBUG, which can stall a node; local admits loopback and the Unix "
+     "socket, and so the clients of a local proxy."},
     {"http-allowed-hosts", kList, &Settings::http_allowed_hosts, "", kAny, kAtRunTime,
-     "Values of the Host header that HTTP serves, as host or host:port; empty: any."},
-    {"http-own-hosts-only", kBool, &Settings::http_own_hosts_only, "no", kAny, kAtRunTime,
-     "Without a password or http-allowed-hosts, refuse browsers that use a foreign host name."},
+     "Values of the Host header that HTTP serves, as host or host:port; empty means the node's "
+     "own names without a password, and any name with one."},
     {"http-allowed-origins", kList, &Settings::http_allowed_origins, "", kAny, kAtRunTime,
      "Foreign origins that may change state over HTTP, as scheme://host[:port]; *: any. "
      "If empty, any origin may PUT and DELETE keys."},
-    {"http-members-at-root", kBool, &Settings::http_members_at_root, "yes", kAny, kAtRunTime,
-     "Whether POST /ID and DELETE /ID change the membership; with no, only /-/members/ID does."},
     {"aclfile", kText, &Settings::aclfile, "", kAny, kAtStart,
      "File of `user` lines; changes are stored in the cluster at start and by ACL LOAD."},
     {"acllog-max-len", kInteger, &Settings::acl_log_entries, "128", Range(0, 100000, "entries"),
@@ -135,8 +132,10 @@ constexpr OptionSpec kOptions[] = {
     {"timeout", kInteger, &Settings::timeout_s, "0", Range(0, INT32_MAX, "s"), kPropagated,
      "Close clients idle for this long, except blocked, subscribed or monitoring ones; 0 never "
      "does."},
-    {"client-scope", kChoice, &Settings::client_scope, "node", OneOf("node cluster"), kPropagated,
-     "Whether CLIENT LIST, KILL, UNBLOCK, PAUSE and UNPAUSE cover this node or all nodes."},
+    {"client-scope", kChoice, &Settings::client_scope, "cluster", OneOf("node cluster"),
+     kPropagated,
+     "Whether CLIENT LIST, KILL, UNBLOCK, PAUSE and UNPAUSE cover this node, or all nodes as if "
+     "they were one server."},
     {"tcp-keepalive", kInteger, &Settings::tcp_keepalive_s, "300", Range(0, INT32_MAX, "s"),
      kPropagated, "Idle time before TCP keepalive probes; 0 disables them.", kAdvanced},
     {"read-consistency", kChoice, &Settings::read_consistency, "linearizable",
@@ -198,7 +197,7 @@ constexpr OptionSpec kOptions[] = {
     {"request-timeout", kInteger, &Settings::request_timeout_ms, "5000", Range(100, 3600000, "ms"),
      kAtStart,
      "A request gets an error if the cluster or the disk makes no progress for this long. "
-     "Unless this is set, a node that reaches no majority waits only 2 s."},
+     "A node that reaches no majority waits at most 2 s."},
     {"heartbeat-interval", kInteger, &Settings::heartbeat_interval_ms, "50", Range(10, 60000, "ms"),
      kAtStart, "Interval between the leader's heartbeats; at most half of election-timeout.",
      kAdvanced},
@@ -222,12 +221,10 @@ constexpr OptionSpec kOptions[] = {
      "Total bandwidth for sending snapshots; 0 means no limit.", kAdvanced},
     {"cluster-enabled", kBool, &Settings::cluster_enabled, "no", kAny, kPropagated,
      "Answer CLUSTER and related commands; use the same value on every node."},
-    {"cluster-slots", kChoice, &Settings::cluster_slots, "even", OneOf("even leader assigned"),
+    {"cluster-slots", kChoice, &Settings::cluster_slots, "leader", OneOf("even leader assigned"),
      kAtRunTime,
-     "Slots go to all nodes, to the leader, or (assigned) only as a shard; same on every node."},
-    {"cluster-keyspace-events", kChoice, &Settings::cluster_keyspace_events, "all",
-     OneOf("all own"), kAtRunTime,
-     "With cluster-enabled, a master publishes the keyspace events of all slots or of its own."},
+     "Slots go to the leader, so that clients count each key once; to all nodes (even); or only to "
+     "a shard (assigned). Use the same value on every node."},
     {"cluster-strict", kBool, &Settings::cluster_strict, "no", kAny, kClusterWide,
      "Enforce Redis Cluster's rules on slots and databases; required before a shard is added."},
     {"read-only", kBool, &Settings::read_only, "no", kAny, kClusterWide,
@@ -260,12 +257,10 @@ constexpr OptionSpec kOptions[] = {
      kOrdinary, "slave-priority"},
     {"availability-zone", kText, &Settings::availability_zone, "", kAny, kAtRunTime,
      "This node's zone, for clients that read from nearby nodes and for `metaStore doctor`."},
-    {"announce-role", kChoice, &Settings::announce_role, "raft", OneOf("raft master"), kAtRunTime,
-     "Role in INFO, ROLE and HELLO; behind a load balancer, prefer balancer-port to master."},
-    {"shutdown-notice", kInteger, &Settings::shutdown_notice_ms, "0", Range(0, 60000, "ms"),
+    {"shutdown-notice", kInteger, &Settings::shutdown_notice_ms, "3000", Range(0, 60000, "ms"),
      kAtRunTime,
-     "After SIGTERM, a node with peers asks its clients to move and serves them for up to this "
-     "long."},
+     "After SIGTERM, a node with peers asks its clients and load balancers to move, and serves "
+     "them for up to this long."},
     {"moving-address", kChoice, &Settings::moving_address, "none", OneOf("none announced"),
      kAtRunTime,
      "Whether a stopping node may send its clients to the announced address of another member."},
@@ -362,16 +357,6 @@ constexpr OptionSpec kOptions[] = {
      Range(0, kMaxBytes, "bytes"), kPropagated, kWithoutEffect, kInert},
 };
 
-// Deployments rely on these values, so other ones need a new version of `defaults`. The reasons
-// are in docs/operating/running.md.
-constexpr std::pair<std::string_view, NewerDefault> kNewerDefaults[] = {
-    {"require-all-founders", {"0.6", "yes"}}, {"protected-mode", {"0.6", "yes"}},
-    {"enable-debug-command", {"0.6", "no"}},  {"client-scope", {"0.6", "cluster"}},
-    {"cluster-slots", {"0.6", "leader"}},     {"cluster-keyspace-events", {"0.6", "own"}},
-    {"shutdown-notice", {"0.6", "3000"}},     {"http-commands", {"0.7", "yes"}},
-    {"http-own-hosts-only", {"0.8", "yes"}},
-};
-
 // The first option of each topic, and its title.
 constexpr std::pair<std::string_view, std::string_view> kTopics[] = {
     {"id", "Common options"},
@@ -448,13 +433,6 @@ std::string_view TopicStartedBy(const OptionSpec& option) {
   for (const FeatureSpec* spec : FeatureSpecs()) {
     const OptionGroup* const group = spec->options;
     if (group != nullptr && group->options.front().name == option.name) return group->title;
-  }
-  return {};
-}
-
-NewerDefault NewerDefaultOf(const OptionSpec& option) {
-  for (const auto& [name, newer] : kNewerDefaults) {
-    if (name == option.name) return newer;
   }
   return {};
 }

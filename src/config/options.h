@@ -34,7 +34,7 @@ enum class OptionChange : uint8_t {
   kClusterWide,  // by CONFIG SET, through the log (engine/core/cluster_settings.h)
 };
 
-// The help on a terminal has only kCommon options. The reference and conf/metastore.conf put tuning
+// The short help has only kCommon options. The reference and conf/metastore.conf put tuning
 // (kAdvanced) after the others, and options without effect (kInert) last.
 enum class OptionTier : uint8_t { kCommon, kOrdinary, kAdvanced, kInert };
 
@@ -124,18 +124,6 @@ std::span<const OptionSpec> Options();
 std::span<const FixedOption> FixedOptions();
 // Options() is grouped by topic. Returns the title for the first option of each, else nothing.
 std::string_view TopicStartedBy(const OptionSpec& option);
-
-// The value of `defaults` for new deployments.
-inline constexpr std::string_view kRecommendedDefaults = "0.8";
-// The default that replaces an option's default_value from some version of `defaults` on.
-struct NewerDefault {
-  std::string_view since;
-  std::string_view value;  // empty: there is none
-
-  // Empty if default_value holds. The versions sort as text.
-  std::string_view Under(std::string_view version) const { return version >= since ? value : ""; }
-};
-NewerDefault NewerDefaultOf(const OptionSpec& option);
 
 // By name or alias, in any case; nullptr: there is none.
 const OptionSpec* FindOption(std::string_view name);

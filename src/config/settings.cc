@@ -82,7 +82,7 @@ Status CheckTogether(const Settings& s) {
     refuse("cluster-secret: at most " + std::to_string(kMaxClusterSecrets) + " secrets");
   }
   if (std::count(s.cluster_secrets.begin(), s.cluster_secrets.end(), "") != 0) {
-    refuse("cluster-secret must not be empty; none turns it off");
+    refuse("cluster-secret must not be empty; write none for generated secrets");
   }
   if (s.unixsocketperm.size() > 4 ||
       s.unixsocketperm.find_first_not_of("01234567") != std::string::npos) {

@@ -38,8 +38,6 @@ struct Settings : engine::ClusterSettings {
   // The sizes that were given as `auto` or a percentage, as written, by the name of their option.
   std::map<std::string_view, std::string> relative_sizes;
 
-  std::string defaults;  // see NewerDefault in options.h
-
   // Who this node is. Fixed for the run.
   int64_t id = 0;
   bool id_is_set = false;            // otherwise the node finds its id at start
@@ -64,8 +62,6 @@ struct Settings : engine::ClusterSettings {
   std::string enable_debug_command;
   std::vector<std::string> http_allowed_hosts;
   std::vector<std::string> http_allowed_origins;
-  bool http_own_hosts_only = false;
-  bool http_members_at_root = false;
 
   // Where it listens.
   std::vector<std::string> bind;
@@ -145,7 +141,6 @@ struct Settings : engine::ClusterSettings {
   std::string availability_zone;
   bool cluster_enabled = false;
   std::string cluster_slots;
-  std::string cluster_keyspace_events;
   std::string cluster_announce_ip;
   int64_t cluster_announce_port = 0;      // 0: no client comes without TLS
   int64_t cluster_announce_tls_port = 0;  // 0: none comes by TLS
@@ -154,7 +149,6 @@ struct Settings : engine::ClusterSettings {
   std::string sentinel_auth;
   std::string sentinel_password;
   int64_t balancer_port = 0;  // 0: none
-  std::string announce_role;
   int64_t shutdown_notice_ms = 0;
   std::string moving_address;
 

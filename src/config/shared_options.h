@@ -16,11 +16,8 @@ inline std::vector<std::string> SharedOptions(const Settings& settings) {
   const auto yes_no = [](bool value) { return std::string(value ? "yes" : "no"); };
   return {
       "active-expire " + yes_no(settings.active_expire),
-      "announce-role " + settings.announce_role,
       "cluster-enabled " + yes_no(settings.cluster_enabled),
-      "cluster-keyspace-events " + settings.cluster_keyspace_events,
       "cluster-slots " + settings.cluster_slots,
-      "defaults " + settings.defaults,
       "election-timeout " + std::to_string(settings.election_timeout_ms),
       "proto-max-bulk-len " + std::to_string(settings.proto_max_bulk_bytes),
       // The password itself never leaves the node.

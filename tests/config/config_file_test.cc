@@ -78,11 +78,7 @@ TEST(ConfigFileTest, TheShippedFileListsEveryOptionWithItsDefaultAndReason) {
     if (!option.allowed.unit.empty()) {
       block += "# Unit: " + std::string(option.allowed.unit) + ".\n";
     }
-    const std::string recommended(NewerDefaultOf(option).value);
-    if (!recommended.empty()) block += "# With the recommended defaults: " + recommended + ".\n";
-    if (option.name == "id" || option.name == "module-rules" || option.name == "request-timeout" ||
-        option.name == "defaults" || !recommended.empty())
-      block += "# ";
+    if (option.name == "id" || option.name == "module-rules") block += "# ";
     block += std::string(option.name) + " " + value + "\n";
     EXPECT_NE(text.find(block), text.npos) << "missing in conf/metastore.conf:\n" << block;
   }

@@ -48,6 +48,7 @@ TEST(FlagsTest, HelpNamesEveryOptionAndVersionTheVersion) {
   for (const OptionSpec& option : Options()) {
     EXPECT_NE(help.find("--" + std::string(option.name) + "  ("), help.npos) << option.name;
   }
+  EXPECT_EQ(ParseFlags({"--help"}).text.find("--tls-port"), help.npos);
   EXPECT_EQ(ParseFlags({"--version"}).text.substr(0, 10), "metaStore ");
 }
 

@@ -77,6 +77,60 @@ TEST_F(LoaderTest, ARedisFileOpensNothingThatRedisKeepsClosed) {
   EXPECT_EQ(LoadRedis("min-replicas-to-write 1\ncluster http://a:1 http://b:1 http://c:1"), "");
 }
 
+TEST_F(LoaderTest, ARemovedOptionIsIgnoredWithTheValueThatRemainsAndRefusedWithAnother) {
+  const struct {
+    std::string name, variable, kept, other, remedy;
+  } cases[] = {
+      {"defaults", "DEFAULTS", "0.8", "0.7", "CHANGELOG.md"},
+      {"announce-role", "ANNOUNCE_ROLE", "RAFT", "master", "balancer-port"},
+      {"cluster-keyspace-events", "CLUSTER_KEYSPACE_EVENTS", "own", "all", "every master"},
+      {"http-own-hosts-only", "HTTP_OWN_HOSTS_ONLY", "true", "no", "http-allowed-hosts"},
+      {"http-members-at-root", "HTTP_MEMBERS_AT_ROOT", "no", "maybe", "/-/members/ID"},
+  };
+  for (const auto& c : cases) {
+    for (const std::string& value : {c.kept, c.other}) {
+      const std::string file = Write("f", c.name + " " + value);
+      const std::pair<Words, Words> sources[] = {
+          {{file}, {}},
+          {{"--config", file}, {}},
+          {{"--" + c.name, value}, {}},
+          {{"--" + c.name + "=" + value}, {}},
+          {{}, {"METASTORE_" + c.variable + "=" + value}},
+          {{}, {"METASTORE_DEFAULT_" + c.variable + "=" + value}}};
+      for (const auto& [arguments, variables] : sources) {
+        const std::string errors = Load(arguments, variables);
+        EXPECT_EQ(errors.empty(), value == c.kept) << c.name << ": " << errors;
+        EXPECT_EQ(errors.find(c.remedy) == errors.npos, value == c.kept) << errors;
+        EXPECT_EQ(warnings(), Words());
+      }
+      const std::pair<std::string_view, std::string_view> pair(c.name, value);
+      EXPECT_EQ(config_->Set({&pair, 1}, nullptr).ok(), value == c.kept) << c.name;
+    }
+  }
+  EXPECT_EQ(Load({"--http-own-hosts-only"}), "");
+}
+
+TEST_F(LoaderTest, TheExampleFileOfRelease08GivesTheDefaultsAndOneWarning) {
+  ASSERT_EQ(Load({"--config", "tests/config/testdata/metastore-0.8.0-example.conf"}), "");
+  for (const OptionSpec& option : Options()) {
+    EXPECT_EQ(FormatValue(option, config_->loaded().settings), FormatValue(option, Defaults()))
+        << option.name;
+  }
+  ASSERT_EQ(warnings().size(), 1U);
+  EXPECT_TRUE(warnings()[0].ends_with("members change only under /-/members/ID")) << warnings()[0];
+}
+
+TEST_F(LoaderTest, WhatRelease08WroteLoadsWithoutAWarningAndSurvivesARewrite) {
+  for (const std::string name : {"init", "package", "rewritten"}) {
+    const std::string text =
+        engine::ReadWhole("tests/config/testdata/metastore-0.8.0-" + name + ".conf");
+    ASSERT_NE(text.find("\ndefaults 0.8\n"), text.npos) << name;
+    ASSERT_EQ(Load({"--config", Write("f", text)}), "") << name;
+    EXPECT_EQ(warnings(), Words()) << name;
+    EXPECT_TRUE(SetAndRewrite("timeout", "7").starts_with(text)) << name;
+  }
+}
+
 TEST_F(LoaderTest, IgnoringWhatClientsMayNoticeGetsItsOwnWarning) {
   Write("dump.rdb", "");
   ASSERT_EQ(LoadRedis("databases 32\nio-threads 128\ndir " + scratch_.path()), "");

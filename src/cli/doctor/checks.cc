@@ -264,23 +264,6 @@ Verdict CheckOptions(const Nodes& nodes) {
   return verdict;
 }
 
-// Not a finding: an upgrade keeps the old defaults on purpose. A node of an older release would
-// refuse the option, and CheckOptions reports nodes that disagree.
-void SuggestDefaults(const Nodes& nodes, std::vector<Verdict>* verdicts) {
-  const auto is_old = [](const Node& node) { return node.Option("defaults") == "0.5"; };
-  if (!std::ranges::all_of(nodes, is_old)) return;
-  std::string changes;
-  for (const server::OptionSpec& option : server::Options()) {
-    const std::string name(option.name);
-    const std::string_view value =
-        server::NewerDefaultOf(option).Under(server::kRecommendedDefaults);
-    if (value.empty() || nodes.front().Option(name) != option.default_value) continue;
-    changes += fmt::format("{} {} {}", changes.empty() ? ", which gives" : ",", name, value);
-  }
-  verdicts->push_back({"defaults", fmt::format("those of 0.5; consider defaults {} on all nodes{}",
-                                               server::kRecommendedDefaults, changes)});
-}
-
 // Not a finding: the operator has asked for it.
 void ShowHeldVersion(const Nodes& nodes, std::vector<Verdict>* verdicts) {
   const auto held = std::ranges::find_if(
@@ -322,7 +305,9 @@ void CheckPeerPort(const Node& node, Verdict* verdict) {
   if (!IsBeyondLoopback(Url(address).HostName()) || node.Option("tls-cluster") == "yes") return;
   if (node.Number("peers_need_secret") == 0) {
     Report(node, "any host that reaches " + address + " can pose as a member",
-           "Set cluster-secret on all nodes, without the word none.", verdict);
+           "Finish any upgrade that is in progress. Then set requirepass, cluster-secret or "
+           "protected-mode yes on all nodes.",
+           verdict);
   }
   Report(node, "peer traffic to " + address + " is not encrypted",
          "Stop all nodes, and start them with tls-cluster yes.", verdict);
@@ -373,7 +358,6 @@ std::vector<Verdict> JudgeGroup(const Nodes& members) {
         CheckMemory, CheckLookups, CheckCompaction, CheckOptions, CheckPorts}) {
     verdicts.push_back(check(examined));
   }
-  SuggestDefaults(examined, &verdicts);
   ShowHeldVersion(examined, &verdicts);
   CheckZones(members, &verdicts);
   for (const FeatureSpec* spec : FeatureSpecs()) {

@@ -105,13 +105,6 @@ Result<Plan> PlanOf(Lines lines) {
   plan.config_dir = std::filesystem::path(lines["tls-cert-file"]).parent_path();
   plan.data_dir = lines["data-dir"];
   plan.backup_dir = lines["backup-dir"];
-  // A host that is added to an older cluster must behave like its peers, and may run their binary.
-  if (lines["defaults"] < "0.6") {
-    plan.defaults = "require-all-founders yes\nprotected-mode yes\nenable-debug-command no";
-  } else {
-    plan.defaults = "defaults " + lines["defaults"];
-    if (lines["http-members-at-root"] == "no") plan.defaults += "\nhttp-members-at-root no";
-  }
   bool is_valid =
       ParseUint64(lines["tls-port"], &plan.tls_port) && ParseUint64(lines["port"], &plan.http_port);
   for (const std::string& url : SplitAtAny(lines["cluster"], ",")) {

@@ -10,7 +10,6 @@ namespace {
 
 constexpr char kNodeTemplate[] = R"(# Node {id}, on {host}. `man metaStore` lists all options.
 id {id}
-{defaults}
 cluster {cluster}
 data-dir {data}
 
@@ -150,8 +149,7 @@ std::string NodeConfiguration(const Plan& plan, size_t index, const Secrets& sec
                      fmt::arg("secret", secrets.cluster_secret),
                      fmt::arg("password", secrets.password),
                      fmt::arg("monitor_hash", commands::HashPassword(secrets.monitor_password)),
-                     fmt::arg("config", plan.config_dir), fmt::arg("backup", plan.backup_dir),
-                     fmt::arg("defaults", plan.defaults)) +
+                     fmt::arg("config", plan.config_dir), fmt::arg("backup", plan.backup_dir)) +
          plan.more_options;
 }
 

@@ -15,8 +15,6 @@ struct Plan {
   std::vector<std::string> hosts;         // node 1 first
   std::vector<std::string> shared_names;  // in every certificate, such as a load balancer's
   std::string more_options;               // lines for the end of each configuration
-  // The lines that select the recommended options.
-  std::string defaults = "defaults 0.8\nhttp-members-at-root no";
   // Paths on the nodes.
   std::string config_dir = "/etc/metastore";
   std::string data_dir = "/var/lib/metastore/data";

@@ -16,7 +16,7 @@ namespace {
 
 // Prints the options that differ from their defaults, and the names of the users.
 void PrintConfiguration(const server::Loaded& loaded) {
-  const server::Settings defaults = server::Defaults({}, loaded.settings.node_memory_bytes);
+  const server::Settings defaults = server::Defaults(loaded.settings.node_memory_bytes);
   for (const server::OptionSpec& option : server::Options()) {
     const std::string value = server::FormatFileValue(option, loaded.settings);
     if (value == server::FormatFileValue(option, defaults)) continue;

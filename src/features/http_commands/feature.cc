@@ -9,7 +9,7 @@ namespace metastore::http_commands {
 namespace {
 
 constexpr server::OptionSpec kOptionRows[] = {
-    {"http-commands", server::OptionType::kBool, server::kOwn<&OptionValues::is_on>, "no",
+    {"http-commands", server::OptionType::kBool, server::kOwn<&OptionValues::is_on>, "yes",
      server::kAny, server::OptionChange::kAtRunTime,
      "Whether POST /-/commands runs commands, which opens all data types and scripts to HTTP."}};
 constexpr server::OptionGroup kOptionGroup = {.title = "Commands over HTTP",

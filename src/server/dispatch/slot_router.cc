@@ -58,8 +58,7 @@ Status CheckMessaging(Server& server, const Command& command) {
 // anyway, so a plain client only gets another error.
 Status SendAway(Server& server, Session* session, const routing::Demand& demand) {
   if (!demand.writes() || demand.slot() < 0 || session->kind() != SessionKind::kResp ||
-      session->replies.has_slots() || session->pipeline.in_write_pipeline() ||
-      server.config().settings()->defaults == "0.5") {
+      session->replies.has_slots() || session->pipeline.in_write_pipeline()) {
     return Status::Ok();
   }
   const replica::ReplicaInfo info = server.replica().Info();

@@ -1,5 +1,5 @@
 // What a node claims to be in INFO, ROLE and HELLO. Clients decide by it whether they may write
-// here. It depends on `announce-role` and on the port that the client came through.
+// here. It depends on the port that the client came through.
 #pragma once
 
 #include <cstdint>
@@ -21,12 +21,11 @@ inline AnnouncedRole AnnouncedRoleOf(const replica::ReplicaInfo& info, Server& s
                                      ClientPort port) {
   using enum AnnouncedRole;
   if (port == ClientPort::kSentinel) return kSentinel;
-  const Limits limits = server.limits();
-  if ((limits.announces_master || port == ClientPort::kBalancer) &&
+  if (port == ClientPort::kBalancer &&
       shards::PublishedOf(server.replica().interest()).map() == nullptr) {
     return kMaster;
   }
-  if (limits.cluster_enabled) {
+  if (server.limits().cluster_enabled) {
     const ClusterView view = ViewForClients(server, info, /*by_tls=*/false);
     if (const NodeView* self = view.Find(info.id)) return self->replica ? kReplica : kMaster;
   }
@@ -34,16 +33,13 @@ inline AnnouncedRole AnnouncedRoleOf(const replica::ReplicaInfo& info, Server& s
 }
 
 // Call this when a client has asked for nothing but the role, as one does that chooses among the
-// nodes and remembers the answer. A client that writes here already has made its choice. Cluster
-// clients usually follow the slots instead.
+// nodes and remembers the answer. Cluster clients usually follow the slots instead.
 inline void NoteRoleQuestion(Server& server, Session* session) {
   const replica::ReplicaInfo info = server.replica().Info();
-  const Limits limits = server.limits();
   const bool relies_on_role =
-      limits.cluster_enabled
-          ? session->identity.Has(Quirk::kReadsRolesInClusterMode) &&
-                AnnouncedRoleOf(info, server, session->identity.port) == AnnouncedRole::kReplica
-          : !limits.announces_master || !session->pipeline.has_written();
+      !server.limits().cluster_enabled ||
+      (session->identity.Has(Quirk::kReadsRolesInClusterMode) &&
+       AnnouncedRoleOf(info, server, session->identity.port) == AnnouncedRole::kReplica);
   session->cues.awaits_promotion = relies_on_role && info.role != raft::Role::kLeader &&
                                    session->identity.port == ClientPort::kRedis;
 }

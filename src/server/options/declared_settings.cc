@@ -169,7 +169,7 @@ engine::ClusterSettings DeclaredSettings::Expected(const engine::View& view) {
 
 void DeclaredSettings::OnRewrite(replica::Replica* replica, const engine::ClusterSettings& saved) {
   const Settings now = WithClusterSettings(*config_->settings(), saved);
-  const Settings defaults = Defaults(now.defaults);
+  const Settings defaults = Defaults();
   const auto& given = config_->loaded().given;
   const MutexLock lock(mutex_);
   const engine::SettingValues before = declared_;

@@ -49,10 +49,8 @@ void FailoverRedirects::Recognize(Session* session, const Command& command) {
   Client& client = clients_[session];
   client.handshake += " " + command.full_name;
   const auto has = [&](Quirk quirk) { return session->identity.Has(quirk, client.handshake); };
-  // Only RESP3 can have subscriptions there. The guess is weak, so older deployments are left
-  // alone.
-  if (has(Quirk::kAwaitsRedirect) || (has(Quirk::kMayAwaitRedirect) && session->protocol == 3 &&
-                                      server_->config().settings()->defaults != "0.5")) {
+  // Only RESP3 can have subscriptions there.
+  if (has(Quirk::kAwaitsRedirect) || (has(Quirk::kMayAwaitRedirect) && session->protocol == 3)) {
     client.cue = Cue::kRedirect;
   } else if (has(Quirk::kAwaitsNewConnection)) {
     client.cue = Cue::kNewConnection;

@@ -222,10 +222,8 @@ TEST_F(ShardedClusterCommandsTest, AFailedShardKeepsItsSlots) {
   EXPECT_TRUE(Text({"CLUSTER", "INFO"}).starts_with("cluster_state:ok\r\n"));
 }
 
-TEST_F(ShardedClusterCommandsTest, AFollowerIsAReplicaWhateverAnnounceRoleSays) {
-  Limits limits;
-  limits.announces_master = true;
-  server_.SetLimits(limits);
+TEST_F(ShardedClusterCommandsTest, AFollowerIsAReplicaEvenOnTheBalancerPort) {
+  session_->identity.port = ClientPort::kBalancer;
   replica_.info = TestClusterInfo(2);
   EXPECT_EQ(Run({"ROLE"}).children[0], Bulk("slave"));
 }

@@ -57,9 +57,10 @@ TEST_F(LateWritesTest, ALongWaitBehindAReadRefusesAWriteOnlyOnANodeThatCatchesUp
   }
 }
 
-TEST_F(LateWritesTest, OnlyARequestTimeoutThatIsNotSetIsShorterWithoutAQuorum) {
+TEST_F(LateWritesTest, WithoutAQuorumARequestWaitsAtMostTwoSeconds) {
   EXPECT_EQ(config_.CutOffTimeoutMs(), 2000);
-  EXPECT_EQ((*Config::FromText("request-timeout 5000", "file"))->CutOffTimeoutMs(), 5000);
+  EXPECT_EQ((*Config::FromText("request-timeout 60000", "file"))->CutOffTimeoutMs(), 2000);
+  EXPECT_EQ((*Config::FromText("request-timeout 500", "file"))->CutOffTimeoutMs(), 500);
 }
 
 }  // namespace
