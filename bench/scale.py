@@ -31,7 +31,7 @@ def written_bytes(driver: Driver) -> int:
 
 def beyond_caches() -> None:
     """16 MB of caches for at least 160 MB of elements."""
-    usage = subprocess.check_output([servers.metastore_binary(), "--help"], text=True)
+    usage = subprocess.check_output([servers.metastore_binary(), "--help-all"], text=True)
     caches = (["--page-cache", "11mb", "--block-cache", "4mb"] if "page-cache" in usage
               else ["--block-cache", "15mb"])
     for key, write, read in (("hash", "HSET hash f:{key} {value}", "HGET hash f:{key}"),

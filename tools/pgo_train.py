@@ -28,7 +28,7 @@ CLIENTS = 24
 # A busy machine may cause a few errors. More mean that the profile is one of error paths.
 MAX_ERROR_SHARE = 0.01
 # Counters slow the server down, which must not cause elections or timeouts.
-OPTIONS = "--disk-reserve 0 --enable-debug-command no --request-timeout 60000"
+OPTIONS = "--disk-reserve 0 --request-timeout 60000"
 
 
 class Stage(NamedTuple):

@@ -86,7 +86,7 @@ def one_round(node: Driver, route: Route, seconds: float) -> Figures:
 
 def run(setup: Setup) -> dict[str, Any]:
     with setup.lab() as lab:
-        node = lab.cluster("one", 1, "--http-commands", "yes")
+        node = lab.cluster("one", 1)
         return {name: setup.alternate(sides, partial(one_round, node))
                 for name, sides in ROWS.items()}
 

@@ -30,7 +30,7 @@ def glide_js():
     return ["env", f"NODE_PATH={MODULES}", "node", node_checks.HERE / "node_failover.js"]
 
 
-def glide_needs_announce_role():
+def glide_needs_the_balancer_port():
     with servers.Servers() as running:
         nodes = running.metastore(3)
         leader = failover.leader_of(nodes)
@@ -39,8 +39,11 @@ def glide_needs_announce_role():
         refused = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
         if "No primary node found" not in refused.stderr:
             raise Failure(f"GLIDE did not refuse a follower: {refused.stdout}{refused.stderr}")
-        connect(follower).config_set("announce-role", "master")
-        output_of(command)
+        (port,) = running.ports(1)
+        running.kill(follower)
+        follower.command += ["--balancer-port", str(port)]
+        running.restart(follower)
+        output_of([*command[:-1], str(port)])
         equal(connect(leader).get("glide:1"), b"1", "the write through a follower")
 
 
@@ -89,7 +92,7 @@ def main():
     options = parser.parse_args()
     servers.end_on_signals()
     checks = {check.__name__: check for check in (
-        failover_matrix, first_programs, glide_needs_announce_role,
+        failover_matrix, first_programs, glide_needs_the_balancer_port,
         event_source_outlasts_a_lost_quorum)}
     checks.update(module_programs.CHECKS)
     checks.update(shard_programs.CHECKS)

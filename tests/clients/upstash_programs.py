@@ -35,9 +35,7 @@ LOSE_FIRST_RESPONSE = (
     " { int(1),set-var(proc.lost) -m found }\n")
 
 
-def open_route(nodes):
-    for node in nodes:
-        connect(node).config_set("http-commands", "yes")
+def create_user(nodes):
     connect(nodes[0]).execute_command("ACL SETUSER app on >secret ~* +@all -@dangerous")
 
 
@@ -98,7 +96,7 @@ class Program:
 def through_a_kill():
     with doomed_leader() as nodes, contextlib.ExitStack() as stack:
         running = stack.enter_context(servers.Servers())
-        open_route(nodes)
+        create_user(nodes)
         port = start_haproxy(running, nodes)
         programs = [stack.enter_context(Program(running, library, port, "loop", library))
                     for library in LIBRARIES]
@@ -135,7 +133,7 @@ def after_a_lost_response():
     """Each library runs its command twice. The lock is then held, but not by any client."""
     with servers.Servers() as running:
         nodes = running.metastore(3)
-        open_route(nodes)
+        create_user(nodes)
         # This call stores the limiter's script, so that the lost response is not NOSCRIPT.
         one_call(running, "ratelimit", start_haproxy(running, nodes), "healthy", '"remaining": 4')
         for library, pattern in zip(LIBRARIES, ('"done": 2', '"done": 2', '"remaining": 3',
@@ -148,7 +146,7 @@ def without_a_quorum():
     """HAProxy's checks are off, because they would keep the node's 503 from the libraries."""
     with servers.Servers() as running:
         node, *others = running.metastore(3, extra=("--request-timeout", "1000"))
-        open_route([node])
+        create_user([node])
         port = start_haproxy(running, [node], has_checks=False)
         for other in others:
             running.kill(other)

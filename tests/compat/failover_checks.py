@@ -23,7 +23,7 @@ from checks import TIMEOUT_S, Check, Failure, Skip, equal, output_of
 from python_checks import connect
 from servers import HOST
 
-OPTIONS = ("--cluster-enabled", "yes")
+OPTIONS = ("--cluster-enabled", "yes", "--cluster-slots", "even")
 WRITES_AFTER = 200  # of a client, after the leader has been killed
 GO_PACKAGES = pathlib.Path("/usr/share/gocode")  # where Debian has them
 BUILD_LIMIT_S = 300

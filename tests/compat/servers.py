@@ -111,6 +111,10 @@ class Server:
 
 
 class Servers:
+    # Tests flush, compare and delay nodes with DEBUG. The oldest release has no such flag, and
+    # any flag or file overrides this variable. All other options have their defaults.
+    environment = {"METASTORE_DEFAULT_ENABLE_DEBUG_COMMAND": "yes"}
+
     def __init__(self, prefix="metastore-", parent=None):
         """`parent` is where the directory of all data is made: the system's choice when None."""
         self.prefix = prefix
@@ -126,6 +130,10 @@ class Servers:
 
     def __exit__(self, *_):
         atexit.unregister(self.__exit__)
+        # The second signal ends shutdown-notice, which connected clients would use up.
+        for server in self.all:
+            if server.http_port:
+                server.process.send_signal(signal.SIGINT)
         self.stop(self.all)
         self.reservations.close()
         shutil.rmtree(self.directory, ignore_errors=True)
@@ -240,7 +248,8 @@ class Servers:
         with open(output, "ab") as log:
             # A process group of its own: Ctrl-C comes to this program, which stops it in order.
             process = subprocess.Popen(command, stdout=log, stderr=subprocess.STDOUT,
-                                       stdin=subprocess.DEVNULL, start_new_session=True)
+                                       stdin=subprocess.DEVNULL, start_new_session=True,
+                                       env={**self.environment, **os.environ})
         server = Server(name, process, port, http_port, output, command)
         self.all.append(server)
         return server

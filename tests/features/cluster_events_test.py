@@ -25,20 +25,20 @@ class ListenerTest(ServersCase):
         return [list(iter(lambda: int(subscriber.get_message(timeout=60)["data"]), -1))
                 for subscriber in subscribers]
 
-    def test_a_master_can_publish_only_the_events_of_its_slots(self):
-        nodes = self.servers.metastore(3, extra=["--cluster-enabled", "yes",
-                                                 "--notify-keyspace-events", "E$"])
+    def test_a_master_publishes_only_the_events_of_its_slots(self):
+        nodes = self.servers.metastore(3, extra=[
+            "--cluster-enabled", "yes", "--cluster-slots", "even", "--notify-keyspace-events", "E$"])
         calls = [self.enterContext(redis.Redis(servers.HOST, node.port)) for node in nodes]
         until(lambda: all(len(call.execute_command("CLUSTER", "SLOTS")) == 3 for call in calls))
-        self.assertEqual(self.keys_heard(calls), [list(range(KEYS))] * 3)
-        for call in calls:
-            call.config_set("cluster-keyspace-events", "own")
         ranges = {master[1]: range(first, last + 1)
                   for first, last, master, *_ in calls[0].execute_command("CLUSTER", "SLOTS")}
         slots = [calls[0].execute_command("CLUSTER", "KEYSLOT", key) for key in range(KEYS)]
         self.assertEqual(self.keys_heard(calls),
                          [[key for key in range(KEYS) if slots[key] in ranges[node.port]]
                           for node in nodes])
+        for call in calls:
+            call.config_set("cluster-slots", "leader")
+        self.assertEqual(self.keys_heard(calls), [list(range(KEYS))] * 3)
 
     def test_a_slow_script_leaves_all_caches_alone(self):
         (node,) = self.servers.metastore(extra=["--io-threads", "1"])

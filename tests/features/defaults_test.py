@@ -1,165 +1,67 @@
-"""The option `defaults`: what it selects, what overrides it, and where it is saved."""
+"""What nodes do that have no options but their addresses."""
 
 import os
-import re
-import subprocess
+import shutil
+import socket
+import time
 import unittest
+from http.client import HTTPConnection
 
 import servers
+from servers import HOST, ask
+from support import private_network
 from support.cases import ServersCase
-from support.clients import address, connect
+from support.clients import Client, connect, info, run
 from support.programs import cli
-from support.waiting import until
+from support.waiting import PATIENCE_S, until
+from support.web import basic
 
-OLD = {"require-all-founders": "no", "protected-mode": "no", "enable-debug-command": "yes",
-       "client-scope": "node", "cluster-slots": "even", "cluster-keyspace-events": "all",
-       "shutdown-notice": "0"}
-NEW = {"require-all-founders": "yes", "protected-mode": "yes", "enable-debug-command": "no",
-       "client-scope": "cluster", "cluster-slots": "leader", "cluster-keyspace-events": "own",
-       "shutdown-notice": "3000"}
+DEFAULTS = {"require-all-founders": "yes", "protected-mode": "yes", "enable-debug-command": "no",
+            "client-scope": "cluster", "cluster-slots": "leader", "shutdown-notice": "3000",
+            "http-commands": "yes"}
+# It exists only in the test's own network. Clients that connect to it also come from it.
+PUBLIC = "192.0.2.1"
 
 
-class DefaultsTest(ServersCase):
+class Case(ServersCase):
     def setUp(self):
         super().setUp()
-        self.root = self.servers.directory
-        self.port, http_port, peer_port = self.servers.ports(3)
-        self.config = self.root / "node.conf"
-        self.base = (f"redis-port {self.port}\nport {http_port}\ndata-dir {self.root}/node\n"
-                     f"cluster http://{servers.HOST}:{peer_port}\n")
-        self.config.write_text(self.base)
-        self.node = None
+        self.servers.environment = {}
 
-    def environment(self, variables):
-        return {"PATH": os.environ["PATH"], "METASTORE_CONFIG": str(self.config),
-                **{"METASTORE_" + name: value for name, value in variables.items()}}
 
-    def check(self, *flags, **variables):
-        """The options that differ from the defaults of 0.5."""
-        done = cli("check-config", *flags, merged=True, env=self.environment(variables))
-        self.assertEqual(done.returncode, 0, done.stdout)
-        return dict(line.split(" ", 1) for line in done.stdout.splitlines())
+class OneNodeTest(Case):
+    def test_an_old_data_directory_selects_no_other_defaults(self):
+        (node,) = self.servers.metastore()
+        self.servers.stop([node])
+        (node.data / "defaults").write_text("0.5\n")
+        node = self.servers.restart(node)
+        self.assertEqual(connect(node).config_get(*DEFAULTS), DEFAULTS)
+        self.assertIn("DEBUG command not allowed", ask(node.port, "DEBUG SLEEP 0"))
 
-    def restart(self, *flags, **variables):
-        if self.node:
-            self.node.terminate()
-            self.node.wait()
-        self.node = subprocess.Popen([servers.metastore_binary(), *flags],
-                                     env=self.environment(variables), stdout=subprocess.DEVNULL)
-        self.addCleanup(self.node.wait)
-        self.addCleanup(self.node.kill)
-        until(lambda: self.ask("DBSIZE") == ":0", ignoring=(OSError,))
+    def test_other_hosts_are_refused_until_there_is_a_password(self):
+        if private_network.INSIDE not in os.environ:
+            self.skipTest("this system allows no network namespace")
+        private_network.add_address(PUBLIC)
+        (node,) = self.servers.metastore(extra=["--bind", f"{HOST},{PUBLIC}"])
+        run(node, "SET note private")
 
-    def ask(self, command):
-        return servers.ask(self.port, command)
+        def over_resp(commands):
+            with socket.create_connection((PUBLIC, node.port), PATIENCE_S) as link:
+                link.sendall(commands + b"GET note\r\nQUIT\r\n")
+                with link.makefile("rb") as replies:
+                    return replies.readline() if not commands else replies.read()
 
-    def options(self, names=tuple(NEW)):
-        return {name: self.ask(f"CONFIG GET {name}").split()[-1] for name in names}
+        def over_http(headers):
+            link = HTTPConnection(PUBLIC, node.http_port, PATIENCE_S)
+            self.addCleanup(link.close)
+            link.request("GET", "/note", headers=headers)
+            return link.getresponse().status
 
-    def test_each_version_has_its_values(self):
-        self.restart()
-        self.assertEqual(self.options(["defaults", *OLD]), {"defaults": "0.5", **OLD})
-        self.restart("--defaults", "0.6")
-        self.assertEqual(self.options(["defaults", *NEW]), {"defaults": "0.6", **NEW})
-        self.assertIn("immutable", self.ask("CONFIG SET defaults 0.5"))
-        self.assertEqual(self.options(["http-commands"]), {"http-commands": "no"})
-        self.restart("--defaults", "0.7")
-        self.assertEqual(self.options(["http-commands", *NEW]), {"http-commands": "yes", **NEW})
-
-    def test_the_help_and_the_shipped_file_agree(self):
-        self.assertEqual(
-            {name: (old, new) for name, old, new in re.findall(
-                r"--(\S+) .*default (\w+), or (\w+) with --defaults 0.6", cli("--help").stdout)},
-            {name: (OLD[name], NEW[name]) for name in NEW})
-        shipped = self.check("--config", servers.ROOT / "conf/metastore.conf", "--defaults", "0.6")
-        self.assertLessEqual(NEW.items(), shipped.items())
-
-    def test_an_option_that_is_set_wins_wherever_it_stands(self):
-        self.config.write_text("protected-mode no\ndefaults 0.6\nclient-scope node\n")
-        self.assertEqual(self.check("--cluster-slots", "even", SHUTDOWN_NOTICE="0",
-                                    DEFAULT_ENABLE_DEBUG_COMMAND="yes").keys() & NEW.keys(),
-                         {"require-all-founders", "cluster-keyspace-events"})
-        self.config.write_text("protected-mode no\n")
-        self.assertEqual(NEW.keys() - self.check("--defaults", "0.6").keys(), {"protected-mode"})
-
-    def test_a_rewrite_saves_only_what_differs_from_the_version_in_use(self):
-        for line, variables in (("defaults 0.6\n", {}), ("", {"DEFAULTS": "0.6"})):
-            self.config.write_text(self.base + line)
-            self.restart(**variables)
-            self.assertEqual(self.ask("CONFIG SET protected-mode no"), "+OK")
-            self.assertEqual(self.ask("CONFIG REWRITE"), "+OK")
-            self.assertEqual(self.config.read_text(), self.base + line
-                             + "# Generated by CONFIG REWRITE\nprotected-mode no\n")
-            self.restart(**variables)
-            self.assertEqual(self.options(), {**NEW, "protected-mode": "no"})
-
-    def test_a_rewrite_adds_nothing_that_an_older_binary_refuses_and_keeps_an_edit(self):
-        self.restart()
-        for text in (self.base, self.base + "defaults 0.6\n"):
-            self.config.write_text(text)
-            self.assertEqual(self.ask("CONFIG REWRITE"), "+OK")
-            self.assertEqual(self.config.read_text(), text)
-
-    def test_the_version_of_an_image_stays_with_a_new_directory(self):
-        for _ in range(2):
-            self.restart(DEFAULT_DEFAULTS="0.6")
-            self.assertEqual(self.options(), NEW)
-        self.assertNotIn("defaults", self.check(DEFAULT_DEFAULTS="0.6", DEFAULTS="0.5"))
-        (self.root / "node/defaults").write_text("0.9\n")
-        self.assertIn("node/defaults: ", cli("check-config", merged=True, env=self.environment(
-            {"DEFAULT_DEFAULTS": "0.6"})).stdout)
-
-    def test_the_version_of_an_image_does_not_reach_an_existing_cluster(self):
-        for flags in (["--join"], ["--replace-empty-member"], ["--restore-from", "backup"],
-                      ["--cluster-slots", "assigned"]):
-            self.assertNotIn("defaults", self.check(*flags, DEFAULT_DEFAULTS="0.6"))
-        self.restart()
-        self.restart(DEFAULT_DEFAULTS="0.6")
-        self.assertEqual(self.options(), OLD)
-
-    def test_doctor_suggests_it_without_a_finding(self):
-        reports = []
-        for flags in ([], ["--defaults", "0.8"]):
-            self.restart("--protected-mode", "yes", *flags)
-            reports.append(cli("doctor", f"{servers.HOST}:{self.port}").stdout)
-        suggestion = re.search("^ok +defaults .*consider defaults 0.8.*", reports[0], re.M)[0]
-        self.assertEqual([name for name in NEW if name not in suggestion], ["protected-mode"])
-        self.assertNotIn("defaults", reports[1])
-
-    def test_nodes_that_disagree_are_reported(self):
-        nodes = self.servers.metastore(3)
-        nodes[2].command += ["--defaults", "0.6"]
-        nodes[2].process.terminate()
-        nodes[2].process.wait()
-        self.servers.restart(nodes[2])
-        client = connect(nodes[0])
-        until(lambda: client.info("raft")["raft_options_differ"] == 1)
-        self.assertRegex(cli("doctor", address(nodes[0])).stdout, "FIX +options +defaults differs")
-
-    def test_init_uses_it_except_for_a_host_of_an_older_cluster(self):
-        bundle = self.root / "bundle"
-        cli("init", "--output", bundle, "a")
-        cli("init", "--add-to", bundle, "b")
-        overrides = "require-all-founders yes\nprotected-mode yes\nenable-debug-command no\n"
-        for path in (bundle / "a/metastore.conf", bundle / "b/metastore.conf"):
-            text = path.read_text()
-            self.assertIn("\ndefaults 0.8\n", text)
-            self.assertEqual([name for name in NEW if name in text], [])
-            path.write_text(text.replace("defaults 0.8\n", overrides))
-        cli("init", "--add-to", bundle, "c")
-        text = (bundle / "c/metastore.conf").read_text()
-        self.assertIn(overrides, text)
-        self.assertNotIn("defaults", text)
-
-    def test_init_confines_membership_changes_unless_the_peers_do_not(self):
-        bundle, line = self.root / "bundle", "http-members-at-root no\n"
-        cli("init", "--output", bundle, "a")
-        cli("init", "--add-to", bundle, "b")
-        for path in (bundle / "a/metastore.conf", bundle / "b/metastore.conf"):
-            self.assertIn(line, path.read_text())
-            path.write_text(path.read_text().replace(line, ""))
-        cli("init", "--add-to", bundle, "c")
-        self.assertNotIn(line, (bundle / "c/metastore.conf").read_text())
+        self.assertRegex(over_resp(b""), b"^-DENIED ")
+        self.assertEqual(over_http({}), 403)
+        run(node, "CONFIG SET requirepass secret")
+        self.assertIn(b"private", over_resp(b"AUTH secret\r\n"))
+        self.assertEqual(over_http({"Authorization": basic(":secret")}), 200)
 
     def test_the_balancer_port_must_be_free(self):
         for other in ("port", "redis-port", "tls-port", "sentinel-port"):
@@ -167,14 +69,67 @@ class DefaultsTest(ServersCase):
             self.assertIn(f"balancer-port and {other} are both 7001", done.stdout)
 
     def test_a_cluster_node_reports_one_database(self):
-        self.config.write_text(self.base + "databases 16\ncluster-enabled yes\n")
-        self.restart()
-        self.assertEqual(self.options(["databases"]), {"databases": "1"})
-        self.assertEqual(self.ask("CONFIG SET databases 1"), "+OK")
-        self.assertEqual(self.ask("CONFIG SET cluster-enabled no"), "+OK")
-        self.assertEqual(self.options(["databases"]), {"databases": "16"})
+        (node,) = self.servers.metastore(extra=["--databases", "16", "--cluster-enabled", "yes"])
+        self.assertEqual(connect(node).config_get("databases"), {"databases": "1"})
+        self.assertEqual(ask(node.port, "CONFIG SET databases 1"), "+OK")
+        self.assertEqual(ask(node.port, "CONFIG SET cluster-enabled no"), "+OK")
+        self.assertEqual(connect(node).config_get("databases"), {"databases": "16"})
+
+    def test_init_writes_no_removed_option_even_beside_a_host_that_has_them(self):
+        bundle = self.servers.directory / "bundle"
+        cli("init", "--output", bundle, "a")
+        with open(bundle / "a/metastore.conf", "a") as config:
+            config.write("defaults 0.8\nhttp-members-at-root no\n")
+        cli("init", "--add-to", bundle, "b")
+        self.assertNotRegex((bundle / "b/metastore.conf").read_text(), "defaults|at-root")
+
+
+class ThreeNodesTest(Case):
+    def test_two_empty_nodes_do_not_answer_for_the_one_with_the_data(self):
+        *emptied, intact = self.servers.metastore(3)
+        run(intact, "SET order paid")
+        for node in (*emptied, intact):
+            self.servers.kill(node)
+        for node in emptied:
+            shutil.rmtree(node.data)
+        emptied = [self.servers.restart(node) for node in emptied]
+        # A majority would found a cluster when it logs this, and serve within request-timeout.
+        until(lambda: all("is not reached" in node.log_tail(5) for node in emptied))
+        self.assertRegex(ask(emptied[0].port, "GET order"), "^-CLUSTERDOWN ")
+        self.assertEqual([info(node, "raft")["raft_term"] for node in emptied], [0, 0])
+
+    def test_a_cluster_client_counts_each_key_once(self):
+        self.start_three("--cluster-enabled", "yes")
+        run(self.first, "MSET", *(word for number in range(100) for word in (number, "v")))
+        until(lambda: run(self.first, "CLUSTER NODES").count(b" connected") == 3)
+        ports = {master[1] for _, _, master, *_ in run(self.first, "CLUSTER SLOTS")}
+        masters = [connect(node) for node in self.nodes if node.port in ports]
+        self.assertEqual(sum(master.dbsize() for master in masters), 100)
+        self.assertEqual(sum(len(list(master.scan_iter())) for master in masters), 100)
+
+    def test_client_pause_holds_the_writes_of_every_node(self):
+        self.start_three()
+        until(lambda: "node=" in ask(self.leader.port, "CLIENT LIST"))
+        self.assertEqual(ask(self.leader.port, "CLIENT PAUSE 600000 WRITE"), "+OK")
+        writers = [self.enterContext(Client(node)) for node in self.nodes]
+        for node, writer in zip(self.nodes, writers):
+            writer.send("INCR writes")
+            until(lambda: info(node, "clients")["blocked_clients"] == 1)
+        self.assertIsNone(run(self.leader, "GET writes"))
+        self.assertEqual(ask(self.leader.port, "CLIENT UNPAUSE"), "+OK")
+        self.assertCountEqual([writer.read() for writer in writers], [1, 2, 3])
+
+    def test_a_node_that_stops_gives_its_clients_three_seconds(self):
+        self.start_three()
+        client = self.enterContext(Client(self.first))
+        client("PING")
+        began = time.monotonic()
+        self.first.process.terminate()
+        self.assertEqual(self.first.process.wait(PATIENCE_S), 0)
+        self.assertGreaterEqual(time.monotonic() - began, 3)
 
 
 if __name__ == "__main__":
+    private_network.enter()
     servers.end_on_signals()
     unittest.main(verbosity=2)

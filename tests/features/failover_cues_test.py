@@ -93,16 +93,6 @@ class RoleTest(Case):
         self.assert_closed(transaction)
         self.assert_closed(worker)
 
-    def test_a_spare_master_closes_its_clients_when_the_chosen_one_hangs(self):
-        self.start_three("--announce-role", "master")
-        others = self.first, self.second
-        spare = {node.port: self.wire(node, "INFO replication") for node in others}
-        writers = [self.wire(node, "SET k 1", "INFO replication") for node in others]
-        with stopped(self.leader):
-            self.assert_closed(spare[leader_of(others).port])
-            for wire in writers:
-                self.assert_open(wire)
-
     def test_only_the_balancer_port_calls_every_node_a_master(self):
         self.start_with_port("--balancer-port")
         for node in self.nodes:
@@ -269,7 +259,7 @@ class ClusterTest(Case):
                   and len(run(node, "CLUSTER", "SLOTS")) == (3 if slots == "even" else 1))
 
     def test_only_the_cluster_client_of_redis_rs_is_redirected_and_only_once(self):
-        self.start("leader", "--defaults", "0.6", "--shutdown-notice", "0")
+        self.start("leader")
         survivors = self.first, self.second
         handshakes = ("HELLO 3", *REDIS_RS, "PING"), (*REDIS_RS, "READONLY")
         cluster = {node.port: [self.wire(node, *each) for each in handshakes] for node in survivors}
@@ -291,7 +281,7 @@ class ClusterTest(Case):
             self.assertEqual(wire.call("SET", "{b}k", "v"), OK)
 
     def test_a_former_leader_that_is_cut_off_redirects_writes_to_another_member(self):
-        self.start("leader", "--defaults", "0.6", "--shutdown-notice", "0")
+        self.start("leader")
         with stopped(self.first, self.second):
             until(lambda: "CLUSTERDOWN" in ask(self.leader.port, "CLUSTER SLOTS"))
             moved, rest = self.wire(self.leader).pipeline(["INCR {b}n", "INCR {b}n"])

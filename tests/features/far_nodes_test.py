@@ -161,6 +161,7 @@ class FeaturesTest(FarTest):
     def pause_a_follower(self):
         """The leader deletes no expired key for as long as a follower is paused."""
         leader, paused = connect(self.leader), connect(self.one)
+        paused.config_set("client-scope", "node")
         paused.execute_command("CLIENT", "PAUSE", 60_000, "WRITE")
         for _ in range(2):
             leader.set("after the pause began", 1)

@@ -66,7 +66,6 @@ class Action:
 
 ACTIONS = {
     "first-start": Action(START, in_use=()),
-    "first-start-of-image": Action((*START, "defaults"), in_use=()),
     "restart": Action(("LOCK",)),
     "save": Action(("backup", "backup.new", "backup.old"), START),
     "download": Action(("backup.tmp",), START),
@@ -231,8 +230,8 @@ class Run:
         assert run(self.node, "SET kept", VALUE) == b"OK"
         return nodes
 
-    def launch(self, *options, **more):
-        self.node = launch(self.servers, "node", "--cluster", self.peer_url(), *options, **more)
+    def launch(self, *options):
+        self.node = launch(self.servers, "node", "--cluster", self.peer_url(), *options)
 
     def relaunch(self, node, *options):
         return self.servers._start(node.name, [*node.command, *options], node.port, node.http_port)
@@ -251,13 +250,10 @@ class Run:
         content = content_of(self.node.data / name)
         return isinstance(content, bytes) and content not in (b"", TEXT) and part in content
 
-    def first_start(self, prefix=()):
+    def first_start(self):
         self.plant(self.servers.directory / "node")
-        self.launch(prefix=prefix)
+        self.launch()
         self.await_write()
-
-    def first_start_of_image(self):
-        self.first_start(prefix=["env", "METASTORE_DEFAULT_DEFAULTS=0.7"])
 
     def restart(self):
         self.start()

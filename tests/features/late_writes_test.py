@@ -12,7 +12,7 @@ from unittest import mock
 from servers import HOST, end_on_signals
 from support.cases import ServersCase
 from support.clients import info, run
-from support.nodes import preload_library, stopped
+from support.nodes import crash, preload_library, stopped
 from support.relay import Relay
 from support.resp import read_until
 from support.shards import SLOTS, Sharded, tag_in
@@ -25,7 +25,7 @@ AWAY_S = 2.5
 
 
 def put(key):
-    return f"PUT /{key} HTTP/1.1\r\nHost: h\r\nContent-Length: 4\r\n\r\nlate"
+    return f"PUT /{key} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 4\r\n\r\nlate"
 
 
 class Case(ServersCase):
@@ -267,12 +267,14 @@ class LostQuorumTest(Case):
 
     def test_only_the_attempt_whose_client_stays_runs(self):
         self.start("--request-timeout", "60000")
-        with self.without_quorum():
+        with stopped(self.first, self.second, wait=True):
+            # Only a node that has not served since its start waits longer than 2 s for a quorum.
+            self.leader = crash(self.servers, self.leader)
             for text in ("INCR n\r\n", "GET n\r\nINCR n\r\n", "MULTI\r\nINCR n\r\nEXEC\r\n"):
                 self.send(self.leader.port, text).shutdown(socket.SHUT_WR)
             self.send(self.leader.http_port, put("late")).close()
             patient = self.send(self.leader.port, "INCR n\r\n")
-            time.sleep(AWAY_S)  # beyond the timeout that applies unless one is set
+            time.sleep(AWAY_S)
         self.assertEqual(self.lines(patient, 1), [":1"])
         until_writable(self.leader)
         self.assertEqual(run(self.leader, "MGET", "n", "late"), [b"1", None])

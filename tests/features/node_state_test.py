@@ -165,18 +165,18 @@ class ClientScopeTest(NodeStateCase):
         return {client["name"]: client.get("node") for client in self.admin.client_list()
                 if client["name"]}
 
-    def widen(self):
-        self.admin.config_set("client-scope", "cluster")
+    def await_all(self):
         until(lambda: self.listed() == {"worker1": "1", "worker2": "2", "worker3": "3"})
 
-    def test_the_default_covers_one_node_and_ids_are_not_shared(self):
+    def test_the_scope_can_be_one_node_and_ids_are_not_shared(self):
+        self.admin.config_set("client-scope", "node")
         self.assertEqual(self.listed(), {"worker1": None})
         ids = [worker.client_id() for worker in self.workers]
         self.assertEqual([number >> 40 for number in ids], [0, 1, 2])
         self.assertEqual(self.admin.client_kill_filter(_id=ids[1]), 0)
 
     def test_commands_reach_the_clients_of_other_nodes(self):
-        self.widen()
+        self.await_all()
         port = self.nodes[0].port
         until(lambda: servers.ask(port, "CLIENT LIST NAME worker3").endswith(" node=3\n"))
         self.assertEqual(servers.ask(port, "CLIENT LIST NAME nobody"), "")
@@ -205,7 +205,7 @@ class ClientScopeTest(NodeStateCase):
         until(lambda: set(self.listed()) == {"worker1", "worker2"})
 
     def test_frozen_and_dead_peers_are_left_out(self):
-        self.widen()
+        self.await_all()
         os.kill(self.nodes[2].pid, signal.SIGSTOP)
         try:
             until(lambda: set(self.listed()) == {"worker1", "worker2"})

@@ -63,19 +63,13 @@ class StartTest(Nodes):
 
 
 class RoleTest(Nodes):
-    def test_every_node_is_a_master_until_the_option_is_reset(self):
-        nodes = self.servers.metastore(3, extra=("--announce-role", "master"))
-        for node in nodes:
-            self.assertEqual(self.roles(node.port), ("master",) * 3)
-            self.assertNotIn("master_host", self.ask(node.port, "INFO"))
-            self.assertEqual(len(self.ask(node.port, "ROLE")), 3)
-            self.ask(node.port, "CONFIG", "SET", "announce-role", "raft")
+    def test_only_the_leader_is_a_master(self):
+        nodes = self.servers.metastore(3)
         expected = [("master",) * 3] + [("slave", "slave", "replica")] * 2
         until(lambda: sorted(self.roles(node.port) for node in nodes) == expected)
 
     def test_bad_values_are_refused_at_start(self):
-        for flags, message in ((["--announce-role", "slave"], "announce-role"),
-                               (["--sentinel-port", "6379"], "sentinel-port and redis-port"),
+        for flags, message in ((["--sentinel-port", "6379"], "sentinel-port and redis-port"),
                                (["--sentinel-port", "12380"], "sentinel-port and port are both"),
                                (["--sentinel-port", "7", "--tls-port", "7"], "and tls-port")):
             done = cli(*flags, cwd=self.servers.directory, timeout_s=60)

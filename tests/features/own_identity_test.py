@@ -28,7 +28,7 @@ class UnlistedNodeTest(StartingCase):
 
     def test_it_founds_nothing_next_to_a_single_node(self):
         (node,) = self.servers.metastore(extra=FAST)
-        for flags in (CHART, ("--require-all-founders", "yes"), ()):
+        for flags in (CHART, ("--require-all-founders", "no"), ()):
             extra = self.unlisted(flag(node, "--cluster"), *flags)
             self.assert_refused(extra, 2, "another node answers")
             self.assertFalse(extra.data.exists())
@@ -61,8 +61,11 @@ class UnlistedNodeTest(StartingCase):
                            "--peer-listen", f"{servers.HOST}:{inner}", *CHART)
         self.await_voter(node)
 
-    def test_a_sole_member_needs_no_reachable_url(self):
-        self.await_voter(self.unlisted(self.peer_urls(1)[0], *FAST))
+    def test_a_sole_member_whose_url_does_not_reach_it_needs_its_id(self):
+        (url,) = self.peer_urls(1)
+        self.await_log(self.unlisted(url), "set id or peer-url")
+        for flags in (("--id", 1), ("--require-all-founders", "no")):
+            self.await_voter(self.unlisted(url, *flags, *FAST))
 
 
 class ReusedAddressTest(StartingCase):

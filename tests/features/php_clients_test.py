@@ -10,7 +10,6 @@ import unittest
 import servers
 from support.waiting import leader_of, until, until_writable
 
-DEFAULTS = ("--defaults", "0.6", "--shutdown-notice", "0")
 PHPREDIS_CLUSTER = "$redis = new RedisCluster(null, array_slice($argv, 1), 10, 10);"
 PREDIS_SENTINEL = """
 require "Predis/Autoloader.php";
@@ -53,7 +52,7 @@ class PhpClientsTest(unittest.TestCase):
 
     def test_phpredis_outlasts_a_killed_leader_if_the_slots_are_even(self):
         nodes = self.running.metastore(
-            3, extra=(*DEFAULTS, "--cluster-enabled", "yes", "--cluster-slots", "even"))
+            3, extra=("--cluster-enabled", "yes", "--cluster-slots", "even"))
         for node in nodes:
             until(lambda: "cluster_size:3" in servers.ask(node.port, "CLUSTER INFO"))
         self.start_worker(PHPREDIS_CLUSTER, nodes)
@@ -61,7 +60,7 @@ class PhpClientsTest(unittest.TestCase):
         self.await_writes()
 
     def test_predis_outlasts_each_sentinel_if_it_updates_their_list(self):
-        nodes = self.running.metastore(3, extra=DEFAULTS)
+        nodes = self.running.metastore(3)
         for node in nodes:
             until(lambda: servers.ask(node.port, "SENTINEL SENTINELS mymaster").startswith("*2"))
         self.start_worker(PREDIS_SENTINEL, nodes)

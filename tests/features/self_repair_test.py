@@ -248,7 +248,7 @@ class StateTest(DamageCase):
 
 class DuringRepairTest(DamageCase):
     def test_the_node_serves_nobody_but_counts_for_the_majority(self):
-        self.start_filled("--client-scope", "cluster")
+        self.start_filled()
         with Client(self.first) as blocked, Client(self.first) as subscriber:
             subscriber("SUBSCRIBE news")
             until(lambda: run(self.second, "PUBLISH news 1") == 1)

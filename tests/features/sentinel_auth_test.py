@@ -60,7 +60,7 @@ class SentinelAuthTest(ServersCase):
                              "^AuthenticationError|^ExecAbortError.*NOAUTH", name)
 
     def test_lookups_need_a_user_by_default(self):
-        self.start("--defaults", "0.7")
+        self.start()
         self.assertRegex(answer(self.ports[0], "SENTINEL MASTERS"), "^AuthenticationError")
         until(lambda: self.master(password="secret").get("k") == b"v", ignoring=redis.RedisError)
 

@@ -52,7 +52,7 @@ class SmallVoterTest(unittest.TestCase):
             self.group = None
         self.servers = self.enterContext(TwoAndASmallOne())
         self.servers.group = self.group
-        *ordinary, self.small = self.servers.metastore(3, extra=["--defaults", "0.7"])
+        *ordinary, self.small = self.servers.metastore(3)
         self.leader = leader_of(ordinary)
         (self.other,) = (node for node in ordinary if node is not self.leader)
 

@@ -4,9 +4,6 @@ ReleasedSpellingsTest also passes with release 1ced316 as METASTORE, and its tes
 `new-cluster` with release 6639289, which has no other subcommands.
 """
 
-import contextlib
-import os
-import pty
 import re
 import shlex
 import subprocess
@@ -104,38 +101,21 @@ class ReleasedSpellingsTest(CommandLineTest):
             self.expect(2, f"status {line}")
 
 
-def on_terminal(*args):
-    """Returns what the program prints when its standard output is a terminal."""
-    reader, writer = pty.openpty()
-    with subprocess.Popen([servers.metastore_binary(), *args], stdout=writer) as process:
-        os.close(writer)
-        output = b""
-        # Linux reports the end of the output as an error.
-        with open(reader, "rb", buffering=0) as terminal, contextlib.suppress(OSError):
-            while chunk := terminal.read(4096):
-                output += chunk
-    assert process.returncode == 0, output
-    return output.decode().replace("\r\n", "\n")
-
-
 class HelpTest(CommandLineTest):
-    def test_a_terminal_gets_the_subcommands_and_the_common_options(self):
-        short = on_terminal("--help")
-        self.assertEqual(on_terminal("-h"), short)
+    def test_the_help_has_the_subcommands_and_the_common_options(self):
+        short = self.expect(0, "--help")
+        self.assertEqual(self.expect(0, "-h"), short)
         self.assertLessEqual(len(short.splitlines()), 55)
         self.assertLessEqual(SUBCOMMANDS, set(re.findall(r"^  (\S+)", short, re.M)))
         self.assertIn("data-dir", re.findall(HELP_OPTION, short))
         self.assertNotIn("--block-cache", short)
         self.assertIn("--help-all", short.splitlines()[-1])
-        self.assertEqual(on_terminal("--version"), self.expect(0, "--version"))
 
-    def test_a_pipe_and_help_all_get_every_option(self):
-        full = self.expect(0, "--help")
+    def test_help_all_has_every_option(self):
+        full = self.expect(0, "--help-all")
         reference = (servers.ROOT / "docs/operating/options.md").read_text()
         self.assertCountEqual(re.findall(HELP_OPTION, full),
                               re.findall(REFERENCE_OPTION, reference))
-        self.assertEqual(on_terminal("--help-all"), full)
-        self.assertEqual(self.expect(0, "--help-all"), full)
 
     def test_the_generated_files_put_tuning_after_the_rest_and_inert_options_last(self):
         for name in ("docs/operating/options.md", "conf/metastore.conf"):

@@ -5,9 +5,7 @@ from support.nodes import preload_library
 
 
 class BadSectorServers(Servers):
-    """All nodes run with tests/preload/bad_sectors.cc, and with the `variables` NAME=VALUE."""
-
-    variables = ()
+    """All nodes run with tests/preload/bad_sectors.cc."""
 
     @property
     def knob(self):
@@ -23,8 +21,7 @@ class BadSectorServers(Servers):
         return self._start(node.name, node.command, node.port, node.http_port)
 
     def _start(self, name, command, port, http_port):
-        prefix = ["env", f"LD_PRELOAD={preload_library('bad_sectors')}", f"BAD_SECTOR={self.knob}",
-                  *self.variables]
+        prefix = ["env", f"LD_PRELOAD={preload_library('bad_sectors')}", f"BAD_SECTOR={self.knob}"]
         server = super()._start(name, prefix + command, port, http_port)
         server.command = command
         return server

@@ -9,6 +9,7 @@ import sys
 
 INSIDE = "METASTORE_TEST_PRIVATE_NETWORK"
 SIOCSIFFLAGS = 0x8914
+SIOCSIFADDR = 0x8916
 IFF_UP = 1
 
 
@@ -22,6 +23,14 @@ def enter():
     if subprocess.run([*unshare, "true"], capture_output=True).returncode:
         return False
     os.execvpe("unshare", [*unshare, sys.executable, *sys.argv], {**os.environ, INSIDE: "1"})
+
+
+def add_address(address):
+    """Gives the private network a second address, which does not count as loopback."""
+    assert INSIDE in os.environ
+    with socket.socket() as control:
+        fcntl.ioctl(control, SIOCSIFADDR, struct.pack("16sH2x4s16x", b"lo:1", socket.AF_INET,
+                                                      socket.inet_aton(address)))
 
 
 def is_free(port):

@@ -150,7 +150,7 @@ class MetaStore(Deployment):
     def commands(self, host, hosts):
         shard, index = divmod(hosts.index(host), 3)
         members = hosts[3 * shard:][:3]
-        options = {"defaults": "0.8", "id": index + 1, "bind": host.address,
+        options = {"id": index + 1, "bind": host.address,
                    "cluster": ",".join(f"http://{one.address}:{PEER_PORT}" for one in members),
                    "data-dir": self.directory / host.address,
                    "redis-port": 0 if self.certificate else PORT,
