@@ -41,7 +41,7 @@ std::string Talk(int port, const std::string& bytes, in_addr source = {}) {
 }
 
 std::string Request(const std::string& line, const std::string& headers, const std::string& body) {
-  return line + " HTTP/1.1\r\nHost: h\r\n" + headers +
+  return line + " HTTP/1.1\r\nHost: localhost\r\n" + headers +
          "Content-Length: " + std::to_string(body.size()) + "\r\n\r\n" + body;
 }
 
@@ -148,22 +148,22 @@ TEST_F(OneNodeAccessTest, ProtectedModeAndLocalDebugRefuseRemoteClients) {
   Start({"--enable-debug-command", "local"});
   Client local(redis_);
   EXPECT_TRUE(local.Run({"DEBUG", "SLEEP", "0"}).ok());
-  EXPECT_THAT(Talk(redis_, "DEBUG SLEEP 0\r\n", *remote), StartsWith("-ERR DEBUG command not"));
-  EXPECT_EQ(StatusOf(http_, "GET /k", "", "", *remote), 404);
-
-  ASSERT_TRUE(local.Run({"CONFIG", "SET", "protected-mode", "yes"}).ok());
   EXPECT_THAT(Talk(redis_, "SET k v\r\n", *remote), StartsWith("-DENIED"));
   EXPECT_EQ(StatusOf(http_, "PUT /k", "", "v", *remote), 403);
   EXPECT_EQ(StatusOf(http_, "GET /k", ""), 404);
   EXPECT_EQ(Talk(redis_, "PING\r\n"), "+PONG\r\n");
 
-  ASSERT_TRUE(local.Run({"CONFIG", "SET", "requirepass", "pw"}).ok());
+  ASSERT_TRUE(local.Run({"CONFIG", "SET", "protected-mode", "no"}).ok());
+  EXPECT_THAT(Talk(redis_, "DEBUG SLEEP 0\r\n", *remote), StartsWith("-ERR DEBUG command not"));
+  EXPECT_EQ(StatusOf(http_, "GET /k", "", "", *remote), 404);
+
+  ASSERT_TRUE(local.Run({"CONFIG", "SET", "protected-mode", "yes", "requirepass", "pw"}).ok());
   EXPECT_EQ(Talk(redis_, "AUTH pw\r\n", *remote), "+OK\r\n");
   EXPECT_EQ(StatusOf(http_, "GET /k", "Authorization: Basic OnB3\r\n", "", *remote), 404);
 }
 
 TEST_F(OneNodeAccessTest, DisabledDebugCannotBeReachedOrEnabled) {
-  Start({"--enable-debug-command", "no"});
+  Start({});
   Client client(redis_);
   EXPECT_TRUE(client.Run({"CONFIG", "SET", "enable-debug-command", "yes"}).error());
   EXPECT_THAT(client.Run({"DEBUG", "DIGEST"}).text, HasSubstr("enable-debug-command"));

@@ -78,15 +78,15 @@ TEST(ConfigurationTest, DeclaredUsersHoldBeforeAQuorumAndThenOnEveryNode) {
   Cluster cluster(3);
   const std::string file = cluster.directory() + "/conf";
   WriteUsers(file, "user app on >pw ~app:* +@all (~other:* +get)\n");
-  // The first write waits for the second node to start and for an election.
+  // The first write waits for the other nodes to start and for an election.
   cluster.node(0).extra_flags = {"--config", file, "--request-timeout", "60000"};
   cluster.Start(0);
   ASSERT_TRUE(WaitFor([&] { return PortAnswers(cluster.node(0).http_port()); }));
   EXPECT_TRUE(
       Client(cluster.node(0).redis_port()).Run({"CONFIG", "GET", "*"}).text.starts_with("NOAUTH"));
   cluster.Start(1);
-  EXPECT_EQ(RunAs(cluster.node(0), "app", {"SET", "app:k", "v"}), "OK");
   cluster.Start(2);
+  EXPECT_EQ(RunAs(cluster.node(0), "app", {"SET", "app:k", "v"}), "OK");
   EXPECT_EQ(RunAs(cluster.node(2), "app", {"GET", "app:k"}), "v");
   EXPECT_NE(RunAs(cluster.node(2), "app", {"EVAL", "return redis.call('set', 'k', 'v')", "0"})
                 .find("ACL failure"),

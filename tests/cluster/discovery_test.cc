@@ -78,7 +78,7 @@ class DiscoveryTest : public testing::Test {
     return others;
   }
 
-  Cluster cluster_{3, {"--cluster-enabled", "yes"}};
+  Cluster cluster_{3, {"--cluster-enabled", "yes", "--cluster-slots", "even"}};
 };
 
 TEST_F(DiscoveryTest, EveryNodeTellsTheSame) {
@@ -187,7 +187,7 @@ TEST_F(DiscoveryTest, ANewMemberGetsItsShareAndARemovedOneLosesIt) {
   std::filesystem::create_directory(directory);
   Node fourth(4, directory);
   ASSERT_FALSE(Client(port(0)).Run({"RAFT", "ADD", "4", fourth.peer_url()}).failed());
-  fourth.extra_flags = {"--cluster-enabled", "yes", "--join"};
+  fourth.extra_flags = {"--cluster-enabled", "yes", "--cluster-slots", "even", "--join"};
   fourth.Start(cluster_.urls() + "," + fourth.peer_url());
   EXPECT_TRUE(WaitFor([&] { return SlotCount(SlotsOf(port(0)), fourth.redis_port()) == 4096; }));
   EXPECT_TRUE(WaitFor([&] { return SlotsOf(fourth.redis_port()) == SlotsOf(port(0)); }));
@@ -198,8 +198,7 @@ TEST_F(DiscoveryTest, ANewMemberGetsItsShareAndARemovedOneLosesIt) {
 }
 
 TEST(DiscoveryOptionsTest, SlotsCanAllBeTheLeadersAndAddressesOthersThanTheirOwn) {
-  Cluster cluster(3, {"--cluster-enabled", "yes", "--cluster-slots", "leader",
-                      "--cluster-announce-ip", "localhost"});
+  Cluster cluster(3, {"--cluster-enabled", "yes", "--cluster-announce-ip", "localhost"});
   cluster.StartAll();
   ASSERT_TRUE(cluster.WaitReady());
   const int leader = cluster.WaitLeader();

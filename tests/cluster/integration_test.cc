@@ -62,7 +62,7 @@ TEST(IntegrationTest, KvstoreSnapshot) {
 
 // Messages are processed: two of three are a majority, one is not, and the third catches up.
 TEST(IntegrationTest, ProcessMessages) {
-  Cluster cluster(3, {"--request-timeout", "1000"});
+  Cluster cluster(3, {"--require-all-founders", "no", "--request-timeout", "1000"});
   cluster.Start(0);
   ASSERT_TRUE(WaitFor([&] { return PortAnswers(cluster.node(0).redis_port()); }));
   Reply alone = Client(cluster.node(0).redis_port()).Run({"SET", "k", "alone"});

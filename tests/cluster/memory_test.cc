@@ -362,7 +362,7 @@ TEST_F(MemoryTest, HalfSentHttpBodiesDoNotFillTheMemory) {
   // 40 × 50 MB, the last byte of each missing.
   const std::string body(50 * kMegabyte, 'x');
   const std::string request =
-      "PUT /k HTTP/1.1\r\nHost: h\r\nContent-Length: " + std::to_string(body.size() + 1) +
+      "PUT /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: " + std::to_string(body.size() + 1) +
       "\r\n\r\n" + body;
   DeafClients clients(node.http_port(), 40);
   clients.Send(request, request.size());
@@ -383,7 +383,7 @@ TEST_F(MemoryTest, HttpBodiesThatGrowInStepDoNotFillTheMemory) {
   ASSERT_TRUE(WaitFor([&] { return PortAnswers(node.http_port()); }));
   DeafClients clients(node.http_port(), 40);
   const std::string head =
-      "PUT /k HTTP/1.1\r\nHost: h\r\nContent-Length: " + std::to_string(50 * kMegabyte) +
+      "PUT /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: " + std::to_string(50 * kMegabyte) +
       "\r\n\r\n";
   clients.Send(head, head.size());
   // The node sleeps while they send, so it finds the same number of bytes at each.
@@ -414,7 +414,7 @@ TEST_F(MemoryTest, BodiesThatDoNotFitTogetherAreAllTakenAndAStalledOneIsDropped)
   ASSERT_TRUE(cluster.WaitReady());
   Node& node = cluster.node(0);
   ASSERT_TRUE(WaitFor([&] { return PortAnswers(node.http_port()); }));
-  const std::string head = "PUT /k HTTP/1.1\r\nHost: h\r\nContent-Length: ";
+  const std::string head = "PUT /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: ";
   DeafClients stalled(node.http_port(), 1);
   const std::string half =
       head + std::to_string(300 * kMegabyte) + "\r\n\r\n" + std::string(100 * kMegabyte, 'x');
@@ -454,7 +454,7 @@ TEST_F(MemoryTest, HttpClientsThatNeverReadDoNotFillTheMemory) {
   ASSERT_TRUE(Client(node.redis_port()).Run({"SET", "big", RandomValue(&random, kMegabyte)}).ok());
   ASSERT_TRUE(WaitFor([&] { return PortAnswers(node.http_port()); }));
   DeafClients deaf(node.http_port(), 1000);
-  const std::string request = "GET /big HTTP/1.1\r\nHost: h\r\n\r\n";
+  const std::string request = "GET /big HTTP/1.1\r\nHost: localhost\r\n\r\n";
   deaf.Send(request, 100 * request.size());
   ASSERT_TRUE(WaitFor([&] { return Idle(node); }));
   ASSERT_TRUE(node.Running());

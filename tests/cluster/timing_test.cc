@@ -237,7 +237,7 @@ TEST(LateFounderTest, WritesThatTimeOutBeforeTheFirstLeaderAreAppliedInOrder) {
 }
 
 TEST(LateFounderTest, HeldWritesDoNotBypassAPasswordThatTheOthersHaveSet) {
-  Cluster cluster(3);
+  Cluster cluster(3, {"--require-all-founders", "no"});
   cluster.Start(0);
   cluster.Start(1);
   ASSERT_TRUE(cluster.WaitReady());

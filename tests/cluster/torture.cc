@@ -85,9 +85,10 @@ Torture::Torture(int members, int seconds, uint64_t seed)
     : members_(members),
       seconds_(seconds),
       random_(seed),
-      cluster_(members + 1, {"--disk-reserve", "48mb", "--log-retain", "1mb", "--log-flush", "4mb",
-                             "--request-timeout", "3000", "--repairs-per-day", "1000",
-                             "--scrub-rate", "0", "--io-threads", TortureIoThreads(seed)}),
+      cluster_(members + 1,
+               {"--disk-reserve", "48mb", "--log-retain", "1mb", "--log-flush", "4mb",
+                "--request-timeout", "3000", "--repairs-per-day", "1000", "--scrub-rate", "0",
+                "--enable-debug-command", "yes", "--io-threads", TortureIoThreads(seed)}),
       proxy_(&cluster_),
       spare_(members),
       up_(static_cast<size_t>(members) + 1) {}
