@@ -400,7 +400,6 @@ constexpr CommandSpec kTable[] = {
         .Sends(StandbyForm::kUnchanged),
     KeyRow("exists key...", -2, kReadonly | kFast, Exists, {kAll, KeyAccess::kRO, 0}, "1.0.0",
            kPerKey, "Counts how many of the given keys exist.")
-        .With(Trait::kInternalToHttp)
         .Tips("request_policy:multi_shard response_policy:agg_sum"),
     KeyRow("touch key...", -2, kReadonly | kFast, Touch, {kAll, KeyAccess::kRO, 0}, "3.2.1",
            kPerKey, "Marks keys as used, and returns how many exist.")

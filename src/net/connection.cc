@@ -456,7 +456,8 @@ size_t Connection::Parse(std::string_view bytes) {
       Stall();
       return done;
     }
-    parser_.set_authenticated(session_->login.authenticated || session_->login.is_shard);
+    parser_.set_authenticated(session_->login.authenticated || session_->login.is_shard ||
+                              server::MayNeedNoLogin(loop_->server(), *session_));
     size_t consumed = 0;
     switch (parser_.Next(bytes.substr(done), &consumed, &args)) {
       case resp::Parser::Result::kNeedMore:

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/parse.h"
 #include "base/text/encodings.h"
+#include "base/text/url.h"
 #include "config/config.h"
 #include "net/http_key.h"
 #include "server/dispatch/local_access.h"
@@ -16,9 +17,6 @@
 
 namespace metastore::net {
 namespace {
-
-constexpr std::string_view kForeignOriginError =
-    "a foreign Origin may not change state; add it to http-allowed-origins";
 
 bool IsListed(const std::vector<std::string>& list, std::string_view name) {
   return std::any_of(list.begin(), list.end(), [name](const std::string& entry) {
@@ -33,27 +31,33 @@ bool IsAllowedHost(const std::vector<std::string>& allowed, std::string_view hos
          IsListed(allowed, host.substr(0, colon));
 }
 
-// A page's GET to its own origin has no Origin, but every browser sends the other two.
-bool IsFromBrowser(const HttpRequest& request) {
-  return request.origin ||
-         (request.accept_language && request.user_agent.value_or("").starts_with("Mozilla/"));
-}
-
-// DNS rebinding needs a name that somebody else controls, so every IP address is safe.
-bool IsOwnHost(const server::Settings& settings, const std::string& host) {
-  const std::string name = host.substr(0, host.find(':'));
-  if (host.starts_with('[') || name.find_first_not_of("0123456789.") == std::string::npos)
-    return true;
+// DNS rebinding needs a name that somebody else controls, so every IP address is safe. A browser
+// always names a host.
+bool IsOwnHost(const server::Settings& settings, std::string_view authority) {
+  const Url url(authority);
+  if (url.authority != authority || url.credentials || (url.port && url.PortNumber() == 0))
+    return false;
+  const std::string_view name = url.host;
+  const bool is_ipv6 = name.starts_with('[') && name.ends_with(']');
+  if (is_ipv6 || name.find_first_not_of("0123456789.") == name.npos) return true;
+  const auto is = [name](std::string_view own) { return EqualsIgnoreCase(Url(own).host, name); };
+  if (is("localhost") || name.ends_with(".localhost")) return true;
   char machine[256] = {};
   ::gethostname(machine, sizeof machine - 1);
-  std::vector<std::string> own = settings.cluster;
-  own.push_back(settings.peer_url);
-  for (std::string& url : own) {
-    if (const size_t at = url.find("://"); at != std::string::npos) url.erase(0, at + 3);
-    url.resize(std::min(url.find_first_of(":/"), url.size()));
+  return is(machine) || is(settings.peer_url) || is(settings.cluster_announce_ip) ||
+         std::ranges::any_of(settings.cluster, is);
+}
+
+// Empty if a client may be served without a password or a certificate.
+std::string_view WhySecretIsNeeded(const server::Settings& settings, const HttpRequest& request,
+                                   const HttpTarget& target) {
+  if (settings.http_allowed_hosts.empty() &&
+      !(IsOwnHost(settings, request.host.value_or("")) && IsOwnHost(settings, target.authority))) {
+    return "this Host is not the node's own; add it to http-allowed-hosts, or set a password";
   }
-  own.insert(own.end(), {"localhost", machine, settings.cluster_announce_ip});
-  return name.ends_with(".localhost") || IsListed(own, name);
+  if (!settings.HasOnlyUnixSocket() || settings.unixsocket.empty()) return "";
+  return "the Unix socket's permissions do not protect HTTP; set a password and send it, or set "
+         "tls-http yes and connect with a client certificate";
 }
 
 // HTTP/1.0 does not require the header, and an absolute target takes its place.
@@ -67,8 +71,8 @@ bool IsSameOrigin(std::string_view origin, const std::string& host, bool uses_tl
          (!uses_tls && EqualsIgnoreCase(origin, "http://" + host));
 }
 
-HttpAccess Refuse(int status, std::string_view why) {
-  HttpAccess access;
+HttpAccess Refuse(int status, std::string_view why, HttpAccess access = {}) {
+  access.user = nullptr;
   access.refusal = HttpResponse::Text(status, why);
   return access;
 }
@@ -114,8 +118,6 @@ HttpAccess Authenticate(const server::Users& users, const server::Limits& limits
 
 }  // namespace
 
-HttpResponse ForeignOriginRefusal() { return HttpResponse::Text(403, kForeignOriginError); }
-
 HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpRequest& request) {
   const auto settings = server.config().settings();
   const HttpTarget target = RoutedTarget(request.method, request.target);
@@ -124,9 +126,14 @@ HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpR
   if (peer.lacks_certificate) {
     return Refuse(403, "this route requires a client certificate; see tls-auth-clients");
   }
-  // Load balancers are often configured with a bare request line for their health checks.
-  if (LacksHost(request, target) && target.route() != kHealthRoute &&
-      !IsListed(settings->http_allowed_hosts, "*")) {
+  if (settings->RequiresCertificates() && !peer.has_certificate) {
+    return Refuse(403,
+                  "the Redis port requires a client certificate, so this route does too; "
+                  "set tls-http yes, and connect with a certificate");
+  }
+  // Load balancers check it under any name, and often with a bare request line.
+  const bool is_health = target.route() == kHealthRoute;
+  if (LacksHost(request, target) && !is_health && !IsListed(settings->http_allowed_hosts, "*")) {
     return Refuse(400, "an HTTP/1.1 request needs a Host header; send one, or use HTTP/1.0");
   }
   const std::string host =
@@ -134,11 +141,22 @@ HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpR
   if (!IsAllowedHost(settings->http_allowed_hosts, host)) {
     return Refuse(403, "this Host is not allowed; add it to http-allowed-hosts");
   }
-  if (settings->http_own_hosts_only && settings->http_allowed_hosts.empty() &&
-      IsFromBrowser(request) && server.users()->AreOpen(server.limits()) &&
-      !IsOwnHost(*settings, host)) {
-    return Refuse(
-        403, "this Host is not the node's own; add it to http-allowed-hosts, or set a password");
+  const auto users = server.users();
+  const server::Limits limits = server.limits();
+  const std::vector<std::string> no_names;
+  HttpAccess access = Authenticate(
+      *users, limits, settings->tls_auth_clients_user == "off" ? no_names : peer.certified_names,
+      request.authorization.value_or(""), target.is_commands());
+  // Anyone can name a user who has `nopass`, with any password.
+  const bool needs_password =
+      access.user == nullptr ? !users->AreOpen(limits) : users->NeedsPassword(*access.user, limits);
+  const bool is_certified =
+      access.is_certified || (peer.has_certificate && settings->tls_auth_clients == "yes");
+  if (!is_health && !needs_password && !is_certified) {
+    if (const std::string_view why = WhySecretIsNeeded(*settings, request, target); !why.empty()) {
+      access.names_unknown_user |= !access.is_anonymous;
+      return Refuse(403, why, std::move(access));
+    }
   }
   const bool foreign = !request.is_read() && request.origin &&
                        !IsSameOrigin(*request.origin, host, peer.uses_tls) &&
@@ -147,18 +165,16 @@ HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpR
   // They therefore come from a program, or through a proxy that has granted it.
   const bool preflighted = request.method == "PUT" || request.method == "DELETE";
   if (foreign && !(preflighted && target.is_key() && settings->http_allowed_origins.empty())) {
-    return Refuse(403, kForeignOriginError);
+    return Refuse(403, "a foreign Origin may not change state; add it to http-allowed-origins");
   }
   if (!peer.is_local && server::RefusesRemoteClients(server)) {
     return Refuse(403, server::kProtectedModeError);
   }
-  if (target.route() == kHealthRoute) return {};
-  const std::vector<std::string> no_names;
-  HttpAccess access =
-      Authenticate(*server.users(), server.limits(),
-                   settings->tls_auth_clients_user == "off" ? no_names : peer.certified_names,
-                   request.authorization.value_or(""), target.is_commands());
-  access.has_foreign_origin = foreign;
+  if (is_health) return {};
+  // With requirepass, a browser needs the 401 to ask for it.
+  if (access.refusal && users->are_own() && (!access.is_anonymous || limits.requirepass.empty())) {
+    access.refusal = HttpResponse::Of(server::kLacksUsers);
+  }
   return access;
 }
 

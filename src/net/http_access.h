@@ -19,6 +19,7 @@ struct HttpPeer {
   bool lacks_certificate = false;  // although tls-auth-clients requires one
   std::string address = {};
   std::vector<std::string> certified_names = {};
+  bool has_certificate = false;
 };
 
 struct HttpAccess {
@@ -31,16 +32,11 @@ struct HttpAccess {
   bool is_certified = false;  // the client's certificate has logged it in
   std::string claimed_user;   // of the credentials, right or wrong
   std::string password;
-  bool names_unknown_user = false;  // by a certificate or a token, so it may run as `default`
-  // Such a request may write a key, but not change the membership.
-  bool has_foreign_origin = false;
+  bool names_unknown_user = false;  // although the response may be other than 401
 };
 
-HttpResponse ForeignOriginRefusal();
-
-// Checks the certificate, Host, Origin, protected mode and credentials against the users that
-// this node has applied. A request without credentials runs as its certificate's user, or as
-// `default`.
+// Checks the guards of the Redis ports, the Host, the Origin, and the credentials against
+// Server::users. A request without credentials runs as its certificate's user, or as `default`.
 HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpRequest& request);
 
 // For a refusal that is sent. Access may be checked several times before that.

@@ -45,13 +45,6 @@ std::optional<BodyRule> RuleWithoutPermission(IoLoop* loop, const HttpPeer& peer
       }};
 }
 
-bool MayNameMember(const HttpTarget& target) {
-  if (!target.is_key()) return target.route().starts_with(kMembersPrefix);
-  std::string key;
-  uint64_t id = 0;
-  return KeyOfTarget(target.path, &key) && ParseMemberId(key, &id);
-}
-
 }  // namespace
 
 BodyRule RuleForBody(IoLoop* loop, HttpServer* http, const HttpPeer& peer,
@@ -61,7 +54,7 @@ BodyRule RuleForBody(IoLoop* loop, HttpServer* http, const HttpPeer& peer,
   if (auto rule = http->RuleOfExtensions(target)) return std::move(*rule);
   if (request.method == "POST") {
     // Only a change of members has a body here, which is a URL.
-    if (!MayNameMember(target)) return {};
+    if (!target.route().starts_with(kMembersPrefix)) return {};
     return {kMaxHttpHeaderBytes, [user = access.user](uint64_t) {
               return CheckPermission(*user, {"raft", "add"})
                   .value_or(HttpResponse::Text(

@@ -86,6 +86,7 @@ void HttpConnection::ShakeHands() {
   if (result == TlsStream::Handshake::kDone) {
     state_ = State::kReceiving;
     peer_.lacks_certificate = tls_->LacksRequiredCertificate();
+    peer_.has_certificate = tls_->HasCertificate();
     peer_.certified_names = loop_->CertifiedNames(*tls_);
     progress_ms_ = http_->NowMs();
   }
@@ -201,11 +202,14 @@ size_t HttpConnection::Parse(std::string_view bytes) {
 
 void HttpConnection::Admit() {
   const bool is_status = SplitTarget(request().target).is_status();
-  const bool users_may_change = !is_status && loop_->dispatcher().AwaitsUsers();
+  const bool awaits_users = loop_->dispatcher().AwaitsUsers();
   HttpAccess access = CheckAccess(loop_->server(), peer_, request());
   const bool catches_up = access.login_failed() && loop_->dispatcher().AwaitsCatchUp(&catch_up);
   if (access.login_failed()) access = CheckAccess(loop_->server(), peer_, request());
   if (access.refusal || catches_up) {
+    // The status routes answer without a quorum, unless the node has no users to judge by.
+    const bool users_may_change =
+        awaits_users && (!is_status || (access.refusal && access.refusal->status == 503));
     if (!catches_up && (!users_may_change || peer_.lacks_certificate)) {
       AuditRefusal(loop_->server(), peer_, access);
       return Refuse(std::move(*access.refusal));

@@ -33,21 +33,10 @@ constexpr std::string_view kMoved = "-MOVED ";
 constexpr std::string_view kWrongType = "-WRONGTYPE";
 constexpr std::string_view kConditionFailed = "the key does not satisfy If-Match or If-None-Match";
 
-bool IsMember(const replica::ReplicaInfo& info, uint64_t id) {
-  return info.id == id ||
-         std::any_of(info.peers.begin(), info.peers.end(),
-                     [id](const replica::PeerInfo& peer) { return peer.id == id; });
-}
-
 // For other clients, "/" is an empty key and an error.
 bool IsBrowserAtRoot(const HttpRequest& request, const HttpTarget& target) {
   return target.path == "/" && request.is_read() && request.accept &&
          request.accept->find("text/html") != std::string::npos;
-}
-
-HttpResponse Ambiguous(const std::string& number) {
-  return HttpResponse::Text(409, number + " names both a member and a key; use DELETE /-/members/" +
-                                     number + " or DELETE /-/keys/" + number);
 }
 
 std::string_view WithoutQuotes(std::string_view text) {
@@ -126,9 +115,7 @@ void HttpExchange::Route() {
     route_ = http_->NewRoute(target, this);
     return route_ != nullptr ? EnterRoute() : Finish(404);
   }
-  const bool may_name_member =
-      caller_->forwarding() == nullptr && loop_->server().config().settings()->http_members_at_root;
-  RouteKey(target.path, may_name_member);
+  RouteKey(target.path);
 }
 
 // Probes, watches and the reads that decide a write are always linearizable.
@@ -183,14 +170,6 @@ void HttpExchange::RouteStatus(std::string_view route) {
   Run(Step::kProbe, {"WATCH", kHealthRoute});
 }
 
-void HttpExchange::RouteMember(std::string_view id) {
-  if (!ParseMemberId(id, &member_)) return Finish(400, "a member id must be a number");
-  if (request_.method != "POST" && request_.method != "DELETE") {
-    return Finish(HttpResponse::MethodNotAllowed("POST, DELETE"));
-  }
-  ChangeMembership();
-}
-
 void HttpExchange::RouteKeysApi(std::string_view path, std::string_view query) {
   const bool has_key = path.size() > 1;
   if (!has_key && !request_.is_read() && request_.method != "DELETE") {
@@ -201,7 +180,7 @@ void HttpExchange::RouteKeysApi(std::string_view path, std::string_view query) {
   if (!parsed.ok()) return Finish(400, parsed.status().message());
   query_ = std::move(*parsed);
   if (query_->ttl_ms != 0) ttl_ms_ = std::to_string(query_->ttl_ms);
-  if (has_key) return RouteKey(path, /*may_name_member=*/false);
+  if (has_key) return RouteKey(path);
   if (!request_.is_read()) return DeletePrefix();
   if (query_->watch) return RouteWatch();
   if (!Require({"scan", "0"})) return;
@@ -272,14 +251,14 @@ void HttpExchange::RouteWatch() {
                                  watch_.key);
 }
 
-void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {
+void HttpExchange::RouteKey(std::string_view path) {
   const bool valid = KeyOfTarget(path, &key_);
-  const bool is_number = may_name_member && valid && ParseMemberId(key_, &member_);
-  const bool is_delete = request_.method == "DELETE";
-  if (is_number && request_.method == "POST") return ChangeMembership();
-  if (!request_.is_read() && !is_put() && !is_delete) {
-    return Finish(HttpResponse::MethodNotAllowed(is_number ? "GET, HEAD, PUT, DELETE, POST"
-                                                           : "GET, HEAD, PUT, DELETE"));
+  if (!request_.is_read() && !is_put() && request_.method != "DELETE") {
+    uint64_t member = 0;
+    return Finish(HttpResponse::MethodNotAllowed(
+        "GET, HEAD, PUT, DELETE", ParseMemberId(key_, &member)
+                                      ? "this path is a key; members change under /-/members/ID"
+                                      : ""));
   }
   if (!valid) return Finish(400, "malformed percent-encoding or path");
   if (key_.empty()) {
@@ -294,9 +273,7 @@ void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {
     return Finish(400, "If-Match and If-None-Match take * or entity tags in double quotes");
   }
   if (query_ && query_->watch) return RouteWatch();
-  const bool names_member =
-      is_delete && is_number && IsMember(loop_->server().replica().Info(), member_);
-  if (!names_member && !HasSlot(KeySlot(key_))) return LeaveShard(KeySlot(key_));
+  if (!HasSlot(KeySlot(key_))) return LeaveShard(KeySlot(key_));
   if (request_.is_read()) {
     if (query_) {
       // Without a stamp, the value is read again together with the headers.
@@ -305,31 +282,21 @@ void HttpExchange::RouteKey(std::string_view path, bool may_name_member) {
     }
     return Run(Step::kGet, {"GET", key_});
   }
-  if (!TakeToken()) return;
-  if (names_member) {
-    CheckAmbiguity();
-  } else {
-    BeginWrite();
-  }
+  if (TakeToken()) BeginWrite();
 }
 
-void HttpExchange::CheckAmbiguity() {
-  // A user who may do neither must not learn whether the key exists.
-  const bool may_delete_key = !CheckPermission(*access_.user, {"del", key_});
-  if (!may_delete_key && !Require({"raft", "remove", key_})) return;
-  // Members belong to this shard and keys to any, so the plain form is not safe with shards.
-  if (request_.is_conditional() || http_->IsSplit()) return Finish(Ambiguous(key_));
-  Run(Step::kCheckAmbiguity, {"EXISTS", key_});
-}
-
-void HttpExchange::ChangeMembership() {
+void HttpExchange::RouteMember(std::string_view id) {
+  uint64_t member = 0;
+  if (!ParseMemberId(id, &member)) return Finish(400, "a member id must be a number");
   const bool adds = request_.method == "POST";
-  if (access_.has_foreign_origin) return Finish(ForeignOriginRefusal());
+  if (!adds && request_.method != "DELETE") {
+    return Finish(HttpResponse::MethodNotAllowed("POST, DELETE"));
+  }
   if (!users_were_known_) {
     return Finish(503,
                   replica::WithActualCause(resp::kUsersUnknown, loop_->server().replica()).Line());
   }
-  if (!Require({"raft", adds ? "add" : "remove", std::to_string(member_)})) return;
+  if (!Require({"raft", adds ? "add" : "remove", std::to_string(member)})) return;
   if (request_.is_conditional())
     return Finish(400, "If-Match and If-None-Match apply only to keys");
   if (request_.idempotency_key) return Finish(400, "Idempotency-Key applies only to keys");
@@ -337,13 +304,13 @@ void HttpExchange::ChangeMembership() {
   if (adds) {
     const std::string_view url = caller_->body();
     change.add.push_back(
-        {member_, std::string(url.substr(0, url.find_last_not_of("\r\n") + 1)), false});
+        {member, std::string(url.substr(0, url.find_last_not_of("\r\n") + 1)), false});
   } else {
-    change.remove.push_back(member_);
+    change.remove.push_back(member);
   }
   loop_->server().audit().Write(
       "HTTP member", {access_.user->name(), caller_->peer().address},
-      fmt::format("asked over HTTP to {} node {}", adds ? "add" : "remove", member_));
+      fmt::format("asked over HTTP to {} node {}", adds ? "add" : "remove", member));
   step_ = Step::kChangeMembership;
   auto answer = [loop = loop_, id = caller_->id()](const replica::ChangeResult& result) {
     loop->Post([loop, id, status = result.status] {
@@ -463,8 +430,6 @@ void HttpExchange::Handle(std::string reply) {
   if (has_other_type && query_) return OnValueWithHeaders(std::move(reply));
   if (failed && (!has_other_type || request_.is_read())) return FinishWithError(reply);
   switch (step_) {
-    case Step::kCheckAmbiguity:
-      return reply == kZeroReply ? ChangeMembership() : Finish(Ambiguous(key_));
     case Step::kList:
       return List();
     case Step::kDeletePrefix:

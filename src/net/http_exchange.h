@@ -85,7 +85,6 @@ class HttpExchange {
   enum class Step : uint8_t {
     kRoute,
     kProbe,
-    kCheckAmbiguity,
     kChangeMembership,
     kList,
     kDeletePrefix,
@@ -108,12 +107,10 @@ class HttpExchange {
   void RouteKeysApi(std::string_view path, std::string_view query);
   void RouteWatch();
   void EnterRoute();
-  void RouteKey(std::string_view path, bool may_name_member);
+  void RouteKey(std::string_view path);
   void DeletePrefix();
   // False: the response is a 400.
   bool TakeToken();
-  void CheckAmbiguity();
-  void ChangeMembership();
   void BeginWrite();
 
   void Run(Step step, std::initializer_list<std::string_view> command);
@@ -169,7 +166,6 @@ class HttpExchange {
   KeyStamp stamp_before_get_;
   WatchRequest watch_;
   std::optional<HttpResponse> failed_condition_;  // unless the token has been used
-  uint64_t member_ = 0;
   Step step_ = Step::kRoute;
   std::vector<std::string_view> command_;  // until the Dispatcher has taken it
   std::unique_ptr<server::Session> session_;

@@ -31,7 +31,6 @@ struct HttpTarget {
   bool is_commands() const {
     return route() == kCommandsRoute || route().starts_with("/-/commands/");
   }
-  // DELETE /<number> may still turn out to name a member.
   bool is_key() const { return is_keys_api() || !route().starts_with("/-/"); }
   // Open to every client, so their responses reveal nothing but the verdict.
   bool is_probe() const {

@@ -16,7 +16,6 @@ struct KnownField {
 
 constexpr KnownField kKnownFields[] = {
     {"accept", &HttpRequest::accept, true},
-    {"accept-language", &HttpRequest::accept_language, true},
     {"authorization", &HttpRequest::authorization, false},
     {"connection", &HttpRequest::connection, true},
     {"content-length", &HttpRequest::content_length, false},
@@ -30,7 +29,6 @@ constexpr KnownField kKnownFields[] = {
     {"origin", &HttpRequest::origin, false},
     {"transfer-encoding", &HttpRequest::transfer_encoding, true},
     {"upstash-encoding", &HttpRequest::upstash_encoding, true},
-    {"user-agent", &HttpRequest::user_agent, true},
 };
 
 constexpr std::string_view kMethods[] = {"GET",     "PUT",   "HEAD",  "DELETE", "POST",

@@ -32,7 +32,6 @@ struct HttpRequest {
   bool keep_alive = false;
   bool has_body = false;
   Field accept;
-  Field accept_language;
   Field authorization;
   Field connection;
   Field content_length;
@@ -46,7 +45,6 @@ struct HttpRequest {
   Field origin;
   Field transfer_encoding;
   Field upstash_encoding;
-  Field user_agent;
 };
 
 // Parses one request.

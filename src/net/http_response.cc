@@ -103,8 +103,8 @@ HttpResponse HttpResponse::OfMembershipChange(const Status& result) {
   }
 }
 
-HttpResponse HttpResponse::MethodNotAllowed(std::string_view allowed) {
-  HttpResponse response = Text(405);
+HttpResponse HttpResponse::MethodNotAllowed(std::string_view allowed, std::string_view why) {
+  HttpResponse response = Text(405, why);
   response.AddHeader("Allow", allowed);
   return response;
 }

@@ -22,7 +22,7 @@ struct HttpResponse {
   static HttpResponse OfCommandError(std::string_view line);
   static HttpResponse Of(const resp::Refusal& refusal);
   static HttpResponse OfMembershipChange(const Status& result);
-  static HttpResponse MethodNotAllowed(std::string_view allowed);
+  static HttpResponse MethodNotAllowed(std::string_view allowed, std::string_view why = "");
 
   // Replaces the text of an error by {"error": code, "message": text}, or {"error": text}.
   void ConvertErrorToJson(bool with_code = true);

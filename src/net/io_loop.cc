@@ -640,6 +640,12 @@ Status IoLoops::Open(const char* flag, int port, int* bound, std::vector<int>* s
 }
 
 Status IoLoops::Start() {
+  if (options_.redis_port < 0 && options_.tls_port < 0 && !options_.unix_socket.empty() &&
+      (options_.sentinel_port >= 0 || options_.balancer_port >= 0)) {
+    return Status::InvalidArgument(
+        "sentinel-port and balancer-port would bypass the permissions of unixsocket; remove them, "
+        "or set redis-port or tls-port");
+  }
   std::vector<int> redis_sockets, tls_sockets, sentinel_sockets, balancer_sockets, http_sockets;
   int bound = 0;
   Status opened = Open("--redis-port", options_.redis_port, &redis_port_, &redis_sockets);

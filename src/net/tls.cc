@@ -179,9 +179,7 @@ std::vector<std::string> TlsStream::CertifiedNames(std::string_view field) const
   return names;
 }
 
-bool TlsStream::LacksRequiredCertificate() const {
-  return requires_certificate_ && SSL_get0_peer_certificate(ssl_.get()) == nullptr;
-}
+bool TlsStream::HasCertificate() const { return SSL_get0_peer_certificate(ssl_.get()) != nullptr; }
 
 ssize_t TlsStream::Receive(char* to, size_t room) {
   CHECK_GE(room, kLeastRoom);

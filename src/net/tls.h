@@ -59,7 +59,8 @@ class TlsStream {
   bool begun() const { return begun_; }
 
   // After the handshake of a stream from AcceptHttpClient.
-  bool LacksRequiredCertificate() const;
+  bool HasCertificate() const;
+  bool LacksRequiredCertificate() const { return requires_certificate_ && !HasCertificate(); }
 
   // After the handshake: the values of this field of a verified certificate, as
   // tls-auth-clients-user names it.

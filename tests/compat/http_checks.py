@@ -70,7 +70,7 @@ def methods(server):
                          f"http://{HOST}:{server.http_port}/http:m"]).decode().lower()
         contains(out.splitlines()[0], " 405", method)
         contains(out, "\nallow: ", method)
-    equal(curl(server, "/http:m", "-XPOST", "-d", "x")[0], 405, "POST on what is no number")
+    equal(curl(server, "/http:m", "-XPOST", "-d", "x")[0], 405, "POST on a key")
     head = output_of(["curl", "-sS", "-I", "-m", "30", f"http://{HOST}:{server.http_port}/-/health"]).decode()
     contains(head.splitlines()[0], " 200", "HEAD /-/health")
     urls = [f"http://{HOST}:{server.http_port}/-/health"] * 3

@@ -185,11 +185,11 @@ class FormatTest(CommandsCase):
 
 
 class AccessTest(CommandsCase):
-    def test_it_is_off_unless_it_is_turned_on(self):
+    def test_it_is_on_unless_it_is_turned_off(self):
         (node,) = self.servers.metastore()
-        self.assert_refused(post(node, ["PING"]), 404, "http-commands yes")
-        connect(node).config_set("http-commands", "yes")
         self.assertEqual(post(node, ["PING"]), one("PONG"))
+        connect(node).config_set("http-commands", "no")
+        self.assert_refused(post(node, ["PING"]), 404, "http-commands yes")
 
     def test_other_sites_and_hosts_are_refused(self):
         self.start("--http-allowed-hosts", HOST)

@@ -31,7 +31,7 @@ class HeadersTest(unittest.TestCase):
         self.assertEqual(servers.ask(self.node.port, "GET k"), "old")
 
     def test_requests_that_need_no_host(self):
-        for line in ("GET /k HTTP/1.0", "GET http://a/k HTTP/1.1", "GET /-/health HTTP/1.1",
+        for line in ("GET /k HTTP/1.0", "GET http://localhost/k HTTP/1.1", "GET /-/health HTTP/1.1",
                      "GET /-/live HTTP/1.1", "GET /-/ready HTTP/1.1"):
             self.assertEqual(self.send(line).status, 200, line)
         servers.ask(self.node.port, "CONFIG SET http-allowed-hosts *")
@@ -45,7 +45,7 @@ class HeadersTest(unittest.TestCase):
                 ("GET /-/keys", "A: b", 200), ("GET /-/keys?watch", "A: b", 200),
                 ("GET /-/health", "A: b", 200), ("GET /-/status", "A: b", 200),
                 ("DELETE /k", "A: b", 204)):
-            response = self.send(request + " HTTP/1.1", "Host: a", header)
+            response = self.send(request + " HTTP/1.1", "Host: localhost", header)
             self.assertEqual((response.status, response.headers.get_all("Cache-Control")),
                              (status, ["no-store"]), request)
 

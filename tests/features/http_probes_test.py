@@ -83,9 +83,10 @@ class ConnectionLimitTest(ServersCase):
 
     def test_the_longest_silent_connection_is_closed_and_requests_stay(self):
         run(self.node, "CONFIG", "SET", "change-stream", "changes")
-        watcher = self.connection(b"GET /-/keys?watch HTTP/1.1\r\nHost: a\r\n\r\n")
+        watcher = self.connection(b"GET /-/keys?watch HTTP/1.1\r\nHost: localhost\r\n\r\n")
         self.assertIn(b" 200 ", watcher.recv(4096))
-        upload = self.connection(b"PUT /k HTTP/1.1\r\nHost: a\r\nContent-Length: 2\r\n\r\nx")
+        upload = self.connection(
+            b"PUT /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2\r\n\r\nx")
         first = self.connection(b"")
         run(self.node, "DEBUG", "SLEEP", "0.02")
         others = [self.connection(b"GET /k HT" if n % 2 else b"") for n in range(LIMIT - 2)]

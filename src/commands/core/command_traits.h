@@ -23,6 +23,7 @@ enum class Trait : uint8_t {
 
   // Permissions.
   kNeedsUsers,      // on a node that has just started, waits until the users are known
+  kProbes,          // needs no login on a node that does not know the cluster's users yet
   kDebugs,          // needs enable-debug-command; scripts get only its fixed replies
   kReachesData,     // reveals or changes data although its handler is local
   kMovesLeader,     // acts on the cluster although its handler is local

@@ -45,6 +45,7 @@ Status Authenticate(LocalContext& ctx, std::string_view command, std::string_vie
     if (may_look_up) return Status::Ok();
     server.RecordRefusal(ctx.session(), "auth", ctx.in_transaction() ? "multi" : "toplevel",
                          std::string(command), name);
+    if (server.LacksUsers()) return kLacksUsers.ToStatus();
     return Error("WRONGPASS invalid username-password pair or user is disabled.");
   }
   LogIn(&ctx.server(), &ctx.session(), std::move(user));
@@ -112,6 +113,7 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   }
   if (!session.login.authenticated && !ctx.server().users()->AreOpen(ctx.server().limits()) &&
       !MayLookUp(ctx.server(), session)) {
+    if (ctx.server().LacksUsers()) return kLacksUsers.ToStatus();
     return Error(
         "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO "
         "<proto> AUTH <user> <pass> option can be used to authenticate the client and select the "
@@ -504,13 +506,15 @@ constexpr CommandSpec kClientSubcommands[] = {
               "Sets or returns whether this connection reads the node's own, possibly stale state.")
         .Since(engine::kBoundedWork),
     LocalSpec("getname", 2, kOwn, kAclConnection, ClientGetName, kGroup, "2.6.9", "O(1)",
-              "Returns the name that CLIENT SETNAME assigned, or null.").With(Trait::kLookup),
+              "Returns the name that CLIENT SETNAME assigned, or null.")
+        .With(Trait::kLookup),
     LocalSpec(
         "getredir", 2, kOwn, kAclConnection, ClientGetRedir, kGroup, "6.0.0", "O(1)",
         "Returns the ID of the client that receives this connection's invalidation messages."),
     HelpSpec(kGroup, "5.0.0", kAclConnection),
     LocalSpec("id", 2, kOwn, kAclConnection, ClientId, kGroup, "5.0.0", "O(1)",
-              "Returns this connection's numeric ID.").With(Trait::kLookup),
+              "Returns this connection's numeric ID.")
+        .With(Trait::kLookup),
     LocalSpec("import-source enabled(ON|OFF)", 3, kOwn, kAclConnection, ClientImportSource, kGroup,
               "8.1.0", "O(1)", "Accepts only OFF; use REPLICAOF to follow another server.")
         .Since(engine::kCurrentRedis),
@@ -559,10 +563,12 @@ constexpr CommandSpec kClientSubcommands[] = {
               "O(1)", "Turns replies to this connection on or off, or skips the next one."),
     LocalSpec("setinfo attr(LIB-NAME libname|LIB-VER libver)", 4, kOwn, kAclConnection,
               ClientSetInfo, kGroup, "7.2.0", "O(1)",
-              "Records the name or version of the client library.").With(Trait::kLookup)
+              "Records the name or version of the client library.")
+        .With(Trait::kLookup)
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     LocalSpec("setname connection-name", 3, kOwn, kAclConnection, ClientSetName, kGroup, "2.6.9",
-              "O(1)", "Labels this connection with a name that CLIENT LIST shows.").With(Trait::kLookup)
+              "O(1)", "Labels this connection with a name that CLIENT LIST shows.")
+        .With(Trait::kLookup)
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     LocalSpec("tracking status(ON|OFF) [REDIRECT client-id] [PREFIX prefix]... [BCAST] [OPTIN] "
               "[OPTOUT] [NOLOOP]",
@@ -584,6 +590,7 @@ constexpr CommandSpec kTable[] = {
     LocalSpec("ping [message]", -1, kFast, kAclConnection, Ping, kGroup, "1.0.0", "O(1)",
               "Replies with PONG, or with its argument.")
         .With(Trait::kRepeatable, Trait::kWhileSubscribed, Trait::kSkippedInImport, Trait::kLookup)
+        .With(Trait::kProbes)
         .InScripts(ScriptEcho)
         .Tips("request_policy:all_shards response_policy:all_succeeded"),
     LocalSpec("echo message", 2, kAnyTime | kFast, kAclConnection, Echo, kGroup, "1.0.0", "O(1)",

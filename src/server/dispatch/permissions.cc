@@ -66,8 +66,8 @@ bool NeedsUsers(const Command& command, Args args) {
   return command.spec->Has(commands::Trait::kNeedsUsers) || SetsPropagatedOption(command, args);
 }
 
-// HTTP builds conditions, health checks and the check of DELETE /<member> from these commands.
-// The clients of those routes need permissions only for GET, SET and DEL.
+// HTTP builds conditions and health checks from these commands. The clients of those routes need
+// permissions only for GET, SET and DEL.
 bool IsInternalToHttp(const Session& session, const Command& command) {
   return session.kind() == SessionKind::kHttp && !session.login.chooses_commands &&
          command.spec->Has(commands::Trait::kInternalToHttp);
@@ -81,6 +81,11 @@ bool ReachesLeader(const replica::ReplicaInfo& info) {
 }
 
 Status NotAuthenticated() { return errors::Custom("NOAUTH Authentication required."); }
+
+Status RefuseInProtectedMode(Session* session) {
+  session->close_after_reply = true;
+  return errors::Custom(kProtectedModeError);
+}
 
 // A client whose certificate names no user stays `default`, and may use AUTH.
 void LogInByCertificate(Server* server, Session* session, const Users& users, bool knows_users) {
@@ -115,6 +120,11 @@ void LogOut(Server* server, Session* session) {
   session->login.logged_in_early = false;
   session->login.may_look_up = false;
   session->login.authenticated = server->users()->AreOpen(server->limits());
+}
+
+bool MayNeedNoLogin(Server& server, const Session& session) {
+  return session.login.came_early && server.limits().requirepass.empty() &&
+         (server.LacksUsers() || server.users()->AreOpen(server.limits()));
 }
 
 bool MayRun(const commands::User& user, const Command& command, Args args) {
@@ -210,6 +220,7 @@ void Permissions::OnUsersKnown() {
   DeclaredSettings* settings = server_->declared_settings;
   if (settings != nullptr && !settings->Store(&server_->replica(), server_->clock().BootNs()))
     return;
+  server_->trusts_users_from = 0;
   const Users& users = Current();
   server_->held_writes.Release(&server_->replica(),
                                users.AreOpen(Limits()) && users.Default()->MayDoEverything());
@@ -255,10 +266,7 @@ bool Permissions::TakeUser(Session* session) {
 Status Permissions::Check(Session* session, const Command& command, Args args) {
   // It carries its own proof, which does not depend on the users.
   if (command.spec->Has(commands::Trait::kLinksShards)) return Status::Ok();
-  if (session->login.must_be_shard) {
-    session->close_after_reply = true;
-    return errors::Custom(kProtectedModeError);
-  }
+  if (session->login.must_be_shard) return RefuseInProtectedMode(session);
   const bool knows_users = KnowsUsers();
   if (command.spec->Has(commands::Trait::kLookup) && MayLookUp(*server_, *session)) {
     return Status::Ok();
@@ -287,11 +295,24 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
     Close(session);
     return NotAuthenticated();
   }
+  if (users_->are_own() && !has_no_answer_ && (command.spec->flags & commands::kNoAuth) != 0 &&
+      WouldRefuseLogin(*server_, session, command.spec->handler, args)) {
+    return Status(Code::kBusy);
+  }
+  // Protected mode could not judge this client when it connected.
+  if (session->login.came_early && !session->login.authenticated && !IsLocal(*session) &&
+      RefusesRemoteClients(*server_)) {
+    return RefuseInProtectedMode(session);
+  }
   if (knows_users && std::exchange(session->login.came_early, false)) {
     session->login.authenticated = users_->AreOpen(server_->limits());
   }
   if (!session->login.authenticated) {
     if ((command.spec->flags & commands::kNoAuth) != 0) return Status::Ok();
+    if (users_->are_own() && server_->limits().requirepass.empty()) {
+      if (command.spec->Has(commands::Trait::kProbes)) return Status::Ok();
+      return has_no_answer_ ? kLacksUsers.ToStatus() : Status(Code::kBusy);
+    }
     if (!users_->AreOpen(server_->limits())) return NotAuthenticated();
     session->login.authenticated = true;
   }

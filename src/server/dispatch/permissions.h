@@ -11,6 +11,7 @@
 
 #include "base/status.h"
 #include "commands/core/command_spec.h"
+#include "resp/refusal.h"
 #include "server/dispatch/batches.h"
 #include "server/node/server.h"
 #include "server/node/users.h"
@@ -21,6 +22,13 @@
 #include "server/session/session.h"
 
 namespace metastore::server {
+
+// Replaces NOAUTH and WRONGPASS while Server::LacksUsers, because the cluster may admit the client.
+inline constexpr resp::Refusal kLacksUsers = {
+    resp::Cause::kClusterDown,
+    "this node does not know the cluster's users yet, and accepts only the passwords in its own "
+    "configuration",
+    resp::kNotApplied};
 
 // The error in the place of a queued command that is not allowed any more. ACL LOG shows it.
 Status RefuseAtExec(Server* server, const Session& session, const Transaction::Queued& queued);
@@ -99,6 +107,10 @@ bool WouldRefuseLogin(Server& server, Session* session, const commands::Handler&
 void LogIn(Server* server, Session* session, UserRef user);
 // As a client that has just come: `default`, if that needs no password.
 void LogOut(Server* server, Session* session);
+
+// Whether a client that came before the users were known may turn out to need no login. Its first
+// command is then not held to the size limits of anonymous clients.
+bool MayNeedNoLogin(Server& server, const Session& session);
 
 // For what a client may do beside saying commands, such as an HTTP request.
 bool MayRun(const commands::User& user, const Command& command, commands::Args args);

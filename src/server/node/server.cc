@@ -98,13 +98,21 @@ void Server::SetLimits(const Limits& limits) {
   limits_version_.fetch_add(1, std::memory_order_release);
 }
 
+bool Server::LacksUsers() {
+  const raft::Index needed = trusts_users_from;
+  if (needed != 0 && replica_->Info().applied_index >= needed) trusts_users_from = 0;
+  return trusts_users_from != 0;
+}
+
 std::shared_ptr<const Users> Server::users() {
+  const bool lacks = LacksUsers();
   MutexLock lock(mutex_);
   // Before the View: what that shows is not older.
-  const uint64_t version = replica_->interest().users_version();
+  const uint64_t version = lacks ? Users::kOwnVersion : replica_->interest().users_version();
   if (users_ == nullptr || users_->version() != version) {
     const std::unique_ptr<engine::View> view = replica_->NewView();
-    std::vector<commands::User> users = commands::AllUsers(*view, FindCommandSpec);
+    std::vector<commands::User> users =
+        lacks ? std::vector{commands::User::Default()} : commands::AllUsers(*view, FindCommandSpec);
     commands::Revocations revoked(*view);
     if (declared_users != nullptr) users = declared_users->InForce(std::move(users), revoked);
     // The ACL LOAD may have timed out, so nobody else need be waiting for this.

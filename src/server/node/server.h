@@ -105,6 +105,10 @@ class Server {
   // False from the start of a node until it has once been as far as the cluster: others may have
   // been told of changes that it has not applied yet, and a new node has none at all.
   std::atomic<bool> knows_users{true};
+  // Until the node has applied this entry, its stored users say nothing about the cluster's,
+  // and users() has only the passwords of the node's own configuration.
+  std::atomic<raft::Index> trusts_users_from{0};
+  bool LacksUsers();
   HeldWrites held_writes;
   DeclaredUsers* declared_users = nullptr;            // set before the loops start; null in tests
   DeclaredSettings* declared_settings = nullptr;      // likewise

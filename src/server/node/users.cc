@@ -13,6 +13,7 @@ using commands::User;
 Users::Users(uint64_t version, std::vector<User> users, commands::Revocations revoked)
     : version_(version), revoked_(std::move(revoked)) {
   for (User& user : users) {
+    if (are_own() && user.no_password()) CHECK_OK(user.SetRule("resetpass", nullptr));
     users_.push_back(std::make_shared<const User>(std::move(user)));
   }
   default_ = Find(kDefaultUser);
@@ -40,8 +41,12 @@ UserRef Users::FindCertified(const std::vector<std::string>& names) const {
   return nullptr;
 }
 
+bool Users::NeedsPassword(const User& user, const Limits& limits) const {
+  return !user.no_password() || (user.name() == kDefaultUser && !limits.requirepass.empty());
+}
+
 bool Users::AreOpen(const Limits& limits) const {
-  return default_->on() && default_->no_password() && limits.requirepass.empty();
+  return default_->on() && !NeedsPassword(*default_, limits);
 }
 
 bool Users::RefusesRequirepass(std::string_view password) const {

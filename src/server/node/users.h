@@ -24,7 +24,11 @@ class Users {
   // `version`: engine::Interest's. `users` are sorted by name, and `default` is one of them.
   Users(uint64_t version, std::vector<commands::User> users, commands::Revocations revoked = {});
 
+  // The version of the users of a node's own configuration (Server::LacksUsers). None has `nopass`.
+  static constexpr uint64_t kOwnVersion = 0;
+
   uint64_t version() const { return version_; }
+  bool are_own() const { return version_ == kOwnVersion; }
   const std::vector<UserRef>& all() const { return users_; }
   // Null: there is none.
   UserRef Find(std::string_view name) const;
@@ -35,6 +39,7 @@ class Users {
                        std::string_view password) const;
   // The first enabled user with one of these names from a certificate, or null.
   UserRef FindCertified(const std::vector<std::string>& names) const;
+  bool NeedsPassword(const commands::User& user, const Limits& limits) const;
   // Clients are `default` without logging in.
   bool AreOpen(const Limits& limits) const;
   // With requirepass among the passwords of `default`.
