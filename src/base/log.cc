@@ -18,6 +18,7 @@
 #include <mutex>
 #include <utility>
 
+#include "base/os/file_modes.h"
 #include "base/text/json.h"
 
 namespace metastore::log {
@@ -28,9 +29,7 @@ constexpr size_t kMaxLineBytes = PIPE_BUF;
 // The process ends behind a critical line: that one may wait for a slow reader.
 constexpr int kLastWordsMs = 1000;
 
-int OpenLog(const std::string& file) {
-  return open(file.c_str(), O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
-}
+int OpenLog(const std::string& file) { return os::OpenForOthers(file, O_WRONLY | O_APPEND); }
 
 // The message as the content of a JSON string. It is truncated here, so that the object stays
 // whole.
@@ -171,8 +170,11 @@ Status SetLevel(const std::string& level) {
 Status Init(const std::string& level, const std::string& file, Format format) {
   int fd = STDOUT_FILENO;
   if (!file.empty()) {
+    // No other thread runs yet, so none creates a file under this umask.
+    const mode_t mask = umask(os::UsersMask());
     std::error_code ignored;  // open() says what is wrong
     std::filesystem::create_directories(std::filesystem::path(file).parent_path(), ignored);
+    umask(mask);
     fd = OpenLog(file);
     if (fd < 0) {
       return Status::IoError("cannot open the log file " + file + ": " + std::strerror(errno));

@@ -11,6 +11,7 @@
 #include <string>
 
 #include "base/log.h"
+#include "base/os/file_modes.h"
 #include "disk/file.h"
 #include "disk/layout.h"
 
@@ -24,8 +25,7 @@ class PidFile {
       log::warn("pidfile {} holds other text than a process ID; continuing without it", path);
       return;
     }
-    const int fd = ::open(path.c_str(),
-                          O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0644);
+    const int fd = os::OpenForOthers(path, O_WRONLY | O_TRUNC | O_NOFOLLOW | O_NONBLOCK);
     struct stat file = {};
     if (fd < 0 || !engine::WriteAt(fd, 0, std::to_string(::getpid()) + "\n")) {
       log::warn("cannot write pidfile {}: {}; continuing without it", path, std::strerror(errno));

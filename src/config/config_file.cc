@@ -41,10 +41,8 @@ Loader Load(std::string_view text, const RewriteTarget& target, const Settings& 
 
 }  // namespace
 
-// The new file is synced before it takes the name, and keeps from others what the old one did.
+// The new file is synced before it takes the name.
 Status ReplaceFile(const std::string& path, std::string_view text) {
-  struct stat old;
-  const mode_t mode = ::stat(path.c_str(), &old) == 0 ? old.st_mode & 0777 : 0644;
   const std::string temporary = path + ".rewrite." + std::to_string(::getpid());
   const auto fail = [&](int fd) {
     const std::string why = std::strerror(errno);
@@ -54,6 +52,11 @@ Status ReplaceFile(const std::string& path, std::string_view text) {
   };
   const int fd = ::open(temporary.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
   if (fd < 0) return fail(fd);
+  struct stat old = {};
+  const bool keeps_group =
+      ::stat(path.c_str(), &old) == 0 &&
+      ::fchown(fd, ::geteuid() == 0 ? old.st_uid : ::geteuid(), old.st_gid) == 0;
+  const mode_t mode = keeps_group && (old.st_mode & S_IRWXO) == 0 ? old.st_mode & 0770 : 0600;
   if (!engine::WriteAt(fd, 0, text) || ::fchmod(fd, mode) != 0 || !os::Sync(fd)) return fail(fd);
   ::close(fd);
   if (::rename(temporary.c_str(), path.c_str()) != 0) return fail(-1);

@@ -23,7 +23,8 @@ Status RewriteConfigFile(const RewriteTarget& target, const Settings& settings);
 std::string RewriteConfigText(std::string_view old_text, const Settings& settings,
                               const RewriteTarget& target = {});
 
-// Keeps the file's permissions. A crash leaves the old file or the new one.
+// The new file is private, unless the old one was shared with its group and nobody else. A crash
+// leaves the old file or the new one.
 Status ReplaceFile(const std::string& path, std::string_view text);
 
 }  // namespace metastore::server

@@ -14,6 +14,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/os/file_modes.h"
 #include "base/os/sockets.h"
 #include "config/config.h"
 #include "net/io_loop.h"
@@ -135,7 +136,8 @@ Result<int> OpenUnixSocket(const std::string& path, mode_t mode, int backlog) {
   RemoveUnusedSocket(path);
   int fd = os::OpenSocket(AF_UNIX);
   if (fd >= 0 && ::bind(fd, reinterpret_cast<struct sockaddr*>(&address), sizeof address) == 0 &&
-      (mode == 0 || ::chmod(path.c_str(), mode) == 0) && ::listen(fd, backlog) == 0) {
+      (::chmod(path.c_str(), mode != 0 ? mode : 0777 & ~os::UsersMask()) == 0 || mode == 0) &&
+      ::listen(fd, backlog) == 0) {
     return fd;
   }
   int reason = errno;

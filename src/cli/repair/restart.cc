@@ -1,34 +1,47 @@
 #include "cli/repair/restart.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <atomic>
 #include <cerrno>
 #include <csignal>
 #include <cstdlib>
+#include <cstring>
+#include <vector>
 
 #include "base/last_words.h"
 #include "base/log.h"
+#include "base/os/file_modes.h"
 #include "base/os/process.h"
+#include "cli/subcommands/secret_arguments.h"
 #include "disk/file.h"
 #include "disk/storage.h"
 
 namespace metastore {
 namespace {
 
-char** arguments = nullptr;
+std::vector<char*>& arguments = *new std::vector<char*>();  // with their secrets
 std::atomic<bool> is_restarting = false;
 
 void Execute(int /*signal*/) {
   // A descriptor that stayed open could hold a port or the directory's lock.
   os::CloseDescriptorsAtExec();
-  execv(os::OwnProgram(), arguments);
+  umask(os::UsersMask());
+  execv(os::OwnProgram(), arguments.data());
   EndProcess(EXIT_FAILURE, engine::ErrnoStatus("run", os::OwnProgram(), errno).message());
 }
 
 }  // namespace
 
-void PrepareRestart(char** argv) { arguments = argv; }
+void PrepareRestart(char** argv) {
+  for (char** argument = argv; *argument != nullptr; ++argument) {
+    arguments.push_back(strdup(*argument));
+  }
+  arguments.push_back(nullptr);
+  cli::HideSecretArguments(argv);
+  os::KeepNewFilesPrivate();
+}
 
 void RestartProcess() {
   if (!is_restarting.exchange(true)) {

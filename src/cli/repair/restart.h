@@ -3,7 +3,8 @@
 
 namespace metastore {
 
-// Call it first in main.
+// Hides the secrets in `argv` and makes new files private, and keeps the arguments and the umask
+// for a restart. Call it in main, after the arguments have been copied.
 void PrepareRestart(char** argv);
 
 // Runs the same binary again with the same arguments and process ID. As after a crash, nothing is

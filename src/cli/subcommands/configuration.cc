@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "cli/subcommands/command_line.h"
+#include "cli/subcommands/secret_arguments.h"
 #include "cli/subcommands/table.h"
 #include "config/loader.h"
 #include "config/option_values.h"
@@ -21,9 +22,7 @@ void PrintConfiguration(const server::Loaded& loaded) {
     const std::string value = server::FormatFileValue(option, loaded.settings);
     if (value == server::FormatFileValue(option, defaults)) continue;
     const std::string name(option.name == "port" ? option.alias : option.name);
-    const bool is_secret =
-        name.find("pass") != name.npos || name.ends_with("secret") || name == "masterauth";
-    std::printf("%s %s\n", name.c_str(), is_secret ? "(hidden)" : value.c_str());
+    std::printf("%s %s\n", name.c_str(), IsSecretOption(name) ? "(hidden)" : value.c_str());
   }
   for (const auto& [name, line] : loaded.users)
     std::printf("user %s\n", server::Quoted(name).c_str());

@@ -8,6 +8,7 @@
 #include <memory>
 
 #include "base/log.h"
+#include "base/os/file_modes.h"
 #include "base/text/operator_text.h"
 #include "features/backup/node/checkpoint.h"
 #include "features/backup/state/survey.h"
@@ -125,6 +126,7 @@ Status Scheduler::BackUpIfDue() {
   const Result<engine::Identity> identity = ReadOwnIdentity(node_->data_directory);
   if (!identity.ok()) return identity.status();
   const Repository repository(node_->options.directory, *identity, history_id);
+  os::MakePrivate(repository.path());
   const Result<Manifest> newest = repository.Newest();
   if (!newest.ok() && newest.code() != Code::kNotFound) return newest.status();
   if (newest.ok() && newest->identity.run > identity->run) return RolledBack(repository.path());
