@@ -42,7 +42,9 @@ round-trip-test: test-deps
 
 ## upgrade-test: Builds every release, and upgrades three nodes from each under load.
 upgrade-test: test-deps
+	$(call install_packages,iproute2)
 	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/reference $(RELEASES)
+	RELEASED_METASTORE=$(RELEASE_e50e8ad8) $(PYTHON_TEST) tests/upgrade/changelog_test.py
 	$(PYTHON_TEST) tests/upgrade/runaways_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_options_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_modules_test.py
