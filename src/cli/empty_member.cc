@@ -217,7 +217,7 @@ Status FoundOrReplace(const server::Settings& settings, const net::JoinCredentia
   net::PeerTransportOptions options;
   options.id = founding->id;
   options.tls = credentials.tls;
-  options.secrets = credentials.secrets;
+  options.guard = credentials.guard;
   RETURN_IF_ERROR(
       PeerListenAddress(settings, founding->url, &options.listen_host, &options.listen_port));
   EmptyAnswers answers(*founding);

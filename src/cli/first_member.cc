@@ -30,14 +30,14 @@ bool NeedsProof(const server::Settings& settings) {
 
 }  // namespace
 
-Status ConfirmFirstMember(const server::Settings& settings, const net::TlsCredentials* tls,
+Status ConfirmFirstMember(const server::Settings& settings, const net::JoinCredentials& credentials,
                           StartupWait* wait) {
   const std::string& url = settings.cluster.front();
   if (!AwaitOwnNames(settings, url, wait)) return Status::Ok();
   net::PeerTransportOptions options;
   options.id = kFirstId;
-  options.tls = tls;
-  options.secrets = settings.cluster_secrets;
+  options.tls = credentials.tls;
+  options.guard = credentials.guard;
   RETURN_IF_ERROR(PeerListenAddress(settings, url, &options.listen_host, &options.listen_port));
   const raft::NodeId token = DrawToken();
   std::atomic<bool> reached = false;
@@ -52,7 +52,7 @@ Status ConfirmFirstMember(const server::Settings& settings, const net::TlsCreden
   if (!responder.ok()) return responder.status();
   do {
     const Result<net::JoinAnswer> answer =
-        net::AskToReplace(url, {.id = token}, {tls, settings.cluster_secrets}, kAnswerTimeoutMs);
+        net::AskToReplace(url, {.id = token}, credentials, kAnswerTimeoutMs);
     if (answer.ok()) {
       return Status::InvalidArgument(
           "this node is not in cluster: no entry matches it, and another node answers at " + url +

@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cerrno>
 #include <vector>
 
@@ -18,7 +17,6 @@
 #include "raft/membership.h"
 #include "replica/peers/known_peers.h"
 #include "replica/recovery.h"
-#include "server/dispatch/permissions.h"
 
 namespace metastore {
 namespace {
@@ -26,6 +24,7 @@ namespace {
 constexpr int kJoinTimeoutMs = 30'000;
 // A member answers at once if it has nobody to add.
 constexpr int kGreetingTimeoutMs = 5000;
+constexpr int kSecretsTimeoutMs = 2000;
 constexpr int kJoinRetryMs = 1000;
 
 // Nodes that are started with the same list form the cluster of this name.
@@ -131,13 +130,7 @@ bool SaysOwnUrl(const server::Settings& settings) {
          settings.cluster != std::vector<std::string>{server::kDefaultPeerUrl};
 }
 
-net::JoinCredentials CredentialsOf(const server::Settings& settings,
-                                   const net::TlsCredentials* tls) {
-  return {tls, settings.cluster_secrets, settings.join_user,
-          settings.join_password.empty() ? settings.requirepass : settings.join_password};
-}
-
-Status FindCluster(const server::Settings& settings, const net::TlsCredentials* tls,
+Status FindCluster(const server::Settings& settings, const net::JoinCredentials& credentials,
                    StartupWait* wait, Founding* founding) {
   const std::vector<std::string>& list = settings.cluster;
   const bool asks_for_id = !settings.join_url().empty();
@@ -145,7 +138,6 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
   founding->url = asks_for_id ? settings.peer_url : list[founding->id - 1];
   for (size_t i = 0; i < list.size() && !asks_for_id; ++i) founding->seeds[i + 1] = list[i];
   RETURN_IF_ERROR(UndoInterruptedRestore(settings));
-  const net::JoinCredentials credentials = CredentialsOf(settings, tls);
   if (SaysOwnUrl(settings) && settings.restore_from.empty()) {
     RETURN_IF_ERROR(DiscardUnusedDirectory(settings, ClusterName(list), credentials));
   }
@@ -194,6 +186,21 @@ Status FindCluster(const server::Settings& settings, const net::TlsCredentials* 
   return Status::Ok();
 }
 
+void AskForSecrets(const server::Settings& settings, const net::JoinCredentials& credentials,
+                   const Founding& founding, const server::GeneratedSecrets& secrets) {
+  if (!founding.joins && !settings.joins() &&
+      !HasOwn(settings.data_dir, engine::Part::kReplacing)) {
+    return;
+  }
+  std::map<raft::NodeId, std::string> members = founding.seeds;
+  if (members.empty()) members[raft::kNoNode] = settings.join_url();
+  for (const auto& [id, url] : members) {
+    if (id == founding.id || secrets.was_admitted() || credentials.guard->NeedsProof()) continue;
+    const Status asked = net::AskToJoin(url, "", credentials, kSecretsTimeoutMs).status();
+    if (asked.code() == Code::kInvalidArgument) log::warn("{}", asked.message());
+  }
+}
+
 // A new cluster begins with the list as its membership. Later the log says who is a member. A list
 // that says otherwise may be newer than what this node has heard of its own move, or older than the
 // last change; only one that names nobody of this cluster is a mistake.
@@ -236,35 +243,6 @@ Status EnterCluster(const server::Settings& settings, const Founding& founding,
               ClusterName(urls));
   }
   return Status::Ok();
-}
-
-Status AdmitJoin(server::Server* server, const std::string& user, const std::string& password,
-                 int64_t waited_ns) {
-  if (server == nullptr || !server->knows_users) return Status(Code::kUnavailable);
-  // A refusal waits until the node's periodic read shows that it has all earlier changes of users.
-  const replica::Freshness& freshness = server->replica().freshness();
-  const bool may_lag =
-      !freshness.timed_out() && waited_ns < server::kCatchUpPatienceNs &&
-      freshness.StalenessMs(server->clock().BootNs()).value_or(INT64_MAX) >= waited_ns / 1'000'000;
-  if (may_lag && waited_ns > 0) return Status(Code::kBusy);
-  const auto users = server->users();
-  const server::AuditLog::Actor actor = {user.empty() ? commands::kDefaultUser : user,
-                                         "the peer port"};
-  const server::UserRef joiner = users->Authenticate(server->limits(), actor.user, password);
-  if (joiner == nullptr) {
-    if (may_lag) return Status(Code::kBusy);
-    server->audit().FailedLogin(actor, users->Find(actor.user) != nullptr);
-    return Status::InvalidArgument(
-        "the cluster requires authentication: set join-user and join-password, or cluster-secret");
-  }
-  const std::array<std::string_view, 2> add = {"raft", "add"};
-  if (server::MayRun(*joiner, *server->commands().Find(add[0])->FindSubcommand(add[1]), add)) {
-    server->audit().Write("join", actor, "asked to join a node");
-    return Status::Ok();
-  }
-  if (may_lag) return Status(Code::kBusy);
-  server->audit().Denied(actor, "command", "raft|add");
-  return Status::InvalidArgument("join-user is not allowed to run RAFT ADD");
 }
 
 }  // namespace metastore

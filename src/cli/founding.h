@@ -10,9 +10,8 @@
 #include "config/settings.h"
 #include "engine/engine.h"
 #include "net/peer/join.h"
-#include "net/tls.h"
 #include "raft/types.h"
-#include "server/node/server.h"
+#include "server/node/generated_secrets.h"
 #include "wal/log_store.h"
 
 namespace metastore {
@@ -29,20 +28,18 @@ struct Founding {
 // Whether the options name this node's peer address, or it is the default.
 bool SaysOwnUrl(const server::Settings& settings);
 
-net::JoinCredentials CredentialsOf(const server::Settings& settings,
-                                   const net::TlsCredentials* tls);
-
 // Before the data directory is opened. A node that joins waits here until a member answers, or
 // until `wait` is interrupted, which makes the result meaningless.
-Status FindCluster(const server::Settings& settings, const net::TlsCredentials* tls,
+Status FindCluster(const server::Settings& settings, const net::JoinCredentials& credentials,
                    StartupWait* wait, Founding* founding);
+
+// After FindCluster. A joining node that has no secrets yet logs in to the members until one gives
+// it theirs. The first member may have run 0.8.0, or this node may have lost its file.
+void AskForSecrets(const server::Settings& settings, const net::JoinCredentials& credentials,
+                   const Founding& founding, const server::GeneratedSecrets& secrets);
 
 // Bootstraps an empty log, or checks that the options fit the stored membership.
 Status EnterCluster(const server::Settings& settings, const Founding& founding,
                     const engine::Engine& engine, engine::LogStore* log);
-
-// The member's side: see net::PeerTransportOptions::admit_join. `server` is null during a repair.
-Status AdmitJoin(server::Server* server, const std::string& user, const std::string& password,
-                 int64_t waited_ns);
 
 }  // namespace metastore

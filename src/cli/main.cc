@@ -29,6 +29,7 @@
 #include "cli/certificate_watch.h"
 #include "cli/founding.h"
 #include "cli/memory_watch.h"
+#include "cli/node_guard.h"
 #include "cli/own_address.h"
 #include "cli/pid_file.h"
 #include "cli/repair/restart.h"
@@ -37,6 +38,7 @@
 #include "cli/subcommands/command_line.h"
 #include "cli/subcommands/configuration.h"
 #include "cli/subcommands/table.h"
+#include "cli/trusted_users.h"
 #include "commands/core/command_table.h"
 #include "config/config.h"
 #include "config/limits.h"
@@ -46,6 +48,7 @@
 #include "disk/damage.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
+#include "disk/private_parts.h"
 #include "disk/storage.h"
 #include "engine/engine.h"
 #include "engine/live_state.h"
@@ -66,7 +69,6 @@
 #include "server/node/declared_users.h"
 #include "server/node/disk_readers.h"
 #include "server/node/node_service.h"
-#include "server/node/peer_secrets.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
 #include "server/options/declared_settings.h"
@@ -184,6 +186,7 @@ struct Node {
   std::unique_ptr<server::Config> config;
   std::shared_ptr<const server::Settings> settings;  // as at the start
   net::TlsCredentials tls;
+  std::optional<NodeGuard> guard;
   sigset_t signals;
   Descriptors descriptors;
   std::optional<SelfRepair> repair;
@@ -192,18 +195,20 @@ struct Node {
   std::optional<PidFile> pid_file;
   std::optional<server::DeclaredSettings> declared_settings;
   server::DeclaredUsers declared_users;
-  server::PeerSecrets peer_secrets;
   std::unique_ptr<engine::Engine> engine;
   uint64_t sector_bytes = 0;
   std::unique_ptr<engine::LogStore> log_store;
   std::atomic<bool> removed = false;
   std::atomic<bool> is_leaving = false;      // it must not get the leadership back
   std::atomic<uint64_t> commands_per_s = 0;  // for the reports to peers
-  server::Server* admitting = nullptr;       // set before the transport runs
   std::unique_ptr<replica::Transport> transport;
   std::unique_ptr<replica::OwnedReplica> replica;
 
   const net::TlsCredentials* peer_tls() const { return settings->tls_cluster ? &tls : nullptr; }
+  net::JoinCredentials credentials() {
+    return {peer_tls(), &*guard, settings->join_user,
+            settings->join_password.empty() ? settings->requirepass : settings->join_password};
+  }
 };
 
 sigset_t BlockStopSignals() {
@@ -225,7 +230,7 @@ sigset_t BlockStopSignals() {
 }
 
 Status SetOwnId(Node* node, StartupWait* wait) {
-  const Result<int64_t> id = FindOwnId(*node->settings, node->peer_tls(), wait);
+  const Result<int64_t> id = FindOwnId(*node->settings, node->credentials(), wait);
   if (wait->interrupted() || !id.ok()) return id.status();
   RETURN_IF_ERROR(node->config->SetFoundId(*id));
   node->settings = node->config->settings();
@@ -268,11 +273,9 @@ Status OpenDirectory(Node* node) {
   node->directory = std::move(*directory);
   engine::storage::Pin(settings.data_dir);
   engine::TidyDirectory(settings.data_dir);
-  if (node->config->loaded().records_defaults) {
-    RETURN_IF_ERROR(WriteOwn(settings.data_dir, engine::Part::kDefaults, settings.defaults + "\n"));
-  }
   // After the directory's lock, so that a second start cannot take the file from a running node.
   node->pid_file.emplace(settings.pidfile);
+  engine::MakePartsPrivate(settings.data_dir, settings.unixsocket);
   node->declared_settings.emplace(node->config.get(), id);
   log::info("node {} of cluster {}", id, node->directory->identity().cluster_id);
   node->sector_bytes = os::HasLargeSectors(settings.data_dir) ? 4096 : 512;
@@ -286,10 +289,11 @@ Status OpenDirectory(Node* node) {
 
 // Ends with the identity and the log of a member, unless it is interrupted.
 Status OpenMember(Node* node, StartupWait* wait) {
-  Status status = FindCluster(*node->settings, node->peer_tls(), wait, &node->founding);
+  node->guard->Open();
+  Status status = FindCluster(*node->settings, node->credentials(), wait, &node->founding);
   if (status.ok() && !wait->interrupted()) status = OpenDirectory(node);
   if (!node->repair->MayReplaceMember(status)) return status;
-  RETURN_IF_ERROR(node->repair->ReplaceMember(status, wait, &node->founding));
+  RETURN_IF_ERROR(node->repair->ReplaceMember(status, node->credentials(), wait, &node->founding));
   node->directory.reset();
   return wait->interrupted() ? Status::Ok() : OpenDirectory(node);
 }
@@ -391,10 +395,6 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   return options;
 }
 
-void RefreshPeerSecrets(Node* node) {
-  node->peer_secrets.Refresh(*node->engine->NewView(0), node->config->settings()->cluster_secrets);
-}
-
 Status OpenTransport(Node* node, StartupWait* wait) {
   const server::Settings& settings = *node->settings;
   const engine::Identity& identity = node->directory->identity();
@@ -405,15 +405,8 @@ Status OpenTransport(Node* node, StartupWait* wait) {
   options.disk_incarnation = identity.disk_incarnation;
   options.tick_ns = kTickMs * 1'000'000;
   options.tls = node->peer_tls();
-  node->peer_secrets.Open(settings.data_dir, settings.cluster_secrets);
-  if (!node->repair->lacks_state()) RefreshPeerSecrets(node);
-  options.current_secrets = [node] {
-    return node->peer_secrets.InForce(node->config->settings()->cluster_secrets);
-  };
-  options.admit_join = [node](const std::string& user, const std::string& password,
-                              int64_t waited_ns) {
-    return AdmitJoin(node->admitting, user, password, waited_ns);
-  };
+  options.guard = &*node->guard;
+  if (!node->repair->lacks_state()) node->guard->FollowRevocations(*node->engine->NewView(0));
   const raft::Membership known = replica::KnownMembership(*node->engine, *node->log_store);
   const raft::Peer* own = raft::FindPeer(known, id);
   const bool as_known = own != nullptr && !SaysOwnUrl(settings);
@@ -444,6 +437,8 @@ Status OpenNode(Node* node, StartupWait* wait) {
   node->repair.emplace(node->settings, &node->tls);
   RETURN_IF_ERROR(OpenMember(node, wait));
   if (wait->interrupted()) return Status::Ok();
+  AskForSecrets(*node->settings, node->credentials(), node->founding, node->guard->generated());
+  node->guard->generated().Save();
   RETURN_IF_ERROR(OpenStorage(node));
   replica::ThreadedReplicaOptions options = MakeReplicaOptions(node);
   raft::Config& raft = options.driver.raft;
@@ -573,6 +568,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
                         server::LimitsOf(settings));
   server.disk_readers().dry_runner().SetCacheBytes(server::ExpectedBlockBytes(settings));
   server.knows_users = false;
+  server.trusts_users_from = IndexOfTrustedUsers(settings, *node->log_store);
   server.cluster_id = node->directory->identity().cluster_id;
   replica->interest().sentinels().SetPort(node->founding.id,
                                           static_cast<uint16_t>(settings.sentinel_port));
@@ -582,7 +578,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
                                         server::PutOptionsInForce);
   server.propagated_settings = &propagated;
   server.clients().UseIdsOfNode(node->founding.id);
-  node->admitting = &server;
+  node->guard->SetServer(&server, node->log_store->GetRecord(replica::kJoinedRecord).has_value());
   server::PeerPages peer_pages;
   server.Provide(&peer_pages);
   // SHUTDOWN ends the node the way SIGTERM does.
@@ -626,7 +622,8 @@ int Serve(Node* node, CertificateWatch* certificates) {
         std::exchange(logged_expiry_s, expiry_s) != expiry_s) {
       log::error("{}", server::kCertificateExpired);
     }
-    RefreshPeerSecrets(node);
+    node->guard->FollowRevocations(*node->engine->NewView(0));
+    if (server.knows_users) node->guard->generated().Observe(replica->Info());
     node->repair->Watch(replica->Info(), *node->engine, certificates->has_refused());
     server.audit().EverySecond();
     node->commands_per_s = server.Stats().commands_per_s;
@@ -648,6 +645,7 @@ int Main(const std::vector<std::string>& flags) {
   Node node;
   if (const auto exit_code = cli::ReadConfiguration(flags, &node.config)) return *exit_code;
   node.settings = node.config->settings();
+  node.guard.emplace(node.config.get());
   Status status =
       log::Init(node.settings->log_level, node.settings->log_file,
                 node.settings->log_format == "json" ? log::Format::kJson : log::Format::kText);
@@ -702,9 +700,9 @@ void OpenStandardStreams() {
 int main(int argc, char** argv) {
   metastore::os::StartProcess(argv);
   metastore::os::AllowHugePages(false);  // see MemoryWatch
+  const std::vector<std::string> args(argv + std::min(argc, 1), argv + argc);
   metastore::PrepareRestart(argv);
   metastore::OpenStandardStreams();
-  const std::vector<std::string> args(argv + std::min(argc, 1), argv + argc);
   if (const auto exit_code = metastore::cli::RunSubcommand(args)) return *exit_code;
   // Lua would take a want of memory for an error of the script that runs: on this replica alone.
   std::set_new_handler([] { metastore::CheckFailed(__FILE__, __LINE__, "out of memory"); });

@@ -176,14 +176,14 @@ bool ListensAtUrl(const server::Settings& settings, const std::string& url) {
 
 // For an empty node that matches no single member. Under a wrong ID it would found a second cluster
 // or evict the real member 1.
-Result<int64_t> DefaultId(const server::Settings& settings, const net::TlsCredentials* peer_tls,
+Result<int64_t> DefaultId(const server::Settings& settings, const net::JoinCredentials& credentials,
                           const std::string& host_name, StartupWait* wait) {
   if (ListensAtUrl(settings, settings.cluster.front())) return settings.id;
   if (settings.peer_listen.empty()) {
     return Status::InvalidArgument("cannot tell which entry of cluster is this host (" + host_name +
                                    "); add its URL to cluster, or set id or peer-url");
   }
-  RETURN_IF_ERROR(ConfirmFirstMember(settings, peer_tls, wait));
+  RETURN_IF_ERROR(ConfirmFirstMember(settings, credentials, wait));
   return settings.id;
 }
 
@@ -210,7 +210,7 @@ bool StartupWait::Sleep(int ms) {
   return !interrupted_;
 }
 
-Result<int64_t> FindOwnId(const server::Settings& settings, const net::TlsCredentials* peer_tls,
+Result<int64_t> FindOwnId(const server::Settings& settings, const net::JoinCredentials& credentials,
                           StartupWait* wait) {
   const std::vector<std::string>& cluster = settings.cluster;
   if (settings.id_is_set || !settings.join_url().empty()) return settings.id;
@@ -254,7 +254,7 @@ Result<int64_t> FindOwnId(const server::Settings& settings, const net::TlsCreden
                     name.data(), unresolved));
     if (!wait->Sleep(kLookUpRetryMs)) return settings.id;
   }
-  Result<int64_t> id = DefaultId(settings, peer_tls, name.data(), wait);
+  Result<int64_t> id = DefaultId(settings, credentials, name.data(), wait);
   if (id.ok() && !is_alone && !wait->interrupted()) {
     log::warn(
         "{} members of cluster match this host ({}); assuming id 1, whose URL leads to this node; "

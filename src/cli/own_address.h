@@ -8,7 +8,7 @@
 
 #include "base/status.h"
 #include "config/settings.h"
-#include "net/tls.h"
+#include "net/peer/join.h"
 #include "raft/types.h"
 
 namespace metastore {
@@ -34,7 +34,7 @@ class StartupWait {
 // The `id` option if it is set. Otherwise the first of these that selects exactly one member:
 // peer-url, the host name, this machine's addresses, the data directory. Otherwise 1, but only if
 // member 1's URL leads to this node.
-Result<int64_t> FindOwnId(const server::Settings& settings, const net::TlsCredentials* peer_tls,
+Result<int64_t> FindOwnId(const server::Settings& settings, const net::JoinCredentials& credentials,
                           StartupWait* wait);
 
 // Where a node with the peer URL `url` listens for peers. That is on all addresses if this machine

@@ -41,6 +41,7 @@ constexpr Row kRows[] = {
     {kDefaults, "defaults", Shape::kNumbers, "start", 0},
     {kDeclaredUsers, "DECLARED_USERS", Shape::kDigests, "users", 0},
     {kRevoked, "REVOKED", Shape::kDigests, "users", 0},
+    {kPeerSecrets, "PEER_SECRETS", Shape::kDigests, "peers", 0},
     {kRepairs, "REPAIRS", Shape::kNumbers, "repair", 0},
     {kScrub, "SCRUB", Shape::kNumbers, "scrub", kDisposable},
     {kUsage, "USAGE", Shape::kBinary, "eviction", kDisposable},

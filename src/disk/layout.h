@@ -32,6 +32,7 @@ enum class Part : uint8_t {
   kDefaults,
   kDeclaredUsers,
   kRevoked,
+  kPeerSecrets,
   kRepairs,
   kScrub,
   kUsage,

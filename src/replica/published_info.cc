@@ -84,6 +84,7 @@ void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& st
   info_.term = status.term;
   info_.commit_index = status.commit_index;
   info_.machine_version = driver.MachineVersion();
+  info_.has_hold = holds_version;
   info_.version_is_held = holds_version && info_.machine_version < engine::kMachineVersion;
   info_.alarms = std::move(alarms);
   info_.expiry_offset_ms = driver.stamper().logged().expiry_offset_ms;

@@ -116,9 +116,10 @@ struct ReplicaInfo {
   uint64_t state_differs = 0;            // peers whose state differed when last compared
   // The newest one that all members know (engine/core/machine_version.h).
   uint8_t machine_version = engine::kMachineVersion;
-  bool version_is_held = false;  // hold-version keeps it below this binary's newest
-  uint64_t clocks_differ = 0;  // peers whose clock is more than a second from this one's
-  std::string address;         // of this node's peer port; empty: it has none
+  bool has_hold = false;         // some member has hold-version
+  bool version_is_held = false;  // that keeps it below this binary's newest
+  uint64_t clocks_differ = 0;    // peers whose clock is more than a second from this one's
+  std::string address;           // of this node's peer port; empty: it has none
   bool learner = false;
   bool joint = false;  // a change of several voters is under way
   raft::Index membership_index = 0;

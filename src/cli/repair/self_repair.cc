@@ -121,7 +121,8 @@ bool SelfRepair::MayReplaceMember(const Status& failure) const {
          CanBeReplaced(*settings_);
 }
 
-Status SelfRepair::ReplaceMember(const Status& failure, StartupWait* wait, Founding* founding) {
+Status SelfRepair::ReplaceMember(const Status& failure, const net::JoinCredentials& credentials,
+                                 StartupWait* wait, Founding* founding) {
   if (AwaitStorage(*settings_, tls_)) RestartProcess();
   ExitIfRepairedTooOften(failure.message());
   is_log_unreadable_ = storage::MayPass(failure.message());
@@ -129,8 +130,7 @@ Status SelfRepair::ReplaceMember(const Status& failure, StartupWait* wait, Found
   AnswerProbes();
   if (!AwaitOwnNames(*settings_, founding->url, wait)) return Status::Ok();
   founding->joins = true;  // so it never founds a cluster
-  const net::TlsCredentials* peer_tls = settings_->tls_cluster ? tls_ : nullptr;
-  RETURN_IF_ERROR(FoundOrReplace(*settings_, CredentialsOf(*settings_, peer_tls), wait, founding));
+  RETURN_IF_ERROR(FoundOrReplace(*settings_, credentials, wait, founding));
   if (wait->interrupted()) return Status::Ok();
   is_log_unreadable_ = false;
   const Result<std::string> aside = engine::SetAside(settings_->data_dir, SystemClock()->WallMs());

@@ -39,7 +39,8 @@ class SelfRepair {
   // Whether ReplaceMember is the remedy for this failure to open the identity or the log.
   bool MayReplaceMember(const Status& failure) const;
   // Has the leader remove this member and add it again, and only then moves its files aside.
-  Status ReplaceMember(const Status& failure, StartupWait* wait, Founding* founding);
+  Status ReplaceMember(const Status& failure, const net::JoinCredentials& credentials,
+                       StartupWait* wait, Founding* founding);
 
   // Verifies what the last run has found. Call it before the state is opened.
   void Start(const engine::LogStore& log, raft::NodeId id);

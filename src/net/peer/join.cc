@@ -76,9 +76,10 @@ Result<JoinAnswer> AskAt(const Address& address, const std::string& member_url, 
       return Stranger(member_url, "the connection timed out");
   }
 
-  PeerAuth auth(credentials.secrets, PeerAuth::Side::kDialler);
+  PeerGuard& guard = *credentials.guard;
+  PeerAuth auth(guard.Secrets(), PeerAuth::Side::kDialler);
   join.set_nonce(auth.NewNonce());
-  if (!join.url().empty() && auth.satisfied()) {
+  if (join.wants_secrets() && !guard.NeedsProof()) {
     join.set_user(credentials.user);
     join.set_password(credentials.password);
   }
@@ -90,6 +91,7 @@ Result<JoinAnswer> AskAt(const Address& address, const std::string& member_url, 
   const int64_t end_ns = SystemClock()->BootNs() + int64_t{timeout_ms} * 1'000'000;
   ::setsockopt(socket.fd, SOL_SOCKET, SO_RCVTIMEO, &kStopCheckInterval, sizeof kStopCheckInterval);
   std::string input;
+  std::string shared_secrets;
   for (;;) {
     char buffer[TlsStream::kLeastRoom];
     ssize_t got = Receive(socket.fd, socket.tls.get(), buffer, sizeof buffer);
@@ -106,6 +108,8 @@ Result<JoinAnswer> AskAt(const Address& address, const std::string& member_url, 
     for (; answer.ok(); answer = replica::wire::TakeFrame(&rest, &wanted)) {
       if (answer->type == replica::wire::FrameType::kProof) {
         auth.OnProof(answer->body);
+      } else if (answer->type == replica::wire::FrameType::kSecrets) {
+        shared_secrets = auth.Crypt(answer->body);
       } else if (answer->type != replica::wire::FrameType::kChallenge) {
         break;
       } else if (auth.OnChallenge(answer->body)) {
@@ -123,9 +127,10 @@ Result<JoinAnswer> AskAt(const Address& address, const std::string& member_url, 
         !message.ParseFromArray(answer->body.data(), static_cast<int>(answer->body.size()))) {
       return Stranger(member_url, "it does not speak metaStore's peer protocol");
     }
-    if (!auth.satisfied()) {
+    if (!auth.proven() && guard.NeedsProof()) {
       return Status::InvalidArgument(member_url + " does not prove this node's cluster-secret");
     }
+    if (join.wants_secrets()) guard.Adopt(raft::kNoNode, shared_secrets);
     // Asking again for the same url is harmless, and giving up could leave a dead learner.
     if (message.error().ends_with("may still happen"))
       return Status(Code::kUnavailable, message.error());
@@ -171,6 +176,7 @@ Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& o
                              const JoinCredentials& credentials, int timeout_ms) {
   peer::Join join;
   join.set_url(own_url);
+  join.set_wants_secrets(true);
   return Ask(member_url, join, credentials, timeout_ms);
 }
 
@@ -180,6 +186,7 @@ Result<JoinAnswer> AskToReplace(const std::string& member_url,
   peer::Join join;
   join.set_empty_id(request.id);
   join.set_url(request.url);
+  join.set_wants_secrets(!request.url.empty());
   join.set_learner(request.learner);
   join.set_membership_index(request.membership_index);
   join.set_added_index(request.added.index);

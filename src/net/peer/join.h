@@ -5,9 +5,9 @@
 #include <map>
 #include <set>
 #include <string>
-#include <vector>
 
 #include "base/status.h"
+#include "net/peer/peer_guard.h"
 #include "net/tls.h"
 #include "raft/types.h"
 #include "replica/peers/replacement.h"
@@ -31,20 +31,21 @@ struct JoinAnswer {
 
 struct JoinCredentials {
   const TlsCredentials* tls = nullptr;  // these two as in PeerTransportOptions
-  std::vector<std::string> secrets = {};
+  PeerGuard* guard = PeerGuard::None();
   std::string user = {};
   std::string password = {};
 };
 
 // Asks the member whose peer address is `member_url`. With `own_url` this node is added under a
 // new id, or keeps the one that a member with that address has; without, it only learns about the
-// cluster. Blocks until the answer or `timeout_ms`. kUnavailable: nobody answers there, or not in
-// time: ask again. kInvalidArgument: the cluster's reason why not.
+// cluster. In both cases it logs in, and the guard adopts the cluster's secrets. Blocks until the
+// answer or `timeout_ms`. kUnavailable: nobody answers there, or not in time: ask again.
+// kInvalidArgument: the cluster's reason why not.
 Result<JoinAnswer> AskToJoin(const std::string& member_url, const std::string& own_url,
                              const JoinCredentials& credentials, int timeout_ms);
 
 // Asks a leader for the next step of a replacement. A request without a url only asks any node for
-// its state. Errors are those of AskToJoin.
+// its state, and needs no login. Errors are those of AskToJoin.
 Result<JoinAnswer> AskToReplace(const std::string& member_url,
                                 const replica::ReplacementRequest& request,
                                 const JoinCredentials& credentials, int timeout_ms);

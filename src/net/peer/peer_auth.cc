@@ -1,11 +1,13 @@
 #include "net/peer/peer_auth.h"
 
 #include <openssl/crypto.h>
+#include <openssl/evp.h>
 #include <openssl/hmac.h>
 #include <openssl/rand.h>
 
 #include <algorithm>
 #include <array>
+#include <functional>
 
 #include "base/check.h"
 #include "replica/peers/wire.h"
@@ -16,21 +18,13 @@ namespace {
 constexpr size_t kNonceBytes = 16;
 constexpr size_t kMacBytes = 32;
 
-bool IsSecret(const std::string& word) { return word != kNoSecret; }
-
 }  // namespace
 
 std::string PeerAuth::NewNonce() const {
-  if (std::none_of(secrets_.begin(), secrets_.end(), IsSecret)) return {};
+  if (secrets_.empty()) return {};
   std::array<unsigned char, kNonceBytes> nonce{};
   CHECK_EQ(RAND_bytes(nonce.data(), nonce.size()), 1);
   return {nonce.begin(), nonce.end()};
-}
-
-void PeerAuth::OnFirstFrame(std::string_view body) {
-  transcript_ = body;
-  challenged_ = false;
-  proven_ = false;
 }
 
 bool PeerAuth::OnChallenge(std::string_view nonce) {
@@ -40,36 +34,48 @@ bool PeerAuth::OnChallenge(std::string_view nonce) {
   return true;
 }
 
-std::string PeerAuth::Proof(Side side) const {
+std::string PeerAuth::Mac(const std::string& secret, Side side) const {
   const std::string text = static_cast<char>(side) + transcript_;
-  std::string proof;
-  for (const std::string& secret : secrets_) {
-    if (!IsSecret(secret)) continue;
-    std::array<unsigned char, kMacBytes> mac{};
-    CHECK(HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()),
-               reinterpret_cast<const unsigned char*>(text.data()), text.size(), mac.data(),
-               nullptr) != nullptr);
-    proof.append(mac.begin(), mac.end());
-  }
-  return proof;
+  std::array<unsigned char, kMacBytes> mac{};
+  CHECK(HMAC(EVP_sha256(), secret.data(), static_cast<int>(secret.size()),
+             reinterpret_cast<const unsigned char*>(text.data()), text.size(), mac.data(),
+             nullptr) != nullptr);
+  return {mac.begin(), mac.end()};
 }
 
 std::string PeerAuth::ProofFrame() const {
-  return replica::wire::MakeFrame(replica::wire::FrameType::kProof, Proof(side_));
+  std::string proof;
+  for (const std::string& secret : common_secret_ ? std::vector{*common_secret_} : secrets_) {
+    proof += Mac(secret, side_);
+  }
+  return replica::wire::MakeFrame(replica::wire::FrameType::kProof, proof);
 }
 
 void PeerAuth::OnProof(std::string_view proof) {
-  if (!challenged_) return;
-  const std::string expected = Proof(side_ == Side::kDialler ? Side::kListener : Side::kDialler);
-  for (; proof.size() >= kMacBytes; proof.remove_prefix(kMacBytes)) {
-    for (size_t at = 0; at < expected.size(); at += kMacBytes) {
-      if (CRYPTO_memcmp(proof.data(), &expected[at], kMacBytes) == 0) proven_ = true;
+  for (const std::string& secret : secrets_) {
+    if (!challenged_ || proven()) return;
+    const std::string mac = Mac(secret, side_ == Side::kDialler ? Side::kListener : Side::kDialler);
+    for (size_t at = 0; at + kMacBytes <= proof.size(); at += kMacBytes) {
+      if (CRYPTO_memcmp(&proof[at], mac.data(), kMacBytes) == 0) common_secret_ = secret;
     }
   }
 }
 
-bool PeerAuth::satisfied() const {
-  return proven_ || secrets_.empty() || !std::all_of(secrets_.begin(), secrets_.end(), IsSecret);
+std::string PeerAuth::Crypt(std::string_view body) const {
+  if (!common_secret_ || body.empty()) return std::string(body);
+  std::string result = DeriveKey(*common_secret_, "S" + transcript_, 1, body.size());
+  std::ranges::transform(result, body, result.begin(), std::bit_xor<char>());
+  return result;
+}
+
+std::string DeriveKey(std::string_view secret, std::string_view salt, int rounds, size_t bytes) {
+  std::string key(bytes, '\0');
+  CHECK_EQ(PKCS5_PBKDF2_HMAC(secret.data(), static_cast<int>(secret.size()),
+                             reinterpret_cast<const unsigned char*>(salt.data()),
+                             static_cast<int>(salt.size()), rounds, EVP_sha256(),
+                             static_cast<int>(bytes), reinterpret_cast<unsigned char*>(key.data())),
+           1);
+  return key;
 }
 
 }  // namespace metastore::net

@@ -1,23 +1,24 @@
-// PeerAuth: mutual challenge-response with `cluster-secret`, for one peer connection.
+// PeerAuth: mutual challenge-response with shared secrets, for one peer connection.
 //
 //   dialler:  Hello or Join, with a nonce
 //   listener: Challenge, another nonce
 //   dialler:  Proof, HMAC-SHA256(secret, "D" first frame's body, challenge) for each of its secrets
-//   listener: Proof, the same with "L", followed by its answer to the first frame
+//   listener: Proof, the same with "L" for one secret that both have
+//   listener: Secrets, if the dialler asked for them and is admitted
+//   listener: its answer to the first frame
 //
-// One secret in common is enough, so secrets can be rotated node by node. Later frames are neither
-// signed nor encrypted; that takes TLS.
+// One secret in common is enough, so secrets can be rotated node by node. That secret encrypts the
+// Secrets frame, so that a stranger who relays the handshake learns nothing. Later frames are
+// neither signed nor encrypted; that takes TLS.
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace metastore::net {
-
-// Among the secrets: peers that prove nothing are accepted too.
-inline constexpr std::string_view kNoSecret = "none";
 
 class PeerAuth {
  public:
@@ -28,26 +29,28 @@ class PeerAuth {
 
   // Empty if this node has no secret.
   std::string NewNonce() const;
-  // Starts over.
-  void OnFirstFrame(std::string_view body);
+  void OnFirstFrame(std::string_view body) { transcript_ = body; }
   // False: it is malformed or not the first one.
   bool OnChallenge(std::string_view nonce);
   bool challenged() const { return challenged_; }
   std::string ProofFrame() const;
   void OnProof(std::string_view proof);
+  bool proven() const { return common_secret_.has_value(); }
 
-  bool proven() const { return proven_; }
-  // The other side has proven a secret, or need not.
-  bool satisfied() const;
+  // Encrypts or decrypts the body of the Secrets frame. Without a proof it changes nothing.
+  std::string Crypt(std::string_view body) const;
 
  private:
-  std::string Proof(Side side) const;
+  std::string Mac(const std::string& secret, Side side) const;
 
   std::vector<std::string> secrets_;
   Side side_;
   std::string transcript_;
   bool challenged_ = false;
-  bool proven_ = false;
+  std::optional<std::string> common_secret_;
 };
+
+// PBKDF2 with SHA-256.
+std::string DeriveKey(std::string_view secret, std::string_view salt, int rounds, size_t bytes);
 
 }  // namespace metastore::net

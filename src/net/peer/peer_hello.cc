@@ -27,6 +27,7 @@ std::string PeerHello::To(raft::NodeId peer, replica::wire::Channel channel,
   hello.set_holds_version(greeting.holds_version);
   hello.set_pings(true);
   hello.set_nonce(nonce);
+  hello.set_wants_secrets(!url.empty());
   hello.set_has_history(greeting.has_history);
   hello.set_history_id(greeting.history_id);
   hello.set_from_added_index(greeting.own_added.index);
@@ -39,6 +40,14 @@ peer::Refusal PeerHello::NewRefusal(const std::string& reason) const {
   refusal.set_reason(reason);
   refusal.set_log_is_empty(!loop_->handler->GreetingTo(raft::kNoNode).has_history);
   return refusal;
+}
+
+bool PeerHello::Admits(const PeerAuth& auth, int fd, const peer::Hello& hello) const {
+  PeerGuard& guard = *loop_->options.guard;
+  if (auth.proven() || guard.NeedsProof()) return auth.proven();
+  return guard.AdmitsAnonymous(IsFromLoopback(fd)) ||
+         (guard.IsUpgrading() &&
+          loop_->handler->Recognizes(hello.from(), hello.disk_incarnation()));
 }
 
 std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
@@ -87,10 +96,12 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
     // A history from before version 9 has no id to compare.
     refusal.set_other_history(own.has_history && own.history_id == 0 && HasHistory(hello));
     if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});
-    refusal.set_reason(from +
-                       " has another disk than before: it may have lost votes and entries that it "
-                       "promised; remove it from the cluster and add it again" +
- (own.has_history ? "" : ", or if no cluster is founded yet, empty all nodes' data directories"));
+    refusal.set_reason(
+        from +
+        " has another disk than before: it may have lost votes and entries that it "
+        "promised; remove it from the cluster and add it again" +
+        (own.has_history ? ""
+                         : ", or if no cluster is founded yet, empty all nodes' data directories"));
   } else {
     return std::nullopt;
   }

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "net/peer/peer_auth.h"
 #include "net/peer/peer_loop.h"
 #include "replica/peer.pb.h"
 #include "replica/peers/wire.h"
@@ -27,6 +28,8 @@ class PeerHello {
   std::string To(raft::NodeId peer, replica::wire::Channel channel, const std::string& nonce = {},
                  const std::string& url = {}) const;
   peer::Refusal NewRefusal(const std::string& reason = {}) const;
+  // Whether the guard lets the sender of this Hello pass, on the connection `fd`.
+  bool Admits(const PeerAuth& auth, int fd, const peer::Hello& hello) const;
   // Nothing when all is well; else why nothing may be exchanged with the sender.
   std::optional<peer::Refusal> Check(const peer::Hello& hello) const;
   // The handler learns what it says of the membership.

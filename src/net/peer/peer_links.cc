@@ -114,7 +114,8 @@ class PeerLinks::Link {
   Peer* const peer_;
   const Channel channel_;
   PeerSocket socket_;
-  PeerAuth auth_;
+  PeerAuth auth_{{}, PeerAuth::Side::kDialler};
+  std::string shared_secrets_;  // adopted only if the Hello after them is accepted
   bool pings_ = false;
   int silent_checks_ = 0;
   bool is_up_ = false;
@@ -172,10 +173,7 @@ struct PeerLinks::Peer {
 
 // --- Link: dialling ------------------------------------------------------------------------------
 
-PeerLinks::Link::Link(Peer* peer, Channel channel)
-    : peer_(peer),
-      channel_(channel),
-      auth_(peer->loop->options.Secrets(), PeerAuth::Side::kDialler) {}
+PeerLinks::Link::Link(Peer* peer, Channel channel) : peer_(peer), channel_(channel) {}
 
 bool PeerLinks::Link::Check() {
   if (!is_up_ || !pings_) return false;
@@ -251,7 +249,8 @@ void PeerLinks::Link::ShakeHands() {
 // Nothing but the Hello leaves before the other side has said who it is: a member that comes back
 // with an empty disk must not be led as if it still had its log.
 void PeerLinks::Link::SayHello() {
-  auth_ = PeerAuth(peer_->loop->options.Secrets(), PeerAuth::Side::kDialler);
+  auth_ = PeerAuth(peer_->loop->options.guard->Secrets(), PeerAuth::Side::kDialler);
+  shared_secrets_.clear();
   const std::string frame =
       peer_->hello->To(peer_->id, channel_, auth_.NewNonce(), peer_->member.url);
   auth_.OnFirstFrame(std::string_view(frame).substr(replica::wire::kFrameHeaderBytes));
@@ -288,6 +287,10 @@ bool PeerLinks::Link::TakeFrame(const Frame& frame) {
     auth_.OnProof(frame.body);
     return true;
   }
+  if (frame.type == FrameType::kSecrets) {
+    shared_secrets_ = auth_.Crypt(frame.body);
+    return true;
+  }
   if (frame.type == FrameType::kChallenge && !is_up_ && auth_.OnChallenge(frame.body) &&
       socket_.Send(auth_.ProofFrame())) {
     return true;
@@ -306,9 +309,13 @@ bool PeerLinks::Link::TakeFrame(const Frame& frame) {
 }
 
 void PeerLinks::Link::TakeHello(const peer::Hello& hello) {
+  PeerGuard& guard = *peer_->loop->options.guard;
   std::optional<peer::Refusal> refusal =
-      auth_.satisfied() ? peer_->hello->Check(hello)
-                        : peer_->hello->NewRefusal("it does not prove this node's cluster-secret");
+      peer_->hello->Admits(auth_, socket_.fd, hello)
+          ? peer_->hello->Check(hello)
+          : peer_->hello->NewRefusal(guard.NeedsProof()
+                                         ? "it does not prove this node's cluster-secret"
+                                         : "it has not proved that it belongs to the cluster");
   if (!refusal && hello.from() != peer_->id) {
     refusal.emplace().set_reason("another node answers at its address");
   }
@@ -319,6 +326,7 @@ void PeerLinks::Link::TakeHello(const peer::Hello& hello) {
     peer_->hello->Warn("not sending to node " + std::to_string(peer_->id), refusal->reason());
     return FailForLong();
   }
+  guard.Adopt(peer_->id, shared_secrets_);
   pings_ = hello.pings();
   is_up_ = true;
   peer_->last_refusal.clear();
@@ -343,7 +351,10 @@ void PeerLinks::Link::TakeRefusal(const peer::Refusal& refusal) {
     log::error("node {} refuses this node: {}", peer, refusal.reason());
     peer_->last_refusal = refusal.reason();
   }
-  const bool trusted = auth_.satisfied();
+  PeerGuard& guard = *peer_->loop->options.guard;
+  const bool trusted = auth_.proven() ||
+                       (!guard.NeedsProof() &&
+                        (guard.IsUpgrading() || guard.AdmitsAnonymous(IsFromLoopback(socket_.fd))));
   handler->OnContact(peer, {.answered = true,
                             .has_history = !refusal.log_is_empty(),
                             .other_history = trusted && refusal.other_history()});

@@ -42,6 +42,13 @@ constexpr size_t kMaxHelloBytes = 4096;
 // Port scanners and health checks can come many times a second.
 constexpr int64_t kStrangerWarningNs = 60'000'000'000;
 
+constexpr char kWrongSecret[] =
+    "its cluster-secret is missing or wrong; configure the value that the members have now";
+constexpr char kUnproven[] =
+    "it has not proved that it belongs to the cluster. To found a cluster with a password or on "
+    "several hosts, give all nodes the same requirepass or cluster-secret. To enter a running one, "
+    "start the node with --join and join-password";
+
 // A courtesy: who did not get it asks again.
 void Refuse(PeerSocket* socket, const peer::Refusal& refusal) {
   socket->Send(replica::wire::MakeFrame(FrameType::kRefusal, refusal));
@@ -58,8 +65,7 @@ bool IsLoopback(const Address& address) {
 }  // namespace
 
 struct PeerListener::Connection {
-  explicit Connection(PeerListener* owner)
-      : listener(owner), auth(owner->loop_->options.Secrets(), PeerAuth::Side::kListener) {}
+  explicit Connection(PeerListener* owner) : listener(owner), auth({}, PeerAuth::Side::kListener) {}
 
   PeerListener* const listener;
   PeerAuth auth;
@@ -75,7 +81,7 @@ struct PeerListener::Connection {
   raft::NodeId peer = 0;  // 0 until its Hello was accepted
   Channel channel = Channel::kRaft;
   uint64_t join = 0;          // it has sent a Join and waits for the answer
-  int64_t held_since_ns = 0;  // when admit_join first replied kBusy to its Join
+  int64_t held_since_ns = 0;  // when LogIn first replied kBusy to its Join
   std::string input;
   size_t consumed = 0;
 };
@@ -131,13 +137,6 @@ Status PeerListener::Listen() {
       [](evutil_socket_t, short, void* self) { static_cast<PeerListener*>(self)->Accept(); }, this);
   event_add(accept_event_, nullptr);
   log::info("serving peers on {}", where);
-  const bool is_open = PeerAuth(options.Secrets(), PeerAuth::Side::kListener).satisfied();
-  if (is_open && options.tls == nullptr && !IsLoopback(address)) {
-    log::warn(
-        "the peer port {} is unauthenticated: any host that reaches it can read and change the "
-        "data; set cluster-secret or tls-cluster",
-        where);
-  }
   return Status::Ok();
 }
 
@@ -370,7 +369,12 @@ void PeerListener::TakeFirst(Connection* from, const Frame& frame) {
   if (from->auth.challenged()) {
     if (frame.type != FrameType::kProof) return from->socket.Close();
     from->auth.OnProof(frame.body);
-    if (from->auth.proven()) from->socket.Send(from->auth.ProofFrame());
+    // A stranger at a member's address could relay its callers here, and pass off this proof as
+    // that member's.
+    const auto* hello = std::get_if<peer::Hello>(&from->first);
+    if (from->auth.proven() && (hello == nullptr || hello->to() == loop_->options.id)) {
+      from->socket.Send(from->auth.ProofFrame());
+    }
     return Admit(from);
   }
   if (frame.type == FrameType::kJoin) {
@@ -386,6 +390,7 @@ void PeerListener::TakeFirst(Connection* from, const Frame& frame) {
     return parsed;
   };
   if (!std::visit(parse, from->first)) return from->socket.Close();
+  from->auth = PeerAuth(loop_->options.guard->Secrets(), PeerAuth::Side::kListener);
   const std::string nonce = from->auth.NewNonce();
   if (!has_secret || nonce.empty()) return Admit(from);
   from->auth.OnFirstFrame(frame.body);
@@ -393,13 +398,20 @@ void PeerListener::TakeFirst(Connection* from, const Frame& frame) {
   from->socket.Send(replica::wire::MakeFrame(FrameType::kChallenge, nonce));
 }
 
+void PeerListener::RefuseStranger(Connection* from, const std::string& reason) {
+  WarnOfStranger("refusing a connection to the peer port: " + reason);
+  Refuse(&from->socket, hello_->NewRefusal(reason));
+  from->socket.Close();
+}
+
+void PeerListener::ShareSecrets(Connection* with) {
+  const std::string body = with->auth.Crypt(loop_->options.guard->Share());
+  with->socket.Send(replica::wire::MakeFrame(FrameType::kSecrets, body));
+}
+
 void PeerListener::Admit(Connection* from) {
-  if (!from->auth.satisfied()) {
-    const std::string reason =
-        "its cluster-secret is missing or wrong; configure the value that the members have now";
-    WarnOfStranger("refusing a connection to the peer port: " + reason);
-    Refuse(&from->socket, hello_->NewRefusal(reason));
-    return from->socket.Close();
+  if (!from->auth.proven() && loop_->options.guard->NeedsProof()) {
+    return RefuseStranger(from, kWrongSecret);
   }
   if (const auto* join = std::get_if<peer::Join>(&from->first)) return TakeJoin(from, *join);
   const auto& hello = std::get<peer::Hello>(from->first);
@@ -409,25 +421,22 @@ void PeerListener::Admit(Connection* from) {
 }
 
 void PeerListener::TakeJoin(Connection* from, const peer::Join& join) {
-  // Without a url it changes nothing: a client with the right to do so has to add it.
-  const bool trusted = join.url().empty() || from->auth.proven() || from->socket.tls != nullptr;
-  const auto& admit = loop_->options.admit_join;
+  // Anyone may ask who the members are, as an empty node does before it has any secret.
+  const bool needs_login = !from->auth.proven() && (!join.url().empty() || join.wants_secrets());
   const int64_t waited_ns = from->held_since_ns == 0 ? 0 : loop_->now_ns - from->held_since_ns;
-  const Status admitted =
-      trusted || !admit ? Status::Ok() : admit(join.user(), join.password(), waited_ns);
+  const Status admitted = needs_login
+                              ? loop_->options.guard->LogIn(IsFromLoopback(from->socket.fd),
+                                                            join.user(), join.password(), waited_ns)
+                              : Status::Ok();
   if (admitted.code() == Code::kBusy) {
     if (from->held_since_ns == 0) from->held_since_ns = loop_->now_ns;
     return;
   }
-  if (admitted.ok()) {
-    from->join = ++last_join_;
-    return loop_->handler->OnJoin(from->join, join.SerializeAsString());
-  }
-  if (admitted.code() != Code::kUnavailable) {
-    WarnOfStranger("refusing a node that asks to join: " + admitted.message());
-    Refuse(&from->socket, hello_->NewRefusal(admitted.message()));
-  }
-  from->socket.Close();
+  if (admitted.code() == Code::kUnavailable) return from->socket.Close();
+  if (!admitted.ok()) return RefuseStranger(from, admitted.message());
+  if (join.wants_secrets()) ShareSecrets(from);
+  from->join = ++last_join_;
+  loop_->handler->OnJoin(from->join, join.SerializeAsString());
 }
 
 void PeerListener::AnswerJoin(uint64_t connection, std::string_view frame) {
@@ -444,6 +453,7 @@ void PeerListener::TakeHello(Connection* from, const peer::Hello& hello) {
                               {.has_history = HasHistory(hello), .called = hello.to()});
     return from->socket.Close();
   }
+  if (!hello_->Admits(from->auth, from->socket.fd, hello)) return RefuseStranger(from, kUnproven);
   if (const std::optional<peer::Refusal> refusal = hello_->Check(hello)) {
     hello_->Warn("refusing a peer connection", refusal->reason());
     Refuse(&from->socket, *refusal);
@@ -451,6 +461,7 @@ void PeerListener::TakeHello(Connection* from, const peer::Hello& hello) {
   }
   const raft::NodeId peer = hello.from();
   const Channel channel = static_cast<Channel>(hello.channel());
+  if (hello.wants_secrets()) ShareSecrets(from);
   if (!from->socket.Send(hello_->To(peer, channel))) return from->socket.Close();
   // The peer has given up the connection it had before, which may have died without a word.
   for (std::unique_ptr<Connection>& old : connections_) {

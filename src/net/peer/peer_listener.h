@@ -52,6 +52,8 @@ class PeerListener {
   void TakeFirst(Connection* from, const replica::wire::Frame& frame);
   // Answers the Hello or Join, once the other side has had its chance to prove a secret.
   void Admit(Connection* from);
+  void RefuseStranger(Connection* from, const std::string& reason);
+  void ShareSecrets(Connection* with);
   void TakeJoin(Connection* from, const peer::Join& join);
   // Sends a ping, or closes a connection that delivers nothing valid.
   void Check(Connection* connection);

@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "base/status.h"
+#include "net/peer/peer_guard.h"
 #include "net/peer/resolver.h"
 #include "net/tls.h"
 #include "replica/peers/transport.h"
@@ -40,15 +41,8 @@ struct PeerTransportOptions {
   LookUpFunction look_up;
   // Null: plain text. Outlives the transport.
   const TlsCredentials* tls = nullptr;
-  std::vector<std::string> secrets;  // cluster-secret
-  // If set, it replaces `secrets` for each new connection. Any thread.
-  std::function<std::vector<std::string>()> current_secrets;
-  std::vector<std::string> Secrets() const { return current_secrets ? current_secrets() : secrets; }
-  // Whether a node with neither a secret nor a certificate may add itself with these credentials.
-  // kUnavailable: it should ask again. kBusy: the call is repeated in a later turn. Unset: any may.
-  std::function<Status(const std::string& user, const std::string& password, int64_t waited_ns)>
-      admit_join;
-  int64_t tick_ns = 10'000'000;  // the longest time without a turn, unless the node is idle
+  PeerGuard* guard = PeerGuard::None();  // outlives the transport
+  int64_t tick_ns = 10'000'000;          // the longest time without a turn, unless the node is idle
 };
 
 // kIoError: the peer port cannot be bound; the sentence says which and why.

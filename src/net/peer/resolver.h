@@ -33,6 +33,10 @@ std::vector<Address> LookUp(const std::string& host, uint16_t port);
 
 // The numeric host at the other end of a connection. Empty: it is no longer connected.
 std::string SourceHost(int fd);
+inline bool IsFromLoopback(int fd) {
+  const std::string host = SourceHost(fd);
+  return host.starts_with("127.") || host == "::1";
+}
 
 using LookUpFunction = std::function<std::vector<Address>(const std::string&, uint16_t)>;
 

@@ -72,6 +72,8 @@ class TransportHandler {
   virtual void OnDisconnected(raft::NodeId /*peer*/) {}
   // Is this disk the one that `peer` had when it was first seen? The first one is remembered.
   virtual bool KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation) = 0;
+  // See KnownPeers::Recognizes.
+  virtual bool Recognizes(raft::NodeId /*peer*/, uint64_t /*disk_incarnation*/) { return false; }
   virtual Greeting GreetingTo(raft::NodeId peer) = 0;
   // Comes before the frames of a peer that was accepted.
   virtual void OnGreeting(raft::NodeId peer, const Greeting& greeting) = 0;

@@ -58,6 +58,7 @@ enum class FrameType : uint8_t {
   kPeerCall = 28,    // the body is a message of replica/peers/peer_calls.h
   kProbe = 29,
   kAbsences = 30,
+  kSecrets = 31,  // the body is from net::PeerGuard::Share
 };
 
 // A whole frame around `body`.

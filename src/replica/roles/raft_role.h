@@ -130,6 +130,9 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   bool KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation) override {
     return known_peers_.KnowsDisk(peer, disk_incarnation, membership());
   }
+  bool Recognizes(raft::NodeId peer, uint64_t disk_incarnation) override {
+    return known_peers_.Recognizes(peer, disk_incarnation, membership());
+  }
   Greeting GreetingTo(raft::NodeId peer) override;
   void OnGreeting(raft::NodeId peer, const Greeting& greeting) override;
   std::optional<raft::Index> NotAMember(raft::NodeId peer, raft::Index peers_index) override {

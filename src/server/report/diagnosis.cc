@@ -14,6 +14,7 @@
 #include "config/memory_total.h"
 #include "config/options.h"
 #include "disk/layout.h"
+#include "server/node/generated_secrets.h"
 #include "server/report/overview.h"
 #include "server/report/strain.h"
 
@@ -54,8 +55,12 @@ void DiagnosisSection(const Source& s, Report* out) {
   }
   const std::vector<std::string>& secrets = settings->cluster_secrets;
   out->Field("peer_listen", settings->peer_listen.empty() ? info.address : settings->peer_listen);
-  out->Field("peers_need_secret",
-             secrets.empty() || std::ranges::count(secrets, "none") > 0 ? 0 : 1);
+  const GeneratedSecrets* generated = s.server.Find<GeneratedSecrets>();
+  const bool admits_strangers =
+      (secrets.empty() || std::ranges::count(secrets, "none") > 0) &&
+      ((generated != nullptr && generated->is_upgrading()) ||
+       (!settings->protected_mode && s.server.users()->AreOpen(s.server.limits())));
+  out->Field("peers_need_secret", admits_strangers ? 0 : 1);
   // A flag or a variable would override the rewritten file at the next start.
   const auto& given = s.server.config().loaded().given;
   const auto secret = given.find(FindOption("cluster-secret"));

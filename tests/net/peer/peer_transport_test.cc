@@ -18,6 +18,8 @@
 #include <thread>
 
 #include "base/log.h"
+#include "net/peer/peer_auth.h"
+#include "replica/peer.pb.h"
 #include "tests/net/node.h"
 
 namespace metastore::net {
@@ -43,7 +45,8 @@ class Peer final : public replica::TransportHandler {
  public:
   Peer(raft::NodeId id, LookUpFunction look_up,
        std::map<raft::NodeId, replica::PeerAddress> peers = {},
-       const TlsCredentials* tls = default_tls, uint16_t port = FreeTcpPort())
+       const TlsCredentials* tls = default_tls, uint16_t port = FreeTcpPort(),
+       PeerGuard* guard = PeerGuard::None())
       : port_(port), peers_(std::move(peers)) {
     PeerTransportOptions options;
     options.cluster_id = 1;
@@ -53,6 +56,7 @@ class Peer final : public replica::TransportHandler {
     options.listen_port = port_;
     options.look_up = std::move(look_up);
     options.tls = tls;
+    options.guard = guard;
     Result<std::unique_ptr<replica::Transport>> made = MakePeerTransport(options);
     CHECK_OK(made.status());
     transport_ = std::move(*made);
@@ -477,6 +481,49 @@ TEST(PeerTlsTest, ANodeWithAndOneWithoutTlsRefuseEachOther) {
   }
   EXPECT_FALSE(with.HasLink(2));
   EXPECT_FALSE(without.HasLink(1));
+}
+
+class SecretGuard final : public PeerGuard {
+  std::vector<std::string> Secrets() override { return {"secret"}; }
+  bool NeedsProof() override { return true; }
+};
+
+// Whether the node proves its secret to a member that means to reach node `to`.
+bool ProvesItselfTo(const Peer& node, raft::NodeId to) {
+  using replica::wire::FrameType;
+  const Address address = ParseAddress("127.0.0.1", node.port()).front();
+  const int fd = ::socket(AF_INET, SOCK_STREAM, 0);
+  EXPECT_EQ(::connect(fd, reinterpret_cast<const sockaddr*>(&address.bytes), address.length), 0);
+  PeerAuth auth({"secret"}, PeerAuth::Side::kDialler);
+  peer::Hello hello;
+  hello.set_cluster_id(1);
+  hello.set_from(2);
+  hello.set_to(to);
+  hello.set_nonce(auth.NewNonce());
+  auth.OnFirstFrame(hello.SerializeAsString());
+  Send(fd, nullptr, replica::wire::MakeFrame(FrameType::kHello, hello));
+  std::string input;
+  for (char byte = 0; !auth.proven() && ::recv(fd, &byte, 1, 0) == 1;) {
+    std::string_view rest = input += byte;
+    size_t wanted = 0;
+    const Result<replica::wire::Frame> frame = replica::wire::TakeFrame(&rest, &wanted);
+    if (!frame.ok()) continue;
+    if (frame->type == FrameType::kProof) auth.OnProof(frame->body);
+    if (frame->type == FrameType::kChallenge && auth.OnChallenge(frame->body)) {
+      Send(fd, nullptr, auth.ProofFrame());
+    }
+    input.clear();
+  }
+  ::close(fd);
+  return auth.proven();
+}
+
+// A stranger at the address of node 4 could otherwise relay the proof, and be sent the log.
+TEST(PeerSecretTest, ANodeGivesNoProofToACallerThatMeantAnotherNode) {
+  SecretGuard guard;
+  const Peer node(1, nullptr, {}, nullptr, FreeTcpPort(), &guard);
+  EXPECT_TRUE(ProvesItselfTo(node, 1));
+  EXPECT_FALSE(ProvesItselfTo(node, 4));
 }
 
 TEST(PeerTlsTest, ANodeOfAnotherCaIsRefused) {

@@ -140,5 +140,26 @@ TEST_F(KnownPeersTest, ItsOwnAdditionOutlivesARun) {
   }
 }
 
+TEST_F(KnownPeersTest, AMemberIsRecognizedOnlyOnTheDiskThatWasSeenBefore) {
+  const raft::Membership members = MembersAre({1, 2, 3});
+  EXPECT_FALSE(peers_->Recognizes(2, 22, members));
+  ASSERT_TRUE(peers_->KnowsDisk(2, 22, members));
+  Restart();
+  EXPECT_TRUE(peers_->Recognizes(2, 22, members));
+  EXPECT_FALSE(peers_->Recognizes(2, 23, members));
+  EXPECT_FALSE(peers_->Recognizes(3, 33, members));
+  EXPECT_FALSE(peers_->Recognizes(4, 44, members));
+}
+
+TEST_F(KnownPeersTest, ANodeThatHasJoinedRecognizesOnlyTheMembersBeforeIt) {
+  records_[kJoinedRecord] = "1";
+  EXPECT_TRUE(peers_->Recognizes(2, 22, {}));
+  raft::Membership members = MembersAre({1, 2, 3});
+  members.peers[0].added = {1, 5};
+  members.peers[2].added = {1, 9};
+  EXPECT_TRUE(peers_->Recognizes(2, 22, members));
+  EXPECT_FALSE(peers_->Recognizes(3, 33, members));
+}
+
 }  // namespace
 }  // namespace metastore::replica
