@@ -224,8 +224,7 @@ class RoundTripTest(unittest.TestCase):
         node.command = [metastore_binary(), *node.command[1:], *HOLD]
         self.running.restart(node)
         (group,) = cluster.new_group("new")
-        refused = cli("shard", "add", address(group), "--url", cluster.url(0))
-        self.assertIn("set hold-version no", refused.stderr)
+        self.assert_shard_add_obeys_the_hold(group, cluster.groups[0][0])
 
     def test_a_node_of_the_release_does_not_hide_the_hold_of_an_unsharded_cluster(self):
         flags = ["--cluster-enabled", "yes", "--cluster-strict", "yes"]
@@ -235,8 +234,15 @@ class RoundTripTest(unittest.TestCase):
         node.command = [metastore_binary(), *node.command[1:], *HOLD]
         self.running.restart(node)
         (group,) = self.running.metastore(1, "new", flags)
-        refused = cli("shard", "add", address(group), "--url", address(old))
-        self.assertIn("set hold-version no", refused.stderr)
+        self.assert_shard_add_obeys_the_hold(group, old)
+
+    def assert_shard_add_obeys_the_hold(self, group, released):
+        """A new shard has the newest version, which is an obstacle only if the release lacks it."""
+        result = cli("shard", "add", address(group), "--url", address(released))
+        if int(info(released, "raft_state_machine_version")) < newest_machine_version():
+            self.assertIn("set hold-version no", result.stderr)
+        else:
+            self.assertEqual(result.returncode, 0, result.stderr)
 
     def assert_the_release_restores_the_shards(self, name, expected):
         nodes = []
