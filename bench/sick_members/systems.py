@@ -44,7 +44,7 @@ class MetaStore:
         binary = os.environ.get("METASTORE", str(Path(__file__).parents[2] / "metaStore"))
         return [binary, "--id", str(member), "--bind", host(member), "--data-dir", str(directory),
                 "--redis-port", str(CLIENT_PORT), "--port", str(HTTP_PORT),
-                "--cluster", ",".join(map(peer_url, MEMBERS))]
+                "--cluster", ",".join(map(peer_url, MEMBERS)), "--protected-mode", "no"]
 
     def write(self, key: str, value: bytes) -> None:
         self.redis.set(key, value)

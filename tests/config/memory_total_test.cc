@@ -17,7 +17,7 @@ constexpr int64_t kMb = 1 << 20;
 constexpr int64_t kGb = 1 << 30;
 
 Settings DefaultsWith(int64_t memory_bytes) {
-  Settings settings = Defaults({}, memory_bytes);
+  Settings settings = Defaults(memory_bytes);
   settings.node_memory_bytes = memory_bytes;
   return settings;
 }

@@ -268,6 +268,8 @@ class ClusterTest(ServersCase):
         until(lambda: raw(again, "OBJECT FREQ hot") == ":15")
 
     def test_slots_and_failover(self):
+        for node in self.nodes:
+            client(node).config_set("cluster-slots", "even")
         until(lambda: all(raw(node, "CLUSTER SLOTS").startswith("*3") for node in self.nodes))
         ask = client(self.reader).execute_command
         fill(self.reader, "{a}", 30)

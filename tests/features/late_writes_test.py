@@ -217,7 +217,7 @@ class PipelineTest(Case):
     """tests/crossing has every combination, in simulated time. These use real processes."""
 
     def test_a_pipeline_that_has_begun_is_answered_after_an_absence(self):
-        self.start("--request-timeout", "60000")
+        self.start()
         node, flag = self.with_hanging_disk(self.first)
         client = self.send(node.port, "PING\r\n", b"+PONG")
         flag.touch()
@@ -232,8 +232,10 @@ class PipelineTest(Case):
         with client.makefile("rb") as stream:
             replies = stream.readlines()
         self.assertEqual(len(replies), 2 * pairs)
-        applied = sum(reply.startswith(b":") for reply in replies)
-        self.assertEqual(int(run(self.leader, "GET", "n")), applied)
+        # The first write reached the others, but its node may have stopped waiting for the result.
+        self.assertRegex(replies[0], b"^(:1\r|-UNKNOWNOUTCOME no answer)")
+        applied = sum(reply.startswith(b":") for reply in replies[1:])
+        self.assertEqual(int(run(self.leader, "GET", "n")), 1 + applied)
         self.assertRegex(replies[-1], b"^-UNKNOWNOUTCOME this node was away .* was not applied")
 
     def test_a_waiter_that_has_moved_keeps_its_place_when_its_old_node_returns(self):
@@ -272,12 +274,23 @@ class LostQuorumTest(Case):
             self.leader = crash(self.servers, self.leader)
             for text in ("INCR n\r\n", "GET n\r\nINCR n\r\n", "MULTI\r\nINCR n\r\nEXEC\r\n"):
                 self.send(self.leader.port, text).shutdown(socket.SHUT_WR)
-            self.send(self.leader.http_port, put("late")).close()
             patient = self.send(self.leader.port, "INCR n\r\n")
             time.sleep(AWAY_S)
         self.assertEqual(self.lines(patient, 1), [":1"])
         until_writable(self.leader)
-        self.assertEqual(run(self.leader, "MGET", "n", "late"), [b"1", None])
+        self.assertEqual(run(self.leader, "GET", "n"), b"1")
+
+    def test_a_former_leader_withdraws_the_writes_of_clients_that_leave(self):
+        self.start()
+        with self.without_quorum():
+            clients = [self.send(self.leader.port, "INCR n\r\n"),
+                       self.send(self.leader.http_port, put("late"))]
+            for client in clients:
+                client.shutdown(socket.SHUT_WR)
+            for client in clients:
+                self.assertIn(b"the client closed its connection", read_until(client, b"applied"))
+        until_writable(self.leader)
+        self.assertEqual(run(self.leader, "EXISTS", "n", "late"), 0)
 
     def test_an_error_covers_the_rest_of_its_pipeline_and_no_more(self):
         self.start()

@@ -99,9 +99,10 @@ class ZoneTest(Case):
         self.assertEqual(run(node, "HELLO", 2)[-2:], [b"availability_zone", b"a"])
         zones = {member.port: [b"availability-zone", zone]
                  for member, zone in zip(self.nodes, (b"a", b"b", b"c"))}
-        until(lambda: {row[2][1]: row[2][3] for row in run(node, "CLUSTER", "SLOTS")} == zones)
-        shards = run(node, "CLUSTER", "SHARDS")
-        self.assertEqual({shard[3][0][3]: shard[3][0][-2:] for shard in shards}, zones)
+        until(lambda: {member[1]: member[3] for row in run(node, "CLUSTER", "SLOTS")
+                       for member in row[2:]} == zones)
+        (shard,) = run(node, "CLUSTER", "SHARDS")
+        self.assertEqual({member[3]: member[-2:] for member in shard[3]}, zones)
         self.assertRegex(self.doctor(), "ok +zones")
         self.assertRegex(self.doctor(), "ok +options")
         self.set_zones("a", "b", "a")
