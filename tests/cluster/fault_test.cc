@@ -206,7 +206,8 @@ TEST(FaultTest, AWipedFollowerIsRefusedByItsPeers) {
 }
 
 TEST(FaultTest, SigtermHandsLeadershipOverAndEndsWithCode0) {
-  Cluster cluster(3);
+  // These clients never leave, so a notice would take most of kEndMs.
+  Cluster cluster(3, {"--shutdown-notice", "0"});
   cluster.StartAll();
   ASSERT_TRUE(cluster.WaitReady());
   Load load(&cluster, 2);
