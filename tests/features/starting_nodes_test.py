@@ -48,16 +48,16 @@ class JoiningNodeTest(StartingNodeCase):
     def start_second(self, *flags):
         cluster = f"{flag(self.first, '--cluster')},{self.url}"
         return launch_and_wait(self.servers, "second", "--id", 2, "--cluster", cluster,
-                               "--join", "yes", *SECRET, *BRIEF, *flags)
+                               "--join", "yes", *SECRET, *flags)
 
     def test_it_serves_only_probes_until_it_is_added_also_after_a_restart(self):
-        second = self.start_second()
+        second = self.start_second(*BRIEF)
         self.assert_is_closed(second)
         self.servers.kill(second)
         self.assert_is_closed(self.servers.restart(second))
 
     def test_only_the_passwords_of_its_own_configuration_log_in(self):
-        second = self.start_second("--user", "admin on >own ~* +@all",
+        second = self.start_second(*BRIEF, "--user", "admin on >own ~* +@all",
                                    "--user", "guest on nopass ~* +@all",
                                    "--user", "default on nopass ~* +@all")
         self.assert_is_closed(second)

@@ -52,7 +52,7 @@ class HttpTest : public testing::TestWithParam<bool> {
   // All on one connection: keep-alive is part of every test.
   Answer Request(const std::string& method, const std::string& target, const std::string& body = "",
                  const std::string& headers = "") {
-    std::string bytes = method + " " + target + " HTTP/1.1\r\nHost: h\r\n" + headers;
+    std::string bytes = method + " " + target + " HTTP/1.1\r\nHost: localhost\r\n" + headers;
     if (method == "PUT" || method == "POST") {
       bytes += "Content-Length: " + std::to_string(body.size()) + "\r\n";
     }
@@ -89,7 +89,7 @@ TEST_P(HttpTest, KeysAndValuesAreAnyBytesAndRespSeesTheSame) {
   Start();
   std::string value("\0\r\n\xff", 4);
   EXPECT_EQ(Request("PUT", "/a%00%2f?q=%20", value).status, 204);
-  EXPECT_EQ(Request("GET", "http://h/a%00%2F?q=%20").body, value);
+  EXPECT_EQ(Request("GET", "http://localhost/a%00%2F?q=%20").body, value);
   EXPECT_EQ(Request("PUT", "//double", "d").status, 204);
   EXPECT_EQ(Request("GET", "//double").body, "d");
   EXPECT_EQ(Request("PUT", "/7", "number").status, 204);
@@ -113,11 +113,11 @@ TEST_P(HttpTest, WhatIsNoKeyRequestIsRefused) {
   EXPECT_EQ(Request("DELETE", "/-/health").status, 405);
 }
 
-TEST_P(HttpTest, ANumberNamesANodeInPostAndWhereItIsAMemberInDelete) {
+TEST_P(HttpTest, PostAddsAMemberAndDeleteRemovesOne) {
   Start();
-  EXPECT_EQ(Request("POST", "/4", "http://127.0.0.1:1\n").status, 204);
-  EXPECT_EQ(Request("DELETE", "/9").status, 204) << "no member: a key";
-  EXPECT_EQ(Request("DELETE", "/1").status, 204);
+  EXPECT_EQ(Request("POST", "/-/members/4", "http://127.0.0.1:1\n").status, 204);
+  EXPECT_EQ(Request("DELETE", "/-/members/x").status, 400);
+  EXPECT_EQ(Request("DELETE", "/-/members/1").status, 204);
   const std::vector<replica::MembershipChange>& changes = node_->replica.changes;
   ASSERT_EQ(changes.size(), 2u);
   ASSERT_EQ(changes[0].add.size(), 1u);
@@ -134,7 +134,7 @@ TEST_P(HttpTest, WhyAMembershipChangeIsNotMadeComesWithItsStatus) {
                                           {Code::kUnavailable, 503}};
   for (const auto& [code, status] : answers) {
     node_->replica.change_result.status = Status(code, "the reason");
-    Answer answer = Request("POST", "/4", "http://127.0.0.1:1");
+    Answer answer = Request("POST", "/-/members/4", "http://127.0.0.1:1");
     EXPECT_EQ(answer.status, status);
     EXPECT_EQ(answer.body, "the reason\n");
   }
@@ -205,12 +205,12 @@ TEST_P(HttpTest, OnlyABrowserIsSentFromTheRootToTheStatusPage) {
 TEST_P(HttpTest, ChunkedBodiesAndExpectContinue) {
   Start();
   socket_->Send(
-      "PUT /c HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n"
+      "PUT /c HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n"
       "5\r\nhello\r\n6\r\n world\r\n0\r\n\r\n");
   EXPECT_EQ(ReceiveAnswer().status, 204);
   EXPECT_EQ(Request("GET", "/c").body, "hello world");
   std::string value(3 << 20, 'v');
-  socket_->Send("PUT /big HTTP/1.1\r\nHost: h\r\nExpect: 100-continue\r\nContent-Length: " +
+  socket_->Send("PUT /big HTTP/1.1\r\nHost: localhost\r\nExpect: 100-continue\r\nContent-Length: " +
                 std::to_string(value.size()) + "\r\n\r\n");
   EXPECT_EQ(ReceiveAnswer().status, 100);
   socket_->Send(value);
@@ -220,7 +220,7 @@ TEST_P(HttpTest, ChunkedBodiesAndExpectContinue) {
 
 TEST_P(HttpTest, ABodyBeyondTheLimitIs413) {
   Start();
-  socket_->Send("PUT /k HTTP/1.1\r\nHost: h\r\nContent-Length: 536870913\r\n\r\n");
+  socket_->Send("PUT /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 536870913\r\n\r\n");
   EXPECT_EQ(ReceiveAnswer().status, 413);
 }
 
@@ -253,11 +253,12 @@ TEST_P(HttpTest, WhoSaysThatNothingMoreComesStillGetsTheReply) {
     EXPECT_EQ(Request("PUT", "/k", body).status, 204);
     const std::string length = std::to_string(body.size());
     Socket client(node_->loops->http_port(), 0, context());
-    client.Send("PUT /other HTTP/1.1\r\nHost: h\r\nContent-Length: " + length + "\r\n\r\n" + body);
+    client.Send("PUT /other HTTP/1.1\r\nHost: localhost\r\nContent-Length: " + length + "\r\n\r\n" +
+                body);
     client.HalfClose();
     EXPECT_TRUE(client.ReceiveAll().starts_with("HTTP/1.1 204 "));
     Socket reader(node_->loops->http_port(), 0, context());
-    reader.Send("GET /other HTTP/1.1\r\nHost: h\r\n\r\n");
+    reader.Send("GET /other HTTP/1.1\r\nHost: localhost\r\n\r\n");
     reader.HalfClose();
     const std::string reply = reader.ReceiveAll();
     EXPECT_TRUE(reply.ends_with("\r\n\r\n" + body)) << reply.size() << " bytes";
@@ -268,11 +269,11 @@ TEST_P(HttpTest, ClientsThatLeaveBeforeTheirAnswerHarmNobody) {
   Start();
   for (int i = 0; i < 50; ++i) {
     Socket leaves(node_->loops->http_port());
-    leaves.Send("PUT /k HTTP/1.1\r\nHost: h\r\nContent-Length: 100000\r\n\r\nhalf");
+    leaves.Send("PUT /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100000\r\n\r\nhalf");
   }
   for (int i = 0; i < 50; ++i) {
     Socket leaves(node_->loops->http_port());
-    leaves.Send("GET /k HTTP/1.1\r\nHost: h\r\n\r\n");
+    leaves.Send("GET /k HTTP/1.1\r\nHost: localhost\r\n\r\n");
   }
   EXPECT_EQ(Request("PUT", "/k", "v").status, 204);
   EXPECT_EQ(Request("GET", "/k").body, "v");
@@ -329,15 +330,13 @@ TEST_P(HttpTest, AReadIgnoresMalformedConditions) {
 TEST_P(HttpTest, WithoutAListAForeignOriginWritesKeysButChangesNoMember) {
   Start();
   const std::string origin = "Origin: https://other\r\n";
-  for (const char* path : {"/k", "/-/keys/k", "/77"}) {
+  for (const char* path : {"/k", "/-/keys/k", "/1"}) {
     EXPECT_EQ(Request("PUT", path, "v", origin).status, 204) << path;
     EXPECT_EQ(Request("DELETE", path, "", origin).status, 204) << path;
     EXPECT_EQ(Request("POST", path, "", origin).status, 403) << path;
   }
-  for (const char* path : {"/1", "/-/members/1"}) {
-    EXPECT_EQ(Request("DELETE", path, "", origin).status, 403) << path;
-    EXPECT_EQ(Request("POST", path, "", origin).status, 403) << path;
-  }
+  EXPECT_EQ(Request("DELETE", "/-/members/1", "", origin).status, 403);
+  EXPECT_EQ(Request("POST", "/-/members/1", "", origin).status, 403);
   EXPECT_TRUE(node_->replica.changes.empty());
 }
 
@@ -345,14 +344,14 @@ TEST_P(HttpTest, WithAListAForeignOriginChangesNothing) {
   Start();
   Configure("http-allowed-origins", "https://listed");
   for (const std::string origin :
-       {"https://other", "null", "https://h:81", "https://h.other", ""}) {
+       {"https://other", "null", "https://localhost:81", "https://localhost.other", ""}) {
     for (const char* method : {"PUT", "POST", "DELETE"}) {
       EXPECT_EQ(Request(method, "/1", "", "Origin: " + origin + "\r\n").status, 403) << origin;
     }
   }
   EXPECT_TRUE(node_->replica.changes.empty());
   EXPECT_EQ(Request("GET", "/1", "", "Origin: https://other\r\n").status, 404);
-  EXPECT_EQ(Request("PUT", "/k", "v", "Origin: https://h\r\n").status, 204);
+  EXPECT_EQ(Request("PUT", "/k", "v", "Origin: https://localhost\r\n").status, 204);
   Configure("http-allowed-origins", "https://other");
   EXPECT_EQ(Request("PUT", "/k", "v", "Origin: https://other\r\n").status, 204);
 }
@@ -370,7 +369,7 @@ TEST_P(HttpTest, OnlyListedHostsAreServed) {
     socket_->Send(std::string("GET /k HTTP/1.1\r\nHost: ") + host + "\r\n\r\n");
     EXPECT_EQ(ReceiveAnswer().status, status) << host;
   }
-  Configure("http-allowed-hosts", "h");
+  Configure("http-allowed-hosts", "localhost");
   EXPECT_EQ(Request("GET", "http://other/k").status, 403);
 }
 
@@ -388,8 +387,8 @@ TEST_P(HttpTest, ABodyNeverRunsAsARequest) {
     for (const std::string& framed :
          {"Content-Length: 22\r\n\r\n" + inner,
           "Transfer-Encoding: chunked\r\n\r\n16\r\n" + inner + "\r\n0\r\n\r\n"}) {
-      socket_->Send(method + " /k HTTP/1.1\r\nHost: h\r\n" + framed +
-                    "GET /k HTTP/1.1\r\nHost: h\r\n\r\n");
+      socket_->Send(method + " /k HTTP/1.1\r\nHost: localhost\r\n" + framed +
+                    "GET /k HTTP/1.1\r\nHost: localhost\r\n\r\n");
       EXPECT_EQ(ReceiveAnswer(method == "HEAD").Header("X-Content-Type-Options"), "nosniff");
       EXPECT_EQ(ReceiveAnswer().body, "v") << method;
     }
@@ -406,7 +405,8 @@ TEST_P(HttpTest, AmbiguousFramingClosesTheConnection) {
            "Transfer-Encoding: chunked\r\n\r\n1\r\nab\r\n0",
            "A: " + std::string(kMaxHttpHeaderBytes, 'a')}) {
     Reconnect();
-    socket_->Send("PUT /k HTTP/1.1\r\nHost: h\r\n" + headers + "\r\n\r\nPUT /k HTTP/1.0\r\n\r\n");
+    socket_->Send("PUT /k HTTP/1.1\r\nHost: localhost\r\n" + headers +
+                  "\r\n\r\nPUT /k HTTP/1.0\r\n\r\n");
     EXPECT_EQ(ReceiveAnswer().status, 400) << headers.substr(0, 60);
     EXPECT_EQ(socket_->ReceiveAll(), "");
   }
@@ -427,46 +427,27 @@ TEST_P(HttpTest, CredentialsAreCheckedBeforeTheBodyIsRead) {
   Start(limits);
   EXPECT_EQ(Request("PUT", "/k", "v", "authorization: bASIC  OnNlY3JldA==\r\n").status, 204);
   for (const std::string expect : {"", "Expect: 100-continue\r\n"}) {
-    socket_->Send("PUT /k HTTP/1.1\r\nHost: h\r\nContent-Length: 500000000\r\n" + expect + "\r\n");
+    socket_->Send("PUT /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 500000000\r\n" + expect +
+                  "\r\n");
     EXPECT_EQ(ReceiveAnswer().status, 401);
     Reconnect();
   }
   EXPECT_EQ(Request("PUT", "/k", std::string(8 << 20, 'v')).status, 401) << "sent without waiting";
 }
 
-TEST_P(HttpTest, ANumberThatIsAMemberAndAKeyNeedsAnUnambiguousRoute) {
+TEST_P(HttpTest, TheIdOfAMemberIsAnOrdinaryKey) {
   Start();
-  EXPECT_EQ(Request("PUT", "/-/keys/1", "v").status, 204);
-  const Answer answer = Request("DELETE", "/1");
-  EXPECT_EQ(answer.status, 409);
-  EXPECT_TRUE(answer.body.ends_with("DELETE /-/members/1 or DELETE /-/keys/1\n"));
-  EXPECT_EQ(Request("GET", "/1").body, "v");
-  EXPECT_EQ(Request("DELETE", "/-/keys/1").status, 204);
-  EXPECT_EQ(Request("GET", "/-/keys/1").status, 404);
-  EXPECT_EQ(Request("DELETE", "/1", "", "If-Match: *\r\n").status, 409);
-  EXPECT_EQ(Request("POST", "/-/keys/4", "http://127.0.0.1:1").status, 405);
-  EXPECT_EQ(Request("DELETE", "/-/members/x").status, 400);
-  EXPECT_TRUE(node_->replica.changes.empty());
-  EXPECT_EQ(Request("POST", "/-/members/4", "http://127.0.0.1:1").status, 204);
-  EXPECT_EQ(Request("DELETE", "/-/members/1").status, 204);
-  ASSERT_EQ(node_->replica.changes.size(), 2u);
-  EXPECT_EQ(node_->replica.changes[1].remove, std::vector<raft::NodeId>{1});
-}
-
-TEST_P(HttpTest, MembershipChangesCanBeConfinedToTheirOwnRoute) {
-  Start();
-  Configure("http-members-at-root", "no");
-  for (const char* path : {"/1", "/001", "/%31"}) {
+  for (const char* path : {"/1", "/001", "/%31", "/-/keys/1"}) {
     EXPECT_EQ(Request("DELETE", path).status, 204) << path;
     EXPECT_EQ(Request("PUT", path, "v").status, 204) << path;
-    EXPECT_EQ(Request("DELETE", path).status, 204) << path;
+    EXPECT_EQ(Request("DELETE", path, "", "If-Match: *\r\n").status, 204) << path;
     EXPECT_EQ(Request("GET", path).status, 404) << path;
-    EXPECT_EQ(Request("POST", path, "http://127.0.0.1:1").status, 405) << path;
+    const Answer answer = Request("POST", path, "http://127.0.0.1:1");
+    EXPECT_EQ(answer.status, 405) << path;
+    EXPECT_EQ(answer.Header("Allow"), "GET, HEAD, PUT, DELETE") << path;
+    EXPECT_NE(answer.body.find("/-/members/ID"), std::string::npos) << path;
   }
   EXPECT_TRUE(node_->replica.changes.empty());
-  EXPECT_EQ(Request("POST", "/-/members/4", "http://127.0.0.1:1").status, 204);
-  EXPECT_EQ(Request("DELETE", "/-/members/1").status, 204);
-  EXPECT_EQ(node_->replica.changes.size(), 2u);
 }
 
 TEST(HttpHealthTest, AReadThatIsNeverGrantedIsUnhealthy) {

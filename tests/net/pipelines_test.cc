@@ -139,8 +139,9 @@ TEST_P(PipelineTest, HttpRequestsAreReadWhileAResponseWaits) {
   Start();
   Socket socket = Connect(node().loops->http_port());
   const std::string value(50'000, 'v');
-  const std::string put = "PUT /k HTTP/1.1\r\nHost: h\r\nContent-Length: 50000\r\n\r\n" + value;
-  socket.Send(Repeat(put + "GET /k HTTP/1.1\r\nHost: h\r\n\r\n", 500));
+  const std::string put =
+      "PUT /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 50000\r\n\r\n" + value;
+  socket.Send(Repeat(put + "GET /k HTTP/1.1\r\nHost: localhost\r\n\r\n", 500));
   for (int i = 0; i < 500; ++i) {
     ASSERT_TRUE(socket.ReceiveUntil("\r\n\r\n").starts_with("HTTP/1.1 204")) << i;
     ASSERT_TRUE(socket.ReceiveUntil("\r\n\r\n").starts_with("HTTP/1.1 200")) << i;

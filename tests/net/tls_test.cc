@@ -189,11 +189,11 @@ TEST_F(TlsHandshakeTest, OneThatIsNeverFinishedCountsAsAClientAndIsEnded) {
 TEST_F(TlsHandshakeTest, ThatOfAnHttpClientIsEndedToo) {
   Socket unfinished(node_.loops->http_port());
   Socket other(node_.loops->http_port(), 0, SharedClientContext());
-  other.Send("GET /k HTTP/1.1\r\nHost: h\r\n\r\n");
+  other.Send("GET /k HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_TRUE(other.ReceiveUntil("\r\n\r\n").starts_with("HTTP/1.1 404"));
   clock_.Advance(kHandshakeTimeoutMs + 1000);
   EXPECT_EQ(unfinished.ReceiveAll(), "");
-  other.Send("GET /k HTTP/1.1\r\nHost: h\r\n\r\n");
+  other.Send("GET /k HTTP/1.1\r\nHost: localhost\r\n\r\n");
   EXPECT_TRUE(other.ReceiveUntil("\r\n\r\n").starts_with("HTTP/1.1 404"));
 }
 
@@ -247,7 +247,7 @@ TEST(TlsCredentialsTest, ClientsShowTheCertificateThatIsAskedFor) {
 std::string HttpStatus(const Node& node, const Authority::Files& files, const std::string& path) {
   const ContextPointer context(NewClientContext(SharedTls().authority, files));
   Socket socket(node.loops->http_port(), 0, context.get());
-  if (!socket.Say("GET " + path + " HTTP/1.1\r\nHost: h\r\n\r\n")) return "";
+  if (!socket.Say("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n")) return "";
   if (socket.Receive(9).empty()) return "";
   return socket.Receive(3);
 }

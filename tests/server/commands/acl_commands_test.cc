@@ -303,6 +303,50 @@ TEST_F(AclTest, WhoCameBeforeTheNodeKnewItsUsersIsLookedAtAgain) {
   EXPECT_EQ(quiet.Run("GET k"), "-NOAUTH Authentication required.\r\n");
 }
 
+// A node that has applied the log up to entry 5, and was added by entry 9.
+class JoiningAclTest : public AclTest {
+ protected:
+  void Join() {
+    server_.knows_users = false;
+    server_.trusts_users_from = 9;
+    replica_.applied = 5;
+    replica_.may_read_now = false;
+    replica_.at_once = false;
+  }
+  Client Connect(const std::string& address) {
+    Client client = NewClient();
+    client.session()->identity.peer_address = address;
+    LogOut(&server_, client.session());
+    return client;
+  }
+};
+
+TEST_F(JoiningAclTest, StoredUsersCountOnlyFromTheEntryThatAddedTheNode) {
+  admin_.Run("ACL SETUSER app on >stored ~* +@all");
+  Join();
+  Client anonymous = Connect("127.0.0.1:1"), app = Connect("127.0.0.1:2");
+  EXPECT_FALSE(anonymous.Send("ACL WHOAMI"));
+  replica_.Permit(false);
+  EXPECT_EQ(anonymous.Run("ACL WHOAMI"), kLacksUsers.Reply());
+  EXPECT_EQ(app.Run("AUTH app stored"), kLacksUsers.Reply());
+  replica_.applied = 9;
+  EXPECT_EQ(anonymous.Run("ACL WHOAMI"), "$7\r\ndefault\r\n");
+  EXPECT_EQ(app.Run("AUTH app stored"), "+OK\r\n");
+}
+
+TEST_F(JoiningAclTest, ProtectedModeRefusesEarlyRemoteClientsOfAnOpenCluster) {
+  Join();
+  Client local = Connect("127.0.0.1:1"), remote = Connect("192.0.2.1:1");
+  Client logging_in = Connect("192.0.2.1:2");
+  EXPECT_FALSE(remote.Send("SET k v"));
+  replica_.Permit(true);
+  replica_.may_read_now = true;
+  replica_.at_once = true;
+  EXPECT_TRUE(remote.Run("SET k v").starts_with("-DENIED"));
+  EXPECT_TRUE(logging_in.Run("AUTH default any").starts_with("-DENIED"));
+  EXPECT_EQ(local.Run("GET k"), "$-1\r\n");
+}
+
 TEST_F(AclTest, ResetMakesAClientDefaultAgain) {
   Client alice = LoggedIn("alice", "+ping");
   EXPECT_EQ(alice.Run("RESET"), "+RESET\r\n");
