@@ -32,10 +32,17 @@ storage-crossing-test: test-deps
 	CELLS=all WORKERS=16 $(PYTHON_TEST) tests/features/outage_crossing_test.py
 
 .PHONY: port-crossing-test
-## port-crossing-test: Crosses every listener and HTTP route with the guards, on a node of 512 MB.
+## port-crossing-test: Crosses every port and HTTP route with the guards and the states of a node.
 port-crossing-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore
 	CELLS='$(or $(CELLS),all)' $(PYTHON_TEST) tests/features/port_guards_crossing_test.py
+	+@$(if $(CELLS),true,$(AGAIN) strangers-crossing-test)
+
+.PHONY: strangers-crossing-test
+## strangers-crossing-test: The part of port-crossing-test whose callers have no credentials.
+strangers-crossing-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore
+	CELLS='$(or $(CELLS),all)' $(PYTHON_TEST) tests/features/strangers_crossing_test.py
 
 .PHONY: shortcuts-test
 ## shortcuts-test: Compares the work of a node with and without each shortcut, on good and bad loads.

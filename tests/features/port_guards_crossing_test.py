@@ -101,7 +101,6 @@ ROUTES = (
     Route("keys-json", "/-/keys/{key}", f"/-/keys/{GUARDED_KEY}?type=json", "PUT", methods=()),
     Route("keys", "/-/keys", "/-/keys?prefix=g", "PUT", 405, ("GET", "DELETE")),
     Route("member", "/-/members/", "/-/members/2", methods=("DELETE",)),
-    Route("member-at-root", "/{id}", "/2", methods=("DELETE",)),
     Route("command", "/-/commands", methods=(), form="single"),
     Route("pipeline", "/-/commands/pipeline", methods=(), form="pipeline"),
     Route("multi-exec", "/-/commands/multi-exec", methods=(), form="transaction"),
@@ -666,7 +665,7 @@ class PortGuardsCrossingTest(unittest.TestCase):
         for pattern in "*.h", "*.cc":
             for source in (ROOT / "src").rglob(pattern):
                 paths.update(re.findall(r'\bk\w+ =\s*"(/-/[^"]+)"', source.read_text()))
-        without_constant = {"/{key}", "/{id}", "/-/status.txt", "/-/unknown"}
+        without_constant = {"/{key}", "/-/status.txt", "/-/unknown"}
         self.assertEqual(paths | without_constant, {row.path for row in ROUTES})
 
 

@@ -70,7 +70,7 @@ class Node(contextlib.ExitStack):
         self.addresses.update({"peer-listen": (HOST, peer),
                                "unixsocket": str(servers.directory / "socket")})
         command = [*prefix, metastore_binary(), "--data-dir", servers.directory / "data",
-                   "--defaults", "0.7", "--node-memory", MEMORY_BYTES, "--requirepass", PASSWORD,
+                   "--node-memory", MEMORY_BYTES, "--requirepass", PASSWORD,
                    "--cluster", f"http://{HOST}:{peer}", "--cluster-secret", CLUSTER_SECRET,
                    "--unixsocket", self.addresses["unixsocket"], *SENTINEL_OPTIONS[sentinel],
                    *(word for name, port in zip(names, ports) for word in (f"--{name}", port)),
