@@ -141,7 +141,9 @@ bool TryStart(const Flags& flags) {
     return false;
   }
   if (flags.contains("redis-port")) {
-    EXPECT_EQ(Http(trial.http_port(), "PUT", "/k", "v").status, 204);
+    // Without the plain Redis port, only clients with a certificate are served.
+    EXPECT_EQ(Http(trial.http_port(), "PUT", "/k", "v").status,
+              flags.at("redis-port") == "0" ? 403 : 204);
   } else {
     // With maxclients 1 the previous connection may still count.
     EXPECT_TRUE(WaitFor([&] {

@@ -57,6 +57,7 @@ KINDS = {
     "scrub": Kind("SCRUB"),
     "repairs": Kind("REPAIRS"),
     "revoked": Kind("REVOKED"),
+    "peer-secrets": Kind("PEER_SECRETS"),
     "users": Kind("DECLARED_USERS"),
     "usage": Kind("USAGE"),
     "search": Kind("search/.*"),

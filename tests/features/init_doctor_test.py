@@ -139,7 +139,8 @@ class DoctorTest(Case):
     def test_an_exposed_node_without_backups(self):
         with servers.Servers() as running:
             # The second address is optional and reserved, so nothing is really exposed.
-            node, = running.metastore(extra=["--bind", f"{servers.HOST},-192.0.2.1"])
+            node, = running.metastore(extra=["--bind", f"{servers.HOST},-192.0.2.1",
+                                             "--protected-mode", "no"])
             self.doctor([address(node)], "fewer than three voters",
                         "need no password", f"Redis port {node.port} is open without TLS",
                         f"HTTP port {node.http_port} is open", "may run DEBUG",

@@ -16,7 +16,10 @@ const std::string kOne = TestNodeName(1), kTwo = TestNodeName(2), kThree = TestN
 
 class ClusterCommandsTest : public HandlerTest {
  protected:
-  ClusterCommandsTest() { replica_.info = TestClusterInfo(1); }
+  ClusterCommandsTest() {
+    replica_.info = TestClusterInfo(1);
+    EXPECT_EQ(Run({"CONFIG", "SET", "cluster-slots", "even"}), Ok());
+  }
   // Lines without the first `skip` words, so that times do not matter.
   std::string Text(const std::vector<std::string>& words) { return Run(words).text; }
 };
