@@ -182,11 +182,12 @@ TEST_F(MembershipFaultTest, AChangeBesideAnotherWaitsForItsEnd) {
   // Nobody can commit it.
   const int port = cluster.node(leader).http_port();
   HttpReply first, second;
-  std::thread asks([&] { first = Http(port, "POST", "/4", cluster.node(3).peer_url()); });
+  std::thread asks([&] { first = Http(port, "POST", "/-/members/4", cluster.node(3).peer_url()); });
   // In force, not committed.
   const bool begun = WaitFor([&] { return !RoleOf(cluster.node(leader), 4).empty(); });
-  auto asks_too = std::async(
-      std::launch::async, [&] { second = Http(port, "POST", "/5", cluster.node(4).peer_url()); });
+  auto asks_too = std::async(std::launch::async, [&] {
+    second = Http(port, "POST", "/-/members/5", cluster.node(4).peer_url());
+  });
   EXPECT_EQ(asks_too.wait_for(std::chrono::milliseconds(300)), std::future_status::timeout);
   for (int n = 0; n < 3; ++n) {
     if (n != leader) cluster.node(n).Resume();
@@ -203,7 +204,8 @@ TEST_F(MembershipFaultTest, WithoutAQuorumTheAnswerIs503) {
   Found(cluster, {0, 1, 2});
   cluster.node(1).Kill();
   cluster.node(2).Kill();
-  HttpReply reply = Http(cluster.node(0).http_port(), "POST", "/4", cluster.node(3).peer_url());
+  HttpReply reply =
+      Http(cluster.node(0).http_port(), "POST", "/-/members/4", cluster.node(3).peer_url());
   EXPECT_EQ(reply.status, 503) << reply.body;
   EXPECT_NE(reply.body, "");
 }

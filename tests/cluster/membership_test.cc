@@ -92,7 +92,7 @@ TEST_F(MembershipTest, AClusterGrowsFromOneToFiveAndShrinksToOneUnderLoad) {
             '"' + std::to_string(acknowledged) + '"');
 }
 
-TEST_F(MembershipTest, ByHttpAsTheSpecificationSays) {
+TEST_F(MembershipTest, MembersAreAddedAndRemovedOverHttp) {
   Cluster cluster(4);
   Found(cluster, 3);
   ASSERT_TRUE(WaitFor([&] { return Serves(cluster.node(1)) && Serves(cluster.node(2)); }));
@@ -103,20 +103,21 @@ TEST_F(MembershipTest, ByHttpAsTheSpecificationSays) {
     return RunCommand(argv).output;
   };
   ASSERT_TRUE(WaitFor([&] { return PortAnswers(cluster.node(2).http_port()); }));
-  EXPECT_EQ(curl(1, {"-X", "POST", "-d", "nonsense"}, "/4"), "400");
+  EXPECT_EQ(curl(1, {"-X", "POST", "-d", "nonsense"}, "/-/members/4"), "400");
   for (int node = 0; node < 3; ++node) {
-    EXPECT_EQ(curl(node, {"-X", "POST", "-d", cluster.node(3).peer_url()}, "/4"), "204");
+    EXPECT_EQ(curl(node, {"-X", "POST", "-d", cluster.node(3).peer_url()}, "/-/members/4"), "204");
   }
   Join(cluster, 3);
   ASSERT_TRUE(WaitFor([&] { return RoleOf(cluster.node(0), 4) == "voter"; }));
   EXPECT_EQ(curl(3, {"-X", "PUT", "-d", "value"}, "/key"), "204");
   std::string removed;
-  ASSERT_TRUE(WaitFor([&] { return (removed = curl(3, {"-X", "DELETE"}, "/3")) != "409"; }));
+  ASSERT_TRUE(WaitFor([&] {
+    return (removed = curl(3, {"-X", "DELETE"}, "/-/members/3")) != "409";
+  }));
   EXPECT_EQ(removed, "204");
   ASSERT_TRUE(cluster.node(2).process().WaitExit());
   EXPECT_EQ(cluster.node(2).process().exit_code(), 3);
-  // The number names no member any more: it is a key.
-  EXPECT_EQ(curl(0, {"-X", "DELETE"}, "/3"), "204");
+  EXPECT_EQ(curl(0, {"-X", "DELETE"}, "/-/members/3"), "404");
   EXPECT_EQ(curl(0, {}, "/key"), "200");
 }
 
