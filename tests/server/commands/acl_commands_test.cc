@@ -309,6 +309,7 @@ class JoiningAclTest : public AclTest {
   void Join() {
     server_.knows_users = false;
     server_.trusts_users_from = 9;
+    replica_.interest().UsersChanged();  // the loops of a starting node have no users cached
     replica_.applied = 5;
     replica_.may_read_now = false;
     replica_.at_once = false;
