@@ -96,7 +96,8 @@ std::string_view NodeGuard::FindObstacle(bool is_loopback, const commands::User&
   if (settings->RequiresCertificates() && !settings->tls_cluster) {
     return "clients need a certificate, so nodes need tls-cluster or cluster-secret";
   }
-  if (settings->HasOnlyUnixSocket() && !server_->users()->NeedsPassword(user, server_->limits())) {
+  if (settings->HasOnlyUnixSocket() && !settings->unixsocket.empty() &&
+      !server_->users()->NeedsPassword(user, server_->limits())) {
     return "clients need access to a Unix socket, so nodes need a password or cluster-secret";
   }
   return {};
