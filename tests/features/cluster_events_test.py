@@ -27,7 +27,8 @@ class ListenerTest(ServersCase):
 
     def test_a_master_publishes_only_the_events_of_its_slots(self):
         nodes = self.servers.metastore(3, extra=[
-            "--cluster-enabled", "yes", "--cluster-slots", "even", "--notify-keyspace-events", "E$"])
+            "--cluster-enabled", "yes", "--cluster-slots", "even",
+            "--notify-keyspace-events", "E$"])
         calls = [self.enterContext(redis.Redis(servers.HOST, node.port)) for node in nodes]
         until(lambda: all(len(call.execute_command("CLUSTER", "SLOTS")) == 3 for call in calls))
         ranges = {master[1]: range(first, last + 1)
