@@ -1,7 +1,7 @@
 """Runs the client-facing tests of a release, from its own commit, against the server in METASTORE.
 
 Tests are edited along with the server, so only an earlier copy of them notices that behaviour has
-changed. They get no further options, and so expect the defaults of their release.
+changed. They are changed only by the steps that the changelog asks of users.
 """
 
 import argparse
@@ -19,6 +19,7 @@ from .schedule import Job, Schedule
 from .suite import COMPAT
 
 EXPECTED = Path("tests/upgrade/expected_differences.txt")
+UPGRADE_STEPS = Path("tests/upgrade/upgrade_steps.patch")
 UNITTEST_FAILURE = re.compile(r"^(?:FAIL|ERROR): \w+ \((?:__main__\.)?([\w.]+)\)", re.M)
 COMPAT_FAILURE = re.compile(r"^FAIL  (.*)", re.M)
 
@@ -56,6 +57,9 @@ def extract(commit: str, tree: Path) -> None:
     (tree / "build").mkdir(parents=True)
     subprocess.run(["tar", "-x", "-C", tree], check=True,
                    input=subprocess.check_output(["git", "archive", commit]))
+    if UPGRADE_STEPS.exists():
+        subprocess.run(["patch", "--quiet", "-p1", "-d", tree], check=True,
+                       input=UPGRADE_STEPS.read_bytes())
     # The tests look there for Redis and Valkey, and for the libraries that they preload.
     for folder in ("build/peers", "build/release"):
         (tree / folder).symlink_to(Path(folder).resolve())
