@@ -84,8 +84,12 @@ TEST(ConfigurationTest, DeclaredUsersHoldBeforeAQuorumAndThenOnEveryNode) {
   ASSERT_TRUE(WaitFor([&] { return PortAnswers(cluster.node(0).http_port()); }));
   EXPECT_TRUE(
       Client(cluster.node(0).redis_port()).Run({"CONFIG", "GET", "*"}).text.starts_with("NOAUTH"));
-  cluster.Start(1);
-  cluster.Start(2);
+  // The founders know each other by the administrator's password. Only one declares `app`.
+  WriteUsers(file + ".others", "");
+  for (const int i : {1, 2}) {
+    cluster.node(i).extra_flags = {"--config", file + ".others"};
+    cluster.Start(i);
+  }
   EXPECT_EQ(RunAs(cluster.node(0), "app", {"SET", "app:k", "v"}), "OK");
   EXPECT_EQ(RunAs(cluster.node(2), "app", {"GET", "app:k"}), "v");
   EXPECT_NE(RunAs(cluster.node(2), "app", {"EVAL", "return redis.call('set', 'k', 'v')", "0"})

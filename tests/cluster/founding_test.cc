@@ -67,7 +67,7 @@ TEST(FoundingTest, EmptyNodesFoundNoClusterBesideAPeerWithData) {
 
 // Nodes 1 and 3 have never seen each other's disks, and their terms are equal.
 TEST(FoundingTest, TwoHistoriesOfTheSameListRefuseEachOtherAndRaiseAnAlarm) {
-  Cluster cluster(3);
+  Cluster cluster(3, {"--require-all-founders", "no"});
   for (const int other : {0, 2}) {
     std::filesystem::remove_all(cluster.node(1).data_dir());
     cluster.Start(1);
@@ -83,8 +83,8 @@ TEST(FoundingTest, TwoHistoriesOfTheSameListRefuseEachOtherAndRaiseAnAlarm) {
   ExpectAlarm(cluster.node(2), "two_histories");
 }
 
-TEST(FoundingTest, RequireAllFoundersWaitsForTheLastOneAndOnlyOnce) {
-  Cluster cluster(3, {"--require-all-founders", "yes", "--request-timeout", "4500"});
+TEST(FoundingTest, TheFoundersWaitForTheLastOneAndOnlyOnce) {
+  Cluster cluster(3, {"--request-timeout", "4500"});
   cluster.Start(0);
   cluster.Start(1);
   ExpectNoLeader(cluster.node(1));

@@ -237,9 +237,18 @@ TEST(LateFounderTest, WritesThatTimeOutBeforeTheFirstLeaderAreAppliedInOrder) {
 }
 
 TEST(LateFounderTest, HeldWritesDoNotBypassAPasswordThatTheOthersHaveSet) {
-  Cluster cluster(3, {"--require-all-founders", "no"});
+  Cluster cluster(3);
+  Node& late = cluster.node(2);
+  // It was admitted before the founding, so it needs no password later.
   cluster.Start(0);
-  cluster.Start(1);
+  cluster.Start(2);
+  ASSERT_TRUE(
+      WaitFor([&] { return ReadFile(late.data_dir() + "/PEER_SECRETS").ends_with("\nr\n"); }));
+  cluster.KillAll();
+  for (const int i : {0, 1}) {
+    cluster.node(i).extra_flags = {"--require-all-founders", "no"};
+    cluster.Start(i);
+  }
   ASSERT_TRUE(cluster.WaitReady());
   Client admin(cluster.node(0).redis_port());
   ASSERT_TRUE(admin.Run({"ACL", "SETUSER", "default", ">secret"}).ok());
@@ -247,7 +256,6 @@ TEST(LateFounderTest, HeldWritesDoNotBypassAPasswordThatTheOthersHaveSet) {
   Client reader(cluster.node(0).redis_port());
   ASSERT_TRUE(reader.Run({"AUTH", "secret"}).ok());
   for (const int i : {0, 1}) cluster.node(i).Pause();
-  Node& late = cluster.node(2);
   late.extra_flags = {"--request-timeout", "500"};
   cluster.Start(2);
   ASSERT_TRUE(WaitFor([&] { return PortAnswers(late.redis_port()); }));
