@@ -36,10 +36,9 @@ storage-crossing-test: test-deps
 port-crossing-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore
 	CELLS='$(or $(CELLS),all)' $(PYTHON_TEST) tests/features/port_guards_crossing_test.py
-	+@$(if $(CELLS),true,$(AGAIN) strangers-crossing-test)
 
 .PHONY: strangers-crossing-test
-## strangers-crossing-test: The part of port-crossing-test whose callers have no credentials.
+## strangers-crossing-test: Crosses the same for callers without credentials, and the peer port too.
 strangers-crossing-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore
 	CELLS='$(or $(CELLS),all)' $(PYTHON_TEST) tests/features/strangers_crossing_test.py

@@ -99,6 +99,7 @@ def nightly_steps(seconds: int) -> list[Step]:
         target("crowds-test", "root"),
         target("damage-crossing-test"),
         target("port-crossing-test"),
+        target("strangers-crossing-test"),
         target("shortcuts-test"),
         target("storage-crossing-test"),
         target("package-test", "root", COMMITTED),
