@@ -16,6 +16,8 @@ namespace metastore {
 // protected cluster, so it trusts them only when it has caught up.
 inline raft::Index IndexOfTrustedUsers(const server::Settings& settings,
                                        const engine::LogStore& log) {
+  // After new-cluster or a restore, the node's own state is the cluster's.
+  if (log.GetRecord(replica::kSeparatedRecord)) return 0;
   replica::KnownPeersOptions records;
   records.get_record = [&log](const std::string& name) { return log.GetRecord(name); };
   replica::DriverOptions node;

@@ -27,6 +27,12 @@ TEST_F(TrustedUsersTest, ANodeThatJoinedNeedsItsOwnAdditionInItsLog) {
   EXPECT_EQ(Index(), 40u);
 }
 
+TEST_F(TrustedUsersTest, TheFirstMemberOfARestoredClusterTrustsItsState) {
+  ASSERT_TRUE(replica::RecordAddition({2, 40}, /*has_entered=*/true, log_.get()).ok());
+  ASSERT_TRUE(log_->PutRecord(replica::kSeparatedRecord, "40").ok());
+  EXPECT_EQ(Index(), 0u);
+}
+
 TEST_F(TrustedUsersTest, AFounderWaitsOnlyIfItIsEmptyAndHasACredential) {
   settings_.cluster_secrets = {"none"};
   EXPECT_EQ(Index(), 0u);
