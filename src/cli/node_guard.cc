@@ -132,7 +132,9 @@ Status NodeGuard::LogIn(bool is_loopback, const std::string& user, const std::st
   if (joiner == nullptr) {
     server_->audit().FailedLogin(actor, users->Find(actor.user) != nullptr);
     return Status::InvalidArgument(
-        "the cluster requires authentication: set join-user and join-password, or cluster-secret");
+        fmt::format("{}: set join-user and join-password, or cluster-secret",
+                    password.empty() ? "the cluster requires authentication"
+                                     : "its user or password is wrong"));
   }
   server_->audit().Denied(actor, "command", "raft|add");
   return Status::InvalidArgument(obstacle.empty() ? "join-user is not allowed to run RAFT ADD"

@@ -31,7 +31,9 @@ class NodeGuard final : public net::PeerGuard {
   std::vector<std::string> Secrets() override;
   bool NeedsProof() override;
   bool AdmitsAnonymous(bool is_loopback) override;
-  bool IsUpgrading() override { return generated_.is_upgrading(); }
+  bool AdmitsOldMember(raft::NodeId peer, uint64_t disk, bool is_known) override {
+    return generated_.AdmitsOldMember(peer, disk, is_known);
+  }
   Status LogIn(bool is_loopback, const std::string& user, const std::string& password,
                int64_t waited_ns) override;
   std::string Share() override { return generated_.Share(); }

@@ -234,6 +234,24 @@ class ChangelogTest(unittest.TestCase):
             self.assertRegex(remote.recv(100), b"^-DENIED")
         self.assert_intact()
 
+    def test_a_node_that_is_added_midway_admits_old_members_and_no_stranger(self):
+        self.login = {"password": PASSWORD}
+        self.found(f"requirepass {PASSWORD}")
+        with self.load():
+            self.follow("Upgrade each node", [0])
+            self.lead(1)
+            self.assert_admitted(*self.joining(), f"requirepass {PASSWORD}")
+            newcomer = self.running.all[-1]
+            self.follow("Upgrade each node", [1])
+        # The third member dies for good, so the upgrade is never finished.
+        self.running.stop([self.nodes[2]])
+        stranger = self.launch("impostor", released_binary(), 2, "id 3", "join yes",
+                               f"cluster {','.join(self.urls)}")
+        self.until(lambda: all(f"node {id} refuses this node: it has not proved"
+                               in stranger.output.read_text() for id in (1, 2, 4)), "the refusals")
+        self.assertEqual(self.until(lambda: self.call(newcomer, "GET", "secret"), "the newcomer"),
+                         SECRET_VALUE)
+
     def test_a_cluster_that_stays_open(self):
         self.found()
         with self.load():

@@ -305,8 +305,8 @@ void CheckPeerPort(const Node& node, Verdict* verdict) {
   if (!IsBeyondLoopback(Url(address).HostName()) || node.Option("tls-cluster") == "yes") return;
   if (node.Number("peers_need_secret") == 0) {
     Report(node, "any host that reaches " + address + " can pose as a member",
-           "Finish any upgrade that is in progress. Then set requirepass, cluster-secret or "
-           "protected-mode yes on all nodes.",
+           "Set a password or protected-mode yes. After an upgrade, turn hold-version off, and "
+           "upgrade or remove each member that is down.",
            verdict);
   }
   Report(node, "peer traffic to " + address + " is not encrypted",

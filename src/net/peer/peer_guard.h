@@ -28,8 +28,11 @@ class PeerGuard {
   virtual bool NeedsProof() { return false; }
   // Whether a caller could add a member through the Redis port without any credentials.
   virtual bool AdmitsAnonymous(bool /*is_loopback*/) { return true; }
-  // Some members may run a release that generates no secrets, so their disks identify them.
-  virtual bool IsUpgrading() { return false; }
+  // Whether the peer may be a member of a release that generates no secrets. `is_known`: it is a
+  // member, and this node has seen it with that disk before.
+  virtual bool AdmitsOldMember(raft::NodeId /*peer*/, uint64_t /*disk*/, bool /*is_known*/) {
+    return false;
+  }
   // Whether a joining node may enter with these credentials. kUnavailable: it should ask again.
   // kBusy: the call is repeated in a later turn.
   virtual Status LogIn(bool /*is_loopback*/, const std::string& /*user*/,

@@ -45,9 +45,9 @@ peer::Refusal PeerHello::NewRefusal(const std::string& reason) const {
 bool PeerHello::Admits(const PeerAuth& auth, int fd, const peer::Hello& hello) const {
   PeerGuard& guard = *loop_->options.guard;
   if (auth.proven() || guard.NeedsProof()) return auth.proven();
-  return guard.AdmitsAnonymous(IsFromLoopback(fd)) ||
-         (guard.IsUpgrading() &&
-          loop_->handler->Recognizes(hello.from(), hello.disk_incarnation()));
+  const bool is_known = loop_->handler->Recognizes(hello.from(), hello.disk_incarnation());
+  return guard.AdmitsOldMember(hello.from(), hello.disk_incarnation(), is_known) ||
+         guard.AdmitsAnonymous(IsFromLoopback(fd));
 }
 
 std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {

@@ -352,9 +352,8 @@ void PeerLinks::Link::TakeRefusal(const peer::Refusal& refusal) {
     peer_->last_refusal = refusal.reason();
   }
   PeerGuard& guard = *peer_->loop->options.guard;
-  const bool trusted = auth_.proven() ||
-                       (!guard.NeedsProof() &&
-                        (guard.IsUpgrading() || guard.AdmitsAnonymous(IsFromLoopback(socket_.fd))));
+  const bool trusted =
+      auth_.proven() || (!guard.NeedsProof() && guard.AdmitsAnonymous(IsFromLoopback(socket_.fd)));
   handler->OnContact(peer, {.answered = true,
                             .has_history = !refusal.log_is_empty(),
                             .other_history = trusted && refusal.other_history()});

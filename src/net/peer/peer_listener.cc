@@ -45,8 +45,9 @@ constexpr int64_t kStrangerWarningNs = 60'000'000'000;
 constexpr char kWrongSecret[] =
     "its cluster-secret is missing or wrong; configure the value that the members have now";
 constexpr char kUnproven[] =
-    "it has not proved that it belongs to the cluster. To found a cluster with a password or on "
-    "several hosts, give all nodes the same requirepass or cluster-secret. To enter a running one, "
+    "it has not proved that it belongs to the cluster. To found a cluster with a password or "
+    "beyond "
+    "loopback, give all nodes the same requirepass or cluster-secret. To enter a running one, "
     "start the node with --join and join-password";
 
 // A courtesy: who did not get it asks again.

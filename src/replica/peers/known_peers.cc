@@ -130,15 +130,12 @@ bool KnownPeers::KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation,
 
 bool KnownPeers::Recognizes(raft::NodeId peer, uint64_t disk_incarnation,
                             const raft::Membership& in_force) const {
-  const raft::Peer* self = raft::FindPeer(in_force, options_.self);
-  if (self == nullptr && options_.get_record(kJoinedRecord)) return true;
   const raft::Peer* member = raft::FindPeer(in_force, peer);
   if (member == nullptr) member = raft::FindPeer(applied_.membership, peer);
   if (member == nullptr) return false;
   const std::string seen = std::to_string(disk_incarnation) + " of " + ToText(member->added);
   const auto known = disks_.find(peer);
-  return (known == disks_.end() ? options_.get_record(DiskRecord(peer)) : known->second) == seen ||
-         (self != nullptr && member->added < self->added);
+  return (known == disks_.end() ? options_.get_record(DiskRecord(peer)) : known->second) == seen;
 }
 
 bool KnownPeers::HasSeenDisk(raft::NodeId peer) const {

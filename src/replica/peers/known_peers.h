@@ -50,8 +50,7 @@ class KnownPeers {
   std::optional<raft::Index> NotAMember(raft::NodeId peer, raft::Index peers_membership_index,
                                         const raft::Membership& in_force) const;
   bool KnowsDisk(raft::NodeId peer, uint64_t disk_incarnation, const raft::Membership& in_force);
-  // Whether the peer is a member on the disk with which it was first seen. A node that has joined
-  // also takes the word of the members before it, at their first contact.
+  // Whether the peer is a member on the disk with which it was first seen.
   bool Recognizes(raft::NodeId peer, uint64_t disk_incarnation,
                   const raft::Membership& in_force) const;
   bool HasSeenDisk(raft::NodeId peer) const;

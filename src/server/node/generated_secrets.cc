@@ -2,7 +2,7 @@
 // list         := ("?" | "!") "\n" (random:hex56 crc32c:hex8 "\n")* ["r\n"]
 //
 // "?" stands for is_upgrading, and "r" for was_admitted. The second list makes up for a damaged
-// line. Peers send each other one list.
+// line. Peers send each other one list, and then ("=" id ":" disk "\n")* for the old members.
 #include "server/node/generated_secrets.h"
 
 #include <algorithm>
@@ -58,6 +58,7 @@ bool GeneratedSecrets::Merge(std::string_view text) {
   bool has_secret = false;
   std::istringstream lines{std::string(text)};
   for (std::string line; lines >> line;) {
+    if (line.starts_with('=')) old_members_.insert(line);
     if (line.size() <= 2 * kRandomBytes || line != WithChecksum(line.substr(0, 2 * kRandomBytes))) {
       continue;
     }
@@ -105,6 +106,16 @@ bool GeneratedSecrets::was_admitted() const {
   return was_admitted_;
 }
 
+bool GeneratedSecrets::AdmitsOldMember(raft::NodeId peer, uint64_t disk, bool is_known) {
+  const MutexLock lock(mutex_);
+  // Members send their disks' IDs to whoever they dial, so an ID counts only where it has to.
+  if (!is_upgrading_ || (holders_.contains(peer) && !has_hold_)) return false;
+  const std::string member = fmt::format("={}:{}", peer, disk);
+  if (is_known) old_members_.insert(member);
+  // If this node has just joined a cluster with only old members, nobody could name their disks.
+  return old_members_.contains(member) || (is_new_ && !was_admitted_);
+}
+
 std::string GeneratedSecrets::Share() {
   const MutexLock lock(mutex_);
   if (secrets_.empty()) {
@@ -113,7 +124,9 @@ std::string GeneratedSecrets::Share() {
     secrets_.insert(WithChecksum(EncodeHex(bytes)));
   }
   const bool is_durable = Write() || saved_.find(*secrets_.begin()) != std::string::npos;
-  return is_durable ? Encode() : is_upgrading_ ? kUpgradingMark : kFinishedMark;
+  std::string shared = is_durable ? Encode() : is_upgrading_ ? kUpgradingMark : kFinishedMark;
+  for (const std::string& member : old_members_) shared += member + "\n";
+  return shared;
 }
 
 void GeneratedSecrets::Adopt(raft::NodeId from, std::string_view shared) {
@@ -132,10 +145,12 @@ void GeneratedSecrets::Adopt(raft::NodeId from, std::string_view shared) {
 
 void GeneratedSecrets::Observe(const replica::ReplicaInfo& info) {
   const MutexLock lock(mutex_);
-  bool is_final = is_upgrading_ && !info.has_hold;
+  has_hold_ = info.has_hold;
+  bool is_final = is_upgrading_ && !has_hold_;
   for (const replica::PeerInfo& peer : info.peers) is_final &= holders_.contains(peer.id);
   if (is_final) {
     is_upgrading_ = false;
+    old_members_.clear();
     if (!info.peers.empty()) log::info("all members have secrets; peers must now prove one");
   }
   Write();

@@ -5,7 +5,8 @@
 // A joining node receives them before it admits anyone, so there are at most as many as founders.
 //
 // Members from 0.8.0 have none. A directory of that release is therefore *upgrading* until all
-// members have shown theirs, and none can be rolled back. Any thread.
+// members have shown theirs, and none can be rolled back. Until then the random ID of its disk
+// identifies a member that has shown none. Any thread.
 #pragma once
 
 #include <cstddef>
@@ -35,6 +36,7 @@ class GeneratedSecrets {
   bool was_admitted() const;
 
   // See net::PeerGuard. A peer only gets secrets that would survive a crash of this node.
+  bool AdmitsOldMember(raft::NodeId peer, uint64_t disk, bool is_known);
   std::string Share();
   void Adopt(raft::NodeId from, std::string_view shared);
   // Finishes the upgrade if it can. The node must have caught up with the membership.
@@ -53,6 +55,9 @@ class GeneratedSecrets {
   bool was_admitted_ GUARDED_BY(mutex_) = false;
   std::set<std::string> secrets_ GUARDED_BY(mutex_);
   std::set<raft::NodeId> holders_ GUARDED_BY(mutex_);  // showed secrets when last dialled
+  bool has_hold_ GUARDED_BY(mutex_) = true;
+  // Their IDs and disks, which a joining node cannot know by itself.
+  std::set<std::string> old_members_ GUARDED_BY(mutex_);
   std::string saved_ GUARDED_BY(mutex_);
   std::string last_error_ GUARDED_BY(mutex_);
 };

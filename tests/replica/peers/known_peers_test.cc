@@ -151,15 +151,5 @@ TEST_F(KnownPeersTest, AMemberIsRecognizedOnlyOnTheDiskThatWasSeenBefore) {
   EXPECT_FALSE(peers_->Recognizes(4, 44, members));
 }
 
-TEST_F(KnownPeersTest, ANodeThatHasJoinedRecognizesOnlyTheMembersBeforeIt) {
-  records_[kJoinedRecord] = "1";
-  EXPECT_TRUE(peers_->Recognizes(2, 22, {}));
-  raft::Membership members = MembersAre({1, 2, 3});
-  members.peers[0].added = {1, 5};
-  members.peers[2].added = {1, 9};
-  EXPECT_TRUE(peers_->Recognizes(2, 22, members));
-  EXPECT_FALSE(peers_->Recognizes(3, 33, members));
-}
-
 }  // namespace
 }  // namespace metastore::replica

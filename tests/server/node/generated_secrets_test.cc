@@ -81,6 +81,30 @@ TEST(GeneratedSecretsTest, AnUpgradeIsFinishedWhenAllMembersHaveSecretsAndNoneHo
   EXPECT_FALSE(node->is_upgrading());
 }
 
+TEST(GeneratedSecretsTest, ADiskIdentifiesOnlyAMemberThatMayRunTheOldRelease) {
+  SecretsHolder node(kOfOldRelease);
+  EXPECT_FALSE(node->AdmitsOldMember(2, 22, /*is_known=*/false));
+  EXPECT_TRUE(node->AdmitsOldMember(2, 22, /*is_known=*/true));
+  node->Adopt(2, SecretsHolder(kOfOldRelease)->Share());
+  node->Observe(WithPeers({2, 3}, /*has_hold=*/true));
+  EXPECT_TRUE(node->AdmitsOldMember(2, 22, /*is_known=*/true));
+  node->Observe(WithPeers({2, 3}));
+  EXPECT_FALSE(node->AdmitsOldMember(2, 22, /*is_known=*/true));
+  EXPECT_TRUE(node->AdmitsOldMember(3, 33, /*is_known=*/true));
+}
+
+TEST(GeneratedSecretsTest, ANewcomerAdmitsOnlyTheOldMembersThatAnUpgradedOneHasNamed) {
+  SecretsHolder member(kOfOldRelease);
+  ASSERT_TRUE(member->AdmitsOldMember(2, 22, /*is_known=*/true));
+  SecretsHolder newcomer(kNew);
+  newcomer->Adopt(raft::kNoNode, "");  // The first answer is an old member's.
+  EXPECT_TRUE(newcomer->AdmitsOldMember(3, 33, /*is_known=*/false));
+  newcomer->Adopt(raft::kNoNode, member->Share());
+  EXPECT_TRUE(newcomer->AdmitsOldMember(2, 22, /*is_known=*/false));
+  EXPECT_FALSE(newcomer->AdmitsOldMember(2, 23, /*is_known=*/false));
+  EXPECT_FALSE(newcomer->AdmitsOldMember(3, 33, /*is_known=*/false));
+}
+
 TEST(GeneratedSecretsTest, ANewcomerTakesOverTheUpgradeButNoAnswerReopensOne) {
   SecretsHolder newcomer(kNew);
   newcomer->Adopt(raft::kNoNode, SecretsHolder(kOfOldRelease)->Share());
