@@ -188,10 +188,6 @@ Status FindCluster(const server::Settings& settings, const net::JoinCredentials&
 
 void AskForSecrets(const server::Settings& settings, const net::JoinCredentials& credentials,
                    const Founding& founding, const server::GeneratedSecrets& secrets) {
-  if (!founding.joins && !settings.joins() &&
-      !HasOwn(settings.data_dir, engine::Part::kReplacing)) {
-    return;
-  }
   std::map<raft::NodeId, std::string> members = founding.seeds;
   if (members.empty()) members[raft::kNoNode] = settings.join_url();
   for (const auto& [id, url] : members) {

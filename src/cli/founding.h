@@ -33,8 +33,8 @@ bool SaysOwnUrl(const server::Settings& settings);
 Status FindCluster(const server::Settings& settings, const net::JoinCredentials& credentials,
                    StartupWait* wait, Founding* founding);
 
-// After FindCluster. A joining node that has no secrets yet logs in to the members until one gives
-// it theirs. The first member may have run 0.8.0, or this node may have lost its file.
+// After FindCluster. Unless a member has given this node its secrets, it logs in to each until one
+// does. The first member may have run 0.8.0, or this node may have lost its file.
 void AskForSecrets(const server::Settings& settings, const net::JoinCredentials& credentials,
                    const Founding& founding, const server::GeneratedSecrets& secrets);
 

@@ -205,6 +205,7 @@ struct Node {
   std::unique_ptr<replica::OwnedReplica> replica;
 
   const net::TlsCredentials* peer_tls() const { return settings->tls_cluster ? &tls : nullptr; }
+  bool has_joined() const { return log_store->GetRecord(replica::kJoinedRecord).has_value(); }
   net::JoinCredentials credentials() {
     return {peer_tls(), &*guard, settings->join_user,
             settings->join_password.empty() ? settings->requirepass : settings->join_password};
@@ -437,9 +438,12 @@ Status OpenNode(Node* node, StartupWait* wait) {
   node->repair.emplace(node->settings, &node->tls);
   RETURN_IF_ERROR(OpenMember(node, wait));
   if (wait->interrupted()) return Status::Ok();
-  AskForSecrets(*node->settings, node->credentials(), node->founding, node->guard->generated());
   node->guard->generated().Save();
   RETURN_IF_ERROR(OpenStorage(node));
+  // Other nodes can judge their peers by their users, and need not send a password.
+  if (node->has_joined() || node->settings->joins() || node->repair->lacks_state()) {
+    AskForSecrets(*node->settings, node->credentials(), node->founding, node->guard->generated());
+  }
   replica::ThreadedReplicaOptions options = MakeReplicaOptions(node);
   raft::Config& raft = options.driver.raft;
   if (node->repair->lacks_state()) {
@@ -578,7 +582,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
                                         server::PutOptionsInForce);
   server.propagated_settings = &propagated;
   server.clients().UseIdsOfNode(node->founding.id);
-  node->guard->SetServer(&server, node->log_store->GetRecord(replica::kJoinedRecord).has_value());
+  node->guard->SetServer(&server, node->has_joined());
   server::PeerPages peer_pages;
   server.Provide(&peer_pages);
   // SHUTDOWN ends the node the way SIGTERM does.
