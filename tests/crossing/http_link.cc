@@ -62,7 +62,7 @@ std::string HttpLink::TakeRequest() {
   }
   if (!request.route.empty()) body = "[" + body + "]";
   return fmt::format(
-      "POST /-/commands{} HTTP/1.1\r\nHost: node\r\nAuthorization: Bearer app:secret\r\n"
+      "POST /-/commands{} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer app:secret\r\n"
       "Upstash-Encoding: base64\r\nContent-Length: {}\r\n\r\n{}",
       request.route, body.size(), body);
 }
