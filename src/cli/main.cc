@@ -619,6 +619,14 @@ int Serve(Node* node, CertificateWatch* certificates) {
       certificates->Check(*config->settings(), std::bind_front(server::ReloadTlsFiles, &server));
     });
   }
+  // No member may have answered at the start, and they refuse a joined node without their secrets.
+  std::optional<Ticker> admission_watch;
+  if (node->has_joined() && !node->guard->generated().was_admitted()) {
+    admission_watch.emplace("admission", std::chrono::seconds(1), [&] {
+      if (server.knows_users) return;
+      AskForSecrets(settings, node->credentials(), node->founding, node->guard->generated());
+    });
+  }
   int64_t logged_expiry_s = 0;
   const Ticker throughput_watch("throughput", std::chrono::seconds(1), [&] {
     const int64_t expiry_s = node->tls.ExpiryTimeS();

@@ -119,6 +119,17 @@ class AddedNodeTest(PeersCase):
         self.await_reply(self.nodes[0], "first", "ACL SETUSER default resetpass >second", b"OK")
         self.await_value(self.relaunch(fourth), "second")
 
+    def test_it_keeps_asking_for_lost_secrets_until_a_member_answers(self):
+        fourth = self.fourth("--join", "yes", "--join-password", "first")
+        self.await_value(fourth, "first")
+        for node in [fourth, *self.nodes]:
+            self.servers.kill(node)
+        (fourth.data / "PEER_SECRETS").unlink()
+        fourth = self.servers.restart(fourth)
+        for node in self.nodes:
+            self.relaunch(node)
+        self.await_value(fourth, "first")
+
     def test_the_members_send_nothing_to_a_founder_at_its_address(self):
         stranger = self.fourth()
         self.await_log(stranger, UNPROVEN)
