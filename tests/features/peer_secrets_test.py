@@ -125,7 +125,9 @@ class AddedNodeTest(PeersCase):
         for node in [fourth, *self.nodes]:
             self.servers.kill(node)
         (fourth.data / "PEER_SECRETS").unlink()
-        fourth = self.servers.restart(fourth)
+        fourth.output.write_text("")
+        fourth = self.relaunch(fourth)
+        self.await_log(fourth, "serving Redis clients")
         for node in self.nodes:
             self.relaunch(node)
         self.await_value(fourth, "first")
