@@ -152,13 +152,6 @@ groups:
         annotations:
           summary: A peer's clock differs by more than a second.
           description: Synchronize the clocks.
-      - alert: MetaStoreOptionsDiffer
-        expr: metastore_raft_options_differ > 0
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: Nodes differ in options that should match.
-          description: Give the options named in the log the same values on every node.
       - alert: MetaStoreBackupFailed
         expr: metastore_last_backup_failed == 1
         labels: {severity: warning}

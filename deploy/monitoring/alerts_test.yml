@@ -346,20 +346,6 @@ tests:
               description: Synchronize the clocks.
   - interval: 1m
     input_series:
-      - series: metastore_raft_options_differ{instance="good"}
-        values: 0+0x20 1+0x19
-      - series: metastore_raft_options_differ{instance="bad"}
-        values: 1+0x40
-    alert_rule_test:
-      - alertname: MetaStoreOptionsDiffer
-        eval_time: 30m
-        exp_alerts:
-          - exp_labels: {severity: warning, instance: bad}
-            exp_annotations:
-              summary: Nodes differ in options that should match.
-              description: Give the options named in the log the same values on every node.
-  - interval: 1m
-    input_series:
       - series: metastore_last_backup_failed{instance="good"}
         values: 0+0x40
       - series: metastore_last_backup_failed{instance="bad"}

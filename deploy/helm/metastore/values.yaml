@@ -108,7 +108,8 @@ serviceMonitor:
 # Whether a pod that has lost its volume rejoins without an operator.
 replaceEmptyMember: true
 
-# Further options from docs/operating/options.md, such as `log-level: debug`.
+# Further options from docs/operating/options.md, such as `log-level: debug`. An option of the cluster
+# changes on all pods when the first one restarts.
 config: {}
 # Further variables, in the form of a container's `env`.
 extraEnv: []
