@@ -45,8 +45,8 @@ upgrade-test: test-deps
 	$(call install_packages,iproute2)
 	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/reference $(RELEASES)
 	RELEASED_METASTORE=$(RELEASE_e50e8ad8) $(PYTHON_TEST) tests/upgrade/changelog_test.py
+	RELEASED_METASTORE=$(RELEASE_e50e8ad8) $(PYTHON_TEST) tests/upgrade/passwords_test.py
 	$(PYTHON_TEST) tests/upgrade/runaways_test.py
-	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_options_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_modules_test.py
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/mixed_commands_test.py
 	RELEASED_METASTORE=$(RELEASE_595e4d67) $(PYTHON_TEST) tests/upgrade/mixed_clients_test.py

@@ -150,7 +150,8 @@ class ChangelogTest(unittest.TestCase):
         self.follow("Roll a node back", [2])
         self.lead(2)
         self.follow("Upgrade each node", [2])
-        self.follow("Finish the upgrade")
+        self.follow("Finish the upgrade", [1])
+        self.follow("Remove the option")
 
     def restart_each_node(self):
         for index in range(3):

@@ -3,6 +3,7 @@
 round_trip_test.py returns to a real release.
 """
 
+import shutil
 import unittest
 
 from checks import output_of
@@ -25,6 +26,10 @@ def versions(nodes):
     for node in nodes:
         until_writable(node)
     return {int(info(node, "raft_state_machine_version")) for node in nodes}
+
+
+def holds(nodes):
+    return {run(node, "CONFIG", "GET", "hold-version")[1].decode() for node in nodes}
 
 
 class HoldVersionTest(unittest.TestCase):
@@ -82,6 +87,77 @@ class HoldVersionTest(unittest.TestCase):
         run(nodes[2], "CONFIG", "SET", "hold-version", "no")
         until(lambda: all(ask(node.port, NEW_COMMAND) == ":0" for node in nodes))
 
+    def held_by_the_third(self):
+        """Returns three members, of which only the last asks for the hold."""
+        first, url = self.restored(*HOLD)
+        nodes = [first, self.joined("second", url), self.joined("third", url, *HOLD)]
+        first.command = first.command[:-len(HOLD)]
+        nodes[0] = crash(self.running, first)
+        self.assert_held(nodes)
+        return nodes
+
+    def assert_held(self, nodes):
+        until(lambda: holds(nodes) == {"yes"})
+        for index in range(len(nodes)):
+            lead(nodes, index, PATIENCE_S)
+            self.assertEqual(versions(nodes), {HELD})
+        until(lambda: {info(node, "raft_version_held") for node in nodes} == {"1"})
+
+    def assert_released(self, nodes):
+        until(lambda: versions(nodes) == {newest_machine_version()})
+        until(lambda: holds(nodes) == {"no"})
+
+    def restart_together(self, nodes):
+        for node in nodes:
+            self.running.kill(node)
+        return [self.running.restart(node) for node in nodes]
+
+    def test_the_hold_outlasts_a_removed_holder_and_a_restart_of_all_others(self):
+        *others, holder = self.held_by_the_third()
+        lead(others, 0, PATIENCE_S)
+        self.running.kill(holder)
+        until(lambda: ask(others[0].port, "RAFT REMOVE 3") == "+OK")
+        self.assert_held(others)
+        others = self.restart_together(others)
+        self.assert_held(others)
+        run(others[0], "CONFIG", "SET", "hold-version", "no")
+        self.assert_released(others)
+
+    def test_the_hold_outlasts_a_replaced_holder_and_a_restart_of_all_members(self):
+        nodes = self.held_by_the_third()
+        holder = nodes[2]
+        self.running.kill(holder)
+        shutil.rmtree(holder.data)
+        holder.command[-len(HOLD):] = ["--replace-empty-member", "yes", "--id", "3"]
+        nodes[2] = self.running.restart(holder)
+        until_writable(nodes[2])
+        self.assert_held(nodes)
+        nodes = self.restart_together(nodes)
+        self.assert_held(nodes)
+        run(nodes[2], "CONFIG", "SET", "hold-version", "no")
+        self.assert_released(nodes)
+
+    def test_config_set_on_a_follower_ends_the_hold_of_all_members_whatever_their_files_say(self):
+        first, url = self.restored(*HOLD)
+        nodes = [first, self.joined("second", url, *HOLD), self.joined("third", url)]
+        lead(nodes, 0, PATIENCE_S)
+        until(lambda: holds(nodes) == {"yes"})
+        run(nodes[2], "CONFIG", "SET", "hold-version", "no")
+        self.assert_released(nodes)
+        self.assert_released(self.restart_together(nodes))
+
+    def test_a_hold_from_config_set_outlasts_the_flag_and_a_restart_of_all_members(self):
+        nodes = self.held_by_the_third()
+        run(nodes[1], "CONFIG", "SET", "hold-version", "yes")
+        del nodes[2].command[-len(HOLD):]
+        self.assert_held(self.restart_together(nodes))
+
+    def test_the_only_holder_ends_the_hold_by_a_restart_without_the_option(self):
+        nodes = self.held_by_the_third()
+        del nodes[2].command[-len(HOLD):]
+        nodes[2] = crash(self.running, nodes[2])
+        self.assert_released(nodes)
+
     def test_a_new_cluster_starts_at_the_newest_version(self):
         for count in (1, 3):
             nodes = self.running.metastore(count, f"new{count}", HOLD)
@@ -101,13 +177,10 @@ class HoldVersionTest(unittest.TestCase):
             return cli("shard", "add", address(group), "--url", address(others[0]))
 
         self.assertIn("set hold-version no", add().stderr)
-        run(others[0], "ACL", "SETUSER", "default", "-time")  # which a survey of the members needs
-        self.assertRegex(add().stderr, "cannot tell whether a member has hold-version .*NOPERM")
-        run(first, "ACL", "SETUSER", "default", "+time")
         self.running.kill(first)
         others = [crash(self.running, node) for node in others]
-        self.assertEqual({info(node, "raft_version_held") for node in others}, {"0"})
-        self.assertIn("cannot tell whether a member has hold-version", add().stderr)
+        versions(others)
+        self.assertIn("set hold-version no", add().stderr)
         first = self.running.restart(first)
         versions([first, *others])
         until(lambda: {info(node, "raft_version_held") for node in others} == {"1"})
