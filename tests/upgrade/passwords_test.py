@@ -149,9 +149,12 @@ class UpgradeCase(unittest.TestCase):
                                      f"{node.name} refuses {password}")
 
     @contextlib.contextmanager
-    def watched(self):
-        """Logs in throughout the block, because a node could be open only while it starts."""
-        before = list(map(logins, self.nodes))
+    def watched(self, ends=frozenset()):
+        """Logs in throughout the block, because a node could be open only while it starts.
+
+        Only the passwords in `ends` may stop working.
+        """
+        before = [logins(node) - ends for node in self.nodes]
         done = threading.Event()
 
         def watch():
@@ -167,9 +170,9 @@ class UpgradeCase(unittest.TestCase):
             watcher.result()
         self.assert_nothing_opened_or_locked(before)
 
-    def upgrade(self, index, hold=True):
+    def upgrade(self, index, hold=True, ends=frozenset()):
         self.edit(index, "hold-version", *[HOLD] * hold)
-        with self.watched():
+        with self.watched(ends):
             self.restart(index, metastore_binary())
 
     def roll_back(self, index):
@@ -203,8 +206,8 @@ class UpgradeCase(unittest.TestCase):
                 self.restart(index, metastore_binary())
         self.assert_logins(passwords)
 
-    def upgrade_all(self, order=range(3)):
-        for index in order:
+    def upgrade_all(self):
+        for index in range(3):
             self.upgrade(index)
         self.finish()
 
@@ -277,15 +280,20 @@ class PasswordsTest(UpgradeCase):
         self.finish()
         self.assert_outcome("C")
 
-    def test_a_rotated_password_stays_while_it_is_the_requirepass_of_other_members(self):
+    def test_a_rotated_password_that_one_member_has_replaced_ends_on_all(self):
+        """That member cannot know that others still have it, and prefers the closed outcome."""
         for order in ((0, 1, 2), (2, 1, 0)):
             with self.variant(order=order):
                 self.found(*map(requirepass, "AAA"))
                 self.rotate_to("B")
                 self.give_released_node(0, "C")
                 self.assert_logins("C", "B", "B")
-                self.upgrade_all(order)
-                self.assert_outcome("BC")
+                for index in order:
+                    self.upgrade(index, ends={"B"} if index == 0 else set())
+                    if index == 0:
+                        self.assert_logins("C")
+                self.finish()
+                self.assert_outcome("C")
 
     def test_the_stored_passwords_stay_after_a_rollback(self):
         self.found(*map(requirepass, "AB-"))
@@ -372,6 +380,16 @@ class OptionsTest(UpgradeCase):
         self.upgrade_all()
         self.assert_values_outlast_restarts({
             "protected-mode": ["no"] * 3, "read-consistency": ["local"] * 3, EVENTS: ["xE"] * 3})
+
+    def test_the_lists_of_all_members_are_joined(self):
+        lists = [[HOST, f"{name}.example"] for name in "abc"]
+        self.found(*([f"http-allowed-hosts {' '.join(hosts)}"] for hosts in lists))
+        self.upgrade_all()
+        self.assert_soon_equal(
+            lambda: [set(hosts.split()) for hosts in self.values("http-allowed-hosts")],
+            [set().union(*lists)] * 3)
+        self.assert_values_outlast_restarts(
+            {"http-allowed-hosts": self.values("http-allowed-hosts")})
 
     def test_a_value_from_config_set_on_the_release_wins_over_unchanged_files(self):
         self.found(*[[f"{EVENTS} gE"]] * 3)
