@@ -113,6 +113,15 @@ repair-test: test-deps
 	DAMAGES=$(or $(DAMAGES),200) SEED=$(or $(SEED),$(RANDOM_SEED)) \
 	  $(PYTHON_TEST) tests/features/self_repair_test.py RandomDamageTest
 
+.PHONY: configuration-test
+## configuration-test: Compares users and options with a model for SEEDS (20) new seeds of STEPS
+##   (200) edits, commands, joins, repairs and restores.
+configuration-test: SEEDS = 20
+configuration-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore
+	SEED=$(or $(SEED),$(RANDOM_SEED)) SEEDS=$(SEEDS) STEPS=$(or $(STEPS),200) \
+	  $(PYTHON_TEST) tests/features/configuration_model_test.py
+
 .PHONY: disk-crossing-test
 ## disk-crossing-test: Removes each kind of data in each way, on a full disk and on a quiet node.
 disk-crossing-test: test-deps

@@ -69,6 +69,7 @@ def nightly_steps(seconds: int) -> list[Step]:
         target("ageing-test"),
         target("shard-test"),
         target("repair-test"),
+        target("configuration-test"),
         target("disk-crossing-test"),
         target("alerts-test"),
         target("browser-test"),
