@@ -418,6 +418,14 @@ class ShardsTest(UpgradeCase):
     def change_users(self, index, *command):
         until(lambda: call(self.nodes[index], "ACL", *command), ignoring=redis.RedisError)
 
+    def delete_user_through_released_node(self, index, name):
+        """Such a node cannot read the confirmation of a shard 0 that has finished the upgrade."""
+        if index in self.MEMBERS[0]:
+            self.change_users(index, "DELUSER", name)
+        else:
+            with self.assertRaisesRegex(redis.ResponseError, "^UNKNOWNOUTCOME .* upgrade it"):
+                call(self.nodes[index], "ACL", "DELUSER", name)
+
     def assert_user(self, name, works):
         soon(lambda: all(redis_serves(node, "secret", name) is works for node in self.nodes), name)
 
@@ -438,7 +446,7 @@ class ShardsTest(UpgradeCase):
                         with self.watched():
                             self.change_users(first[0], "SETUSER", "midway", "on", ">secret",
                                               "+@all")
-                            self.change_users(last[0], "DELUSER", "before")
+                            self.delete_user_through_released_node(last[0], "before")
                     self.assert_user("midway", works=True)
                     self.assert_user("before", works=False)
                 self.assert_outcome(set(passwords) - {NONE})
