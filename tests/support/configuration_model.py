@@ -91,8 +91,10 @@ class Model:
         for file in files:
             for name, line in declared_users(file).items():
                 self._follow_line(name, line)
-        # Each option has the values that it may have. Only differing founders leave a choice.
+        # The values that each option may have, until the test has seen which one it has.
         self.options = {}
+        # The lines of options in the files of clusters that this one was restored from.
+        self.former_lines = set()
         for name, (default, *_) in VALUES.items():
             if any(configured(file, name) == STRICT.get(name) for file in files):
                 self.options[name] = {STRICT[name]}
@@ -110,6 +112,9 @@ class Model:
                 self._follow_requirepass(value)
             elif name.startswith("user "):
                 self._follow_line(name.removeprefix("user "), value)
+            elif name not in old and (name, value) in self.former_lines:
+                # A former cluster's line that returns need not undo a CONFIG SET in the backup.
+                self.options[name] = self.options[name] | {value}
             elif value is not None:
                 self.options[name] = {value}
             elif (self.options[name] == {old[name]}
@@ -153,6 +158,8 @@ class Model:
         """The cluster after a backup of this one is restored by a node with the first file."""
         after, file = copy.deepcopy(self), files[0]
         after.files = dict(enumerate(files, 1))
+        after.former_lines |= {(name, old[name]) for old in self.files.values() for name in old
+                               if name in VALUES and name not in STRICT and name not in file}
         for name in VALUES:
             if STRICT.get(name) in (configured(file, name), *self.options[name]):
                 after.options[name] = {STRICT[name]}
