@@ -151,15 +151,11 @@ void PrintOptionIndex() {
 
 void PrintOptionTable(const Topic& topic) {
   std::cout
-      << "\n| Option | Default | Values | CONFIG SET | Description |\n|---|---|---|---|---|\n";
+      << "\n| Option | Default | Values | Belongs to | Description |\n|---|---|---|---|---|\n";
   for (const OptionSpec* option : topic.options) {
     std::cout << "| `" << option->name << "` | `" << OrQuotes(option->default_value) << "` | "
-              << Values(*option) << " | "
-              << (option->change == OptionChange::kClusterWide  ? "cluster-wide"
-                  : option->change == OptionChange::kPropagated ? "propagated"
-                  : option->change == OptionChange::kAtRunTime  ? "yes"
-                                                                : "no")
-              << " | " << Cell(option->why);
+              << Values(*option) << " | " << (option->change.is_of_cluster ? "cluster" : "node")
+              << (option->change.is_settable ? "" : ", at start") << " | " << Cell(option->why);
     if (!option->alias.empty()) std::cout << " Alias: `" << option->alias << "`.";
     std::cout << " |\n";
   }
@@ -171,12 +167,10 @@ void PrintOptions() {
                "Set an option with a flag (`--name value`) or in a file (`--config FILE`); see\n"
                "[conf/metastore.conf](../../conf/metastore.conf).\n\n";
   PrintOptionIndex();
-  std::cout
-      << "The column CONFIG SET shows whether an option can change while the node runs:\n\n"
-         "- `no`: the node reads the option only when it starts.\n"
-         "- `yes`: `CONFIG SET` changes it on the connected node only. Repeat it on each node.\n"
-         "- `propagated`: `CONFIG SET` changes it at once, and the other nodes follow.\n"
-         "- `cluster-wide`: `CONFIG SET` is ordered through Raft and changes it on every node.\n";
+  std::cout << "An option belongs to the `node` or to the `cluster`, which has [one\n"
+               "value](running.md#options-of-the-cluster) for all members. `CONFIG SET` changes "
+               "it, unless "
+               "the\ntable says `at start`.\n";
   for (const Topic& topic : TopicsOf(OptionTier::kOrdinary)) {
     std::cout << "\n## " << topic.title << '\n';
     PrintOptionTable(topic);

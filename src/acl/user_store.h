@@ -20,6 +20,18 @@ inline constexpr size_t kMaxUserBytes = 64 << 10;  // of rules and passwords
 inline constexpr size_t kMaxUsers = 10000;
 inline constexpr size_t kMaxUsersBytes = 16 << 20;  // all together
 
+// From version 16 on, the state keeps these sums, so that a change need not read all users. They
+// are counted again if the record is absent.
+//
+//   '+users:' := count:varint bytes:varint
+inline constexpr std::string_view kUserTotalsKey = "+users:";
+struct UserTotals {
+  static std::optional<UserTotals> Decode(std::string_view record);
+
+  uint64_t count = 0;
+  uint64_t bytes = 0;  // of names and records
+};
+
 // `default` is always found.
 std::optional<User> FindUser(const engine::View& view, std::string_view name, CommandFinder find);
 // By name.

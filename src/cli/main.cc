@@ -41,10 +41,8 @@
 #include "cli/trusted_users.h"
 #include "commands/core/command_table.h"
 #include "config/config.h"
-#include "config/limits.h"
 #include "config/loader.h"
 #include "config/memory_total.h"
-#include "config/shared_options.h"
 #include "disk/damage.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
@@ -64,15 +62,14 @@
 #include "replica/threaded_replica.h"
 #include "script/arena_space.h"
 #include "server/commands/client_scope.h"
-#include "server/commands/cluster_options.h"
 #include "server/commands/tls_options.h"
 #include "server/node/declared_users.h"
 #include "server/node/disk_readers.h"
 #include "server/node/node_service.h"
 #include "server/node/server.h"
 #include "server/node/topology.h"
+#include "server/options/catch_up_call.h"
 #include "server/options/declared_settings.h"
-#include "server/options/propagated_settings.h"
 #include "server/report/peer_pages.h"
 #include "server/report/probe_alarms.h"
 #include "server/report/strain.h"
@@ -142,7 +139,7 @@ void FollowMemoryLimit(server::Server& server) {
   // The memory of a virtual machine can change all the time by a few pages.
   if (now == 0 || std::max(now, before) - std::min(now, before) < before / 100) return;
   log::info("the memory limit has changed from {} to {} MB", before >> 20, now >> 20);
-  server.config().Resize(now, std::bind_front(server::PutOptionsInForce, std::ref(server)));
+  server.config().Resize(now);
   const std::string warning = server::MemoryTotalWarning(*server.config().settings());
   if (!warning.empty()) log::warn("{}", warning);
 }
@@ -193,7 +190,7 @@ struct Node {
   Founding founding;
   std::unique_ptr<engine::DataDirectory> directory;
   std::optional<PidFile> pid_file;
-  std::optional<server::DeclaredSettings> declared_settings;
+  replica::VersionHold hold;
   server::DeclaredUsers declared_users;
   std::unique_ptr<engine::Engine> engine;
   uint64_t sector_bytes = 0;
@@ -242,8 +239,8 @@ Status SetOwnId(Node* node, StartupWait* wait) {
 Status PrepareProcess(Node* node) {
   const server::Settings& settings = *node->settings;
   SetMemoryBudgets(settings);
-  RETURN_IF_ERROR(script::ArenaSpace::Probe(std::min(server::LimitsOf(settings).script.memory_bytes,
-                                                     server::OfferedCommandBytes(settings))));
+  RETURN_IF_ERROR(script::ArenaSpace::Probe(
+      std::min(settings.script.memory_bytes, server::OfferedCommandBytes(settings))));
   if (MathFingerprint() != kPortableMathFingerprint) {
     return Status::InvalidArgument(
         "the installed SLEEF library computes unexpected results, so this replica would diverge: "
@@ -277,7 +274,6 @@ Status OpenDirectory(Node* node) {
   // After the directory's lock, so that a second start cannot take the file from a running node.
   node->pid_file.emplace(settings.pidfile);
   engine::MakePartsPrivate(settings.data_dir, settings.unixsocket);
-  node->declared_settings.emplace(node->config.get(), id);
   log::info("node {} of cluster {}", id, node->directory->identity().cluster_id);
   node->sector_bytes = os::HasLargeSectors(settings.data_dir) ? 4096 : 512;
   auto log_store = replica::OpenLog(
@@ -340,10 +336,9 @@ Status OpenStorage(Node* node) {
   }
   if (!opened.ok() || repair.lacks_state()) return opened;
   RETURN_IF_ERROR(EnterCluster(*node->settings, node->founding, *node->engine, log));
-  using Origin = server::DeclaredUsers::Origin;
-  return node->declared_users.Open(
-      *node->config, *node->engine->NewView(0), /*log_is_empty=*/log->last_index() == 0,
-      log->GetRecord(replica::kJoinedRecord) ? Origin::kJoined : Origin::kFounder);
+  return node->declared_users.Open(*node->config, *node->engine->NewView(0),
+                                   /*log_is_empty=*/log->last_index() == 0, node->has_joined(),
+                                   HasRestartedItself());
 }
 
 replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
@@ -361,20 +356,18 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   options.block_cache_bytes = server::ExpectedBlockBytes(settings);
   options.active_expire = settings.active_expire;
   options.require_all_founders = settings.require_all_founders;
-  const server::Limits limits = server::LimitsOf(settings);
-  options.own_clients = {.encoding_limits = limits.encoding,
-                         .slow_ns = limits.slow_ns,
-                         .large_reply_bytes = limits.large_reply_bytes};
-  options.driver.script_limits = limits.script;
+  options.own_clients = server::OwnClientsOf(settings);
+  options.driver.script_limits = settings.script;
   options.driver.command_memory_bytes = server::OfferedCommandBytes(settings);
-  options.master_name = settings.sentinel_master_name;
   options.master_by_tls = settings.tls_cluster;
   options.find_command = server::FindCommandSpec;
-  options.shared_options = [node] { return server::SharedOptions(*node->config->settings()); };
   options.commands_per_s = [node] { return node->commands_per_s.load(); };
-  options.holds_version = [node] { return node->config->settings()->hold_version; };
+  node->hold.Open(id, settings.hold_version,
+                  node->log_store->GetRecord(replica::kHoldRecord).value_or(""));
+  options.hold = &node->hold;
   options.clients_follow_events = [node] {
-    return !node->settings->cluster_enabled || node->replica->interest().sentinels().IsInUse();
+    return !node->config->settings()->cluster_enabled ||
+           node->replica->interest().sentinels().IsInUse();
   };
   options.placement = [node] {
     const auto now = node->config->settings();
@@ -568,8 +561,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
   server::Config* const config = node->config.get();
   replica::OwnedReplica* const replica = node->replica.get();
   const Clock* clock = SystemClock();
-  server::Server server(replica, config, clock, &server::CommandTable::All(),
-                        server::LimitsOf(settings));
+  server::Server server(replica, config, clock, &server::CommandTable::All());
   server.disk_readers().dry_runner().SetCacheBytes(server::ExpectedBlockBytes(settings));
   server.knows_users = false;
   server.trusts_users_from = IndexOfTrustedUsers(settings, *node->log_store);
@@ -577,10 +569,10 @@ int Serve(Node* node, CertificateWatch* certificates) {
   replica->interest().sentinels().SetPort(node->founding.id,
                                           static_cast<uint16_t>(settings.sentinel_port));
   server.declared_users = &node->declared_users;
-  server.declared_settings = &*node->declared_settings;
-  server::PropagatedSettings propagated(&server, *node->engine->NewView(0),
-                                        server::PutOptionsInForce);
-  server.propagated_settings = &propagated;
+  server::DeclaredSettings declared_settings(
+      &server, node->founding.id, node->declared_users.origin(), *node->engine->NewView(0));
+  server.declared_settings = &declared_settings;
+  server.Provide(&node->hold);
   server.clients().UseIdsOfNode(node->founding.id);
   node->guard->SetServer(&server, node->has_joined());
   server::PeerPages peer_pages;
@@ -601,10 +593,14 @@ int Serve(Node* node, CertificateWatch* certificates) {
     return Fail(started);
   }
   for (const auto& service : services) service->Start();
-  replica->peer_calls()->Start([&server](std::string_view request) {
-    return request == server::PeerPages::kRequest ? server::PeerPages::Answer(server)
-                                                  : server::AnswerPeerCall(&server, request);
-  });
+  replica->peer_calls()->Start(
+      [&server, node, host = replica->MakePartHost()](std::string_view request) {
+        if (request.starts_with(server::kCatchUpRequest)) {
+          return server::AnswerCatchUp(request, host, &node->hold);
+        }
+        return request == server::PeerPages::kRequest ? server::PeerPages::Answer(server)
+                                                      : server::AnswerPeerCall(&server, request);
+      });
   const Ticker budget_watch("budget", std::chrono::seconds(1), [&] {
     FollowMemoryLimit(server);
     memory_watch.OfferCommandMemory(server.client_memory);

@@ -68,7 +68,7 @@ std::vector<std::string> NodeGuard::Passwords() const {
   for (const auto& [name, password] :
        {std::pair(std::string(commands::kDefaultUser), settings->requirepass),
         std::pair(settings->join_user, settings->join_password)}) {
-    if (!password.empty() && may_join(users->Authenticate(server_->limits(), name, password))) {
+    if (!password.empty() && may_join(users->Authenticate(name, password))) {
       passwords.push_back(">" + password);
     }
   }
@@ -96,8 +96,7 @@ std::string_view NodeGuard::FindObstacle(bool is_loopback, const commands::User&
   if (settings->RequiresCertificates() && !settings->tls_cluster) {
     return "clients need a certificate, so nodes need tls-cluster or cluster-secret";
   }
-  if (settings->HasOnlyUnixSocket() && !settings->unixsocket.empty() &&
-      !server_->users()->NeedsPassword(user, server_->limits())) {
+  if (settings->HasOnlyUnixSocket() && user.no_password()) {
     return "clients need access to a Unix socket, so nodes need a password or cluster-secret";
   }
   return {};
@@ -106,7 +105,7 @@ std::string_view NodeGuard::FindObstacle(bool is_loopback, const commands::User&
 bool NodeGuard::AdmitsAnonymous(bool is_loopback) {
   if (!HasUsers()) return false;
   const auto users = server_->users();
-  return users->AreOpen(server_->limits()) && MayAddMembers(*users->Default()) &&
+  return users->AreOpen() && MayAddMembers(*users->Default()) &&
          FindObstacle(is_loopback, *users->Default()).empty();
 }
 
@@ -122,7 +121,7 @@ Status NodeGuard::LogIn(bool is_loopback, const std::string& user, const std::st
   const auto users = server_->users();
   const server::AuditLog::Actor actor = {user.empty() ? commands::kDefaultUser : user,
                                          "the peer port"};
-  const server::UserRef joiner = users->Authenticate(server_->limits(), actor.user, password);
+  const server::UserRef joiner = users->Authenticate(actor.user, password);
   const std::string_view obstacle = joiner == nullptr ? "" : FindObstacle(is_loopback, *joiner);
   if (joiner != nullptr && obstacle.empty() && MayAddMembers(*joiner)) {
     server_->audit().Write("join", actor, "asked to join a node");

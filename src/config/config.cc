@@ -38,7 +38,7 @@ Status SetOne(std::string_view name, std::string_view text, Settings* settings) 
   if (fixed != nullptr && (text == fixed->value || text == FixedValue(*fixed, *settings))) {
     return Status::Ok();
   }
-  if (fixed != nullptr || option->change == OptionChange::kAtStart) {
+  if (fixed != nullptr || !option->change.is_settable) {
     return SetError(name, "can't set immutable config");
   }
   const Status status = SetValue(*option, text, settings);
@@ -166,11 +166,8 @@ std::vector<Config::Pair> Config::Get(std::span<const std::string_view> patterns
   return pairs;
 }
 
-Status Config::Set(std::span<const std::pair<std::string_view, std::string_view>> pairs,
-                   const std::function<Status(const Settings&, const Settings&)>& publish) {
-  MutexLock lock(mutex_);
-  Settings written = written_;
-  InertValues inert_values = inert_values_;
+Result<Settings> Config::Parse(std::span<const Pair> pairs, Settings* written,
+                               InertValues* inert_values) const {
   for (size_t i = 0; i < pairs.size(); ++i) {
     const auto& [name, text] = pairs[i];
     for (size_t j = 0; j < i; ++j) {
@@ -179,30 +176,52 @@ Status Config::Set(std::span<const std::pair<std::string_view, std::string_view>
     if (const InertOption* inert = FindInertOption(name)) {
       Result<std::string> value = inert->Parse(text);
       if (!value.ok()) return SetError(name, value.status().message());
-      inert_values[inert->name] = std::move(*value);
+      (*inert_values)[inert->name] = std::move(*value);
       continue;
     }
-    RETURN_IF_ERROR(SetOne(name, text, &written));
-    if (written.maxclients > most_clients_) {
+    RETURN_IF_ERROR(SetOne(name, text, written));
+    if (written->maxclients > most_clients_) {
       return SetError(name,
                       "The operating system is not able to handle the specified number of clients, "
                       "try with " +
                           std::to_string(most_clients_));
     }
   }
-  Result<Settings> settings = Complete(written);
-  if (!settings.ok()) {
-    return {Code::kReply, "ERR CONFIG SET failed - " + settings.status().message()};
-  }
-  if (publish) RETURN_IF_ERROR(publish(*settings_, *settings));
+  Result<Settings> settings = Complete(*written);
+  if (settings.ok()) return settings;
+  return Status(Code::kReply, "ERR CONFIG SET failed - " + settings.status().message());
+}
+
+Result<Settings> Config::Preview(std::span<const Pair> pairs) const {
+  const MutexLock lock(mutex_);
+  Settings written = written_;
+  InertValues inert_values;
+  return Parse(pairs, &written, &inert_values);
+}
+
+Status Config::Set(std::span<const Pair> pairs) {
+  const MutexLock lock(mutex_);
+  Settings written = written_;
+  InertValues inert_values = inert_values_;
+  RETURN_IF_ERROR(Parse(pairs, &written, &inert_values).status());
   inert_values_ = std::move(inert_values);
   written_ = std::move(written);
-  settings_ = std::make_shared<const Settings>(std::move(*settings));
+  Publish();
   return Status::Ok();
 }
 
-void Config::Resize(uint64_t memory_bytes,
-                    const std::function<void(const Settings&, const Settings&)>& publish) {
+void Config::Change(const std::function<void(Settings*)>& edit) {
+  const MutexLock lock(mutex_);
+  edit(&written_);
+  Publish();
+}
+
+void Config::Publish() {
+  const auto before = std::exchange(settings_, std::make_shared<const Settings>(Derive(written_)));
+  if (listener_) listener_(*before, *settings_);
+}
+
+void Config::Resize(uint64_t memory_bytes) {
   const MutexLock lock(mutex_);
   SetMemoryLimit(memory_bytes);
   const auto sizes = written_.relative_sizes;
@@ -217,9 +236,7 @@ void Config::Resize(uint64_t memory_bytes,
   for (const auto& [name, text] : sizes) {
     if (name != "node-memory") compute(name, 0);
   }
-  const auto before =
-      std::exchange(settings_, std::make_shared<const Settings>(*Complete(written_)));
-  publish(*before, *settings_);
+  Publish();
 }
 
 int64_t Config::CutOffTimeoutMs() const {
@@ -228,17 +245,17 @@ int64_t Config::CutOffTimeoutMs() const {
   return std::min(kLongestMs, settings()->request_timeout_ms);
 }
 
-Status Config::Rewrite(const engine::ClusterSettings* shared) {
+Result<Settings> Config::Rewrite(const std::function<void(Settings*)>& adjust) {
   // Rewrites take turns, but readers of the settings must not wait for the disk.
   static Mutex file_mutex;
   const MutexLock file_lock(file_mutex);
   Settings written;
   {
     const MutexLock lock(mutex_);
-    if (shared != nullptr) written_ = WithClusterSettings(written_, *shared);
     written = written_;
   }
-  if (file_.empty()) return {Code::kReply, "ERR The server is running without a config file"};
+  if (adjust) adjust(&written);
+  if (file_.empty()) return Status(Code::kReply, "ERR The server is running without a config file");
   RewriteTarget target{file_, loaded_->dialect};
   if (!written.id_is_set) target.skipped.insert(FindOption("id"));
   if (written.http_port < 0) target.skipped.insert(FindOption("port"));
@@ -250,13 +267,16 @@ Status Config::Rewrite(const engine::ClusterSettings* shared) {
     if (FormatValue(*option, written) == FormatValue(*option, loaded_->settings))
       target.skipped.insert(option);
   }
-  // These cannot have changed in memory, so writing them could only undo an edit of the file.
-  for (const auto& [option, is_from_file] : loaded_->given) {
-    if (is_from_file && option->change == OptionChange::kAtStart) target.skipped.insert(option);
+  // CONFIG SET cannot have changed these, so only a flag or a variable has anything to save.
+  for (const OptionSpec& option : Options()) {
+    const auto given = loaded_->given.find(&option);
+    const bool is_skipped =
+        given == loaded_->given.end() ? option.change.is_of_cluster : given->second;
+    if (is_skipped && !option.change.is_settable) target.skipped.insert(&option);
   }
   const Status status = RewriteConfigFile(target, written);
-  if (status.ok()) return status;
-  return {Code::kReply, "ERR Rewriting config file: " + status.message()};
+  if (status.ok()) return written;
+  return Status(Code::kReply, "ERR Rewriting config file: " + status.message());
 }
 
 }  // namespace metastore::server

@@ -17,7 +17,6 @@
 
 #include "base/mutex.h"
 #include "base/status.h"
-#include "config/limits.h"
 #include "config/settings.h"
 
 namespace metastore::server {
@@ -48,27 +47,30 @@ class Config {
   // Sets the id that the node found for itself. CONFIG REWRITE omits it: the file may be shared.
   Status SetFoundId(int64_t id);
 
-  // The present values. Any thread; cheap, but not for every command: loops use Limits.
+  // The present values. Any thread; cheap, but not for every command: loops keep a copy.
   std::shared_ptr<const Settings> settings() const;
 
   using Pair = std::pair<std::string, std::string>;
   // CONFIG GET: the options that match any of the glob patterns, each once, ordered by name.
   std::vector<Pair> Get(std::span<const std::string_view> patterns) const;
 
-  // CONFIG SET: all pairs or none. `publish` is called with the values before and now, ahead of
-  // any later Set; it puts them to work, and may not call this Config. What it cannot do is its
-  // error, and nothing is changed. The error is Redis's line.
-  Status Set(std::span<const std::pair<std::string_view, std::string_view>> pairs,
-             const std::function<Status(const Settings& before, const Settings& now)>& publish);
+  // Gets the values before and after each change, ahead of any later one. It puts them in force,
+  // and may not call this Config. Set it before other threads use the object.
+  using Listener = std::function<void(const Settings& before, const Settings& now)>;
+  void SetListener(Listener listener) { listener_ = std::move(listener); }
 
-  // The process may now use this much memory. Computes the relative sizes again, and calls
-  // `publish` as Set does.
-  void Resize(uint64_t memory_bytes,
-              const std::function<void(const Settings& before, const Settings& now)>& publish);
+  // CONFIG SET on this node: all pairs or none. The error is Redis's line.
+  Status Set(std::span<const Pair> pairs);
+  // What Set would result in.
+  Result<Settings> Preview(std::span<const Pair> pairs) const;
+  // For values that the cluster has decided, which are not checked against the others.
+  void Change(const std::function<void(Settings* written)>& edit);
+  // The process may now use this much memory. Computes the relative sizes again.
+  void Resize(uint64_t memory_bytes);
 
-  // CONFIG REWRITE: the present values into the file. The error is Redis's line.
-  // `shared` has the cluster-wide ones, which this class does not follow.
-  Status Rewrite(const engine::ClusterSettings* shared = nullptr);
+  // CONFIG REWRITE: saves the present values, after `adjust`, and returns them. The error is
+  // Redis's line.
+  Result<Settings> Rewrite(const std::function<void(Settings*)>& adjust = nullptr);
 
   // "": started without a file. Absolute otherwise.
   const std::string& file() const { return file_; }
@@ -88,6 +90,12 @@ class Config {
   // By InertOption::name.
   using InertValues = std::map<std::string_view, std::string>;
 
+  // Sets the pairs in the last two, and returns what that amounts to.
+  Result<Settings> Parse(std::span<const Pair> pairs, Settings* written, InertValues* inert) const
+      REQUIRES(mutex_);
+  void Publish() REQUIRES(mutex_);
+
+  Listener listener_;
   mutable Mutex mutex_;
   InertValues inert_values_ GUARDED_BY(mutex_);
   Settings written_ GUARDED_BY(mutex_);  // defaults that depend on others are still 0 or empty

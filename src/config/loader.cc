@@ -326,6 +326,16 @@ void Loader::CheckTogether() {
       settings.unixsocket.empty()) {
     AddError(PlaceOf("redis-port"), "`port 0` needs tls-port or unixsocket");
   }
+  // Not in Complete, because a node takes the cluster's sentinel-auth even without that port.
+  const bool has_sentinel_password = !settings.sentinel_password.empty();
+  if (settings.sentinel_auth == "none" && has_sentinel_password) {
+    AddError(PlaceOf("sentinel-auth"),
+             "sentinel-auth none asks for no password; remove it or sentinel-password");
+  } else if (!settings.HasSentinelPort() &&
+             (settings.sentinel_auth == "none" || has_sentinel_password)) {
+    AddError(PlaceOf("sentinel-auth sentinel-password"),
+             "sentinel-auth and sentinel-password apply only to sentinel-port, which is not set");
+  }
   const auto copies = static_cast<int64_t>(settings.cluster.size() / 2);
   if (min_replicas_ > copies) {
     AddError(places_[kMinReplicas],

@@ -240,8 +240,7 @@ bool ParseBool(std::string_view text, bool* value) {
 
 Status SetValue(const OptionSpec& option, std::string_view text, Settings* settings) {
   text = Canonical(option, text);
-  if (option.change == OptionChange::kClusterWide &&
-      text.size() > engine::kMaxClusterSettingBytes) {
+  if (option.change.since != 0 && text.size() > engine::kMaxClusterSettingBytes) {
     return Bad(fmt::format("argument must not exceed {} bytes", engine::kMaxClusterSettingBytes));
   }
   const uint64_t memory = option.name == "node-memory" ? MemoryLimit() : NodeMemory(*settings);

@@ -24,11 +24,6 @@ std::string FormatFileValue(const OptionSpec& option, const Settings& settings);
 // One word that SplitWords reads back as `text`.
 std::string Quoted(std::string_view text);
 
-inline Settings WithClusterSettings(Settings settings, const engine::ClusterSettings& shared) {
-  static_cast<engine::ClusterSettings&>(settings) = shared;
-  return settings;
-}
-
 // Every option at its default, under this value of node-memory.
 Settings Defaults(int64_t node_memory_bytes = 0);
 

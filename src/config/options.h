@@ -14,25 +14,31 @@
 
 namespace metastore::server {
 
-enum class OptionType : uint8_t {
-  kInteger,
-  kMemory,         // bytes; "64mb" and the like are understood
-  kMemoryOrShare,  // the same, or "10%" of what the process may use
-  kBool,           // yes, no
-  kText,
-  kSwitch,  // text; a flag without a value means yes
-  kChoice,  // one of `choices`
-  kList,    // words; a flag may separate them by commas
-  kOutputLimits,
-  kNotifyClasses,  // letters of classes of keyspace notifications
+// Who owns an option, and what may change it. An option belongs to the node or to the cluster.
+struct OptionChange {
+  // A guard decides who may connect or how safe an answer is. Where founders or upgraded members
+  // differ in it, and after a restore, `strict` wins. Only nodes for which `is_used` holds count.
+  constexpr OptionChange Guard(std::string_view strict,
+                               bool (Settings::*is_used)() const = nullptr) const {
+    return {is_of_cluster, since, is_settable, strict, is_used};
+  }
+  constexpr OptionChange OnlyAtStart() const {
+    return {is_of_cluster, since, false, strict_value, is_guard_used};
+  }
+
+  bool is_of_cluster = false;
+  uint8_t since = 0;        // the first state-machine version that stores it; 0: none does
+  bool is_settable = true;  // by CONFIG SET
+  std::string_view strict_value = {};
+  bool (Settings::*is_guard_used)() const = nullptr;
 };
 
-enum class OptionChange : uint8_t {
-  kAtStart,      // by flag or file only
-  kAtRunTime,    // by CONFIG SET too
-  kPropagated,   // the same, and the other nodes follow (server/options/propagated_settings.h)
-  kClusterWide,  // by CONFIG SET, through the log (engine/core/cluster_settings.h)
-};
+inline constexpr OptionChange kAtRunTime;
+inline constexpr OptionChange kAtStart = kAtRunTime.OnlyAtStart();
+// Stored through the log (engine/core/cluster_settings.h). The version is part of the format.
+constexpr OptionChange OfCluster(uint8_t since) { return {.is_of_cluster = true, .since = since}; }
+// The password is stored with the users, and the hold is passed between peers.
+inline constexpr OptionChange kOfClusterElsewhere = OfCluster(0);
 
 // The short help has only kCommon options. The reference and conf/metastore.conf put tuning
 // (kAdvanced) after the others, and options without effect (kInert) last.
@@ -56,18 +62,24 @@ template <class T>
 struct FeatureValue {
   const T& (*read)(const Settings&);
   T& (*write)(Settings&);
+  engine::StoredOption::Setter set_stored = nullptr;  // only if replicated code reads it
 };
-template <auto kMember, auto kStructs = &Settings::of_features>
+template <auto kMember>
 inline constexpr auto kOwn = []<class Values, class T>(T Values::*) {
   return FeatureValue<T>{
-      [](const Settings& all) -> const T& {
-        return (all.*kStructs).template Get<Values>().*kMember;
-      },
-      [](Settings& all) -> T& { return (all.*kStructs).template Edit<Values>().*kMember; }};
+      [](const Settings& all) -> const T& { return all.Of<Values>().*kMember; },
+      [](Settings& all) -> T& { return all.of_features.Edit<Values>().*kMember; }};
 }(kMember);
-// The same for a cluster-wide option (ClusterSettings::Shared).
+// The same for an option that replicated code reads, in ClusterSettings or a struct of a feature.
 template <auto kMember>
-inline constexpr auto kShared = kOwn<kMember, &Settings::shared_of_features>;
+inline constexpr auto kShared = []<class Values, class T>(T Values::*) {
+  return FeatureValue<T>{
+      [](const Settings& all) -> const T& { return all.Shared<Values>().*kMember; },
+      [](Settings& all) -> T& { return all.EditShared<Values>().*kMember; },
+      [](std::string_view text, engine::ClusterSettings* all) {
+        return engine::ParseStored(text, &(all->EditShared<Values>().*kMember));
+      }};
+}(kMember);
 
 struct OptionSpec {
   std::string_view name;
@@ -97,6 +109,14 @@ struct OptionSpec {
     if (const auto* own = std::get_if<FeatureValue<T>>(&member)) return own->read(settings);
     return settings.*std::get<T Settings::*>(member);
   }
+  // Null unless replicated code reads the option.
+  engine::StoredOption::Setter StoredSetter() const {
+    const auto setter = [](const auto& of) -> engine::StoredOption::Setter {
+      if constexpr (requires { of.set_stored; }) return of.set_stored;
+      return nullptr;
+    };
+    return std::visit(setter, member);
+  }
   bool takes_words() const {
     return type == OptionType::kList || type == OptionType::kOutputLimits;
   }
@@ -108,8 +128,6 @@ struct OptionGroup {
   std::span<const OptionSpec> options;
   // Says why the values do not fit together. Empty if they do.
   std::string_view (*check)(const Settings& settings) = nullptr;
-  // One entry for each of the options that is kClusterWide or kPropagated.
-  std::span<const engine::StoredOption> stored = {};
 };
 
 // What a Redis option that this server does not have amounts to here. CONFIG GET shows them because

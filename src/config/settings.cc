@@ -6,6 +6,7 @@
 #include "base/cores.h"
 #include "base/text/encodings.h"
 #include "base/text/operator_text.h"
+#include "config/memory_total.h"
 #include "config/options.h"
 #include "machine/feature_spec.h"
 #include "machine/membership_change.h"
@@ -28,29 +29,17 @@ bool IsPeerUrl(const std::string& url) {
   return replica::SplitUrl(url, &host, &port) && url.back() != '/';
 }
 
-// Fills in the defaults that depend on other options.
-Settings Derive(Settings settings) {
-  if (settings.data_dir.empty()) {
-    settings.data_dir = "data/" + std::to_string(settings.id);
-    // The id is not known yet.
-    std::string host;
-    uint16_t port;
-    if (!settings.join_url().empty() && replica::SplitUrl(settings.peer_url, &host, &port)) {
-      settings.data_dir = "data/" + host + "-" + std::to_string(port);
-    }
-  }
-  // The threads start once, and CONFIG SET comes here again.
-  static const int64_t cores = AvailableCores();
-  if (settings.io_threads == 0) settings.io_threads = IoThreadsFor(cores);
-  const bool has_other_way = settings.tls_port != 0 || !settings.unixsocket.empty();
-  if (settings.redis_port == -1 || (settings.redis_port == 0 && !has_other_way)) {
-    settings.redis_port = kFirstRedisPort + settings.id - 1;
-  }
-  if (settings.cluster_announce_port == 0) settings.cluster_announce_port = settings.redis_port;
-  if (settings.cluster_announce_tls_port == 0) {
-    settings.cluster_announce_tls_port = settings.tls_port;
-  }
-  return settings;
+types::EncodingLimits EncodingLimitsOf(const Settings& settings) {
+  types::EncodingLimits limits;
+  limits.hash_max_listpack_entries = static_cast<uint64_t>(settings.hash_max_listpack_entries);
+  limits.hash_max_listpack_value = static_cast<uint64_t>(settings.hash_max_listpack_value);
+  limits.set_max_intset_entries = static_cast<uint64_t>(settings.set_max_intset_entries);
+  limits.set_max_listpack_entries = static_cast<uint64_t>(settings.set_max_listpack_entries);
+  limits.set_max_listpack_value = static_cast<uint64_t>(settings.set_max_listpack_value);
+  limits.zset_max_listpack_entries = static_cast<uint64_t>(settings.zset_max_listpack_entries);
+  limits.zset_max_listpack_value = static_cast<uint64_t>(settings.zset_max_listpack_value);
+  limits.list_max_listpack_size = settings.list_max_listpack_size;
+  return limits;
 }
 
 Status CheckTogether(const Settings& s) {
@@ -102,12 +91,6 @@ Status CheckTogether(const Settings& s) {
     if (port != 0 && port == s.sentinel_port) refuse("sentinel-port and " + both);
     if (port != 0 && port == s.balancer_port) refuse("balancer-port and " + both);
   }
-  const bool has_sentinel_password = !s.sentinel_password.empty();
-  if (s.sentinel_auth == "none" && has_sentinel_password) {
-    refuse("sentinel-auth none asks for no password; remove it or sentinel-password");
-  } else if (s.sentinel_port == 0 && (s.sentinel_auth == "none" || has_sentinel_password)) {
-    refuse("sentinel-auth and sentinel-password apply only to sentinel-port, which is not set");
-  }
   if (s.balancer_port != 0 && s.balancer_port == s.sentinel_port) {
     refuse("balancer-port and sentinel-port are both " + std::to_string(s.sentinel_port));
   }
@@ -146,6 +129,41 @@ Status CheckTogether(const Settings& s) {
 }
 
 }  // namespace
+
+Settings Derive(Settings settings) {
+  if (settings.data_dir.empty()) {
+    settings.data_dir = "data/" + std::to_string(settings.id);
+    // The id is not known yet.
+    std::string host;
+    uint16_t port;
+    if (!settings.join_url().empty() && replica::SplitUrl(settings.peer_url, &host, &port)) {
+      settings.data_dir = "data/" + host + "-" + std::to_string(port);
+    }
+  }
+  // The threads start once, and CONFIG SET comes here again.
+  static const int64_t cores = AvailableCores();
+  if (settings.io_threads == 0) settings.io_threads = IoThreadsFor(cores);
+  const bool has_other_way = settings.tls_port != 0 || !settings.unixsocket.empty();
+  if (settings.redis_port == -1 || (settings.redis_port == 0 && !has_other_way)) {
+    settings.redis_port = kFirstRedisPort + settings.id - 1;
+  }
+  if (settings.cluster_announce_port == 0) settings.cluster_announce_port = settings.redis_port;
+  if (settings.cluster_announce_tls_port == 0) {
+    settings.cluster_announce_tls_port = settings.tls_port;
+  }
+  settings.encoding = EncodingLimitsOf(settings);
+  settings.script = script::Limits{static_cast<uint64_t>(settings.script_steps),
+                                   static_cast<uint64_t>(settings.script_memory_bytes)}
+                        .Within(static_cast<uint64_t>(settings.command_memory_bytes));
+  if (settings.read_consistency == "local") {
+    const int64_t bound_ms = settings.read_max_staleness_ms;
+    settings.max_staleness = bound_ms < 0 ? kAnyStaleness : static_cast<MaxStaleness>(bound_ms);
+  }
+  settings.needs_shard_map = settings.cluster_enabled && settings.cluster_slots == "assigned";
+  settings.is_client_memory_auto = IsAuto(settings, &Settings::client_memory_bytes);
+  settings.large_request_memory_bytes = LargeRequestBytes(settings);
+  return settings;
+}
 
 Result<Settings> Complete(Settings written) {
   Settings settings = Derive(std::move(written));

@@ -44,17 +44,17 @@ class ClusterOptions final : public Feature {
     Announce();
   }
 
- private:
-  void Announce() const {
-    for (Feature* feature : host().features) feature->OnSettingsChanged();
-    TellNode();
-  }
-
   void TellNode() const {
     const engine::Interest* interest = txn().events().listeners();
     if (interest == nullptr || !interest->settings_listener()) return;
     const engine::NodeLocalWork uncharged;
     interest->settings_listener()(engine::ReadSettingValues(txn(), engine::kClusterSettingsKey));
+  }
+
+ private:
+  void Announce() const {
+    for (Feature* feature : host().features) feature->OnSettingsChanged();
+    TellNode();
   }
 
   static bool IsValid(SystemRecord record) {

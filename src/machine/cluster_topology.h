@@ -23,10 +23,7 @@ struct CurrentTerm {
 class ClusterTopology final : public Feature {
  public:
   const Topology& topology() const { return topology_; }
-  void set_master_name(std::string name, bool by_tls) {
-    master_name_ = std::move(name);
-    master_by_tls_ = by_tls;
-  }
+  void set_master_by_tls(bool by_tls) { master_by_tls_ = by_tls; }
 
   std::vector<ItemType> ItemTypes() const override {
     return {{ItemKind::kTopology, Touches::kNoKeys, CheckReport}};
@@ -107,16 +104,16 @@ class ClusterTopology final : public Feature {
                        engine::EventKind::kSentinel);
       }
     };
-    announce(master_name_);
+    const std::string own_name = events.listeners()->sentinels().own_name();
+    announce(own_name);
     for (const auto& [name, asked_at] : names) {
-      if (name != master_name_) announce(name);
+      if (name != own_name) announce(name);
     }
   }
 
   Topology topology_;
   Topology announced_;  // what this node's Sentinel clients have been told
   bool dirty_ = false;
-  std::string master_name_;
   bool master_by_tls_ = false;
 };
 

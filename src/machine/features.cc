@@ -71,8 +71,8 @@ bool Host::Settle() const {
 
 // What the rest of the node exchanges with single features.
 
-void StateMachine::set_master_name(std::string name, bool by_tls) {
-  features_.Get<ClusterTopology>().set_master_name(std::move(name), by_tls);
+void StateMachine::set_master_by_tls(bool by_tls) {
+  features_.Get<ClusterTopology>().set_master_by_tls(by_tls);
 }
 const Topology& StateMachine::topology() const {
   return features_.Get<ClusterTopology>().topology();

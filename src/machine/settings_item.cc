@@ -4,8 +4,11 @@
 #include <vector>
 
 #include "base/coding.h"
+#include "base/parse.h"
 #include "engine/core/cluster_settings.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/propagated_names.h"
+#include "engine/core/stored_option.h"
 #include "engine/core/system_keys.h"
 #include "machine/batch.h"
 #include "machine/feature.h"
@@ -47,6 +50,22 @@ void SetValues(const SettingValues& given, SettingValues* values) {
   }
 }
 
+// Lists are joined, so that each member keeps the names that it admitted.
+void Fill(const SettingValues& given, SettingValues* values) {
+  for (const auto& [name, value] : given) {
+    const auto [stored, is_first] = values->emplace(name, value);
+    const auto option =
+        std::ranges::find(engine::StoredOptions(), name, &engine::StoredOption::name);
+    if (is_first || option == engine::StoredOptions().end() || !option->is_list) continue;
+    std::string& list = stored->second;
+    for (const std::string& word : SplitAtAny(value, " ")) {
+      if (std::ranges::count(SplitAtAny(list, " "), word) > 0) continue;
+      if (list.size() + word.size() >= engine::kMaxClusterSettingBytes) break;
+      list += (list.empty() ? "" : " ") + word;
+    }
+  }
+}
+
 // A declaration that replaces the value of a CONFIG SET also outranks those that are still pending.
 void RenewStamp(const engine::Txn& txn, const std::string& name, SettingValues* values) {
   const int64_t stamp = engine::StampOf(*values, name);
@@ -76,16 +95,17 @@ void Declare(engine::Txn& txn, const raft::Membership* members, raft::NodeId nod
     return std::ranges::any_of(others,
                                [&](const auto& other) { return Holds(other, name, value); });
   };
+  // Before, a joining node declared too, and an option could stay with each node.
+  const bool is_edit = txn.machine_version() >= engine::kOneConfiguration;
   SettingValues inherited;
   if (txn.machine_version() >= engine::kBoundedWork) inherited = DeclarationOf(txn, kFormerCluster);
   const size_t inherited_count = inherited.size();
   for (const auto& [name, value] : declared) {
-    // A node that joins with a copy of another member's file changes nothing.
-    const bool known = before.contains(name)
-                           ? Holds(before, name, value)
-                           : others_declare(name, value) || Holds(inherited, name, value);
-    // A propagated option may differ between the nodes' files until CONFIG SET first changes it.
-    const bool is_per_node = engine::IsPropagatedSetting(name) && !values->contains(name);
+    const bool known = before.contains(name) ? Holds(before, name, value)
+                                             : Holds(inherited, name, value) ||
+                                                   (!is_edit && others_declare(name, value));
+    const bool is_per_node =
+        !is_edit && engine::IsPropagatedSetting(name) && !values->contains(name);
     if (!known && !is_per_node) {
       (*values)[name] = value;
       RenewStamp(txn, name, values);
@@ -137,7 +157,8 @@ void StartWithRedisRules(engine::Txn& txn) {
 }
 
 Status CheckSettingsItem(commands::Args args) {
-  const bool valid = args.size() == 3 && (args[0] == "s" || args[0] == "d" || args[0] == "r") &&
+  const bool valid = args.size() == 3 &&
+                     (args[0] == "s" || args[0] == "d" || args[0] == "r" || args[0] == "f") &&
                      args[1].size() == sizeof(uint64_t) && engine::DecodeSettingValues(args[2]);
   return valid ? Status::Ok() : Status::Corruption("an invalid change of cluster-wide options");
 }
@@ -155,15 +176,24 @@ Status ApplySettingsItem(engine::Txn& txn, commands::Args args, const raft::Memb
   }
   // Shard 0 decides the values of all shards. The others only record what their members declare.
   const bool decides = shards::CopyRoleOf(txn) != shards::CopyRole::kCopy;
-  if (action == SettingsAction::kSet && !decides) return shards::NotTheOriginal();
+  const bool is_of_node = action == SettingsAction::kDeclare || action == SettingsAction::kRecord;
+  if (!is_of_node && !decides) return shards::NotTheOriginal();
   if (action == SettingsAction::kSet) SetValues(given, &values);
+  if (action == SettingsAction::kFill) Fill(given, &values);
   if (action == SettingsAction::kDeclare && decides) Declare(txn, members, node, given, &values);
   // A declaration still stores its other options.
   if (Status strict = routing::GuardStrictSetting(txn, &values); !strict.ok()) {
     if (action == SettingsAction::kSet) return strict;
   }
-  for (const Feature* feature : Features()) RETURN_IF_ERROR(feature->CheckSettings(txn, values));
-  if (action != SettingsAction::kSet) Store(txn, DeclarationKey(node), given);
+  Status usable;
+  for (const Feature* feature : Features()) {
+    if (usable.ok()) usable = feature->CheckSettings(txn, values);
+  }
+  // The node serves only once its declaration is stored, even if it is refused.
+  if (is_of_node && (usable.ok() || txn.machine_version() >= engine::kOneConfiguration)) {
+    Store(txn, DeclarationKey(node), given);
+  }
+  RETURN_IF_ERROR(usable);
   Store(txn, engine::kClusterSettingsKey, values);
   engine::LoadClusterSettings(txn);
   return Status::Ok();

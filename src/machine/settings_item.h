@@ -24,8 +24,9 @@ inline constexpr raft::NodeId kFormerCluster = raft::kNoNode;
 
 enum class SettingsAction : char {
   kSet = 's',      // CONFIG SET
-  kDeclare = 'd',  // a node has started with these values
-  kRecord = 'r',   // only the declaration changes, as after CONFIG REWRITE or a restore
+  kFill = 'f',     // first values: they fill gaps and extend lists; from version 16 on
+  kDeclare = 'd',  // a member has started with these values
+  kRecord = 'r',   // only the declaration changes, as after a join, CONFIG REWRITE or a restore
 };
 
 // A batch of one item, which gets a reply.

@@ -19,6 +19,7 @@
 #include "engine/core/save_point.h"
 #include "engine/core/system_keys.h"
 #include "engine/core/uncharged.h"
+#include "machine/cluster_options.h"
 #include "machine/prefix.h"
 #include "machine/routing/gate.h"
 #include "machine/settings_item.h"
@@ -227,6 +228,7 @@ void StateMachine::ApplySettings(const EntryReader& reader) {
   if (settings_.machine_version < engine::kBoundedWork &&
       settings.machine_version >= engine::kRuleSets) {
     StartWithRedisRules(txn);
+    features_.Get<ClusterOptions>().TellNode();
   }
   settings_ = settings;
   txn.events().PublishMachineVersion(settings.machine_version);

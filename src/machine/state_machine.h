@@ -83,8 +83,8 @@ class StateMachine {
   void set_lanes(ReplyKeeper::FindLane find_lane) { reply_keeper_.set_lanes(std::move(find_lane)); }
   void set_own_client_settings(const OwnClientSettings& settings) { own_clients_ = settings; }
 
-  // What Sentinel's clients call the cluster, and whether they are told the ports for TLS.
-  void set_master_name(std::string name, bool by_tls = false);
+  // Whether Sentinel's clients are told the ports for TLS.
+  void set_master_by_tls(bool by_tls);
   // What this node's clients listen for.
   void set_interest(const engine::Interest* interest) {
     engine_->txn().events().set_interest(interest);

@@ -1,6 +1,7 @@
 #include "machine/system_records.h"
 
 #include "acl/user.h"
+#include "acl/user_store.h"
 #include "engine/core/system_keys.h"
 #include "machine/feature.h"
 #include "raft/membership.h"
@@ -78,6 +79,8 @@ std::vector<RecordType> AllRecordTypes() {
       {engine::kScriptOrderPrefix, IsScriptPlace, "the script {} does not decode"},
       {engine::kScriptSourcePrefix, IsScriptSource, "the script {} has another source"},
       {engine::kUserPrefix, IsUser, "the user {} does not decode"},
+      {commands::kUserTotalsKey, IsSingle<commands::UserTotals::Decode>,
+       "the count of the users does not decode"},
       {types::kLoadPrefix, Decodes<types::Load::Decode>, "the import {} does not decode"},
       {types::kStagedPrefix},
       {types::kShadowsKey, IsSingle<AreShadows>, "the shadow databases do not decode"},

@@ -113,7 +113,7 @@ void ClientGuide::TellOfStop(const replica::ReplicaInfo& info, Connections conne
   if (seconds < 1) return;
   // Cluster clients follow the slots, and would mistake the other node for this one.
   const bool gives_address = server_->config().settings()->moving_address == "announced" &&
-                             !dispatcher_->limits().cluster_enabled;
+                             !dispatcher_->settings().cluster_enabled;
   // A client may ignore a number that it has seen, so it differs for each stop.
   const int64_t sequence = stops_at_ns / 1'000'000 % INT32_MAX;
   for (Connection* connection : connections) {

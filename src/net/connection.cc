@@ -195,7 +195,7 @@ void Connection::Receive() {
   }
   if (is_short && !in_turns_) input_.Shrink();
   Publish();
-  if (input_.size() > loop_->dispatcher().limits().client_query_buffer_bytes &&
+  if (std::cmp_greater(input_.size(), loop_->dispatcher().settings().client_query_buffer_bytes) &&
       !session_->login.is_shard) {
     return CloseForInput("its query buffer exceeds client-query-buffer-limit");
   }
@@ -233,7 +233,7 @@ bool Connection::MaySend() {
   const uint64_t request = input_.size() + parser_.bytes_wanted() + kReceiveBytes;
   // A modest request that has arrived does not wait for larger ones. Half of the last quarter of
   // the memory is for those.
-  const uint64_t eighth = loop_->dispatcher().limits().client_memory_bytes / 8;
+  const uint64_t eighth = loop_->dispatcher().settings().client_memory_bytes / 8;
   if (request + session_->usage.transaction_bytes <= 2 * kReceiveBytes &&
       !loop_->IsMemoryShort(4, eighth + request) && parser_.bytes_wanted() <= BytesInSocket()) {
     return true;
@@ -270,7 +270,8 @@ void Connection::ReviewTurn(int64_t now_ms) {
 void Connection::ReviewRequest() {
   // With a limit that the operator has chosen, the client is closed when that is reached.
   const bool may_spill = !stalled_ && !input_.empty() && session_->login.authenticated &&
-                         loop_->dispatcher().limits().is_client_memory_auto && BytesInSocket() == 0;
+                         loop_->dispatcher().settings().is_client_memory_auto &&
+                         BytesInSocket() == 0;
   if (may_spill && input_.SpillIfPaused(loop_->spill_file(), loop_->dispatcher().now_ms())) {
     LeaveTurns();
     loop_->input_turns().first_is_slow = true;  // The next one may have paused too.
@@ -394,7 +395,7 @@ bool Connection::MustReadAhead() const {
 // Of requests and replies, whichever takes less room grows first.
 bool Connection::ShouldSetRepliesAside() const {
   return session_->login.authenticated && WaitsForReader() && !session_->replies.output().empty() &&
-         unread_bytes() < loop_->dispatcher().limits().output_memory_bytes &&
+         std::cmp_less(unread_bytes(), loop_->dispatcher().settings().output_memory_bytes) &&
          (unread_bytes() < backlog_.bytes() || IsBacklogFull());
 }
 
@@ -405,7 +406,8 @@ bool Connection::IsAbandoned() const {
 
 bool Connection::IsBacklogFull() const {
   const size_t bytes = input_.size() + backlog_.bytes();
-  if (bytes >= loop_->dispatcher().limits().client_query_buffer_bytes) return true;
+  if (std::cmp_greater_equal(bytes, loop_->dispatcher().settings().client_query_buffer_bytes))
+    return true;
   return backlog_.bytes() >= kSmallBacklogBytes &&
          (!session_->login.authenticated || loop_->IsMemoryNearlyFull());
 }
@@ -442,7 +444,7 @@ size_t Connection::Parse(std::string_view bytes) {
   server::Dispatcher& dispatcher = loop_->dispatcher();
   std::vector<std::string_view>& args = loop_->args();
   parser_.set_max_bulk_bytes(session_->login.is_shard ? kMaxShardMessageBytes
-                                                      : dispatcher.limits().proto_max_bulk_bytes);
+                                                      : dispatcher.settings().proto_max_bulk_bytes);
   parser_.set_max_args(resp::MaxArgsFor(std::min(
       loop_->server().replica().intake().max_request_bytes.load(), NodeMemoryBytes().load())));
   size_t done = 0;
@@ -535,9 +537,10 @@ void Connection::CountUnsent() {
 bool Connection::Spill() {
   // Messages keep coming whether or not a client reads, so without a limit they would fill the
   // disk.
-  const bool is_unlimited = session_->listening.subscriptions() > 0
-                                ? loop_->dispatcher().limits().pubsub_output.hard_bytes == 0
-                                : static_cast<bool>(session_->listening.monitor);
+  const bool is_unlimited =
+      session_->listening.subscriptions() > 0
+          ? loop_->dispatcher().settings().client_output_buffer_limit.pubsub.hard_bytes == 0
+          : static_cast<bool>(session_->listening.monitor);
   if (loop_->spill_file() == nullptr || is_unlimited) return false;
   CountUnsent();
   const size_t before = unsent_;
@@ -599,9 +602,10 @@ void Connection::Flush() {
 }
 
 bool Connection::OverOutputLimits(int64_t now_ms) {
-  const server::Limits& limits = loop_->dispatcher().limits();
-  const server::OutputLimit& limit =
-      session_->listening.subscriptions() > 0 ? limits.pubsub_output : limits.output;
+  const server::Settings& settings = loop_->dispatcher().settings();
+  const server::OutputLimit& limit = session_->listening.subscriptions() > 0
+                                         ? settings.client_output_buffer_limit.pubsub
+                                         : settings.client_output_buffer_limit.normal;
   size_t bytes = set_aside_.bytes() + session_->replies.reply_bytes();
   if (session_->cut_off) return true;
   if (limit.hard_bytes > 0 && bytes > limit.hard_bytes) return true;
@@ -712,7 +716,7 @@ void Connection::Sweep(int64_t now_ms) {
     if (now_ms - handshake_began_ms_ > kHandshakeTimeoutMs) Close();
     return;
   }
-  int64_t timeout_s = loop_->dispatcher().limits().timeout_s;
+  int64_t timeout_s = loop_->dispatcher().settings().timeout_s;
   // Whoever waits for a reply, for messages or for what MONITOR shows has nothing to say.
   if (session_->replies.has_slots() || session_->listening.subscriptions() > 0 ||
       session_->listening.monitor || session_->sync.is_streaming || sender_.waits_for_disk() ||
@@ -747,7 +751,7 @@ void Connection::Publish() {
   if (!HasTurn()) return;
   const bool fits = session_->usage.query_bytes + session_->usage.transaction_bytes +
                         session_->usage.standing_bytes <=
-                    loop_->dispatcher().limits().large_request_memory_bytes;
+                    loop_->dispatcher().settings().large_request_memory_bytes;
   loop_->input_turns().exempt_bytes = fits ? session_->memory() - session_->usage.output_memory : 0;
 }
 

@@ -55,7 +55,7 @@ std::string_view WhySecretIsNeeded(const server::Settings& settings, const HttpR
       !(IsOwnHost(settings, request.host.value_or("")) && IsOwnHost(settings, target.authority))) {
     return "this Host is not the node's own; add it to http-allowed-hosts, or set a password";
   }
-  if (!settings.HasOnlyUnixSocket() || settings.unixsocket.empty()) return "";
+  if (!settings.HasOnlyUnixSocket()) return "";
   return "the Unix socket's permissions do not protect HTTP; set a password and send it, or set "
          "tls-http yes and connect with a client certificate";
 }
@@ -86,9 +86,8 @@ std::string PairOfToken(const server::Users& users, std::string_view token) {
   return (names_user ? "" : ":") + std::string(token);
 }
 
-HttpAccess Authenticate(const server::Users& users, const server::Limits& limits,
-                        const std::vector<std::string>& certified_names, std::string_view header,
-                        bool takes_token) {
+HttpAccess Authenticate(const server::Users& users, const std::vector<std::string>& certified_names,
+                        std::string_view header, bool takes_token) {
   constexpr std::string_view kScheme = "basic ", kTokenScheme = "bearer ";
   const bool has_token =
       takes_token && EqualsIgnoreCase(header.substr(0, kTokenScheme.size()), kTokenScheme);
@@ -99,7 +98,7 @@ HttpAccess Authenticate(const server::Users& users, const server::Limits& limits
     access.is_certified = access.user != nullptr;
     access.is_anonymous = !access.is_certified;
     access.names_unknown_user = access.is_anonymous && !certified_names.empty();
-    if (access.is_anonymous && users.AreOpen(limits)) access.user = users.Default();
+    if (access.is_anonymous && users.AreOpen()) access.user = users.Default();
   } else {
     const std::string_view text = TrimBlanks(header.substr(header.find(' ')));
     const std::string decoded = has_token ? PairOfToken(users, text) : DecodeBase64(text);
@@ -107,8 +106,8 @@ HttpAccess Authenticate(const server::Users& users, const server::Limits& limits
     if (const size_t colon = pair.find(':'); colon != std::string_view::npos) {
       access.claimed_user = colon == 0 ? commands::kDefaultUser : pair.substr(0, colon);
       access.password = pair.substr(colon + 1);
-      access.user = users.Authenticate(limits, access.claimed_user, access.password);
-      access.names_unknown_user = has_token && colon == 0 && users.AreOpen(limits) &&
+      access.user = users.Authenticate(access.claimed_user, access.password);
+      access.names_unknown_user = has_token && colon == 0 && users.AreOpen() &&
                                   access.password.find(':') != std::string::npos;
     }
   }
@@ -142,14 +141,13 @@ HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpR
     return Refuse(403, "this Host is not allowed; add it to http-allowed-hosts");
   }
   const auto users = server.users();
-  const server::Limits limits = server.limits();
   const std::vector<std::string> no_names;
   HttpAccess access = Authenticate(
-      *users, limits, settings->tls_auth_clients_user == "off" ? no_names : peer.certified_names,
+      *users, settings->tls_auth_clients_user == "off" ? no_names : peer.certified_names,
       request.authorization.value_or(""), target.is_commands());
   // Anyone can name a user who has `nopass`, with any password.
   const bool needs_password =
-      access.user == nullptr ? !users->AreOpen(limits) : users->NeedsPassword(*access.user, limits);
+      access.user == nullptr ? !users->AreOpen() : !access.user->no_password();
   const bool is_certified =
       access.is_certified || (peer.has_certificate && settings->tls_auth_clients == "yes");
   if (!is_health && !needs_password && !is_certified) {
@@ -171,8 +169,9 @@ HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpR
     return Refuse(403, server::kProtectedModeError);
   }
   if (is_health) return {};
-  // With requirepass, a browser needs the 401 to ask for it.
-  if (access.refusal && users->are_own() && (!access.is_anonymous || limits.requirepass.empty())) {
+  // If the node has a password of its own, a browser needs the 401 to ask for it.
+  if (access.refusal && users->are_own() &&
+      (!access.is_anonymous || !users->HasDefaultPassword())) {
     access.refusal = HttpResponse::Of(server::kLacksUsers);
   }
   return access;

@@ -65,7 +65,7 @@ BodyRule RuleForBody(IoLoop* loop, HttpServer* http, const HttpPeer& peer,
   if (auto rule = RuleWithoutPermission(loop, peer, request, access.user)) return std::move(*rule);
   // A node holds a value four times while it stores it.
   const uint64_t fitting = std::max<uint64_t>(
-      NodeMemoryBytes() / 40 * 9, loop->dispatcher().limits().large_request_memory_bytes);
+      NodeMemoryBytes() / 40 * 9, loop->dispatcher().settings().large_request_memory_bytes);
   const uint64_t most =
       std::min<uint64_t>(loop->server().replica().intake().max_request_bytes, fitting);
   return {most, [most](uint64_t bytes) {

@@ -122,7 +122,7 @@ void HttpExchange::Route() {
 server::MaxStaleness HttpExchange::RequestedStaleness(const HttpTarget& target) const {
   if (!request_.is_read() || target.is_status()) return server::kLinearizable;
   if (const Forwarding* forwarding = caller_->forwarding()) return forwarding->max_staleness;
-  const server::MaxStaleness by_default = loop_->dispatcher().limits().max_staleness;
+  const server::MaxStaleness by_default = loop_->dispatcher().settings().max_staleness;
   if (!target.is_keys_api()) return by_default;
   const bool wants_events = request_.accept && request_.accept->starts_with(kEventStreamType);
   const bool has_key = target.route().size() > kKeysRoute.size() + 1;
@@ -514,7 +514,7 @@ void HttpExchange::FinishWatch() {
 void HttpExchange::AdmitWatcher(HttpResponse head) {
   if (http_->stopping()) return Finish(503, "shutting down");
   if (std::cmp_greater_equal(loop_->server().clients().count(),
-                             loop_->dispatcher().limits().maxclients)) {
+                             loop_->dispatcher().settings().maxclients)) {
     loop_->stats().connections_rejected.Add(1);
     return Finish(503,
                   "clients and watchers have reached maxclients; raise it or use another node");

@@ -77,7 +77,11 @@ void HttpServer::OnAccept(evconnlistener*, evutil_socket_t fd, sockaddr* address
   peer.is_local = server::IsLoopbackClient(peer.address);
   const uint64_t id = http->next_id_++;
   http->connections_[id] = std::make_unique<HttpConnection>(
-      http->loop_, http, id, fd, peer.uses_tls ? http->tls_->AcceptHttpClient(fd) : nullptr, peer);
+      http->loop_, http, id, fd,
+      peer.uses_tls
+          ? http->tls_->AcceptHttpClient(fd, http->loop_->server().settings()->tls_auth_clients)
+          : nullptr,
+      peer);
   http->loop_->stats().connections_received.Add(1);
   http->FreeConnection();
   http->UpdateAccepting();
@@ -231,7 +235,7 @@ bool HttpServer::TakeGetSlot(const HttpExchange* exchange) {
 }
 
 size_t HttpServer::MaxBufferedBytes() const {
-  return server::HttpBodyBytes(loop_->dispatcher().limits().client_memory_bytes);
+  return server::HttpBodyBytes(loop_->dispatcher().settings().client_memory_bytes);
 }
 
 void HttpServer::AddBuffered(size_t bytes) {

@@ -67,7 +67,7 @@ IoLoop::IoLoop(server::Server* server, replica::Lane lane, const TlsCredentials*
       receive_buffer_(new char[kReceiveBytes]),
       unsent_(&unread->unsent_bytes, kTotalStepBytes),
       memory_(&server->client_memory, kTotalStepBytes),
-      output_memory_bytes_(dispatcher_.limits().output_memory_bytes) {
+      output_memory_bytes_(dispatcher_.settings().output_memory_bytes) {
   // A refusal before the first tick needs a time too, or its alarm would count as expired.
   stats_->MeasureRates(server->clock().BootNs());
   dispatcher_.SpillRepliesOf(this);
@@ -314,7 +314,9 @@ bool IoLoop::Take(Message& message) {
     bool killed = adopted->session->signals.kill_requested;
     auto connection = std::make_unique<Connection>(
         this, adopted->fd,
-        adopted->session->identity.by_tls ? tls_->AcceptClient(adopted->fd) : nullptr,
+        adopted->session->identity.by_tls
+            ? tls_->AcceptClient(adopted->fd, server().settings()->tls_auth_clients)
+            : nullptr,
         std::move(adopted->session));
     Connection* added = connection.get();
     connections_.emplace(id, std::move(connection));
@@ -384,7 +386,7 @@ uint64_t IoLoop::TotalFor(const Connection* client, const SharedTotal& total) co
 }
 
 void IoLoop::LimitUnsent() {
-  const uint64_t limit = 2 * dispatcher_.limits().output_memory_bytes;
+  const uint64_t limit = 2 * static_cast<uint64_t>(dispatcher_.settings().output_memory_bytes);
   for (CountShared(); unsent_.total() > limit && unsent_.own() > 0; CountShared()) {
     if (http_ != nullptr && http_->Spill()) continue;
     if (http_ != nullptr) unread_->most_http_bytes = http_->MostUnsent();
@@ -412,13 +414,13 @@ void IoLoop::LimitUnsent() {
 
 bool IoLoop::IsMemoryNearlyFull() const {
   role_.Assert();
-  const uint64_t limit = dispatcher_.limits().client_memory_bytes;
+  const uint64_t limit = dispatcher_.settings().client_memory_bytes;
   return limit > 0 && memory_.total() > limit - limit / 16;
 }
 
 bool IoLoop::IsMemoryShort(uint64_t quarters, uint64_t more_bytes) const {
   role_.Assert();
-  const uint64_t limit = dispatcher_.limits().client_memory_bytes;
+  const uint64_t limit = dispatcher_.settings().client_memory_bytes;
   const uint64_t of_http = input_turns_->http_bytes;
   const uint64_t exempt = input_turns_->exempt_bytes + of_http - std::min(of_http, limit / 4);
   return limit > 0 && memory_.total() + more_bytes > limit / 4 * quarters + exempt;
@@ -427,11 +429,13 @@ bool IoLoop::IsMemoryShort(uint64_t quarters, uint64_t more_bytes) const {
 void IoLoop::LimitMemory() {
   const uint64_t tracked = dispatcher_.tracking_bytes();
   if (tracked != tracking_bytes_) AddMemory(std::exchange(tracking_bytes_, tracked), tracked);
-  const server::Limits& limits = dispatcher_.limits();
-  if (limits.client_memory_bytes == 0 || memory_.total() <= limits.client_memory_bytes) return;
+  const server::Settings& settings = dispatcher_.settings();
+  if (settings.client_memory_bytes == 0 ||
+      std::cmp_less_equal(memory_.total(), settings.client_memory_bytes))
+    return;
   // The client whose turn it is has a limit of its own.
   const auto allowed = [&] {
-    return limits.client_memory_bytes + input_turns_->exempt_bytes + input_turns_->http_bytes;
+    return settings.client_memory_bytes + input_turns_->exempt_bytes + input_turns_->http_bytes;
   };
   const auto is_over = [&] { return memory_.total() > allowed(); };
   for (CountShared(); is_over(); CountShared()) {
@@ -494,7 +498,7 @@ bool IoLoop::EndOfTurn() {
     return false;
   }
   handshakes_ = 0;
-  output_memory_bytes_.store(dispatcher_.limits().output_memory_bytes, std::memory_order_relaxed);
+  output_memory_bytes_.store(dispatcher_.settings().output_memory_bytes, std::memory_order_relaxed);
   dispatcher_.set_reads_avoid_log(spill_file() != nullptr &&
                                   spill_file()->used_bytes() / 2 > output_memory_bytes_);
   // A closed connection leaves the lists before it is deleted.
@@ -531,7 +535,7 @@ void IoLoop::AddMemory(uint64_t before, uint64_t after) {
 
 bool IoLoop::TooMuchUnsent() const {
   role_.Assert();
-  return unsent_.total() > dispatcher_.limits().output_memory_bytes;
+  return std::cmp_greater(unsent_.total(), dispatcher_.settings().output_memory_bytes);
 }
 
 void IoLoop::Remove(Connection* connection) {

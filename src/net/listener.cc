@@ -265,9 +265,9 @@ bool Listener::Accept(Socket* socket) {
 
 void Listener::Welcome(int fd, bool by_tls, server::ClientPort port) {
   home_->stats().connections_received.Add(1);
-  server::Limits limits = server_->limits();
+  const auto settings = server_->settings();
   const size_t sockets = server_->clients().count() + server_->lingering_sockets;
-  if (sockets >= static_cast<size_t>(std::max<int64_t>(0, limits.maxclients))) {
+  if (sockets >= static_cast<size_t>(std::max<int64_t>(0, settings->maxclients))) {
     static constexpr char kRefusal[] = "-ERR max number of clients reached\r\n";
     // One try: the socket's buffer is empty, and a client that is refused is owed no more; nor a
     // handshake.
@@ -277,8 +277,8 @@ void Listener::Welcome(int fd, bool by_tls, server::ClientPort port) {
     home_->stats().connections_rejected.Add(1);
     return;
   }
-  if (limits.tcp_keepalive_s > 0) {
-    os::SetKeepAlive(fd, static_cast<int>(std::min<int64_t>(limits.tcp_keepalive_s, INT32_MAX)));
+  if (settings->tcp_keepalive_s > 0) {
+    os::SetKeepAlive(fd, static_cast<int>(std::min<int64_t>(settings->tcp_keepalive_s, INT32_MAX)));
   }
   auto session = std::make_unique<server::Session>(
       server_->clients().NextId(), server::SessionKind::kResp, server_->clock().WallMs());
@@ -298,7 +298,7 @@ void Listener::Welcome(int fd, bool by_tls, server::ClientPort port) {
   if (!session->identity.by_sentinel_port())
     session->pipeline.OnPresent(home_->dispatcher().batches().absences());
   session->login.came_early = !server_->knows_users;
-  session->login.authenticated = server_->users()->AreOpen(limits);
+  session->login.authenticated = server_->users()->AreOpen();
   if (!server::IsLocal(*session) && server::RefusesRemoteClients(*server_)) {
     if (server::AdmitsShards(*server_)) {
       session->login.must_be_shard = true;

@@ -579,8 +579,6 @@ Status TlsCredentials::Load(const server::Settings& settings) {
   expiry_time_s_ = expiry_time_s;
   SSL_CTX_free(context_);  // connections hold it as long as they last
   context_ = context.release();
-  verify_clients_ = settings.tls_auth_clients == "no" ? SSL_VERIFY_NONE : SSL_VERIFY_PEER;
-  if (settings.tls_auth_clients == "yes") verify_clients_ |= SSL_VERIFY_FAIL_IF_NO_PEER_CERT;
   return Status::Ok();
 }
 
@@ -602,23 +600,20 @@ SslPointer TlsCredentials::Make(int verify, std::string_view use) const {
   return ssl;
 }
 
-SslPointer TlsCredentials::ForClient() const {
+std::unique_ptr<TlsStream> TlsCredentials::AcceptClient(int fd, const std::string& auth) const {
   MutexLock lock(mutex_);
-  SslPointer ssl = Make(verify_clients_, "client");
+  const int required = auth == "yes" ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0;
+  SslPointer ssl =
+      Make(auth == "no" ? SSL_VERIFY_NONE : SSL_VERIFY_PEER | required, "client " + auth);
   SSL_set_accept_state(ssl.get());
-  return ssl;
+  return std::make_unique<TlsStream>(fd, std::move(ssl));
 }
 
-std::unique_ptr<TlsStream> TlsCredentials::AcceptClient(int fd) const {
-  return std::make_unique<TlsStream>(fd, ForClient());
-}
-
-std::unique_ptr<TlsStream> TlsCredentials::AcceptHttpClient(int fd) const {
+std::unique_ptr<TlsStream> TlsCredentials::AcceptHttpClient(int fd, const std::string& auth) const {
   MutexLock lock(mutex_);
-  SslPointer ssl = Make(verify_clients_ & ~SSL_VERIFY_FAIL_IF_NO_PEER_CERT, "http");
+  SslPointer ssl = Make(auth == "no" ? SSL_VERIFY_NONE : SSL_VERIFY_PEER, "http " + auth);
   SSL_set_accept_state(ssl.get());
-  return std::make_unique<TlsStream>(fd, std::move(ssl),
-                                     (verify_clients_ & SSL_VERIFY_FAIL_IF_NO_PEER_CERT) != 0);
+  return std::make_unique<TlsStream>(fd, std::move(ssl), auth == "yes");
 }
 
 std::unique_ptr<TlsStream> TlsCredentials::AcceptPeer(int fd) const {

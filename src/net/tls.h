@@ -139,12 +139,11 @@ class TlsCredentials {
   // without TLS.
   int64_t ExpiryTimeS() const;
 
-  // For a client that has connected; its certificate is looked at as tls-auth-clients says.
-  SslPointer ForClient() const;
-  std::unique_ptr<TlsStream> AcceptClient(int fd) const;
+  // `auth` is the value of tls-auth-clients.
+  std::unique_ptr<TlsStream> AcceptClient(int fd, const std::string& auth) const;
   // Completes the handshake without a certificate too, for probes. The caller must check
   // LacksRequiredCertificate. An invalid certificate still fails the handshake.
-  std::unique_ptr<TlsStream> AcceptHttpClient(int fd) const;
+  std::unique_ptr<TlsStream> AcceptHttpClient(int fd, const std::string& auth) const;
   // Between nodes both have to show a certificate of the CA.
   std::unique_ptr<TlsStream> AcceptPeer(int fd) const;
   std::unique_ptr<TlsStream> DialPeer(int fd) const;
@@ -156,7 +155,6 @@ class TlsCredentials {
   SSL_CTX* context_ GUARDED_BY(mutex_) = nullptr;
   std::string certificate_file_ GUARDED_BY(mutex_);
   int64_t expiry_time_s_ GUARDED_BY(mutex_) = 0;
-  int verify_clients_ GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace metastore::net

@@ -79,7 +79,6 @@ struct SnapshotProgress {
 // For INFO, metrics, ROLE, health. A copy.
 struct ReplicaInfo {
   std::vector<Alarm> alarms;
-  uint64_t options_differ = 0;        // peers that disagree on an option that should be the same
   int64_t expiry_offset_ms = 0;       // how far the expiry clock is ahead of the wall clock
   uint64_t command_memory_bytes = 0;  // the smallest command-memory of any member
   raft::NodeId id = 0;
@@ -116,7 +115,7 @@ struct ReplicaInfo {
   uint64_t state_differs = 0;            // peers whose state differed when last compared
   // The newest one that all members know (engine/core/machine_version.h).
   uint8_t machine_version = engine::kMachineVersion;
-  bool has_hold = false;         // some member has hold-version
+  bool has_hold = false;         // hold-version is set
   bool version_is_held = false;  // that keeps it below this binary's newest
   uint64_t clocks_differ = 0;    // peers whose clock is more than a second from this one's
   std::string address;           // of this node's peer port; empty: it has none

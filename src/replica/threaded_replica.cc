@@ -80,7 +80,6 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
             {.node = options.driver.raft.id,
              .incarnation = options.driver.incarnation,
              .snapshot_directory = engine::PathOf(options.directory, engine::Part::kSnapshotIn),
-             .master_name = options.master_name,
              .master_by_tls = options.master_by_tls,
              .own_clients = options.own_clients,
              .find_command = options.find_command,

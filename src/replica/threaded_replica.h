@@ -31,8 +31,7 @@ struct ThreadedReplicaOptions : RaftRoleOptions {
   size_t block_cache_bytes = 128 << 20;  // the engine's, which limits prefetching
   bool active_expire = true;
   OwnClientSettings own_clients;
-  std::string master_name;     // Sentinel's, in what subscribers of +switch-master are told
-  bool master_by_tls = false;  // and whether they are told the ports for TLS
+  bool master_by_tls = false;  // whether subscribers of +switch-master are told the ports for TLS
 };
 
 // What the owner of a replica does with it, on the main thread.

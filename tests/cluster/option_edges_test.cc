@@ -222,7 +222,7 @@ TEST(OptionEdgesTest, ByConfigSet) {
         EXPECT_EQ(current(), before);
         continue;
       }
-      EXPECT_NE(option.change, server::OptionChange::kAtStart);
+      EXPECT_TRUE(option.change.is_settable);
       ExpectService(client);
       EXPECT_NE(Http(trial.http_port(), "GET", "/k").status, 0);
       EXPECT_TRUE(client.Run({"CONFIG", "REWRITE"}).ok());

@@ -232,8 +232,11 @@ TEST(LateFounderTest, WritesThatTimeOutBeforeTheFirstLeaderAreAppliedInOrder) {
     EXPECT_TRUE(
         WaitFor([&] { return Http(cluster.node(i).http_port(), "GET", "/k").body == "ab"; }));
   }
-  EXPECT_TRUE(WaitFor([&] { return first.Metric("raft_options_differ") == 2; }));
-  EXPECT_NE(first.LogText().find("differs from this node in script-steps"), std::string::npos);
+  EXPECT_EQ(Client(cluster.node(1).redis_port())
+                .Run({"CONFIG", "GET", "script-steps"})
+                .elements.at(1)
+                .text,
+            client.Run({"CONFIG", "GET", "script-steps"}).elements.at(1).text);
 }
 
 TEST(LateFounderTest, HeldWritesDoNotBypassAPasswordThatTheOthersHaveSet) {

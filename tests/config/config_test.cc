@@ -9,7 +9,7 @@
 namespace metastore::server {
 namespace {
 
-using Pairs = std::vector<std::pair<std::string_view, std::string_view>>;
+using Pairs = std::vector<Config::Pair>;
 
 std::unique_ptr<Config> Load(const std::vector<std::string>& flags) {
   std::string text;
@@ -70,7 +70,7 @@ TEST(ConfigTest, WhatMonitoringAsksForIsThere) {
     EXPECT_EQ(config.Get({&name, 1}).size(), 1u) << name;
   }
   EXPECT_EQ(Value(config, "dir"), "data/1");
-  EXPECT_EQ(config.Set(Pairs{{"databases", "1"}}, nullptr).message(),
+  EXPECT_EQ(config.Set(Pairs{{"databases", "1"}}).message(),
             "ERR CONFIG SET failed (possibly related to argument 'databases') - "
             "can't set immutable config");
 }
@@ -78,16 +78,13 @@ TEST(ConfigTest, WhatMonitoringAsksForIsThere) {
 TEST(ConfigTest, SetIsAllOrNothing) {
   Config config;
   int published = 0;
-  auto publish = [&published](const Settings&, const Settings&) {
-    ++published;
-    return Status::Ok();
-  };
-  EXPECT_EQ(config.Set(Pairs{{"timeout", "5"}, {"maxclients", "0"}}, publish).message(),
+  config.SetListener([&published](const Settings&, const Settings&) { ++published; });
+  EXPECT_EQ(config.Set(Pairs{{"timeout", "5"}, {"maxclients", "0"}}).message(),
             "ERR CONFIG SET failed (possibly related to argument 'maxclients') - argument must be "
             "between 1 and 1000000 inclusive");
   EXPECT_EQ(Value(config, "timeout"), "0");
   EXPECT_EQ(published, 0);
-  EXPECT_TRUE(config.Set(Pairs{{"timeout", "5"}, {"maxclients", "6"}}, publish).ok());
+  EXPECT_TRUE(config.Set(Pairs{{"timeout", "5"}, {"maxclients", "6"}}).ok());
   EXPECT_EQ(Value(config, "timeout"), "5");
   EXPECT_EQ(published, 1);
 }
@@ -96,18 +93,18 @@ TEST(ConfigTest, MaxclientsStaysWithinWhatTheSystemAllows) {
   Config config;
   config.LimitClients(500);
   EXPECT_EQ(Value(config, "maxclients"), "500");
-  EXPECT_EQ(config.Set(Pairs{{"maxclients", "501"}}, nullptr).message(),
+  EXPECT_EQ(config.Set(Pairs{{"maxclients", "501"}}).message(),
             "ERR CONFIG SET failed (possibly related to argument 'maxclients') - The operating "
             "system is not able to handle the specified number of clients, try with 500");
-  EXPECT_TRUE(config.Set(Pairs{{"maxclients", "499"}}, nullptr).ok());
+  EXPECT_TRUE(config.Set(Pairs{{"maxclients", "499"}}).ok());
   config.LimitClients(1000);
   EXPECT_EQ(Value(config, "maxclients"), "499");
 }
 
 TEST(ConfigTest, OlderNamesOfAnOptionAreTakenAndShown) {
   Config config;
-  std::pair<std::string_view, std::string_view> pair{"hash-max-ZIPLIST-value", "1kb"};
-  ASSERT_TRUE(config.Set({&pair, 1}, nullptr).ok());
+  const Config::Pair pair{"hash-max-ZIPLIST-value", "1kb"};
+  ASSERT_TRUE(config.Set({&pair, 1}).ok());
   EXPECT_EQ(config.settings()->hash_max_listpack_value, 1024);
   std::string_view pattern = "hash-max-*-value";
   EXPECT_EQ(config.Get({&pattern, 1}),
@@ -117,7 +114,7 @@ TEST(ConfigTest, OlderNamesOfAnOptionAreTakenAndShown) {
 
 TEST(ConfigTest, SetRefusesInRedisWords) {
   Config config;
-  auto error = [&config](const Pairs& pairs) { return config.Set(pairs, nullptr).message(); };
+  auto error = [&config](const Pairs& pairs) { return config.Set(pairs).message(); };
   EXPECT_EQ(error({{"nosuch", "1"}}),
             "ERR Unknown option or number of arguments for CONFIG SET - 'nosuch'");
   EXPECT_EQ(error({{"port", "1"}}),
@@ -138,8 +135,8 @@ TEST(ConfigTest, RewriteReplacesTheFileAndKeepsWhoMayReadIt) {
   TemporaryFile file("timeout 1\n");
   ASSERT_EQ(::chmod(file.path().c_str(), 0640), 0);
   auto config = Load({"--config", file.path(), "--maxclients", "7"});
-  ASSERT_TRUE(config->Set(Pairs{{"timeout", "2"}, {"requirepass", "a b"}}, nullptr).ok());
-  EXPECT_EQ(config->Rewrite().message(), "");
+  ASSERT_TRUE(config->Set(Pairs{{"timeout", "2"}, {"requirepass", "a b"}}).ok());
+  EXPECT_EQ(config->Rewrite().status().message(), "");
   auto again = Load({"--config", file.path()});
   EXPECT_EQ(again->settings()->timeout_s, 2);
   EXPECT_EQ(again->settings()->requirepass, "a b");
@@ -150,7 +147,8 @@ TEST(ConfigTest, RewriteReplacesTheFileAndKeepsWhoMayReadIt) {
 }
 
 TEST(ConfigTest, RewriteWithoutAFileIsRedisError) {
-  EXPECT_EQ(Config().Rewrite().message(), "ERR The server is running without a config file");
+  EXPECT_EQ(Config().Rewrite().status().message(),
+            "ERR The server is running without a config file");
 }
 
 }  // namespace

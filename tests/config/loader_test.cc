@@ -31,9 +31,9 @@ class LoaderTest : public testing::Test {
   std::string LoadRedis(const std::string& text) { return Load({Write("f", text)}); }
   std::string Get(std::string_view name) { return config_->Get({&name, 1}).at(0).second; }
   std::string SetAndRewrite(std::string_view name, std::string_view value) {
-    const std::pair pair(name, value);
-    EXPECT_EQ(config_->Set({&pair, 1}, nullptr).message(), "");
-    EXPECT_EQ(config_->Rewrite().message(), "");
+    const Config::Pair pair(name, value);
+    EXPECT_EQ(config_->Set({&pair, 1}).message(), "");
+    EXPECT_EQ(config_->Rewrite().status().message(), "");
     return engine::ReadWhole(config_->file());
   }
   const Words& warnings() { return config_->loaded().warnings; }
@@ -103,8 +103,8 @@ TEST_F(LoaderTest, ARemovedOptionIsIgnoredWithTheValueThatRemainsAndRefusedWithA
         EXPECT_EQ(errors.find(c.remedy) == errors.npos, value == c.kept) << errors;
         EXPECT_EQ(warnings(), Words());
       }
-      const std::pair<std::string_view, std::string_view> pair(c.name, value);
-      EXPECT_EQ(config_->Set({&pair, 1}, nullptr).ok(), value == c.kept) << c.name;
+      const Config::Pair pair(c.name, value);
+      EXPECT_EQ(config_->Set({&pair, 1}).ok(), value == c.kept) << c.name;
     }
   }
   EXPECT_EQ(Load({"--http-own-hosts-only"}), "");

@@ -1,7 +1,6 @@
 #include <gtest/gtest.h>
 
-#include <set>
-#include <string_view>
+#include <map>
 
 #include "config/option_values.h"
 #include "config/options.h"
@@ -10,26 +9,30 @@
 namespace metastore::server {
 namespace {
 
-TEST(StoredOptionsTest, TheTableOfOptionsAndTheStateMachineNameTheSameOnes) {
-  using enum OptionChange;
-  std::multiset<std::pair<std::string_view, OptionChange>> in_table, stored;
-  for (const OptionSpec& option : Options()) {
-    if (option.change == kPropagated || option.change == kClusterWide) {
-      in_table.emplace(option.name, option.change);
-    }
-  }
+// A member of the release before would refuse an entry with a name that it does not know.
+TEST(StoredOptionsTest, TheOptionsOfReleasedVersionsKeepTheirVersions) {
+  std::map<int, int> counts;
   for (const engine::StoredOption& option : engine::StoredOptions()) {
-    stored.emplace(option.name, option.set == nullptr ? kPropagated : kClusterWide);
+    if (option.machine_version <= 15) ++counts[option.machine_version];
   }
-  EXPECT_EQ(in_table, stored);
+  EXPECT_EQ(counts, (std::map<int, int>{{9, 14}, {10, 26}, {11, 3}, {12, 1}, {14, 1}}));
+}
+
+TEST(StoredOptionsTest, TheStrictValueOfAGuardIsOneThatItCanHave) {
+  for (const OptionSpec& option : Options()) {
+    if (option.change.strict_value.empty()) continue;
+    Settings settings;
+    ASSERT_TRUE(SetValue(option, option.change.strict_value, &settings).ok()) << option.name;
+    EXPECT_EQ(FormatValue(option, settings), option.change.strict_value);
+  }
 }
 
 TEST(StoredOptionsTest, BothUseTheSameMemberAndDefault) {
   for (const OptionSpec& option : Options()) {
-    if (option.change != OptionChange::kClusterWide) continue;
+    if (option.StoredSetter() == nullptr) continue;
     SCOPED_TRACE(option.name);
-    engine::ClusterSettings shared;
-    const auto shown = [&] { return FormatValue(option, WithClusterSettings(Defaults(), shared)); };
+    Settings shared;  // its ClusterSettings have the state machine's defaults
+    const auto shown = [&] { return FormatValue(option, shared); };
     // An upgraded cluster keeps the old rules, while a new one stores the table's default.
     if (option.name != "module-rules") {
       EXPECT_EQ(shown(), FormatValue(option, Defaults()));

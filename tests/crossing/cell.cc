@@ -68,10 +68,11 @@ std::vector<Command> Cell::Behind() {
   return {Read(), Write(), {"ECHO behind", {"behind"}}, Write()};
 }
 
-void Cell::ChangeLimits(const std::function<void(server::Limits&)>& change) {
-  server::Limits limits = cluster.front().server().limits();
-  change(limits);
-  cluster.front().server().SetLimits(limits);
+void Cell::ChangeLimits(const std::function<void(server::Settings&)>& change) {
+  cluster.front().server().config().Change([&change](server::Settings* written) {
+    written->relative_sizes.erase("maxmemory-clients");
+    change(*written);
+  });
 }
 
 void Cell::Send(const std::vector<Command>& commands) {

@@ -77,7 +77,7 @@ class Cell {
   void After(int64_t ns, std::function<void()> event) { cluster.time.After(ns, std::move(event)); }
   // A command of another client of the same node.
   void Administer(const Line& line) { admin.Send({line}); }
-  void ChangeLimits(const std::function<void(server::Limits&)>& change);
+  void ChangeLimits(const std::function<void(server::Settings&)>& change);
 
   Command Write();
   Command Read();

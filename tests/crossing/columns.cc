@@ -107,7 +107,7 @@ std::vector<Column> AllColumns() {
       Administer("Maxmemory", "CONFIG SET maxmemory 1"),
       {"MaxmemoryClients", kCutsOff, 0,
        [](Cell& cell) {
-         cell.ChangeLimits([](server::Limits& limits) { limits.client_memory_bytes = 1; });
+         cell.ChangeLimits([](server::Settings& settings) { settings.client_memory_bytes = 1; });
        }},
       {"Snapshot", 0, 1500 * kMs, ForceSnapshot},
       {"Sigterm", 0, 0, Terminate},

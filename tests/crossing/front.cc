@@ -40,10 +40,9 @@ class ColdView final : public testing_support::MemoryView {
 void Front::Start() {
   now_ns_ = world_.time.now_ns();
   // HTTP is served on a Unix socket here, so its clients have no loopback address.
-  const std::pair<std::string_view, std::string_view> options[] = {{"protected-mode", "no"}};
-  CHECK_OK(config_.Set(options, [](const auto&, const auto&) { return Status::Ok(); }));
-  server_ = std::make_unique<server::Server>(this, &config_, this, &server::CommandTable::All(),
-                                             server::LimitsOf(*config_.settings()));
+  config_.SetListener(nullptr);
+  config_.Change([](server::Settings* settings) { settings->protected_mode = false; });
+  server_ = std::make_unique<server::Server>(this, &config_, this, &server::CommandTable::All());
   loop_ = std::make_unique<net::IoLoop>(server_.get(), /*lane=*/0, /*tls=*/nullptr, &unread_,
                                         &input_turns_);
   role().replies().SetLane(0, this);

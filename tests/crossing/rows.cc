@@ -103,7 +103,7 @@ std::optional<Row> RowOf(WaitsFor cause) {
       });
     case WaitsFor::kRoomInLog:
       return Postponed("full log", cause, [](Cell& cell, Reached reached) {
-        cell.ChangeLimits([](server::Limits& limits) { limits.max_inflight_bytes = 1; });
+        cell.ChangeLimits([](server::Settings& settings) { settings.max_inflight_bytes = 1; });
         cell.Alone({cell.Write(), cell.Write(), cell.Write()}, reached);
       });
     case WaitsFor::kSettings:

@@ -114,9 +114,7 @@ class RotationTest(InitCase):
             self.assert_refused(host, old)
             self.assert_refused(host, monitor, username="monitor")
             self.assertEqual(self.client(host).acl_users(), ["default"])
-        self.assertRaisesRegex(redis.ResponseError, "revoked", self.client(HOSTS[0]).config_set,
-                               "requirepass", old)
-        self.client(HOSTS[0]).execute_command("ACL SETUSER default", f">{old}")
+        self.client(HOSTS[0]).config_set("requirepass", old)
         self.assertTrue(self.client(HOSTS[0], old).ping())
 
     def test_both_credentials_rotate_without_a_failed_request(self):
@@ -160,15 +158,11 @@ class RotationTest(InitCase):
         new = (self.root / "new").read_text().strip()
         (self.bundle / "password").write_text(new)
         self.replace(HOSTS[2])  # Its requirepass is revoked.
-        # What a run leaves that is stopped before its last step.
-        self.client(HOSTS[0]).execute_command("ACL SETUSER metastore:requirepass", f">{new}")
-        self.client(HOSTS[2]).config_set("requirepass", new)
         self.assertIn("Only the new", self.succeed(*rotate))
         self.assertIn(new, (self.root / HOSTS[2] / "metastore.conf").read_text())
         self.assertIn("was updated", self.succeed(*rotate, "--bundle", self.bundle))
         self.assertIn(new, (self.bundle / HOSTS[2] / "metastore.conf").read_text())
-        for host in HOSTS:
-            self.client(host).config_set("requirepass", "third")
+        self.client(HOSTS[0]).config_set("requirepass", "third")
         (self.bundle / "password").write_text("third")
         for host in HOSTS:
             self.assert_refused(host, new)
@@ -235,7 +229,7 @@ class OpenClusterTest(unittest.TestCase):
 
 
 class ReplacementTest(InitCase):
-    def test_an_empty_node_stores_only_lines_that_the_cluster_has_not_seen(self):
+    def test_an_empty_node_stores_none_of_its_lines(self):
         lines = "user guest on nopass +ping\nuser app on >a ~* +@all\nuser any on nopass +@all\n"
         config = self.root / HOSTS[1] / "metastore.conf"
         self.kill(HOSTS[1])
@@ -253,9 +247,8 @@ class ReplacementTest(InitCase):
         self.start(HOSTS[2])
         self.await_service(HOSTS)
         for host in HOSTS:
-            *others, added = self.client(host).acl_list()
-            self.assertEqual(others, before)
-            self.assertIn("user zoe on", added)
+            self.assertEqual(self.client(host).acl_list(), before)
+        self.assertIn("the line of user zoe is not applied", self.log(HOSTS[2]))
 
     def test_the_remedy_of_founding_blocked_works(self):
         host = HOSTS[2]

@@ -60,8 +60,8 @@ class LocalReads(ServersCase):
         for line in lines:
             until(lambda: client(line) is not None, ignoring=redis.RedisError)
 
-    def voter_and_learner(self, *learner_flags):
-        (voter,) = self.servers.metastore()
+    def voter_and_learner(self, *learner_flags, of_cluster=()):
+        (voter,) = self.servers.metastore(extra=of_cluster)
         (peer,) = self.servers.ports(1)
         url = f"http://{servers.HOST}:{peer}"
         self.write(voter, f"RAFT ADD 2 {url} LEARNER")
@@ -133,7 +133,7 @@ class LocalReads(ServersCase):
         self.assertEqual(writer.read(), [["events", [["1-1", ["field", "value"]]]]])
 
     def test_a_learner_without_its_voter(self):
-        voter, learner = self.voter_and_learner(*SHORT_TIMEOUT, *WITH_READONLY)
+        voter, learner = self.voter_and_learner(*SHORT_TIMEOUT, of_cluster=WITH_READONLY)
         large = [f"{number:0100}" for number in range(5000)]
         self.write(voter, "SET key value", ["RPUSH", "large", *large], "XADD events 1-1 a b",
                    "CONFIG SET active-expire no")
@@ -184,7 +184,9 @@ class LocalReads(ServersCase):
         self.assertLessEqual({"key", "large"}, {entry["key"] for entry in page["keys"]})
         self.assertNotIn("brief", [entry["key"] for entry in page["keys"]])
 
-        local("CONFIG SET read-consistency local")
+        self.resume(voter)
+        self.write(learner, "CONFIG SET read-consistency local")
+        self.enterContext(stopped(voter, wait=True))
         self.assertEqual(self.connect(learner)("GET key"), "value")
         self.assertEqual(request(learner, "/key")[:2], (200, "value"))
         self.assertEqual(request(learner, "/-/health")[0], 503)
@@ -244,7 +246,12 @@ class LocalReads(ServersCase):
         self.assertEqual(request(learner, "/-/keys/hidden?consistency=local",
                                  Authorization=alice)[0], 403)
         self.assertEqual(request(learner, "/-/keys/key?consistency=local")[0], 401)
-        self.connect(learner, "AUTH admin", "CONFIG SET read-consistency local")
+        # An edit is in force on its node without a quorum.
+        self.servers.stop([learner])
+        learner.command += ["--read-consistency", "local"]
+        learner = self.servers._start("learner", learner.command, learner.port, learner.http_port)
+        self.assertEqual(until(lambda: self.connect(learner, "AUTH alice secret")("GET key"),
+                               ignoring=redis.RedisError), "old")
         self.assertRaises(redis.AuthenticationError, self.connect(learner), "GET key")
 
         self.resume(voter)

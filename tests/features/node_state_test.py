@@ -9,7 +9,7 @@ import redis
 import servers
 from support.cases import ServersCase
 from support.clients import connect
-from support.waiting import leader_of, until, until_writable
+from support.waiting import leader_of, until
 
 EVENTS = "notify-keyspace-events"
 
@@ -61,7 +61,7 @@ class StartingNodeTest(NodeStateCase):
         self.assertEqual([connection.recv(200) for connection in connections], [b"+OK\r\n"] * 3)
 
 
-class PropagatedOptionsTest(NodeStateCase):
+class ClusterOptionsTest(NodeStateCase):
     def test_keyspace_events_survive_a_failover_and_a_restart(self):
         old = self.leader()
         self.client(old).config_set(EVENTS, "KEA")
@@ -90,11 +90,11 @@ class PropagatedOptionsTest(NodeStateCase):
         self.assertEqual(first.pipeline().config_set("timeout", 500).execute(), [True])
         self.await_values("timeout", ["500"] * 3)
 
-    def test_configured_values_stay_per_node_until_config_set(self):
+    def test_an_edit_reaches_all_nodes_and_a_restart_undoes_no_config_set(self):
         file = self.servers.directory / "conf"
         file.write_text("timeout 100\n")
         self.restart(0, "--config", str(file))
-        self.assertEqual(self.values("timeout"), ["100", "0", "0"])
+        self.assertEqual(self.values("timeout"), ["100"] * 3)
         self.client(self.nodes[1]).config_set("timeout", 200)
         self.await_values("timeout", ["200"] * 3)
         self.client(self.nodes[0]).config_rewrite()
@@ -107,51 +107,18 @@ class PropagatedOptionsTest(NodeStateCase):
         self.restart(0)
         self.assertEqual(self.values("timeout"), ["400"] * 3)
 
-    def test_a_change_without_a_quorum_succeeds_and_spreads_later(self):
-        for node in self.nodes[1:]:
-            self.servers.kill(node)
-        self.assertTrue(self.client(self.nodes[0]).config_set(EVENTS, "Ex"))
-        self.assertEqual(self.client(self.nodes[0]).config_get(EVENTS), {EVENTS: "xE"})
-        self.restart(1)
-        self.restart(2)
-        self.await_values(EVENTS, ["xE"] * 3)
-
-    def test_the_later_change_wins_when_a_node_that_was_cut_off_rejoins(self):
+    def test_a_change_without_a_quorum_fails_as_a_whole(self):
         alone = self.client(self.nodes[0])
-        alone.config_set("timeout", 200)
-        self.await_values("timeout", ["200"] * 3)
         for node in self.nodes[1:]:
             self.servers.kill(node)
         until(lambda: "raft_leader:0" in servers.ask(self.nodes[0].port, "INFO raft", 30))
-        alone.execute_command("CONFIG SET", "timeout", 100, "tcp-keepalive", 100, EVENTS, "Ex")
-        os.kill(self.nodes[0].process.pid, signal.SIGSTOP)
-        try:
-            self.nodes[1] = self.servers.restart(self.nodes[1])
-            self.restart(2)
-            until(lambda: servers.ask(self.nodes[1].port, "EXISTS absent", 30) == ":0")
-            # The command counts as newer even where it repeats the cluster's value.
-            self.client(self.nodes[1]).execute_command(
-                "CONFIG SET", "timeout", 200, "tcp-keepalive", 200)
-        finally:
-            os.kill(self.nodes[0].process.pid, signal.SIGCONT)
-        until_writable(self.nodes[0])
-        self.await_values(EVENTS, ["xE"] * 3)
-        self.await_values("timeout", ["200"] * 3)
-        self.await_values("tcp-keepalive", ["200"] * 3)
-
-    def test_setting_the_same_value_again_reaches_a_node_that_changed_only_itself(self):
-        self.client(self.nodes[0]).config_set("timeout", 200)
-        self.await_values("timeout", ["200"] * 3)
-        self.servers.stop(list(self.nodes))
-        self.nodes[0].command.extend(["--request-timeout", "1000"])
-        self.nodes[0] = self.servers.restart(self.nodes[0])
-        self.assertTrue(self.client(self.nodes[0]).config_set("timeout", 100))
-        self.nodes[1] = self.servers.restart(self.nodes[1])
+        with self.assertRaisesRegex(redis.ResponseError, "CLUSTERDOWN.*not applied"):
+            alone.execute_command("CONFIG SET", "timeout", 100, "maxclients", 50)
+        self.assertEqual(alone.config_get("timeout"), {"timeout": "0"})
+        self.restart(1)
         self.restart(2)
-        until(lambda: all(servers.ask(node.port, "EXISTS absent", 30) == ":0"
-                          for node in self.nodes))
-        self.client(self.nodes[1]).config_set("timeout", 200)
-        self.await_values("timeout", ["200"] * 3)
+        self.assertEqual(self.values("timeout"), ["0"] * 3)
+        self.assertNotIn("50", self.values("maxclients"))
 
 
 class ClientScopeTest(NodeStateCase):

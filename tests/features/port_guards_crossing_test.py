@@ -657,6 +657,8 @@ class PortGuardsCrossingTest(unittest.TestCase):
     def test_every_listener_of_the_option_table_has_a_row(self):
         table = "".join(path.read_text() for path in (ROOT / "src").rglob("*.cc"))
         options = re.findall(r'\{"([a-z-]+)",\s*(?:\w+::)*k[A-Z]\w+,\s*[&\w]', table)
+        rows = (ROOT / "src/config/option_rows.inc").read_text()
+        options += re.findall(r'OPTION\(\w+, "([a-z-]+)"', rows)
         named = {name for name in options if re.search(r"(^|-)port$|socket|listen", name)}
         self.assertEqual(named - NOT_LISTENERS, {row.option for row in LISTENERS})
 

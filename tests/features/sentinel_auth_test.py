@@ -39,8 +39,7 @@ class SentinelAuthTest(ServersCase):
                                       "--sentinel-port", port, *flags)
                       for i, port in enumerate(self.ports)]
         until(lambda: connect(self.nodes[0]).set("k", "v"), ignoring=redis.RedisError)
-        for node in self.nodes:
-            connect(node).config_set("requirepass", password)
+        connect(self.nodes[0]).config_set("requirepass", password)
         self.admin = Client(self.nodes[0], password=password)
 
     def master(self, **login):

@@ -322,7 +322,7 @@ class ReshardingTest(RepairCase):
         self.assertIn("cannot be turned", ask(self.node(0).port, "CONFIG SET cluster-strict no"))
         self.cluster.cli("remove", "1")
         connect(self.node(0)).config_set("cluster-slots", "assigned")
-        self.assertIn("slots even", ask(self.node(0).port, "CONFIG SET cluster-strict no"))
+        self.assertIn("slots leader", ask(self.node(0).port, "CONFIG SET cluster-strict no"))
         connect(self.node(0)).config_set("cluster-slots", "even")
         connect(self.node(0)).config_set("cluster-strict", "no")
         connect(self.node(0)).config_set("cluster-slots", "assigned")

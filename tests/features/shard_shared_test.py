@@ -103,13 +103,16 @@ class ThreeShards(unittest.TestCase):
             self.clients[0].config_set("change-stream", key)
         self.assertEqual(self.option("change-stream"), [""] * 3)
 
-    def test_a_transaction_cannot_change_users_or_shared_options(self):
+    def test_a_transaction_cannot_change_users_or_what_decides_its_writes(self):
         for client in self.clients[:2]:
-            for command in (("ACL", "SETUSER", "queued"), ("CONFIG", "SET", "timeout", "999")):
+            for command in (("ACL", "SETUSER", "queued"), ("CONFIG", "SET", "lfu-log-factor", "9")):
                 with self.assertRaisesRegex(redis.ResponseError, "inside MULTI"):
                     client.pipeline().execute_command(*command).execute()
             self.assertIsNone(user_line(client, "queued"))
-        self.assertEqual(self.option("timeout"), ["0"] * 3)
+        self.assertEqual(self.option("lfu-log-factor"), ["10"] * 3)
+        for client, value in zip(self.clients, ("999", "0")):
+            self.assertEqual(client.pipeline().config_set("timeout", value).execute(), [True])
+            self.assertEqual(self.option("timeout"), [value] * 3)
 
     def test_a_move_brings_a_library_that_a_client_may_still_load(self):
         self.clients[0].function_load(library("late"))

@@ -96,6 +96,8 @@ class Scene:
             self.attempt("http", strangers.try_requests, node)
             if cluster.guard == NO_GUARD:  # The requests above have taken the stranger's URL.
                 cluster.call("RAFT", "REMOVE", 8)
+                # A forged Hello would otherwise make the node take this change for its removal.
+                cluster.call("EXISTS", "absent", node=node)
             self.attempt("join-frame", strangers.try_join_frames, number)
             if state != "founding":
                 self.attempt("hello-frame", strangers.try_hello_frames, number, overheard)

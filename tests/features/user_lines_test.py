@@ -5,11 +5,11 @@ import unittest
 import servers
 from servers import HOST, ask
 from support.cases import ServersCase
-from support.clients import Client, address, run
+from support.clients import address, run
 from support.nodes import flag, launch
 from support.programs import tool
 from support.waiting import until
-from support.web import basic, page, request
+from support.web import page
 
 ALARM = 'metastore_alarm{name="user_line_ignored"} 1'
 
@@ -130,12 +130,6 @@ class UserLinesTest(ServersCase):
         run(self.nodes[0], "ACL SETUSER shop reset on >a ~* +@all")
         self.assert_only("a")
         self.assertEqual(self.alarms(), [False] * 3)
-
-    def test_a_revoked_requirepass_raises_an_alarm(self):
-        with Client(self.nodes[0]) as client:
-            client.pipeline("CONFIG SET requirepass old", "ACL SETUSER default >old >new <old")
-        metrics = request(self.nodes[0], "/-/metrics", Authorization=basic("default:new"))[1]
-        self.assertIn('metastore_alarm{name="requirepass_ignored"} 1', metrics)
 
 
 if __name__ == "__main__":

@@ -163,7 +163,7 @@ TEST(TopologyTest, SubscribersOfThisNodeAreToldWhenTheMasterIsAnother) {
   engine::Interest interest;
   interest.AddMessages(1);
   machine.set_interest(&interest);
-  machine.set_master_name("mymaster");
+  interest.sentinels().SetOwnName("mymaster");
   raft::Index index = 0;
   const auto told = [&](const Words& words) -> std::string {
     machine.Apply(TopologyEntry(++index, words), &replies);

@@ -18,6 +18,7 @@
 
 #include "base/os/sockets.h"
 #include "tests/net/node.h"
+#include "tests/support/loop_settings.h"
 #include "tests/support/resp_text.h"
 
 namespace metastore::net {
@@ -50,8 +51,8 @@ class ConnectionTest : public testing::TestWithParam<bool> {
  protected:
   static bool by_tls() { return GetParam(); }
   struct Node : net::Node {
-    explicit Node(const server::Limits& limits = {}, int threads = 1)
-        : net::Node(limits, threads, by_tls() ? &SharedTls().credentials : nullptr) {}
+    explicit Node(const server::Settings& settings = test::LoopSettings(), int threads = 1)
+        : net::Node(settings, threads, by_tls() ? &SharedTls().credentials : nullptr) {}
   };
   struct Socket : net::Socket {
     explicit Socket(int port, int receive_buffer = 0)
@@ -72,7 +73,7 @@ TEST_P(ConnectionTest, CommandsSplitAtEveryByteAreTheSame) {
 
 TEST_P(ConnectionTest, ALongPipelineIsAnsweredInOrder) {
   for (int threads : {1, 3}) {
-    Node node({}, threads);
+    Node node(test::LoopSettings(), threads);
     node.Start();
     Socket socket(node.port());
     std::string bytes, wanted;
@@ -191,9 +192,9 @@ TEST_P(ConnectionTest, AClientIsRemovedBeforeItSeesTheEndOfItsConnection) {
 }
 
 TEST_P(ConnectionTest, AHalfOpenSocketCountsTowardMaxclients) {
-  server::Limits limits;
-  limits.maxclients = 1;
-  Node node(limits);
+  server::Settings settings = test::LoopSettings();
+  settings.maxclients = 1;
+  Node node(settings);
   node.replica.at_once = false;
   node.Start();
   Socket quits(node.port());
@@ -229,9 +230,9 @@ TEST_P(ConnectionTest, AClientThatStoppedSendingGetsItsReplies) {
 }
 
 TEST_P(ConnectionTest, ClientsBeyondMaxclientsAreRefused) {
-  server::Limits limits;
-  limits.maxclients = 2;
-  Node node(limits);
+  server::Settings settings = test::LoopSettings();
+  settings.maxclients = 2;
+  Node node(settings);
   node.Start();
   Socket first(node.port());
   first.Send("PING\r\n");
@@ -252,10 +253,10 @@ TEST_P(ConnectionTest, ClientsBeyondMaxclientsAreRefused) {
 }
 
 TEST_P(ConnectionTest, AClientThatDoesNotReadIsServedOnlyWithinItsLimits) {
-  server::Limits limits;
-  limits.client_query_buffer_bytes = 1 << 20;
-  limits.output_memory_bytes = 1 << 20;
-  Node node(limits);
+  server::Settings settings = test::LoopSettings();
+  settings.client_query_buffer_bytes = 1 << 20;
+  settings.output_memory_bytes = 1 << 20;
+  Node node(settings);
   node.Start();
   Socket slow(node.port(), 64 << 10);
   std::string bytes = Command({"FILL", "100000", std::string(50000, 'p')});
@@ -280,9 +281,9 @@ TEST_P(ConnectionTest, AClientThatDoesNotReadIsServedOnlyWithinItsLimits) {
 }
 
 TEST_P(ConnectionTest, WithoutADiskOneLongReplyIsReadWhateverOutputMemorySays) {
-  server::Limits limits;
-  limits.output_memory_bytes = 1 << 20;
-  Node node(limits);
+  server::Settings settings = test::LoopSettings();
+  settings.output_memory_bytes = 1 << 20;
+  Node node(settings);
   IoOptions options;
   options.bind = {"127.0.0.1"};
   options.redis_port = by_tls() ? -1 : 0;
@@ -309,9 +310,9 @@ TEST_P(ConnectionTest, WithoutADiskOneLongReplyIsReadWhateverOutputMemorySays) {
 }
 
 TEST_P(ConnectionTest, ClientOutputBufferLimitCloses) {
-  server::Limits limits;
-  limits.output.hard_bytes = 1 << 20;
-  Node node(limits);
+  server::Settings settings = test::LoopSettings();
+  settings.client_output_buffer_limit.normal.hard_bytes = 1 << 20;
+  Node node(settings);
   node.Start();
   Socket socket(node.port(), 4096);
   socket.Send("FILL 50000000\r\n");
@@ -320,9 +321,9 @@ TEST_P(ConnectionTest, ClientOutputBufferLimitCloses) {
 }
 
 TEST_P(ConnectionTest, ClientQueryBufferLimitCloses) {
-  server::Limits limits;
-  limits.client_query_buffer_bytes = 1 << 20;
-  Node node(limits);
+  server::Settings settings = test::LoopSettings();
+  settings.client_query_buffer_bytes = 1 << 20;
+  Node node(settings);
   node.Start();
   Socket socket(node.port());
   socket.Send("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$100000000\r\n");
@@ -338,9 +339,9 @@ TEST_P(ConnectionTest, ClientQueryBufferLimitCloses) {
 }
 
 TEST_P(ConnectionTest, ACommandWithTooManyArgumentsIsAnsweredAndTheConnectionGoesOn) {
-  server::Limits limits;
-  limits.client_query_buffer_bytes = 1 << 20;  // more than is ever kept of it
-  Node node(limits);
+  server::Settings settings = test::LoopSettings();
+  settings.client_query_buffer_bytes = 1 << 20;  // more than is ever kept of it
+  Node node(settings);
   node.replica.intake().max_request_bytes = 64 << 20;  // larger nodes take more arguments
   node.Start();
   Socket socket(node.port());
@@ -355,9 +356,9 @@ TEST_P(ConnectionTest, ACommandWithTooManyArgumentsIsAnsweredAndTheConnectionGoe
 }
 
 TEST_P(ConnectionTest, TheLargestClientIsClosedAboveMaxmemoryClients) {
-  server::Limits limits;
-  limits.client_memory_bytes = limits.large_request_memory_bytes = 1 << 20;
-  Node node(limits, 2);
+  server::Settings settings = test::LoopSettings();
+  settings.client_memory_bytes = 1 << 20;
+  Node node(settings, 2);
   node.Start();
   Socket other(node.port());
   Socket socket(node.port());
@@ -376,7 +377,7 @@ TEST_P(ConnectionTest, TheLargestClientIsClosedAboveMaxmemoryClients) {
 }
 
 TEST_P(ConnectionTest, KillReachesAClientOfAnotherLoop) {
-  Node node({}, 2);
+  Node node(test::LoopSettings(), 2);
   node.Start();
   Socket a(node.port());
   Socket b(node.port());
@@ -391,9 +392,8 @@ TEST_P(ConnectionTest, KillReachesAClientOfAnotherLoop) {
 }
 
 TEST_P(ConnectionTest, AnUnauthenticatedClientHasSmallLimits) {
-  server::Limits limits;
-  limits.requirepass = "secret";
-  Node node(limits);
+  Node node;
+  test::SetDefaultPassword(&node.replica, "secret");
   node.Start();
   Socket socket(node.port());
   socket.Send("GET k\r\nAUTH secret\r\nGET k\r\n");
@@ -485,9 +485,9 @@ TEST_P(ConnectionTest, AClientThatGoesWhileItWaitsTakesNothingFromOthers) {
 
 // A client that says nothing since a moment later tells when the time of the others is over.
 TEST_P(ConnectionTest, TheTimeoutClosesNobodyWhoWaitsForSomething) {
-  server::Limits limits;
-  limits.timeout_s = 3;
-  Node node(limits);
+  server::Settings settings = test::LoopSettings();
+  settings.timeout_s = 3;
+  Node node(settings);
   node.Start();
   const int port = node.port();
   Socket subscriber(port), waits(port);

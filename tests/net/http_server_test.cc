@@ -7,6 +7,7 @@
 #include "net/http_health.h"
 #include "net/http_parser.h"
 #include "tests/net/node.h"
+#include "tests/support/loop_settings.h"
 
 namespace metastore::net {
 namespace {
@@ -27,15 +28,15 @@ struct Answer {
 // Each test runs without TLS and with it.
 class HttpTest : public testing::TestWithParam<bool> {
  protected:
-  void Start(const server::Limits& limits = {}) {
-    node_ = std::make_unique<Node>(limits, 1, GetParam() ? &SharedTls().credentials : nullptr);
+  void Start(const server::Settings& settings = test::LoopSettings()) {
+    node_ = std::make_unique<Node>(settings, 1, GetParam() ? &SharedTls().credentials : nullptr);
     node_->Start();
     Reconnect();
   }
   void Reconnect() { socket_ = std::make_unique<Socket>(node_->loops->http_port(), 0, context()); }
   void Configure(std::string_view name, std::string_view value) {
-    const std::pair<std::string_view, std::string_view> pairs[] = {{name, value}};
-    ASSERT_TRUE(node_->config.Set(pairs, nullptr).ok());
+    const server::Config::Pair pairs[] = {{std::string(name), std::string(value)}};
+    ASSERT_TRUE(node_->config.Set(pairs).ok());
   }
   static SSL_CTX* context() { return GetParam() ? SharedClientContext() : nullptr; }
   Answer ReceiveAnswer(bool head = false) {
@@ -225,9 +226,8 @@ TEST_P(HttpTest, ABodyBeyondTheLimitIs413) {
 }
 
 TEST_P(HttpTest, ThePasswordIsNeededWhereOneIsSet) {
-  server::Limits limits;
-  limits.requirepass = "secret";
-  Start(limits);
+  Start();
+  test::SetDefaultPassword(&node_->replica, "secret");
   EXPECT_EQ(Request("GET", "/k").status, 401);
   EXPECT_EQ(Request("GET", "/k", "", "Authorization: Basic eDp3cm9uZw==\r\n").status, 401);
   // default:secret
@@ -422,9 +422,8 @@ TEST_P(HttpTest, Http10KeepsTheConnectionOnlyOnRequest) {
 }
 
 TEST_P(HttpTest, CredentialsAreCheckedBeforeTheBodyIsRead) {
-  server::Limits limits;
-  limits.requirepass = "secret";
-  Start(limits);
+  Start();
+  test::SetDefaultPassword(&node_->replica, "secret");
   EXPECT_EQ(Request("PUT", "/k", "v", "authorization: bASIC  OnNlY3JldA==\r\n").status, 204);
   for (const std::string expect : {"", "Expect: 100-continue\r\n"}) {
     socket_->Send("PUT /k HTTP/1.1\r\nHost: localhost\r\nContent-Length: 500000000\r\n" + expect +

@@ -20,6 +20,7 @@
 #include <utility>
 
 #include "config/config.h"
+#include "tests/support/loop_settings.h"
 
 namespace metastore::net {
 namespace {
@@ -81,11 +82,11 @@ SSL_CTX* SharedClientContext() {
 
 // --- Node ------------------------------------------------------------------------------------
 
-Node::Node(const server::Limits& limits, int threads, const TlsCredentials* tls,
+Node::Node(const server::Settings& settings, int threads, const TlsCredentials* tls,
            const Clock* clock) {
   replica.at_once = true;
-  server =
-      std::make_unique<server::Server>(&replica, &config, clock, &test::TestCommands(), limits);
+  server = std::make_unique<server::Server>(&replica, test::UseSettings(&config, settings), clock,
+                                            &test::TestCommands());
   IoOptions options;
   options.threads = threads;
   options.spill_directory = testing::TempDir();

@@ -15,6 +15,7 @@
 #include "tests/support/certificates.h"
 #include "tests/support/fake_replica.h"
 #include "tests/support/local_commands.h"
+#include "tests/support/loop_settings.h"
 
 namespace metastore::net {
 
@@ -38,7 +39,7 @@ void Load(TlsCredentials* credentials, const std::string& options);
 
 class Node {
  public:
-  explicit Node(const server::Limits& limits = {}, int threads = 1,
+  explicit Node(const server::Settings& settings = test::LoopSettings(), int threads = 1,
                 const TlsCredentials* tls = nullptr, const Clock* clock = SystemClock());
   ~Node();
   void Start();

@@ -9,6 +9,7 @@
 
 #include "net/connection.h"
 #include "tests/net/node.h"
+#include "tests/support/loop_settings.h"
 
 namespace metastore::net {
 namespace {
@@ -39,8 +40,8 @@ class PipelineTest : public testing::TestWithParam<std::tuple<bool, int>> {
  protected:
   static bool uses_tls() { return std::get<0>(GetParam()); }
 
-  void Start(const server::Limits& limits = {}) {
-    node_ = std::make_unique<Node>(limits, std::get<1>(GetParam()),
+  void Start(const server::Settings& settings = test::LoopSettings()) {
+    node_ = std::make_unique<Node>(settings, std::get<1>(GetParam()),
                                    uses_tls() ? &SharedTls().credentials : nullptr);
     node_->Start();
   }
@@ -63,18 +64,18 @@ INSTANTIATE_TEST_SUITE_P(Threads, PipelineTest,
                                          std::tuple(true, 8)));
 
 TEST_P(PipelineTest, CompletesWhenOnlyItsRepliesFitTheLimits) {
-  server::Limits limits;
-  limits.client_query_buffer_bytes = kMegabyte;
-  Start(limits);
+  server::Settings settings = test::LoopSettings();
+  settings.client_query_buffer_bytes = kMegabyte;
+  Start(settings);
   Socket socket = Connect();
   socket.Send(Repeat(Fill(10'000, 10'000), 3000));
   ExpectRepeated(&socket, Filled(10'000), 3000);
 }
 
 TEST_P(PipelineTest, CompletesWhenOnlyItsRequestsFitTheLimits) {
-  server::Limits limits;
-  limits.output_memory_bytes = kMegabyte;
-  Start(limits);
+  server::Settings settings = test::LoopSettings();
+  settings.output_memory_bytes = kMegabyte;
+  Start(settings);
   Socket socket = Connect();
   socket.Send(Repeat(Fill(10'000, 10'000), 3000));
   node().server->clients().VisitAll(
@@ -112,18 +113,18 @@ TEST_P(PipelineTest, ABlockedClientIsSeenToDisconnect) {
 }
 
 TEST_P(PipelineTest, ABlockedClientIsClosedAtTheInputLimit) {
-  server::Limits limits;
-  limits.client_query_buffer_bytes = kMegabyte;
-  Start(limits);
+  server::Settings settings = test::LoopSettings();
+  settings.client_query_buffer_bytes = kMegabyte;
+  Start(settings);
   Socket blocked = Connect();
   EXPECT_FALSE(blocked.Say("BLPOP k 0\r\n" + Repeat(Fill(1, 10'000), 5000)));
   EXPECT_EQ(node().server->Stats().query_limit_disconnections, 1U);
 }
 
 TEST_P(PipelineTest, RepliesBeyondOutputMemoryGoToDiskAndCloseNobody) {
-  server::Limits limits;
-  limits.output_memory_bytes = kMegabyte;
-  Start(limits);
+  server::Settings settings = test::LoopSettings();
+  settings.output_memory_bytes = kMegabyte;
+  Start(settings);
   const std::string reply = Filled(20 * kMegabyte);
   std::vector<Socket> clients;
   for (int i = 0; i < 3; ++i) {
@@ -150,10 +151,10 @@ TEST_P(PipelineTest, HttpRequestsAreReadWhileAResponseWaits) {
 }
 
 TEST(PipelineLimitTest, AClientPastBothLimitsIsClosed) {
-  server::Limits limits;
-  limits.client_query_buffer_bytes = kMegabyte;
-  limits.output_memory_bytes = kMegabyte;
-  Node node(limits);
+  server::Settings settings = test::LoopSettings();
+  settings.client_query_buffer_bytes = kMegabyte;
+  settings.output_memory_bytes = kMegabyte;
+  Node node(settings);
   node.Start();
   Socket socket(node.port(), kReceiveBufferBytes);
   EXPECT_FALSE(socket.Say(Repeat(Fill(10'000, 10'000), 6000)));

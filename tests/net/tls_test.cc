@@ -19,6 +19,7 @@
 #include "config/config.h"
 #include "tests/net/node.h"
 #include "tests/support/fake_clock.h"
+#include "tests/support/loop_settings.h"
 
 namespace metastore::net {
 namespace {
@@ -103,8 +104,8 @@ class RecordClient {
 
 class TlsTest : public testing::Test {
  protected:
-  explicit TlsTest(const server::Limits& limits = {})
-      : node_(limits, 1, &SharedTls().credentials, &clock_) {
+  explicit TlsTest(const server::Settings& settings = test::LoopSettings())
+      : node_(settings, 1, &SharedTls().credentials, &clock_) {
     node_.Start();
   }
   test::FakeClock clock_;
@@ -162,10 +163,10 @@ TEST_F(TlsTest, KeysAreChangedWhileRepliesWait) {
 
 class TlsHandshakeTest : public TlsTest {
  protected:
-  static server::Limits OneClient() {
-    server::Limits limits;
-    limits.maxclients = 1;
-    return limits;
+  static server::Settings OneClient() {
+    server::Settings settings = test::LoopSettings();
+    settings.maxclients = 1;
+    return settings;
   }
   TlsHandshakeTest() : TlsTest(OneClient()) {}
 };
@@ -235,7 +236,9 @@ TEST(TlsCredentialsTest, ClientsShowTheCertificateThatIsAskedFor) {
   for (const Case& c : {Case{"yes", false, false}, {"optional", true, false}, {"no", true, true}}) {
     TlsCredentials credentials;
     Load(&credentials, tls.Options(tls.node) + "tls-auth-clients " + c.auth_clients);
-    Node node({}, 1, &credentials);
+    server::Settings settings = test::LoopSettings();
+    settings.tls_auth_clients = c.auth_clients;
+    Node node(settings, 1, &credentials);
     node.Start();
     EXPECT_EQ(ReplyTo(node, tls.client), "+PONG\r\n") << c.auth_clients;
     EXPECT_EQ(ReplyTo(node, {}), c.without ? "+PONG\r\n" : "") << c.auth_clients;
@@ -287,7 +290,7 @@ TEST(TlsCredentialsTest, WhatIsLoadedAnewIsForNewConnections) {
   TestTls& tls = SharedTls();
   TlsCredentials credentials;
   Load(&credentials, tls.Options(tls.node));
-  Node node({}, 1, &credentials);
+  Node node(test::LoopSettings(), 1, &credentials);
   node.Start();
   Socket before(node.port(), 0, SharedClientContext());
   before.Send("PING\r\n");
@@ -418,7 +421,7 @@ struct Pair {
 TEST(TlsStreamTest, AClientThatHasLeftGetsNoHandshake) {
   for (const bool has_left : {false, true}) {
     const Pair pair;
-    const auto server = SharedTls().credentials.AcceptClient(pair.fds[0]);
+    const auto server = SharedTls().credentials.AcceptClient(pair.fds[0], "yes");
     const SslPointer client(SSL_new(SharedClientContext()));
     SSL_set_fd(client.get(), pair.fds[1]);
     SSL_connect(client.get());
@@ -431,7 +434,7 @@ TEST(TlsStreamTest, AClientThatHasLeftGetsNoHandshake) {
 
 TEST(TlsStreamTest, ReceivesKeyUpdatesWhileItsSocketIsFull) {
   Pair pair;
-  const auto server = SharedTls().credentials.AcceptClient(pair.fds[0]);
+  const auto server = SharedTls().credentials.AcceptClient(pair.fds[0], "yes");
   const SslPointer client(SSL_new(SharedClientContext()));
   SSL_set_fd(client.get(), pair.fds[1]);
   SSL_set_connect_state(client.get());
@@ -470,7 +473,7 @@ TEST(TlsCredentialsTest, ASessionOfAClientIsNoneBetweenNodes) {
   SSL_SESSION* session = nullptr;
   for (bool again : {false, true}) {
     Pair pair;
-    const auto server = credentials.AcceptClient(pair.fds[0]);
+    const auto server = credentials.AcceptClient(pair.fds[0], "no");
     EXPECT_EQ(pair.Connect(server.get(), nobody.get(), &session), TlsStream::Handshake::kDone);
     EXPECT_EQ(pair.resumed, again) << "the test has a session that a server takes";
   }

@@ -1046,6 +1046,16 @@ void SimulatedNode::ChangeSettings(Random& random) {
     if (bounded) values["notify-keyspace-events@"] = std::to_string(id_);  // and its stamp
     set(values);
   }
+  if (version >= engine::kOneConfiguration && !simulation_->healing()) {
+    const std::string number = std::to_string(applied() % 5);
+    BatchBuilder users;
+    const std::vector<std::string_view> change = {"ACL", applied() % 3 == 0 ? "DELUSER" : "SETUSER",
+                                                  number};
+    users.Add(ItemKind::kWrite, 2, 0, change);
+    role_->Submit(kNoLane, 0,
+                  SettingsBatch(SettingsAction::kFill, id_, {{"timeout", number}}) + users.Take(),
+                  2);
+  }
   if (simulation_->options().seed % 2 == 1 && version >= engine::kNameIndex &&
       !simulation_->healing()) {
     const bool wants_index = applied() / 100 % 4 != 3;

@@ -47,7 +47,7 @@ class HandlerTest : public testing::Test {
   test::FakeClock clock_;
   SteeredReplica replica_{&CommandTable::All()};
   Config config_;
-  Server server_{&replica_, &config_, &clock_, &CommandTable::All(), LimitsOf(*config_.settings())};
+  Server server_{&replica_, &config_, &clock_, &CommandTable::All()};
   std::unique_ptr<Session> session_;
 };
 

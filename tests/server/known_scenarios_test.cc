@@ -230,7 +230,7 @@ class ScenarioRun {
   // The items by which a node reports on itself, its clients or a live import.
   bool NodeItem(const Tokens& words) {
     const std::string& name = words[0];
-    if (name == "@config" || name == "@declare" || name == "@record") {
+    if (name == "@config" || name == "@declare" || name == "@record" || name == "@fill") {
       engine::SettingValues values;
       for (size_t i = 1; i < words.size(); i += 2) values[words[i]] = words[i + 1];
       Tokens args = {name == "@config" ? "s" : name.substr(1, 1), "",
@@ -375,9 +375,9 @@ class ScenarioRun {
 
   std::string EntryHeader() {
     std::string data;
-    const script::Limits limits = {static_cast<uint64_t>(numbers_["script-steps"]),
-                                   static_cast<uint64_t>(numbers_["script-memory"])};
-    replica::BeginEntry(now_ms_, /*seed=*/index_, &data, limits,
+    const script::Limits settings = {static_cast<uint64_t>(numbers_["script-steps"]),
+                                     static_cast<uint64_t>(numbers_["script-memory"])};
+    replica::BeginEntry(now_ms_, /*seed=*/index_, &data, settings,
                         static_cast<uint8_t>(numbers_["version"]), numbers_["expiry-offset"],
                         numbers_["command-memory"]);
     return data;

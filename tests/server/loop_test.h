@@ -70,7 +70,7 @@ class LoopTest : public testing::Test {
   test::FakeClock clock_;
   test::FakeReplica replica_{&CommandTable::All()};
   Config config_;
-  Server server_{&replica_, &config_, &clock_, &CommandTable::All(), LimitsOf(*config_.settings())};
+  Server server_{&replica_, &config_, &clock_, &CommandTable::All()};
   std::vector<std::unique_ptr<Loop>> loops_;
 };
 

@@ -1,5 +1,6 @@
 #include "tests/support/fake_replica.h"
 
+#include "acl/user_store.h"
 #include "base/check.h"
 #include "machine/state_machine.h"
 #include "tests/support/fake_clock.h"
@@ -232,6 +233,13 @@ replica::ReplicaInfo FakeReplica::Info() const {
   info.peers = peers;
   info.leader_changes = 1;
   return info;
+}
+
+void FakeReplica::StoreUser(const commands::User& user) {
+  std::lock_guard<std::mutex> lock(mutex_);
+  CHECK_OK(commands::StoreUser(state_->engine.txn(), user));
+  state_->Commit({});
+  state_->machine.TakeEvents();
 }
 
 replica::BatchReply FakeReplica::RunAndTell(const Batch& batch) {

@@ -13,6 +13,7 @@
 #include <utility>
 #include <vector>
 
+#include "acl/user.h"
 #include "commands/core/command_table.h"
 #include "features/backup/node/control.h"
 #include "machine/proposal.h"
@@ -61,6 +62,8 @@ class FakeReplica : public replica::Replica, public backup::BackupControl {
   void Apply();
   // A write of another node's client: no reply, but its events.
   void ApplyElsewhere(std::initializer_list<std::string_view> args, int db = 0);
+  // Without a command, which TestCommands() lacks.
+  void StoreUser(const commands::User& user);
   // Changes `copies`, and tells the loops.
   void SetCopies(std::vector<raft::Index> synced);
   // As after a commit of other nodes' commands, or of a snapshot.

@@ -244,7 +244,7 @@ Verdict CheckOptions(const Nodes& nodes) {
   for (const server::OptionSpec& option : server::Options()) {
     const std::string name(option.name);
     const auto matches = [&name](std::string_view pattern) { return GlobMatch(pattern, name); };
-    if (name != "script-memory" && std::ranges::any_of(kPerNodeOptions, matches)) continue;
+    if (option.change.is_of_cluster || std::ranges::any_of(kPerNodeOptions, matches)) continue;
     std::set<std::string> values;
     std::string list;
     for (const Node& node : nodes) {
@@ -257,7 +257,7 @@ Verdict CheckOptions(const Nodes& nodes) {
     const bool is_secret = matches("*pass*") || matches("*secret") || name == "masterauth";
     verdict.findings.push_back(
         {name + " differs" + (is_secret ? "" : list),
-         option.change == server::OptionChange::kAtStart
+         !option.change.is_settable
              ? "Put one value in every node's configuration, and restart one node at a time."
              : "Run CONFIG SET with one value, and then CONFIG REWRITE, on every node."});
   }
@@ -270,7 +270,7 @@ void ShowHeldVersion(const Nodes& nodes, std::vector<Verdict>* verdicts) {
       nodes, [](const Node& node) { return node.Number("held_version") != 0; });
   if (held == nodes.end()) return;
   verdicts->push_back({"version", fmt::format("state machine held at {}; to finish the upgrade, "
-                                              "set hold-version no on every node",
+                                              "set hold-version no in each shard",
                                               held->Number("held_version"))});
 }
 

@@ -54,7 +54,7 @@ ProbeResponder::Sockets::~Sockets() {
 }
 
 void ProbeResponder::Answer(int fd) const {
-  const std::unique_ptr<net::TlsStream> tls = tls_ ? tls_->AcceptHttpClient(fd) : nullptr;
+  const std::unique_ptr<net::TlsStream> tls = tls_ ? tls_->AcceptHttpClient(fd, "no") : nullptr;
   const int64_t deadline_ns = SystemClock()->BootNs() + kRequestTimeoutNs;
   std::string head;
   std::string buffer(net::TlsStream::kLeastRoom, '\0');

@@ -8,6 +8,7 @@
 #include <csignal>
 #include <cstdlib>
 #include <cstring>
+#include <string>
 #include <vector>
 
 #include "base/last_words.h"
@@ -23,6 +24,9 @@ namespace {
 
 std::vector<char*>& arguments = *new std::vector<char*>();  // with their secrets
 std::atomic<bool> is_restarting = false;
+// It holds the process ID, which only a restart within the process keeps.
+constexpr char kRestartVariable[] = "RESTARTED_METASTORE";
+bool has_restarted = false;
 
 void Execute(int /*signal*/) {
   // A descriptor that stayed open could hold a port or the directory's lock.
@@ -39,9 +43,15 @@ void PrepareRestart(char** argv) {
     arguments.push_back(strdup(*argument));
   }
   arguments.push_back(nullptr);
+  const std::string pid = std::to_string(getpid());
+  const char* const earlier = std::getenv(kRestartVariable);  // NOLINT(concurrency-mt-unsafe)
+  has_restarted = earlier != nullptr && pid == earlier;
+  setenv(kRestartVariable, pid.c_str(), /*overwrite=*/1);  // NOLINT(concurrency-mt-unsafe)
   cli::HideSecretArguments(argv);
   os::KeepNewFilesPrivate();
 }
+
+bool HasRestartedItself() { return has_restarted; }
 
 void RestartProcess() {
   if (!is_restarting.exchange(true)) {

@@ -7,6 +7,9 @@ namespace metastore {
 // for a restart. Call it in main, after the arguments have been copied.
 void PrepareRestart(char** argv);
 
+// Whether RestartProcess has started this run, and no operator.
+bool HasRestartedItself();
+
 // Runs the same binary again with the same arguments and process ID. As after a crash, nothing is
 // flushed, and all connections close. Any thread.
 [[noreturn]] void RestartProcess();

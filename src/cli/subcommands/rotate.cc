@@ -177,24 +177,19 @@ void NameStoredLogins(const doctor::Node& member, const std::string& user) {
 Status RotatePassword(Members members, const Rotation& rotation) {
   const client::Endpoint first = members.front().endpoint;
   const bool is_default = rotation.user == commands::kDefaultUser;
-  bool sets_requirepass = false;
+  // Subcommands and an emptied node log in with the requirepass of their node's file.
+  const auto has_requirepass = [is_default](const doctor::Node& member) {
+    return is_default && member.Number("has_requirepass") != 0;
+  };
   bool is_done = true;
   for (const doctor::Node& member : members) {
     const Result<bool> has_only_new = HasOnlyNewPassword(member, rotation);
     RETURN_IF_ERROR(has_only_new.status());
-    const std::string requirepass = is_default ? member.Option("requirepass") : "";
-    sets_requirepass |= !requirepass.empty();
-    is_done &= *has_only_new && (requirepass.empty() || requirepass == rotation.value);
-  }
-  if (is_done && sets_requirepass) {
-    const Result<resp::Value> unfinished = Ask(first, {"ACL", "GETUSER", server::kRequirepassUser});
-    RETURN_IF_ERROR(unfinished.status());
-    is_done = unfinished->children.empty();
+    is_done &= *has_only_new &&
+               (!has_requirepass(member) || member.Option("requirepass") == rotation.value);
   }
   if (is_done) return UpdateOnlyBundle(rotation);
   const std::string added = ">" + rotation.value;
-  if (sets_requirepass)
-    RETURN_IF_ERROR(Run(first, {"ACL", "SETUSER", server::kRequirepassUser, added}));
   RETURN_IF_ERROR(Run(first, {"ACL", "SETUSER", rotation.user, added}));
   PrintLine(fmt::format("Both passwords of {} work. The old one ends in {} s.", rotation.user,
                         rotation.overlap_s));
@@ -204,16 +199,13 @@ Status RotatePassword(Members members, const Rotation& rotation) {
 
   const bool is_own = first.user == rotation.user || (first.user.empty() && is_default);
   RETURN_IF_ERROR(UpdateBundle(rotation));
-  // Each node revokes its own requirepass too.
+  // Each node replies when it has applied the change.
   for (doctor::Node& member : members) {
     if (is_own) member.endpoint.password = rotation.value;
     RETURN_IF_ERROR(Run(member.endpoint, {"ACL", "SETUSER", rotation.user, "resetpass", added}));
-    if (!is_default || member.Option("requirepass").empty()) continue;
+    if (!has_requirepass(member)) continue;
     const Status saved = SetAndSave(member, "requirepass", rotation.value);
     if (!saved.ok()) PrintNote("Update requirepass in the options of " + saved.message());
-  }
-  if (sets_requirepass) {
-    RETURN_IF_ERROR(Run(members.front().endpoint, {"ACL", "DELUSER", server::kRequirepassUser}));
   }
   PrintLine(fmt::format("Only the new password of {} works. Open connections stay logged in.",
                         rotation.user));

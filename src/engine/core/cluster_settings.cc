@@ -44,10 +44,6 @@ void SetStamp(std::string_view option, int64_t stamp, SettingValues* values) {
   (*values)[StampName(option)] = std::to_string(std::min(stamp, kMaxStamp));
 }
 
-void EraseStamp(std::string_view option, SettingValues* values) {
-  values->erase(StampName(option));
-}
-
 bool ClusterSettings::Set(std::string_view name, std::string_view value) {
   if (value.size() > kMaxClusterSettingBytes) return false;
   if (int64_t stamp = 0; IsStampName(name)) return ParseStored(value, &stamp) && stamp <= kMaxStamp;
@@ -78,6 +74,13 @@ std::optional<SettingValues> DecodeSettingValues(std::string_view record) {
       return std::nullopt;
     }
   }
+  return values;
+}
+
+SettingValues KnownAtVersion(SettingValues values, uint8_t version) {
+  std::erase_if(values, [version](const auto& value) {
+    return ClusterSettingVersion(value.first) > version;
+  });
   return values;
 }
 

@@ -2,9 +2,9 @@
 // the configuration file change them through the log, always between two commands. Apply calls
 // SettingsOf, which reads no record; other threads call ReadClusterSettings.
 //
-// An option needs a member, a StoredOption, and a kClusterWide row in the option table. A feature
-// declares all three in its folder. The members' defaults are constants of the state machine. A
-// kPropagated option shares the record, but has no member here.
+// The record holds every option whose row says OfCluster. Only those that replicated code reads
+// have a member here, or in a struct of their feature. The members' defaults are constants of the
+// state machine.
 //
 //   Family::kSystem 'e' := (name:bytes value:bytes)*      sorted; values as CONFIG GET shows them
 #pragma once
@@ -15,6 +15,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <type_traits>
 #include <vector>
 
 #include "base/values_by_type.h"
@@ -26,6 +27,10 @@ namespace metastore::engine {
 class Txn;
 
 inline constexpr size_t kMaxClusterSettingBytes = 16 << 10;
+
+// Stored like an option, once first values have been given. Without it the record may lack options
+// that the members still take from their own files.
+inline constexpr std::string_view kFirstValuesMark = "first-values";
 
 inline constexpr std::string_view kStreamKeyError =
     "ERR the change stream cannot be deleted, replaced, appended to or given a TTL while it is on, "
@@ -44,7 +49,19 @@ struct ClusterSettings {
   // The values that only one feature reads, in a struct of that feature.
   template <class Values>
   const Values& Shared() const {
-    return shared_of_features.Get<Values>();
+    if constexpr (std::is_same_v<Values, ClusterSettings>) {
+      return *this;
+    } else {
+      return shared_of_features.Get<Values>();
+    }
+  }
+  template <class Values>
+  Values& EditShared() {
+    if constexpr (std::is_same_v<Values, ClusterSettings>) {
+      return *this;
+    } else {
+      return shared_of_features.Edit<Values>();
+    }
   }
   ValuesByType shared_of_features;
 
@@ -54,11 +71,14 @@ struct ClusterSettings {
 
 // The state-machine version that introduced the option, or 0 if the log never holds it.
 uint8_t ClusterSettingVersion(std::string_view name);
+// Whether only nodes read the option. Up to version 15 such options had stamps.
 bool IsPropagatedSetting(std::string_view name);
 
 using SettingValues = std::map<std::string, std::string, std::less<>>;
 std::string EncodeSettingValues(const SettingValues& values);
 std::optional<SettingValues> DecodeSettingValues(std::string_view record);
+// Without the options that are newer than this state-machine version.
+SettingValues KnownAtVersion(SettingValues values, uint8_t version);
 // Empty if the system record is absent.
 SettingValues ReadSettingValues(const View& view, std::string_view system_key);
 

@@ -82,7 +82,18 @@ void Events::TouchDatabase(int db) {
 void Events::Replaced() {
   untold_ = true;
   lost_ = true;
-  users_ = true;
+  TouchUsers();
+}
+
+void Interest::UsersChanged(const ChangedUsers& changed) const {
+  const MutexLock lock(changed_users_mutex_);
+  changed_users_.Add(changed);
+  users_version_.fetch_add(1, std::memory_order_acq_rel);
+}
+
+ChangedUsers Interest::TakeChangedUsers() const {
+  const MutexLock lock(changed_users_mutex_);
+  return std::exchange(changed_users_, {});
 }
 
 bool Events::IsInNotifiedSlots(std::string_view key) const {
@@ -161,11 +172,12 @@ std::shared_ptr<const CommitEvents> Events::Take(uint64_t index) {
       Add(EventKind::kEverything, 0, {}, {});
   }
   if (lost_ && interest_ != nullptr && interest_->messages()) Add(EventKind::kLost, 0, {}, {});
-  if (users_) {
+  if (!users_.empty()) {
     PublishUsers();
+    users_ = {};
     Add(EventKind::kUsers, 0, {}, {});
   }
-  untold_ = everything_ = lost_ = users_ = of_state_ = false;
+  untold_ = everything_ = lost_ = of_state_ = false;
   return TakeGathered(index);
 }
 

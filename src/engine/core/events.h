@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "base/by_type.h"
+#include "engine/core/changed_users.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/key_observer.h"
 #include "engine/core/released_versions.h"
@@ -78,7 +79,9 @@ class Interest {
   // has seen a View, after such a change finds it counted.
   uint64_t users_version() const { return users_version_.load(std::memory_order_acquire); }
   // For apply, after the commit.
-  void UsersChanged() const { users_version_.fetch_add(1, std::memory_order_acq_rel); }
+  void UsersChanged(const ChangedUsers& changed = {.are_all = true}) const;
+  // Since the last call. It includes all that an earlier users_version() has counted.
+  ChangedUsers TakeChangedUsers() const;
 
   // The state-machine version that this node has applied, or 0 before version 9. All members
   // support it, and no later entry has a lower one.
@@ -132,6 +135,8 @@ class Interest {
   mutable std::atomic<int64_t> peer_pause_ms_{0};
   std::atomic<uint32_t> notify_classes_{0};
   mutable std::atomic<uint64_t> users_version_{1};
+  mutable Mutex changed_users_mutex_;
+  mutable ChangedUsers changed_users_ GUARDED_BY(changed_users_mutex_);
   mutable std::atomic<uint8_t> machine_version_{kMachineVersion};
   ReceiverCount receiver_count_;
   SettingsListener settings_listener_;
@@ -241,11 +246,13 @@ class Events {
   // Any key of the database may be another one.
   void TouchDatabase(int db);
   // Every io loop is told, whoever listens.
-  void TouchUsers() { users_ = true; }
-  bool touches_users() const { return users_; }
+  void TouchUser(std::string_view name) { users_.Add(name); }
+  void TouchUsers() { users_.are_all = true; }
+  bool touches_users() const { return !users_.empty(); }
+  const ChangedUsers& touched_users() const { return users_; }
   // After the commit, and before anybody can know that it is applied.
   void PublishUsers() const {
-    if (interest_ != nullptr) interest_->UsersChanged();
+    if (interest_ != nullptr) interest_->UsersChanged(users_);
   }
   void PublishMachineVersion(uint8_t version) const {
     if (interest_ != nullptr) interest_->SetMachineVersion(version);
@@ -370,7 +377,7 @@ class Events {
 
   // Messages and the replies to waits are complete in themselves, like the reply to a write. Any
   // other event may make its listener read the state, so it has to follow the commit.
-  bool needs_commit() const { return of_state_ || everything_ || lost_ || users_; }
+  bool needs_commit() const { return of_state_ || everything_ || lost_ || !users_.empty(); }
   // Takes what has been gathered, or null, without a commit. needs_commit() must be false.
   std::shared_ptr<const CommitEvents> TakeGathered(uint64_t index);
 
@@ -402,8 +409,8 @@ class Events {
   bool everything_ = false;  // too much was written to name it
   bool lost_ = false;        // messages were dropped
   bool of_state_ = false;    // an event that must follow the commit was added
-  bool users_ = false;       // users have changed
-  Origin denied_;            // the last one of kDenied
+  ChangedUsers users_;
+  Origin denied_;  // the last one of kDenied
 };
 
 }  // namespace metastore::engine

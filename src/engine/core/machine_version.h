@@ -17,6 +17,10 @@
 
 namespace metastore::engine {
 
-inline constexpr uint8_t kNewestVersion = kHttpScripts;
+// The cluster has one value of each of its options, which its founders set
+// (machine/settings_item.h), and the state counts its users.
+inline constexpr uint8_t kOneConfiguration = 16;
+
+inline constexpr uint8_t kNewestVersion = kOneConfiguration;
 
 }  // namespace metastore::engine

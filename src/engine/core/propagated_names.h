@@ -1,8 +1,7 @@
-// The names under which the record of cluster_settings.h stores the propagated options.
+// The stamps by which entries up to version 15 order the changes of an option that only nodes read.
 //
-// A node may propose a value long after its CONFIG SET, so the log's order is not the order of the
-// commands. Each value therefore has a stamp: the time of its command in Unix milliseconds, raised
-// above the stamps that the node knew. The record holds it as the value of the name "NAME@".
+// A node of such a release could propose a value long after its CONFIG SET. The stamp is the time
+// of that command in Unix milliseconds, and the record of cluster_settings.h holds it as "NAME@".
 #pragma once
 
 #include <cstdint>
@@ -17,6 +16,5 @@ bool IsStampName(std::string_view name);
 // 0 if the option has no stamp.
 int64_t StampOf(const SettingValues& values, std::string_view option);
 void SetStamp(std::string_view option, int64_t stamp, SettingValues* values);
-void EraseStamp(std::string_view option, SettingValues* values);
 
 }  // namespace metastore::engine

@@ -35,6 +35,16 @@ class SentinelDirectory {
   // Whether Ask has added a name since the last call.
   bool TakeNews();
 
+  // The value of sentinel-master-name.
+  void SetOwnName(std::string name) {
+    const MutexLock lock(mutex_);
+    own_name_ = std::move(name);
+  }
+  std::string own_name() const {
+    const MutexLock lock(mutex_);
+    return own_name_;
+  }
+
   // A port of 0 means that the node has none.
   void SetPort(uint64_t node, uint16_t port);
   uint16_t PortOf(uint64_t node) const;
@@ -44,6 +54,7 @@ class SentinelDirectory {
 
   mutable Mutex mutex_;
   Names names_ GUARDED_BY(mutex_);
+  std::string own_name_ GUARDED_BY(mutex_);
   uint64_t now_ GUARDED_BY(mutex_) = 0;
   bool has_news_ GUARDED_BY(mutex_) = false;
   bool has_warned_ GUARDED_BY(mutex_) = false;

@@ -29,7 +29,7 @@ class UsageService final : public server::NodeService, private replica::Part {
       : server_(parts.server),
         state_(StateOf(parts.server)),
         exchange_(&state_.usage, host.id, host.seed, std::bind_front(Send, host.transport)) {
-    OnLimitsChanged(server_.limits());
+    OnSettingsChanged(*server_.settings());
     state_.usage.NoteGap(NowMs());
     keeper_.emplace(server_.config().settings()->data_dir, &state_.usage, &server_.clock());
     host.peers->Handle({replica::wire::FrameType::kKeyUses}, [this](auto from, auto& frame) {
@@ -38,9 +38,9 @@ class UsageService final : public server::NodeService, private replica::Part {
     parts.replica.AddPart(this);
   }
 
-  void OnLimitsChanged(const server::Limits& limits) override {
-    state_.usage.SetCapacity(limits.usage_table_bytes);
-    state_.writes.SetCapacity(limits.usage_table_bytes);
+  void OnSettingsChanged(const server::Settings& settings) override {
+    state_.usage.SetCapacity(settings.usage_table_bytes);
+    state_.writes.SetCapacity(settings.usage_table_bytes);
   }
   void OnStatsReset() override { state_.evicted_keys_at_reset = state_.evicted_keys.load(); }
 

@@ -2,6 +2,7 @@
 #include <memory>
 
 #include "config/options.h"
+#include "engine/core/machine_version.h"
 #include "features/http_commands/node/request.h"
 #include "machine/feature_spec.h"
 
@@ -10,7 +11,7 @@ namespace {
 
 constexpr server::OptionSpec kOptionRows[] = {
     {"http-commands", server::OptionType::kBool, server::kOwn<&OptionValues::is_on>, "yes",
-     server::kAny, server::OptionChange::kAtRunTime,
+     server::kAny, server::OfCluster(engine::kOneConfiguration).Guard("no"),
      "Whether POST /-/commands runs commands, which opens all data types and scripts to HTTP."}};
 constexpr server::OptionGroup kOptionGroup = {.title = "Commands over HTTP",
                                               .options = kOptionRows};

@@ -22,13 +22,10 @@ namespace {
 
 constexpr server::OptionSpec kOptionRows[] = {
     {"key-index", server::OptionType::kChoice, server::kShared<&SharedValues::mode>, "auto",
-     server::OneOf("auto yes no"), server::OptionChange::kClusterWide,
+     server::OneOf("auto yes no"), server::OfCluster(engine::kNameIndex),
      "Whether to index key names for queries by prefix; auto keeps the index while it pays.",
      server::OptionTier::kAdvanced}};
-constexpr engine::StoredOption kStored[] = {
-    {"key-index", engine::kNameIndex, engine::StoreIn<&SharedValues::mode>}};
-constexpr server::OptionGroup kOptionGroup = {
-    .title = "Key index", .options = kOptionRows, .stored = kStored};
+constexpr server::OptionGroup kOptionGroup = {.title = "Key index", .options = kOptionRows};
 
 void AddState(replica::FeatureSet* features) { features->Add<KeyIndex>(145); }
 

@@ -20,10 +20,10 @@ constexpr int64_t kMinOverdueS = 3600;
 
 constexpr server::OptionSpec kOptionRows[] = {
     {"scrub-interval", server::OptionType::kInteger, server::kOwn<&OptionValues::interval_s>,
-     "86400", server::Range(0, 366 * 86400, "s"), server::OptionChange::kAtRunTime,
+     "86400", server::Range(0, 366 * 86400, "s"), server::kAtRunTime,
      "Time between the starts of two scrubs, which verify all files; 0 turns the schedule off."},
     {"scrub-rate", server::OptionType::kMemory, server::kOwn<&OptionValues::bytes_per_s>, "8mb",
-     server::Range(0, INT64_MAX, "bytes/s"), server::OptionChange::kAtRunTime,
+     server::Range(0, INT64_MAX, "bytes/s"), server::kAtRunTime,
      "Disk bandwidth of a scrub; 0 means no limit.", server::OptionTier::kAdvanced}};
 constexpr server::OptionGroup kOptionGroup = {.title = "Scrubbing", .options = kOptionRows};
 

@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "acl/user_store.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/slot_states.h"
 #include "engine/core/system_keys.h"
 #include "machine/shards/move_requests.h"
@@ -97,6 +98,8 @@ void WriteHoldings(engine::Txn& txn, const Holdings& holdings) {
 
 void CountChange(engine::Txn& txn) {
   if (CopyRoleOf(txn) != CopyRole::kOriginal) return;
+  // What a restored shard 0 stores at its start must not make its old users the newest.
+  if (txn.machine_version() >= engine::kOneConfiguration && ReadShardMap(txn)->detached) return;
   Holdings holdings = ReadHoldings(txn);
   ++holdings.version.changes;
   WriteHoldings(txn, holdings);
@@ -110,7 +113,10 @@ void ReplaceUsers(engine::Txn& txn, const SharedCopy& copy) {
   for (const auto& [name, user] : copy.users) {
     if (const auto old = before.find(name); old != before.end() && old->second == user) continue;
     txn.Put(Family::kSystem, std::string(engine::kUserPrefix).append(name), user);
-    txn.events().TouchUsers();
+    txn.events().TouchUser(name);
+    if (txn.machine_version() >= engine::kOneConfiguration) {
+      txn.Delete(Family::kSystem, commands::kUserTotalsKey);
+    }
   }
 }
 

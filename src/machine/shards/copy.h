@@ -54,7 +54,7 @@ CopyRole CopyRoleOf(const engine::View& view);
 
 Holdings ReadHoldings(const engine::View& view);
 void WriteHoldings(engine::Txn& txn, const Holdings& holdings);
-// Call it with each change of the users or options. It does nothing except on shard 0.
+// Call it with each change of the users or options. It counts only on an attached shard 0.
 void CountChange(engine::Txn& txn);
 // Leaves unchanged users alone, so that their clients notice nothing.
 void ReplaceUsers(engine::Txn& txn, const SharedCopy& copy);

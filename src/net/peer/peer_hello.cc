@@ -24,7 +24,7 @@ std::string PeerHello::To(raft::NodeId peer, replica::wire::Channel channel,
   hello.set_membership_index(greeting.membership_index);
   hello.set_from_url(greeting.url);
   hello.set_machine_version(greeting.machine_version);
-  hello.set_holds_version(greeting.holds_version);
+  hello.set_holds(greeting.holds);
   hello.set_pings(true);
   hello.set_nonce(nonce);
   hello.set_wants_secrets(!url.empty());
@@ -116,7 +116,7 @@ void PeerHello::Accept(const peer::Hello& hello) const {
   greeting.membership_index = hello.membership_index();
   greeting.url = hello.from_url();
   greeting.history_id = hello.history_id();
-  greeting.holds_version = hello.holds_version();
+  greeting.holds = hello.holds();
   // Builds from before there was a second one do not say it.
   greeting.machine_version = static_cast<uint8_t>(std::clamp<uint32_t>(
       hello.machine_version(), engine::kOldestMachineVersion, engine::kMachineVersion));

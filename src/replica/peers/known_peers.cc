@@ -51,7 +51,7 @@ void KnownPeers::OnApplied(AppliedMembership applied) {
 bool KnownPeers::OnGreeting(raft::NodeId peer, const Greeting& greeting) {
   machine_versions_[peer] = greeting.machine_version;
   history_ids_[peer] = greeting.history_id;
-  OnHold(peer, greeting.holds_version);
+  if (options_.hold != nullptr) options_.hold->Merge(greeting.holds);
   // A leader that this node has not heard of must have its answers.
   std::string host;
   uint16_t port;
@@ -93,7 +93,7 @@ const std::map<raft::NodeId, PeerAddress>& KnownPeers::UpdateAddresses(
 Greeting KnownPeers::GreetingTo(raft::NodeId peer, const raft::Membership& in_force) const {
   Greeting greeting;
   greeting.machine_version = engine::kMachineVersion;
-  greeting.holds_version = options_.holds_version();
+  if (options_.hold != nullptr) greeting.holds = options_.hold->Encode();
   const raft::Peer* member = raft::FindPeer(in_force, peer);
   if (member != nullptr) greeting.added = member->added;
   const raft::Peer* self = raft::FindPeer(applied_.membership, options_.self);
@@ -143,19 +143,13 @@ bool KnownPeers::HasSeenDisk(raft::NodeId peer) const {
 }
 
 uint8_t KnownPeers::MachineVersion(const raft::Membership& in_force, uint8_t unheard) const {
-  uint8_t common = IsVersionHeld(in_force) ? unheard : engine::kMachineVersion;
+  uint8_t common = IsVersionHeld() ? unheard : engine::kMachineVersion;
   for (raft::NodeId id : raft::Members(in_force)) {
     if (id == options_.self) continue;
     const auto said = machine_versions_.find(id);
     common = std::min(common, said == machine_versions_.end() ? unheard : said->second);
   }
   return common;
-}
-
-bool KnownPeers::IsVersionHeld(const raft::Membership& in_force) const {
-  return options_.holds_version() || std::ranges::any_of(holds_version_, [&](const auto& peer) {
-           return peer.second && raft::IsMember(in_force, peer.first);
-         });
 }
 
 void KnownPeers::ReadAddition(DriverOptions* options) {

@@ -14,6 +14,7 @@
 
 #include "machine/state_machine.h"
 #include "replica/peers/transport.h"
+#include "replica/peers/version_hold.h"
 #include "replica/raft_driver.h"
 
 namespace metastore::replica {
@@ -31,7 +32,7 @@ struct KnownPeersOptions {
   // The records of the log store. One that is put is on disk before any later write of the log.
   std::function<std::optional<std::string>(const std::string& name)> get_record;
   std::function<void(std::string name, std::string value)> put_record;
-  std::function<bool()> holds_version = [] { return false; };  // this node's hold-version
+  VersionHold* hold = nullptr;  // null: the version is never held
 };
 
 class KnownPeers {
@@ -60,12 +61,10 @@ class KnownPeers {
     return said == history_ids_.end() ? 0 : said->second;
   }
   // The newest version of the state machine that all members know, for all that they have said.
-  // A member that holds the version counts as one that has not been heard.
+  // While the version is held, it is at most `unheard`.
   uint8_t MachineVersion(const raft::Membership& in_force,
                          uint8_t unheard = engine::kOldestMachineVersion) const;
-  // Whether any member has hold-version set. A member that is down keeps its last value.
-  bool IsVersionHeld(const raft::Membership& in_force) const;
-  void OnHold(raft::NodeId peer, bool holds_version) { holds_version_[peer] = holds_version; }
+  bool IsVersionHeld() const { return options_.hold != nullptr && options_.hold->is_held(); }
 
   // DriverOptions::added and has_entered outlive a run: fills in what was recorded last.
   void ReadAddition(DriverOptions* options);
@@ -83,7 +82,6 @@ class KnownPeers {
   std::map<raft::NodeId, uint8_t> machine_versions_;  // of whom this run has heard
   std::map<raft::NodeId, std::string> disks_;         // disk and addition, as in the records
   std::map<raft::NodeId, uint64_t> history_ids_;
-  std::map<raft::NodeId, bool> holds_version_;
   std::optional<raft::Position> recorded_added_;
   bool recorded_entered_ = true;
 };

@@ -45,7 +45,6 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
     gauges_.OnReport(from, gauges, clock_->BootNs());
     const int64_t wall_ms = TakePace(from, report.sync_ns(), report.wall_ms());
     CompareClocks(from, wall_ms, now_ns);
-    CompareOptions(from, {report.shared_options().begin(), report.shared_options().end()});
     if (options_.sentinels != nullptr) {
       engine::SentinelDirectory::Names names;
       for (const auto& asked : report.master_names()) names[asked.name()] = asked.asked_at();
@@ -53,7 +52,7 @@ bool PeerReports::OnFrame(raft::NodeId from, const wire::Frame& frame, int64_t n
       options_.sentinels->SetPort(from, static_cast<uint16_t>(report.sentinel_port()));
     }
     memory_bytes_[from] = report.memory_bytes();
-    if (options_.on_hold) options_.on_hold(from, report.holds_version());
+    if (options_.hold != nullptr) options_.hold->Merge(report.holds());
     if (options_.on_report) {
       options_.on_report(from, wall_ms, report.command_memory_bytes(),
                          report.lasting_command_memory_bytes());
@@ -130,13 +129,10 @@ std::string PeerReports::MakeReport(bool disk_nearly_full) const {
   peer::DiskState report;
   report.set_nearly_full(disk_nearly_full);
   report.set_near_floor(near_floor_);
-  report.set_holds_version(options_.holds_version && options_.holds_version());
+  if (options_.hold != nullptr) report.set_holds(options_.hold->Encode());
   report.set_wall_ms(clock_->WallMs());
   report.set_command_memory_bytes(options_.command_memory_bytes);
   report.set_lasting_command_memory_bytes(lasting_command_memory_bytes_);
-  if (options_.shared_options) {
-    for (const std::string& option : options_.shared_options()) report.add_shared_options(option);
-  }
   if (options_.sentinels != nullptr) {
     report.set_sentinel_port(options_.sentinels->PortOf(options_.self));
     for (const auto& [name, asked_at] : options_.sentinels->names()) {
@@ -168,25 +164,6 @@ void PeerReports::ReportNewNames(const raft::Node& node, bool disk_nearly_full, 
 
 void PeerReports::OnLinkUp(raft::NodeId peer, bool disk_nearly_full) {
   send_(peer, wire::MakeFrame(wire::FrameType::kDiskState, MakeReport(disk_nearly_full)));
-}
-
-// An option that the peer's version does not report is no difference.
-void PeerReports::CompareOptions(raft::NodeId peer, const std::vector<std::string>& theirs) {
-  if (!options_.shared_options) return;
-  std::string names;
-  for (const std::string& own : options_.shared_options()) {
-    const std::string name = own.substr(0, own.find(' '));
-    for (const std::string& other : theirs) {
-      if (other != own && other.starts_with(name + " "))
-        names += (names.empty() ? "" : ", ") + name;
-    }
-  }
-  if (names.empty()) {
-    other_options_.erase(peer);
-  } else if (std::exchange(other_options_[peer], names) != names) {
-    log::warn("node {} differs from this node in {}; use the same values on every node", peer,
-              names);
-  }
 }
 
 void PeerReports::CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_ns) {
@@ -231,8 +208,6 @@ void PeerReports::TellDisk(const raft::Node& node, bool nearly_full, int64_t now
   std::erase_if(other_clocks_, is_gone);
   std::erase_if(behind_since_ns_, [&](const auto& behind) { return is_gone(behind.first); });
   clocks_differ_.store(other_clocks_.size());
-  std::erase_if(other_options_, [&](const auto& other) { return is_gone(other.first); });
-  options_differ_.store(other_options_.size());
   majority_near_floor_ =
       floor_reports_.MajorityNearlyFull(node.membership(), node.id(), near_floor_, now_ns);
   majority_nearly_full_.store(

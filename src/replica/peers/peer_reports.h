@@ -18,6 +18,7 @@
 #include "machine/divergence.h"
 #include "raft/node.h"
 #include "replica/peers/peer_gauges.h"
+#include "replica/peers/version_hold.h"
 #include "replica/peers/wire.h"
 #include "replica/roles/disk_room.h"
 
@@ -25,7 +26,7 @@ namespace metastore::replica {
 
 inline constexpr int64_t kReportIntervalNs = 1'000'000'000;
 // A peer that misses this many reports is taken to be down, and what it said of its speed, its
-// clock, its options and its clients' memory expires.
+// clock and its clients' memory expires.
 inline constexpr int kMaxMissedReports = 8;
 // A new master name is reported early, but at most once in this time.
 inline constexpr int64_t kEarlyReportIntervalNs = 20'000'000;
@@ -39,8 +40,6 @@ inline constexpr int64_t kUndecidedNs = 10'000'000'000;
 
 struct PeerReportsOptions {
   uint64_t command_memory_bytes = 0;
-  // The options that should be the same on every node, each as "name value".
-  std::function<std::vector<std::string>()> shared_options = nullptr;
   std::function<void(raft::NodeId peer, int64_t wall_ms, uint64_t command_memory_bytes,
                      uint64_t lasting_bytes)>
       on_report = nullptr;
@@ -49,8 +48,7 @@ struct PeerReportsOptions {
   raft::NodeId self = raft::kNoNode;
   std::function<uint64_t()> commands_per_s = nullptr;  // of this node's clients
   std::function<void()> on_activity = nullptr;         // a peer has reported some
-  std::function<bool()> holds_version = nullptr;       // this node's hold-version
-  std::function<void(raft::NodeId peer, bool holds_version)> on_hold = nullptr;
+  VersionHold* hold = nullptr;                         // null: nothing is exchanged
 };
 
 class PeerReports {
@@ -109,7 +107,6 @@ class PeerReports {
   raft::Index state_compared_index() const { return state_compared_index_.load(); }
   uint64_t state_differs() const { return state_differs_.load(); }
   uint64_t clocks_differ() const { return clocks_differ_.load(); }
-  uint64_t options_differ() const { return options_differ_.load(); }
   const PeerGauges& gauges() const { return gauges_; }
 
  private:
@@ -118,7 +115,6 @@ class PeerReports {
   int64_t TakePace(raft::NodeId from, int64_t sync_ns, int64_t wall_ms);
   // The end of this node's last pause. Each call counts as a sign that the node runs.
   int64_t RunningSinceNs();
-  void CompareOptions(raft::NodeId peer, const std::vector<std::string>& theirs);
   void CompareClocks(raft::NodeId peer, int64_t wall_ms, int64_t now_ns);
   void TellDisk(const raft::Node& node, bool nearly_full, int64_t now_ns);
   void ForgetWhoLeft(const raft::Membership& now);
@@ -147,8 +143,7 @@ class PeerReports {
   std::set<raft::NodeId> told_differing_;
   raft::Membership membership_;  // in which divergence_ was told who has left
   std::set<raft::NodeId> other_clocks_;
-  std::map<raft::NodeId, std::string> other_options_;  // the names of those that differ
-  std::map<raft::NodeId, int64_t> behind_since_ns_;    // clocks that have looked behind since then
+  std::map<raft::NodeId, int64_t> behind_since_ns_;  // clocks that have looked behind since then
   // What the leader of a term said last, and what this node said last as the leader.
   raft::Term copies_term_ = 0;
   std::vector<raft::Index> told_copies_;
@@ -174,7 +169,6 @@ class PeerReports {
   std::atomic<raft::Index> state_compared_index_{0};
   std::atomic<uint64_t> state_differs_{0};
   std::atomic<uint64_t> clocks_differ_{0};
-  std::atomic<uint64_t> options_differ_{0};
 };
 
 }  // namespace metastore::replica

@@ -31,7 +31,7 @@ struct Greeting {
   bool has_history = false;
   uint64_t history_id = 0;
   raft::Position own_added = {};  // the entry that added the sender, as of membership_index
-  bool holds_version = false;     // it forbids the state-machine version to rise
+  std::string holds = {};         // VersionHold::Encode
 };
 
 inline bool HistoriesDiffer(uint64_t id, uint64_t other_id) {

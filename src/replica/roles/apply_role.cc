@@ -36,9 +36,12 @@ constexpr size_t kLoneCommandBytes = 2 << 10;
 constexpr int64_t kSlowNs = 5'000'000;
 
 // The I/O threads read the users as soon as a change is published, and must find them in memory.
-void LoadUsers(const engine::Engine& engine) {
-  const std::string_view prefix = engine::kUserPrefix;
+void LoadUsers(const engine::Engine& engine, const engine::ChangedUsers& changed) {
+  const std::string prefix(engine::kUserPrefix);
   const std::unique_ptr<engine::View> view = engine.NewView(0);
+  std::string record;
+  for (const auto& name : changed.names) view->Get(engine::Family::kSystem, prefix + name, &record);
+  if (!changed.are_all) return;
   const auto it = view->NewIterator(engine::Family::kSystem, prefix, engine::PrefixEnd(prefix));
   it->Seek(prefix);
   while (it->Valid()) it->Next();
@@ -115,7 +118,7 @@ ApplyRole::ApplyRole(const ApplyRoleOptions& options, engine::Engine* engine, co
                                &read_command_watch_.emplace(reads, RunKind::kCommand));
   }
   state_machine_.set_own_client_settings(options.own_clients);
-  state_machine_.set_master_name(options.master_name, options.master_by_tls);
+  state_machine_.set_master_by_tls(options.master_by_tls);
   applied_.store(state_machine_.applied().index);
   shown_.store(state_machine_.applied().index);
   backlog_.OnShown(shown());
@@ -362,7 +365,8 @@ void ApplyRole::Do(raft::SnapshotMetadata& snapshot) {
   CHECK_EQ(state_machine_.applied().index, snapshot.index);
   TellMembership();
   TellTopology();
-  LoadUsers(*engine_);
+  engine_->txn().events().TouchUsers();
+  LoadUsers(*engine_, engine_->txn().events().touched_users());
   engine_->txn().events().PublishUsers();
   applied_.store(snapshot.index, std::memory_order_release);
   SetShown(snapshot.index);
@@ -446,7 +450,7 @@ void ApplyRole::FinishTurn() {
 // more. Meanwhile it must not let in who was let in before a change that it has told of.
 void ApplyRole::PublishUsers() {
   RetryWhileFull([this] { return engine_->Flush(); }, stopping_);
-  LoadUsers(*engine_);
+  LoadUsers(*engine_, engine_->txn().events().touched_users());
   engine_->txn().events().PublishUsers();
 }
 

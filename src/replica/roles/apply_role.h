@@ -55,7 +55,6 @@ struct ApplyRoleOptions {
   raft::NodeId node = 0;
   uint64_t incarnation = 0;
   std::string snapshot_directory;  // where a complete copy lies when Install is called
-  std::string master_name;
   bool master_by_tls = false;
   OwnClientSettings own_clients;
   CommandFinder find_command = nullptr;

@@ -42,13 +42,12 @@ RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport
                     .seeds = options.seeds,
                     .get_record = std::bind_front(&RaftHost::GetRecord, host),
                     .put_record = std::bind_front(&RaftHost::PutRecord, host),
-                    .holds_version = options.holds_version}),
+                    .hold = options.hold}),
       reports_(clock,
                [transport](raft::NodeId to, const std::string& frame) {
                  transport->Send(to, wire::Channel::kRaft, frame);
                },
                {.command_memory_bytes = options.driver.command_memory_bytes,
-                .shared_options = options.shared_options,
                 .on_report =
                     [this](raft::NodeId peer, int64_t wall_ms, uint64_t bytes, uint64_t lasting) {
                       ReadClock();
@@ -59,8 +58,7 @@ RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport
                 .self = options.driver.raft.id,
                 .commands_per_s = options.commands_per_s,
                 .on_activity = [this] { driver_->OnProgress(); },
-                .holds_version = options.holds_version,
-                .on_hold = std::bind_front(&KnownPeers::OnHold, &known_peers_)}),
+                .hold = options.hold}),
       fitness_(
           {.election_timeout_ns = options.driver.raft.election_ticks * options.driver.tick_ns,
            .placement = options.placement,
@@ -255,7 +253,6 @@ ReplicaInfo RaftRole::Info() const {
   info.state_compared_index = reports_.state_compared_index();
   info.state_differs = reports_.state_differs();
   info.clocks_differ = reports_.clocks_differ();
-  info.options_differ = reports_.options_differ();
   for (PeerInfo& peer : info.peers) {
     const PeerGauges::Reading reading = reports_.gauges().Read(peer.id, clock_->BootNs());
     peer.commands_per_s = reading.commands_per_s;
@@ -411,6 +408,9 @@ void RaftRole::PublishCopies() {
 
 void RaftRole::Publish() {
   last_info_ns_ = now_ns_;
+  if (auto record = options_.hold == nullptr ? std::nullopt : options_.hold->TakeRecord()) {
+    host_->PutRecord(kHoldRecord, std::move(*record));
+  }
   host_->BeforePublish(info_);
   intake_->max_request_bytes =
       reports_.MaxRequestBytes(membership(), driver_->stamper().CommandMemoryBytes(membership()));
@@ -422,7 +422,7 @@ void RaftRole::Publish() {
   info_.PublishFitness(fitness_.placements(), fitness_.state_healths(), fitness_.sick_peers(),
                        fitness_.unserved_ns());
   info_.Publish(*driver_, status, std::move(copies), reports_.behind(), std::move(alarms),
-                known_peers_.IsVersionHeld(membership()), now_ns_);
+                known_peers_.IsVersionHeld(), now_ns_);
 }
 
 }  // namespace metastore::replica

@@ -38,10 +38,9 @@ struct RaftRoleOptions {
   bool require_all_founders = false;
   TopologyOptions topology;
   CommandFinder find_command = nullptr;
-  std::function<std::vector<std::string>()> shared_options;  // see PeerReportsOptions
-  std::function<uint64_t()> commands_per_s = nullptr;        // likewise
-  std::function<Placement()> placement = nullptr;            // see FitnessOptions
-  std::function<bool()> holds_version = [] { return false; };
+  std::function<uint64_t()> commands_per_s = nullptr;  // see PeerReportsOptions
+  std::function<Placement()> placement = nullptr;      // see FitnessOptions
+  VersionHold* hold = nullptr;
   // Whether clients may leave a former leader as soon as its successor is announced.
   std::function<bool()> clients_follow_events = [] { return true; };
 };

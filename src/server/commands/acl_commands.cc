@@ -178,9 +178,8 @@ Status AclUsers(LocalContext& ctx, Args, Writer& reply) {
 
 Status AclList(LocalContext& ctx, Args, Writer& reply) {
   const std::shared_ptr<const Users> users = ctx.server().users();
-  const Limits limits = ctx.server().limits();
   reply.Array(users->all().size());
-  for (const UserRef& user : users->all()) reply.Bulk(users->AsShown(*user, limits).Describe());
+  for (const UserRef& user : users->all()) reply.Bulk(user->Describe());
   return Status::Ok();
 }
 
@@ -196,7 +195,7 @@ Status AclGetUser(LocalContext& ctx, Args args, Writer& reply) {
     reply.Null();
     return Status::Ok();
   }
-  const User user = ctx.server().users()->AsShown(*found, ctx.server().limits());
+  const User& user = *found;
   reply.Map(6);
   reply.Bulk("flags");
   const std::vector<std::string_view> flags = user.Flags();
@@ -316,7 +315,7 @@ Status AclLoad(LocalContext& ctx, Args, Writer&) {
     return replica::WithActualCause(resp::kUsersUnknown, ctx.replica()).ToStatus();
   }
   const auto load = [server = &ctx.server(), path] {
-    return server->declared_users->Load(path, *ShownView(server));
+    return server->declared_users->Load(path, server->settings()->requirepass, *ShownView(server));
   };
   return AfterDiskWork(ctx, load, SubmitLoad);
 }

@@ -37,7 +37,7 @@ Status Authenticate(LocalContext& ctx, std::string_view command, std::string_vie
   Server& server = ctx.server();
   UserRef user = std::exchange(ctx.session().login.verified, nullptr);
   if (user == nullptr || ctx.in_transaction()) {
-    user = server.users()->Authenticate(server.limits(), name, password);
+    user = server.users()->Authenticate(name, password);
   }
   const bool may_look_up =
       name == commands::kDefaultUser && LogInForLookups(server, &ctx.session(), password);
@@ -111,7 +111,7 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   if (credentials != nullptr) {
     RETURN_IF_ERROR(Authenticate(ctx, args[0], credentials[0], credentials[1]));
   }
-  if (!session.login.authenticated && !ctx.server().users()->AreOpen(ctx.server().limits()) &&
+  if (!session.login.authenticated && !ctx.server().users()->AreOpen() &&
       !MayLookUp(ctx.server(), session)) {
     if (ctx.server().LacksUsers()) return kLacksUsers.ToStatus();
     return Error(
@@ -123,7 +123,6 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   session.protocol = static_cast<int>(protocol);
   reply.set_protocol(session.protocol);
 
-  const Limits limits = ctx.server().limits();
   const AnnouncedRole role =
       AnnouncedRoleOf(ctx.replica().Info(), ctx.server(), session.identity.port);
   const std::string zone = ctx.server().config().settings()->availability_zone;
@@ -132,7 +131,7 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   WriteField("version", AnnouncedRedisVersion(ctx.server()), reply);
   WriteField("proto", session.protocol, reply);
   WriteField("id", static_cast<int64_t>(session.id()), reply);
-  WriteField("mode", AnnouncedMode(limits, session.identity.port), reply);
+  WriteField("mode", AnnouncedMode(*ctx.server().settings(), session.identity.port), reply);
   if (role != AnnouncedRole::kSentinel) {
     WriteField("role", role == AnnouncedRole::kMaster ? "master" : "replica", reply);
   }
@@ -148,8 +147,7 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
 
 Status Auth(LocalContext& ctx, Args args, Writer& reply) {
   if (args.size() > 3) return Syntax();
-  if (args.size() == 2 && ctx.server().limits().requirepass.empty() &&
-      ctx.server().users()->Default()->no_password() &&
+  if (args.size() == 2 && ctx.server().users()->Default()->no_password() &&
       !LogInForLookups(ctx.server(), &ctx.session(), args[1])) {
     return Error(
         "ERR AUTH <password> called without any password configured for the default user. Are you "
@@ -193,7 +191,7 @@ Status Reset(LocalContext& ctx, Args, Writer& reply) {
 Status Select(LocalContext& ctx, Args args, Writer& reply) {
   const Result<int> db = commands::ParseInt(args[1]);
   if (!db.ok()) return db.status();
-  if (*db != 0 && ctx.server().limits().cluster_enabled) {
+  if (*db != 0 && ctx.server().settings()->cluster_enabled) {
     return Error("ERR SELECT is not allowed in cluster mode");
   }
   if (*db < 0 || *db >= engine::kDatabases) return Error("ERR DB index is out of range");
@@ -633,15 +631,12 @@ bool WouldRefuseLogin(Server& server, Session* session, const Handler& handler, 
   }
   if (login.empty()) {
     return !session->login.authenticated && !MayLookUp(server, *session) &&
-           !server.users()->AreOpen(server.limits());
+           !server.users()->AreOpen();
   }
   const std::string_view name = login.size() == 2 ? login[0] : kDefaultUser;
-  const Limits limits = server.limits();
-  const UserRef& user = session->login.verified =
-      server.users()->Authenticate(limits, name, login.back());
+  const UserRef& user = session->login.verified = server.users()->Authenticate(name, login.back());
   // AUTH without a name is an error while `default` has no password.
-  if (user != nullptr && (login.size() == 2 || !user->no_password() || !limits.requirepass.empty()))
-    return false;
+  if (user != nullptr && (login.size() == 2 || !user->no_password())) return false;
   return name != kDefaultUser || !LogInForLookups(server, session, login.back());
 }
 

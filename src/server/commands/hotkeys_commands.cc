@@ -75,7 +75,7 @@ Status Start(LocalContext& ctx, Args args, Writer& reply) {
   HotKeysOptions options;
   args = args.subspan(2);
   RETURN_IF_ERROR(TakeMetrics(&args, &options));
-  const bool cluster_enabled = ctx.server().limits().cluster_enabled;
+  const bool cluster_enabled = ctx.server().settings()->cluster_enabled;
   while (!args.empty()) RETURN_IF_ERROR(TakeOption(&args, cluster_enabled, &options));
   if (!ctx.server().key_profile().StartHotKeys(options))
     return Custom("ERR hotkey tracking session already in progress");

@@ -154,7 +154,7 @@ Status Doctor(LocalContext& ctx, Args, Writer& reply) {
             std::string(kAdvice[i]) + "\n";
   }
   if (text.empty()) {
-    const int64_t threshold_ms = ctx.server().limits().latency_threshold_ms;
+    const int64_t threshold_ms = ctx.server().settings()->latency_threshold_ms;
     text = threshold_ms == 0
                ? "Latency events are not recorded. CONFIG SET latency-monitor-threshold "
                  "<milliseconds> has those kept that take as long.\n"

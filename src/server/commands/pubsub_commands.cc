@@ -84,7 +84,7 @@ Status Unsubscribe(LocalContext& ctx, Args args, Writer& reply) {
 
 // Null in cluster mode, where clients ask every node and add up the answers.
 const replica::PresenceStatus* OtherNodes(LocalContext& ctx) {
-  return ctx.server().limits().cluster_enabled ? nullptr : ctx.replica().presence();
+  return ctx.server().settings()->cluster_enabled ? nullptr : ctx.replica().presence();
 }
 
 std::set<std::string> SubscribedNames(LocalContext& ctx, ChannelKind kind,
@@ -170,12 +170,14 @@ constexpr CommandSpec kTable[] = {
         "Subscribes to the given channels.")
         .With(Trait::kNamesChannels, Trait::kLookup),
     Row("unsubscribe [channel...]", -1, Unsubscribe<ChannelKind::kPlain>, "2.0.0",
-        "Unsubscribes from the given channels, or from all.").With(Trait::kLookup),
+        "Unsubscribes from the given channels, or from all.")
+        .With(Trait::kLookup),
     Row("psubscribe pattern...", -2, Subscribe<ChannelKind::kPattern>, "2.0.0",
         "Subscribes to all channels that match the given glob patterns.")
         .With(Trait::kNamesPatterns, Trait::kLookup),
     Row("punsubscribe [pattern...]", -1, Unsubscribe<ChannelKind::kPattern>, "2.0.0",
-        "Unsubscribes from the given patterns, or from all.").With(Trait::kLookup),
+        "Unsubscribes from the given patterns, or from all.")
+        .With(Trait::kLookup),
     ShardRow("ssubscribe shardchannel...", -2, Subscribe<ChannelKind::kShard>, "7.0.0",
              "Subscribes to the given shard channels.")
         .With(Trait::kNamesChannels),

@@ -25,20 +25,15 @@
 #include "commands/script_locals.h"
 #include "config/config.h"
 #include "config/memory_total.h"
-#include "machine/shards/published.h"
-#include "replica/catch_up.h"
 #include "server/commands/admin_commands.h"
-#include "server/commands/cluster_options.h"
+#include "server/commands/config_commands.h"
 #include "server/commands/state_reply.h"
-#include "server/commands/tls_options.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
-#include "server/dispatch/shard_forwarding.h"
 #include "server/node/announced_modules.h"
 #include "server/node/announced_role.h"
 #include "server/node/disk_readers.h"
-#include "server/node/peer_secrets.h"
 #include "server/node/topology.h"
 #include "server/report/data_estimates.h"
 #include "server/report/info.h"
@@ -63,117 +58,6 @@ Status Syntax() { return Status(Code::kSyntax); }
 Status Error(std::string_view line) { return errors::Custom(line); }
 
 // --- CONFIG --------------------------------------------------------------------------------------
-
-// A mistyped size must not get a running node killed. Shrinking is always allowed.
-Status CheckCacheSizes(const Settings& before, const Settings& now) {
-  const uint64_t memory = NodeMemory(now);
-  if (now.command_memory_bytes > before.command_memory_bytes &&
-      static_cast<uint64_t>(now.command_memory_bytes) > memory) {
-    return SetError("command-memory",
-                    "it would exceed the " + std::to_string(memory) +
-                        " bytes that this process may use; give the node more memory");
-  }
-  const char* grown = nullptr;
-  uint64_t total = 0;
-  for (const auto& [name, cache] : {std::pair("block-cache", &Settings::block_cache_bytes),
-                                    std::pair("record-cache", &Settings::record_cache_bytes),
-                                    std::pair("page-cache", &Settings::page_cache_bytes)}) {
-    if (IsAuto(now, cache)) continue;
-    if (now.*cache > before.*cache || IsAuto(before, cache)) grown = name;
-    total += std::min<uint64_t>(now.*cache, UINT64_MAX / 3);
-  }
-  if (grown == nullptr || total <= memory) return Status::Ok();
-  return SetError(grown, "the three caches together would exceed the " + std::to_string(memory) +
-                             " bytes that this process may use; choose a smaller size");
-}
-
-replica::OptionChanges ReplicaChanges(const Settings& before, const Settings& now,
-                                      const Limits& limits) {
-  replica::OptionChanges changes;
-  if (before.active_expire != now.active_expire) changes.active_expire = now.active_expire;
-  changes.own_clients = replica::OwnClientSettings{.encoding_limits = limits.encoding,
-                                                   .slow_ns = limits.slow_ns,
-                                                   .large_reply_bytes = limits.large_reply_bytes};
-  changes.script_limits = limits.script;
-  const bool is_resized = NodeMemory(now) != NodeMemoryBytes();
-  if (is_resized) changes.log_cache_bytes = static_cast<size_t>(now.log_cache_bytes);
-  if (is_resized || before.command_memory_bytes != now.command_memory_bytes) {
-    changes.command_memory_bytes = OfferedCommandBytes(now);
-  }
-  if (is_resized || now.block_cache_bytes != before.block_cache_bytes ||
-      now.record_cache_bytes != before.record_cache_bytes ||
-      now.page_cache_bytes != before.page_cache_bytes) {
-    changes.caches = CacheSizesOf(now);
-    changes.prefetch_cache_bytes = ExpectedBlockBytes(now);
-  }
-  if (before.snapshot_bytes_per_s != now.snapshot_bytes_per_s) {
-    changes.snapshot_bytes_per_second = static_cast<uint64_t>(now.snapshot_bytes_per_s);
-  }
-  return changes;
-}
-
-Status SetChecked(LocalContext& ctx, Args args, const engine::SettingValues& shared,
-                  Writer& reply) {
-  std::vector<std::pair<std::string_view, std::string_view>> pairs;
-  for (size_t i = 2; i < args.size(); i += 2) pairs.emplace_back(args[i], args[i + 1]);
-  Server& server = ctx.server();
-  engine::SettingValues propagated;
-  auto publish = [&server, &propagated, args](const Settings& before, const Settings& now) {
-    RETURN_IF_ERROR(CheckCacheSizes(before, now));
-    PutOptionsInForce(server, before, now);
-    propagated = PropagatedChanges(args, now);
-    return Status::Ok();
-  };
-  RETURN_IF_ERROR(ctx.config().Set(pairs, publish));
-  SubmitClusterChanges(ctx, shared, propagated, reply);
-  return Status::Ok();
-}
-
-Status SetTlsFirst(LocalContext& ctx, Args args, const engine::SettingValues& shared,
-                   Writer& reply) {
-  return WithTlsOptions(ctx, args, shared, CheckCacheSizes, SetChecked, reply);
-}
-
-bool AddsRevokedSecret(LocalContext& ctx, std::string_view secrets) {
-  const commands::Revocations revoked(*ctx.NewView());
-  const auto now = ctx.config().settings();
-  return std::ranges::any_of(SplitAtAny(secrets, " ,"), [&](const std::string& secret) {
-    return IsRevokedSecret(revoked, secret) &&
-           std::ranges::count(now->cluster_secrets, secret) == 0;
-  });
-}
-
-Status ConfigSet(LocalContext& ctx, Args args, Writer& reply) {
-  if (args.size() % 2 != 0) return Syntax();
-  for (size_t i = 2; i < args.size(); i += 2) {
-    if (EqualsIgnoreCase(args[i], "cluster-enabled") && !EqualsIgnoreCase(args[i + 1], "yes") &&
-        shards::PublishedOf(ctx.replica().interest()).states() != nullptr) {
-      return Error("ERR cluster-strict needs cluster-enabled; turn cluster-strict off first");
-    }
-    if (EqualsIgnoreCase(args[i], "cluster-strict") && EqualsIgnoreCase(args[i + 1], "no") &&
-        ctx.server().limits().needs_shard_map &&
-        shards::PublishedOf(ctx.replica().interest()).map()) {
-      return Error(
-          "ERR cluster-strict cannot be turned off with cluster-slots assigned; set cluster-slots "
-          "even on every node first");
-    }
-    if (EqualsIgnoreCase(args[i], "cluster-secret") && AddsRevokedSecret(ctx, args[i + 1])) {
-      return Error("ERR the cluster has revoked this secret; choose another one");
-    }
-    if (!EqualsIgnoreCase(args[i], "requirepass")) continue;
-    if (ctx.server().users()->RefusesRequirepass(args[i + 1])) {
-      return Error("ERR the cluster has revoked this password; choose another one");
-    }
-    // Whoever reaches a node that does not know its users yet could let himself in for good.
-    if (ctx.server().knows_users) continue;
-    return replica::WithActualCause(resp::kUsersUnknown, ctx.replica()).ToStatus();
-  }
-  ShardForwarding* const shards = ShardForwarding::Of(ctx.server());
-  if (shards != nullptr && shards->SetsOptionOfAllShards(args)) {
-    return shards->SetOnAllShards(ctx, args, CheckCacheSizes, SetTlsFirst);
-  }
-  return WithClusterChanges(ctx, args, SetTlsFirst, reply);
-}
 
 Status ConfigResetStat(LocalContext& ctx, Args, Writer& reply) {
   ctx.server().ResetStats();
@@ -286,7 +170,7 @@ Status Shutdown(LocalContext& ctx, Args args, Writer&) {
   if ((save && no_save) || (abort && args.size() > 2)) return Syntax();
   if (abort) return Error("ERR No shutdown in progress.");
   const replica::ReplicaInfo info = ctx.replica().Info();
-  const bool standalone = info.peers.empty() && !ctx.server().limits().cluster_enabled;
+  const bool standalone = info.peers.empty() && !ctx.server().settings()->cluster_enabled;
   if (safe && !force && !standalone && !QuorumSurvives(info)) {
     log::warn(
         "SHUTDOWN SAFE refused: no majority would remain; start the other voters or add FORCE");
@@ -566,7 +450,7 @@ constexpr CommandSpec kConfigSubcommands[] = {
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
     LocalSpec("set data(parameter value)...", -4, kAdminFlags, 0, ConfigSet, kGroup, "2.0.0",
               "O(N) in the options given.",
-              "Changes options on this node or, for cluster-wide and propagated ones, on all.")
+              "Changes options of this node, or of the cluster on all nodes.")
         .With(Trait::kSetsOptions, Trait::kAudited)
         .Redacts(IsSecretOption)
         .Tips("request_policy:all_nodes response_policy:all_succeeded"),
@@ -650,16 +534,6 @@ constexpr CommandSpec kTable[] = {
 };
 
 }  // namespace
-
-void PutOptionsInForce(Server& server, const Settings& before, const Settings& now) {
-  server.disk_readers().dry_runner().SetCacheBytes(ExpectedBlockBytes(now));
-  const Limits limits = LimitsOf(now);
-  const replica::OptionChanges changes = ReplicaChanges(before, now, limits);
-  if (changes.command_memory_bytes) SetCommandMemory(now);
-  server.SetLimits(limits);
-  if (before.log_level != now.log_level) CHECK_OK(log::SetLevel(now.log_level));
-  server.replica().ChangeOptions(changes);
-}
 
 std::span<const CommandSpec> ServerCommands() { return kTable; }
 

@@ -1,18 +1,18 @@
-// The part of CONFIG SET that reads the certificate and key files.
+// Changes of the TLS options and files. Both functions wait for the disk.
 #pragma once
 
-#include "config/settings.h"
-#include "server/commands/cluster_options.h"
+#include <vector>
+
+#include "config/config.h"
+#include "server/node/server.h"
 
 namespace metastore::server {
 
-// Has a disk reader put the command's tls- options in force, and then calls `set` with the other
-// options. Nothing changes unless all values are valid, `check` accepts them and the files load.
-// The files are read even if no value changes, because they may have been replaced.
-Status WithTlsOptions(LocalContext& ctx, commands::Args args, const engine::SettingValues& changes,
-                      CheckOptions check, SetOptions set, resp::Writer& reply);
+// Loads the files as all pairs of a CONFIG SET would have them, and then sets the pairs in `own`.
+Status SetTlsOptions(Server* server, const std::vector<Config::Pair>& all,
+                     const std::vector<Config::Pair>& own);
 
-// Reads the files that the options name now. Any thread that may wait for the disk.
+// Loads the files again under the present options.
 Status ReloadTlsFiles(Server* server);
 
 }  // namespace metastore::server

@@ -106,7 +106,7 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
     // It says why.
   } else if (spec.Has(commands::Trait::kDebugs) && !MayDebug(*server_, *session)) {
     *refusal = errors::Custom(kDebugDisabledError);
-  } else if ((spec.flags & commands::kNeedsCluster) != 0 && !limits_->cluster_enabled) {
+  } else if ((spec.flags & commands::kNeedsCluster) != 0 && !settings_->cluster_enabled) {
     *refusal = errors::Custom("ERR This instance has cluster support disabled");
   } else if (session->identity.by_sentinel_port() &&
              !(*refusal = CheckOnSentinelPort(*command)).ok()) {

@@ -6,7 +6,7 @@
 
 #include "base/status.h"
 #include "commands/core/command_table.h"
-#include "config/limits.h"
+#include "config/settings.h"
 #include "server/dispatch/permissions.h"
 #include "server/dispatch/version_gate.h"
 #include "server/node/server.h"
@@ -21,10 +21,10 @@ bool IsHttpLine(commands::Args args);
 class Admission {
  public:
   // The pointers outlive the object.
-  Admission(Server* server, const Limits* limits, Permissions* permissions, VersionGate* versions,
-            LoopStats* stats)
+  Admission(Server* server, const Settings* settings, Permissions* permissions,
+            VersionGate* versions, LoopStats* stats)
       : server_(server),
-        limits_(limits),
+        settings_(settings),
         permissions_(permissions),
         versions_(versions),
         stats_(stats) {}
@@ -38,7 +38,7 @@ class Admission {
   Status AdmitInner(Session* session, const Command& prefix, commands::Args args) const;
 
   Server* const server_;
-  const Limits* const limits_;
+  const Settings* const settings_;
   Permissions* const permissions_;
   VersionGate* const versions_;
   LoopStats* const stats_;

@@ -27,24 +27,24 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
       presence_(server, lane, &turn_, &sessions_, &batches_, &pubsub_),
       pushes_(server, &batches_, &sessions_),
       pubsub_(
-          &server->subscriptions(), &server->replica().interest(), &limits_,
+          &server->subscriptions(), &server->replica().interest(), &settings_,
           [this](Session* session) { sessions_.MarkDirty(session); },
           [this](Session* session, const engine::Origin& origin,
                  const std::shared_ptr<const std::string>& bytes) {
             pushes_.PushMessage(session, origin, bytes);
           }),
-      tracking_(&pushes_, server, &server->replica().interest(), &limits_),
+      tracking_(&pushes_, server, &server->replica().interest(), &settings_),
       permissions_(server, lane, &sessions_, &batches_, &pubsub_,
                    [this] { return reads_.RequestPermission(); }),
       versions_(&server->replica(), lane, &server->clock()),
-      admission_(server, &limits_, &permissions_, &versions_, stats),
-      executor_(server, &limits_, stats, &transactions_, &pubsub_, &tracking_, &pushes_, &batches_,
-                &sessions_),
-      router_(server, &limits_, &turn_, &batches_, &pubsub_,
+      admission_(server, &settings_, &permissions_, &versions_, stats),
+      executor_(server, &settings_, stats, &transactions_, &pubsub_, &tracking_, &pushes_,
+                &batches_, &sessions_),
+      router_(server, &settings_, &turn_, &batches_, &pubsub_,
               [this] { return reads_.RequestPermission(); }),
       waits_(server, &turn_, &sessions_, &executor_, &batches_, &presence_,
              [this] { return reads_.RequestPermission(); }),
-      reads_(server, lane, &limits_, &turn_, &sessions_, &waits_, &executor_, &batches_,
+      reads_(server, lane, &settings_, &turn_, &sessions_, &waits_, &executor_, &batches_,
              &router_.slots()),
       batch_replies_(&server->replica(), &sessions_, &batches_, &presence_, &waits_, &executor_,
                      &reads_, &router_) {
@@ -66,7 +66,7 @@ Dispatcher::~Dispatcher() = default;
 
 void Dispatcher::BeginTurn() {
   if (!turn_.Begin()) return;
-  TakeLimits();
+  TakeSettings();
   router_.Refresh();
   late_writes_.BeginTurn();
 }
@@ -79,20 +79,21 @@ void Dispatcher::OnAbsence(uint64_t absences) {
   batches_.set_absences(absences);
 }
 
-void Dispatcher::TakeLimits() {
-  const uint64_t version = server_->limits_version();
-  if (version == limits_version_) return;
-  limits_version_ = version;
-  limits_ = server_->limits();
+void Dispatcher::TakeSettings() {
+  const uint64_t version = server_->settings_version();
+  if (version == settings_version_) return;
+  settings_version_ = version;
+  settings_ = *server_->settings();
   const size_t loops = static_cast<size_t>(std::max(1, server_->loops()));
-  guaranteed_bytes_ = limits_.max_inflight_bytes / 4 / loops;
-  executor_.TakeLimits();
-  reads_.streams().SetLimits(limits_);
+  guaranteed_bytes_ = settings_.max_inflight_bytes / 4 / loops;
+  executor_.TakeSettings();
+  reads_.streams().SetLimits(settings_);
 }
 
 bool Dispatcher::IsOverLimit(SharedTotal* bytes, uint64_t own) const {
   bytes->Set(own);
-  return own > guaranteed_bytes_ && bytes->total() >= limits_.max_inflight_bytes;
+  return own > guaranteed_bytes_ &&
+         std::cmp_greater_equal(bytes->total(), settings_.max_inflight_bytes);
 }
 
 bool Dispatcher::IsWindowFull() {
@@ -111,7 +112,7 @@ void Dispatcher::EndOfTurn() {
     for (const Waiter* waiter : waits_.TakeReady()) Try(*waiter);
   }
   batches_.EndOfTurn();
-  TakeLimits();  // a CONFIG SET of this turn is in front of its reads
+  TakeSettings();  // a CONFIG SET of this turn is in front of its reads
   const size_t commands_in_log = batches_.commands();
   reads_.EndOfTurn();
   if (batches_.commands() > commands_in_log) batches_.EndOfTurn();  // trials have failed
@@ -132,8 +133,7 @@ void Dispatcher::EndOfTurn() {
 void Dispatcher::StoreDeclaredSettings() {
   DeclaredSettings* settings = server_->declared_settings;
   if (settings == nullptr || settings->stored() || settings_loader_.running()) return;
-  const int64_t now_ns = server_->clock().BootNs();
-  if (settings_loader_.Try([&] { settings->Store(&server_->replica(), now_ns); })) return;
+  if (settings_loader_.Try([&] { settings->Store(); })) return;
   settings_loader_.Load(disk_threads(), &DeclaredSettings::Load);
 }
 
@@ -149,7 +149,7 @@ void Dispatcher::Handle(replica::BatchReply&& reply) {
 
 void Dispatcher::Handle(replica::ReadPermission permission) {
   BeginTurn();
-  TakeLimits();
+  TakeSettings();
   if (versions_.Handle(permission)) return;
   permissions_.Handle(permission);
   router_.Handle(permission);

@@ -162,7 +162,7 @@ class Dispatcher {
   size_t streams() const { return reads_.streams().size(); }
   uint64_t inflight_bytes() const { return batches_.counted_bytes() + reads_.counted_bytes(); }
   uint64_t tracking_bytes() const { return tracking_.bytes(); }
-  const Limits& limits() const { return limits_; }
+  const Settings& settings() const { return settings_; }
   Server& server() { return *server_; }
   LoopStats& stats() { return *stats_; }
   // The wall clock, read once a turn.
@@ -176,7 +176,7 @@ class Dispatcher {
   // Whether the cause of Pipeline::waits_for still holds.
   bool MustWait(Session* session);
   void BeginTurn();
-  void TakeLimits();
+  void TakeSettings();
   void StoreDeclaredSettings();
   // Sets this loop's part of a sum, and compares the sum with max-inflight-bytes.
   bool IsOverLimit(SharedTotal* bytes, uint64_t own) const;
@@ -276,8 +276,8 @@ class Dispatcher {
   Server* const server_;
   LoopStats* const stats_;
 
-  Limits limits_;
-  uint64_t limits_version_ = 0;
+  Settings settings_;
+  uint64_t settings_version_ = 0;
   // What this loop may have in flight whatever the others have, so that none is starved.
   uint64_t guaranteed_bytes_ = 0;
   int64_t window_poll_ns_ = 0;  // nothing wakes the loop when the window grows

@@ -56,11 +56,11 @@ struct Executor::Unfinished {
   Done done;
 };
 
-Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
+Executor::Executor(Server* server, const Settings* settings, LoopStats* stats,
                    OpenTransactions* transactions, PubSub* pubsub, Tracking* tracking,
                    Pushes* pushes, Batches* batches, LoopSessions* sessions)
     : server_(server),
-      limits_(limits),
+      settings_(settings),
       stats_(stats),
       transactions_(transactions),
       pubsub_(pubsub),
@@ -73,7 +73,7 @@ Executor::Executor(Server* server, const Limits* limits, LoopStats* stats,
         return command == nullptr ? nullptr : command->spec;
       }),
       scripting_(find_command_),
-      jobs_(server, limits, &scripting_, find_command_),
+      jobs_(server, settings, &scripting_, find_command_),
       slice_(&server->clock()),
       uses_(server->replica().space_limit().uses()) {
   if (server->replica().scripts() != nullptr) scripting_.set_read_watcher(&slice_);
@@ -279,7 +279,7 @@ bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, Args 
   context.set_scripting(&scripting_);
   resp::Writer writer(reply, trial.protocol);
   bool idle = false;
-  scripting_.set_limits(limits_->script.Within(TrialTxn::kMemoryBytes));
+  scripting_.set_limits(settings_->script.Within(TrialTxn::kMemoryBytes));
   const bool cold = !FromMemory([&] {
     // As in apply, a script has the rights that the state gives to its user.
     std::optional<commands::User> user;
@@ -291,7 +291,7 @@ bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, Args 
     }
     idle = txn.Try(spec, context, args, writer);
   });
-  TakeLimits();
+  TakeSettings();
   ReadResults trace;
   TakeTrace(view, &trace);
   // An error may come from a limit that only trials have.
@@ -308,7 +308,7 @@ bool Executor::RunHandler(const engine::View& view, const QueuedRead& read, Args
                           std::string* out) {
   const commands::CommandSpec& spec = *read.command->spec;
   commands::ReadContext context = SetupFor(*read.session).On(view, read.db, read.seed);
-  ReadForEffects(context, spec, args, *limits_);
+  ReadForEffects(context, spec, args, *settings_);
   return commands::RunIfShort(spec, context, args, read.protocol, kShortReplyBytes, out)
       .has_value();
 }
@@ -337,7 +337,7 @@ ReadResults Executor::RunQueuedReads(const engine::View& view, const QueuedRead&
     const types::UseRecorder::Scope uses(&uses_, CountsAsUse(*exec.session, *queued.command->spec));
     commands::ReadContext context = SetupFor(*exec.session).On(view, queued.db, seeds.Next());
     const int64_t start_ns = server_->clock().BootNs();
-    ReadForEffects(context, *queued.command->spec, queued.args, *limits_);
+    ReadForEffects(context, *queued.command->spec, queued.args, *settings_);
     results.over_budget =
         !charged.GrowTo(replies.size()) ||
         commands::IsOverBudget(commands::RunWhole(*queued.command->spec, context, queued.args,

@@ -12,7 +12,7 @@
 #include "commands/core/bounded_read.h"
 #include "commands/core/command_table.h"
 #include "commands/scripting.h"
-#include "config/limits.h"
+#include "config/settings.h"
 #include "engine/core/events.h"
 #include "engine/core/view.h"
 #include "server/dispatch/batches.h"
@@ -35,13 +35,13 @@ class ReplyStream;
 class Executor {
  public:
   // The pointers outlive the object.
-  Executor(Server* server, const Limits* limits, LoopStats* stats, OpenTransactions* transactions,
-           PubSub* pubsub, Tracking* tracking, Pushes* pushes, Batches* batches,
-           LoopSessions* sessions);
+  Executor(Server* server, const Settings* settings, LoopStats* stats,
+           OpenTransactions* transactions, PubSub* pubsub, Tracking* tracking, Pushes* pushes,
+           Batches* batches, LoopSessions* sessions);
 
-  const types::EncodingLimits& encoding_limits() const { return limits_->encoding; }
+  const types::EncodingLimits& encoding_limits() const { return settings_->encoding; }
   // The limits have changed.
-  void TakeLimits() { scripting_.set_limits(limits_->script); }
+  void TakeSettings() { scripting_.set_limits(settings_->script); }
 
   LocalContext NewContext(Session* session) {
     return LocalContext(*server_, *session, {pubsub_, tracking_});
@@ -86,7 +86,7 @@ class Executor {
   // Of keys that the read has not found, where clients of this node want to know of them. They are
   // told when all reads of the View have run.
   void NotifyMisses(const engine::View& view, int db, const Command& command, commands::Args args) {
-    if (NotifiesMisses(*limits_) && !misses_are_told_) AddMisses(view, db, command, args);
+    if (NotifiesMisses(*settings_) && !misses_are_told_) AddMisses(view, db, command, args);
   }
   void TellMisses();
   // For a command of a batch. `end` is null unless the batch was applied.
@@ -132,7 +132,7 @@ class Executor {
   bool RunHandler(const engine::View& view, const QueuedRead& read, commands::Args args,
                   std::string* out);
   commands::ReadSetup SetupFor(const Session& session) {
-    return {&limits_->encoding, &scripting_, session.login.restricted_user()};
+    return {&settings_->encoding, &scripting_, session.login.restricted_user()};
   }
   // After a run on this thread: starts a job if the run was `cold` or its script too slow.
   bool MoveToJob(const QueuedRead& read, commands::Args args, bool cold);
@@ -147,7 +147,7 @@ class Executor {
   void AddMisses(const engine::View& view, int db, const Command& command, commands::Args args);
 
   Server* const server_;
-  const Limits* const limits_;
+  const Settings* const settings_;
   LoopStats* const stats_;
   OpenTransactions* const transactions_;
   PubSub* const pubsub_;

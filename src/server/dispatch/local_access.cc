@@ -17,7 +17,7 @@ bool IsLocal(const Session& session) {
 }
 
 bool RefusesRemoteClients(Server& server) {
-  return server.config().settings()->protected_mode && server.users()->AreOpen(server.limits());
+  return server.config().settings()->protected_mode && server.users()->AreOpen();
 }
 
 bool AdmitsShards(Server& server) {

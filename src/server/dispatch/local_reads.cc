@@ -13,7 +13,7 @@ namespace {
 
 void DescribeConsistency(LocalContext& ctx, resp::Writer& reply) {
   const MaxStaleness accepted =
-      ctx.session().max_staleness.value_or(ctx.server().limits().max_staleness);
+      ctx.session().max_staleness.value_or(ctx.server().settings()->max_staleness);
   const auto write_ms = [&reply](std::string_view name, std::optional<int64_t> ms) {
     reply.Bulk(name);
     if (ms) {

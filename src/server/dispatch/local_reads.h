@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "commands/core/command_spec.h"
-#include "config/limits.h"
+#include "config/settings.h"
 #include "config/staleness.h"
 #include "engine/core/view.h"
 #include "resp/refusal.h"
@@ -24,8 +24,8 @@ inline constexpr resp::Refusal kTooStale = {resp::Cause::kClusterDown,
 
 // The staleness that the session accepts for this read, or for the reads of this EXEC.
 inline MaxStaleness AcceptedStaleness(const Session& session, const commands::CommandSpec& spec,
-                                      const Limits& limits) {
-  const MaxStaleness accepted = session.max_staleness.value_or(limits.max_staleness);
+                                      const Settings& settings) {
+  const MaxStaleness accepted = session.max_staleness.value_or(settings.max_staleness);
   if (accepted == kLinearizable || session.kind() == SessionKind::kHttp) return accepted;
   // What is read under WATCH decides a write.
   const bool watches = (spec.flags & commands::kWatches) != 0 ||

@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/parse.h"
 #include "commands/blocking.h"
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
@@ -18,7 +17,6 @@
 #include "server/dispatch/sentinel_port.h"
 #include "server/node/declared_users.h"
 #include "server/options/declared_settings.h"
-#include "server/options/propagated_settings.h"
 #include "server/session/open_transactions.h"
 
 namespace metastore::server {
@@ -54,16 +52,7 @@ bool ReadsStoredState(Server& server, const Session& session, const Command& com
   const commands::Handler& handler = command.spec->handler;
   if (handler.read == nullptr || handler.write != nullptr) return false;
   if (handler.is_read != nullptr && !handler.is_read(args)) return false;
-  return MayUseStoredUsers(server, AcceptedStaleness(session, *command.spec, server.limits()));
-}
-
-// A user who was created on another node must be able to log in here, and only a client whose
-// permissions are known may change the password or the options of the other nodes.
-bool NeedsUsers(const Command& command, Args args) {
-  for (size_t i = 2; command.spec->Has(commands::Trait::kSetsOptions) && i < args.size(); i += 2) {
-    if (EqualsIgnoreCase(args[i], "requirepass")) return true;
-  }
-  return command.spec->Has(commands::Trait::kNeedsUsers) || SetsPropagatedOption(command, args);
+  return MayUseStoredUsers(server, AcceptedStaleness(session, *command.spec, *server.settings()));
 }
 
 // HTTP builds conditions and health checks from these commands. The clients of those routes need
@@ -119,12 +108,12 @@ void LogOut(Server* server, Session* session) {
   session->login.came_early = !server->knows_users;
   session->login.logged_in_early = false;
   session->login.may_look_up = false;
-  session->login.authenticated = server->users()->AreOpen(server->limits());
+  session->login.authenticated = server->users()->AreOpen();
 }
 
 bool MayNeedNoLogin(Server& server, const Session& session) {
-  return session.login.came_early && server.limits().requirepass.empty() &&
-         (server.LacksUsers() || server.users()->AreOpen(server.limits()));
+  return session.login.came_early && !server.users()->HasDefaultPassword() &&
+         (server.LacksUsers() || server.users()->AreOpen());
 }
 
 bool MayRun(const commands::User& user, const Command& command, Args args) {
@@ -164,7 +153,6 @@ bool Permissions::KnowsUsers() {
   }
   if (server_->knows_users.load(std::memory_order_acquire)) {
     if (!std::exchange(has_looked_again_, true)) CloseWhoCameEarly();
-    if (server_->propagated_settings != nullptr) server_->propagated_settings->Poll();
     return true;
   }
   has_looked_again_ = false;
@@ -214,16 +202,13 @@ void Permissions::Handle(const replica::ReadPermission& permission) {
 // Held writes go first, so that they cannot overwrite what this node acknowledges from now on. They
 // were admitted as the default user of a new cluster, which a late founder may find restricted.
 void Permissions::OnUsersKnown() {
-  DeclaredUsers* declared = server_->declared_users;
-  if (declared != nullptr && !declared->Store(&server_->replica(), server_->clock().BootNs()))
-    return;
-  DeclaredSettings* settings = server_->declared_settings;
-  if (settings != nullptr && !settings->Store(&server_->replica(), server_->clock().BootNs()))
-    return;
+  // The users come last, because storing them forgets that the node has just joined.
+  if (server_->declared_settings != nullptr && !server_->declared_settings->Store()) return;
+  if (server_->declared_users != nullptr && !server_->declared_users->Store(*server_)) return;
   server_->trusts_users_from = 0;
   const Users& users = Current();
   server_->held_writes.Release(&server_->replica(),
-                               users.AreOpen(Limits()) && users.Default()->MayDoEverything());
+                               users.AreOpen() && users.Default()->MayDoEverything());
   server_->knows_users = true;
 }
 
@@ -271,24 +256,25 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
   if (command.spec->Has(commands::Trait::kLookup) && MayLookUp(*server_, *session)) {
     return Status::Ok();
   }
-  if (!knows_users && (RunsInCluster(command) || ClusterOptionsVersion(command, args) != 0) &&
+  if (!knows_users && (RunsInCluster(command) || ClusterOptionsVersion(command, args)) &&
       !ReadsStoredState(*server_, *session, command, args)) {
     if (!has_no_answer_) return Status(Code::kBusy);
     if (Hold(*session, command, args)) return kHeld.ToStatus();
     return replica::WithActualCause(resp::kUsersUnknown, server_->replica()).ToStatus();
   }
   // These wait for the cluster's first answer only: without a quorum the operators must get in.
-  if (!knows_users && !was_answered_ && NeedsUsers(command, args)) return Status(Code::kBusy);
+  if (!knows_users && !was_answered_ && command.spec->Has(commands::Trait::kNeedsUsers)) {
+    return Status(Code::kBusy);
+  }
   if (!session->login.certified_names.empty()) {
     if (!knows_users && !was_answered_) return Status(Code::kBusy);
     const bool names_nobody = Current().FindCertified(session->login.certified_names) == nullptr;
     if (DelaysRefusal(session, names_nobody)) return Status(Code::kBusy);
     LogInByCertificate(server_, session, Current(), knows_users);
   }
-  // `default` may just have been opened, unless this node has a password of its own.
+  // `default` may just have been opened.
   if (!session->login.authenticated && (command.spec->flags & commands::kNoAuth) == 0 &&
-      server_->limits().requirepass.empty() &&
-      DelaysRefusal(session, !Current().AreOpen(Limits()))) {
+      DelaysRefusal(session, !Current().AreOpen())) {
     return Status(Code::kBusy);
   }
   if ((knows_users && session->login.logged_in_early) || !TakeUser(session)) {
@@ -305,15 +291,15 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
     return RefuseInProtectedMode(session);
   }
   if (knows_users && std::exchange(session->login.came_early, false)) {
-    session->login.authenticated = users_->AreOpen(server_->limits());
+    session->login.authenticated = users_->AreOpen();
   }
   if (!session->login.authenticated) {
     if ((command.spec->flags & commands::kNoAuth) != 0) return Status::Ok();
-    if (users_->are_own() && server_->limits().requirepass.empty()) {
+    if (users_->are_own() && !users_->HasDefaultPassword()) {
       if (command.spec->Has(commands::Trait::kProbes)) return Status::Ok();
       return has_no_answer_ ? kLacksUsers.ToStatus() : Status(Code::kBusy);
     }
-    if (!users_->AreOpen(server_->limits())) return NotAuthenticated();
+    if (!users_->AreOpen()) return NotAuthenticated();
     session->login.authenticated = true;
   }
   if (session->login.user->MayDoEverything()) {
@@ -384,7 +370,7 @@ void Permissions::CloseWhoLost() {
 
 // Their passwords and rights were those of an older state, if of any.
 void Permissions::CloseWhoCameEarly() {
-  const bool open = Current().AreOpen(server_->limits());
+  const bool open = Current().AreOpen();
   CloseAll([&](const Session& session) {
     const bool listens = session.listening.subscriptions() > 0 || session.listening.monitor ||
                          session.listening.tracking;

@@ -28,13 +28,13 @@ constexpr int64_t kOrdinaryReadNs = 200'000;
 
 }  // namespace
 
-Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const TurnClock* turn,
+Reads::Reads(Server* server, replica::Lane lane, const Settings* settings, const TurnClock* turn,
              LoopSessions* sessions, Waits* waits, Executor* executor, Batches* batches,
              const KnownSlots* slots)
     : server_(server),
       replica_(&server->replica()),
       lane_(lane),
-      limits_(limits),
+      settings_(settings),
       turn_(turn),
       sessions_(sessions),
       waits_(waits),
@@ -49,7 +49,7 @@ Reads::Reads(Server* server, replica::Lane lane, const Limits* limits, const Tur
 
 void Reads::Add(QueuedRead&& read, commands::Args args) {
   if (read.trial == 0) {
-    read.max_staleness = AcceptedStaleness(*read.session, *read.command->spec, *limits_);
+    read.max_staleness = AcceptedStaleness(*read.session, *read.command->spec, *settings_);
   }
   read.seed = seeds_.Next();
   read.time_ticket = time_requested_ + 1;

@@ -42,7 +42,7 @@ namespace metastore::server {
 class Reads {
  public:
   // The pointers outlive the object.
-  Reads(Server* server, replica::Lane lane, const Limits* limits, const TurnClock* turn,
+  Reads(Server* server, replica::Lane lane, const Settings* settings, const TurnClock* turn,
         LoopSessions* sessions, Waits* waits, Executor* executor, Batches* batches,
         const KnownSlots* slots);
 
@@ -115,7 +115,7 @@ class Reads {
   Server* const server_;
   replica::Replica* const replica_;
   const replica::Lane lane_;
-  const Limits* const limits_;
+  const Settings* const settings_;
   const TurnClock* const turn_;
   LoopSessions* const sessions_;
   Waits* const waits_;

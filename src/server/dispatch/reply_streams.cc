@@ -9,11 +9,12 @@
 
 namespace metastore::server {
 
-void ReplyStreams::SetLimits(const Limits& limits) {
-  max_places_ = std::min<size_t>(kMaxStreams, limits.output_memory_bytes / 2 / kStreamBytes);
+void ReplyStreams::SetLimits(const Settings& settings) {
+  max_places_ = std::min<size_t>(kMaxStreams, settings.output_memory_bytes / 2 / kStreamBytes);
   // About the largest reply that a Redis of this size could hold beside the data.
   max_ahead_bytes_ = NodeMemoryBytes() / 2;
-  for (const uint64_t limit : {limits.output.hard_bytes, limits.output.soft_bytes}) {
+  for (const uint64_t limit : {settings.client_output_buffer_limit.normal.hard_bytes,
+                               settings.client_output_buffer_limit.normal.soft_bytes}) {
     if (limit != 0) max_ahead_bytes_ = std::min<size_t>(max_ahead_bytes_, limit / 2);
   }
 }

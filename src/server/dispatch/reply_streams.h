@@ -15,7 +15,7 @@
 #include "base/fiber.h"
 #include "base/shared_total.h"
 #include "commands/core/command_spec.h"
-#include "config/limits.h"
+#include "config/settings.h"
 #include "engine/core/view.h"
 #include "resp/writer.h"
 #include "server/dispatch/reply_stream.h"
@@ -50,7 +50,7 @@ class ReplyStreams {
         on_end_(std::move(on_end)),
         places_(node_places, /*step=*/1) {}
 
-  void SetLimits(const Limits& limits);
+  void SetLimits(const Settings& settings);
   // The places belong to the node, but every loop may have one.
   bool has_place() const { return places_.own() == 0 || places_.total() < max_places_; }
   // A place, if there is one: for a stream, or for a read that will become one.

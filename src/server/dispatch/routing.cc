@@ -143,7 +143,7 @@ Dispatcher::Verdict Dispatcher::RefuseLate(Session* session, const Command& comm
   // Such a read would only wait for a timeout of its own.
   const bool is_futile = !late_writes_.is_open() && spec.handler.local == nullptr &&
                          !OpenTransactions::IsOpen(*session) &&
-                         AcceptedStaleness(*session, spec, limits_) == kLinearizable;
+                         AcceptedStaleness(*session, spec, settings_) == kLinearizable;
   if (refusal == nullptr || !(writes || is_futile || (administers && has_left)))
     return Verdict::kNext;
   if (has_left && session->identity.Has(Quirk::kResendsOnlyUnanswered)) return End(Drop(session));
@@ -330,16 +330,16 @@ bool Dispatcher::TakeLocal(Session* session, const Command* command, Args args) 
   if (session->in_flight.awaits_watch && session->has_reads())
     return Postpone(session, WaitsFor::kReads);
   session->in_flight.awaits_watch = false;
-  if (const uint8_t version = ClusterOptionsVersion(*command, args); version != 0) {
+  if (const std::optional<uint8_t> version = ClusterOptionsVersion(*command, args)) {
     if (session->replies.has_slots()) return Postpone(session, WaitsFor::kReplies);
     // The handler refuses, unless the values stay as they are.
-    if (versions_.Require(command->full_name, version).code() == Code::kBusy) {
+    if (versions_.Require(command->full_name, *version).code() == Code::kBusy) {
       return Postpone(session, WaitsFor::kUsers);
     }
   }
   const bool counts_subscribers =
       command->parent != nullptr && (command->spec->flags & commands::kPubsub) != 0;
-  if (counts_subscribers && !limits_.cluster_enabled && !presence_.CatchUp(session)) return false;
+  if (counts_subscribers && !settings_.cluster_enabled && !presence_.CatchUp(session)) return false;
   const auto run = [&] {
     Taken(session, command, args);
     RunLocal(session, command, args);
@@ -416,7 +416,7 @@ bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args, 
 }
 
 bool Dispatcher::TakeUserChange(Session* session, const Command* command, Args args) {
-  const SealedArgs sealed(*command->spec, args, limits_.requirepass);
+  const SealedArgs sealed(*command->spec, args);
   if (!sealed.status().ok()) {
     ReplyError(session, sealed.status());
     return true;

@@ -18,8 +18,10 @@ Status CheckOnSentinelPort(const Command& command) {
 }
 
 bool MayLookUp(Server& server, const Session& session) {
-  return session.identity.by_sentinel_port() &&
-         (session.login.may_look_up || server.config().settings()->sentinel_auth == "none");
+  if (!session.identity.by_sentinel_port()) return false;
+  const auto settings = server.settings();
+  return session.login.may_look_up ||
+         (settings->sentinel_auth == "none" && settings->sentinel_password.empty());
 }
 
 bool LogInForLookups(Server& server, Session* session, std::string_view password) {

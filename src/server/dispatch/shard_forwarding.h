@@ -4,7 +4,6 @@
 
 #include <string>
 
-#include "config/settings.h"
 #include "engine/core/cluster_settings.h"
 #include "server/dispatch/local_context.h"
 #include "server/node/server.h"
@@ -12,13 +11,7 @@
 namespace metastore::server {
 
 inline constexpr std::string_view kSharedChangeInMultiError =
-    "ERR with several shards, users and shared options cannot change inside MULTI; send the "
-    "command outside";
-
-using CheckOptions = Status (*)(const Settings& before, const Settings& now);
-// The rest of a CONFIG SET, given the values that have to go through the log.
-using SetOptions = Status (*)(LocalContext&, commands::Args, const engine::SettingValues& changes,
-                              resp::Writer&);
+    "ERR with several shards, users cannot change inside MULTI; send the command outside";
 
 class ShardForwarding {
  public:
@@ -36,13 +29,7 @@ class ShardForwarding {
     batch.Add(replica::ItemKind::kWrite, /*protocol=*/2, /*db=*/0, args);
     return ForwardUserChanges(batch.Take());
   }
-
-  // For the arguments of CONFIG SET.
-  virtual bool SetsOptionOfAllShards(commands::Args args) const = 0;
-  // Nothing changes unless all values are valid and `check` accepts them. `set` gets the options of
-  // this node alone, once all shards have the others.
-  virtual Status SetOnAllShards(LocalContext& ctx, commands::Args args, CheckOptions check,
-                                SetOptions set) = 0;
+  virtual LocalContext::Ask ForwardOptions(engine::SettingValues values) = 0;
 
  private:
   virtual bool HasOtherShards() const = 0;

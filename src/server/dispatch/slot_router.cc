@@ -75,10 +75,10 @@ Status SendAway(Server& server, Session* session, const routing::Demand& demand)
 
 }  // namespace
 
-SlotRouter::SlotRouter(Server* server, const Limits* limits, const TurnClock* turn,
+SlotRouter::SlotRouter(Server* server, const Settings* settings, const TurnClock* turn,
                        Batches* batches, PubSub* pubsub, std::function<uint64_t()> request_read)
     : server_(server),
-      limits_(limits),
+      settings_(settings),
       turn_(turn),
       batches_(batches),
       pubsub_(pubsub),
@@ -103,17 +103,17 @@ bool SlotRouter::UsesData(const Session& session, const Command& command, Args a
 }
 
 Status SlotRouter::Decide(Session* session, const Command& command, Args args) {
-  if (limits_->needs_shard_map && !slots_.has_map() && UsesData(*session, command, args)) {
+  if (settings_->needs_shard_map && !slots_.has_map() && UsesData(*session, command, args)) {
     if (!HasCaughtUp(session)) return Wait();
     slots_.Refresh();
     if (!slots_.has_map()) return kNoShardMap.ToStatus();
   }
-  if (server_->was_cut_off && limits_->cluster_enabled) [[unlikely]] {
+  if (server_->was_cut_off && settings_->cluster_enabled) [[unlikely]] {
     RETURN_IF_ERROR(SendAway(*server_, session, slots_.DemandOf(*session, command, args)));
   }
   if (!slots_.has_map()) RETURN_IF_ERROR(redirects_.Check(session, command, args));
   if (slots_.states() == nullptr && held_.empty()) {
-    return limits_->cluster_enabled ? CheckDatabases(command, args) : Status::Ok();
+    return settings_->cluster_enabled ? CheckDatabases(command, args) : Status::Ok();
   }
   // The token of a transaction decides only if none of its commands has a key.
   if (replica::IsOnce(*command.spec) && IsQueued(*session, command)) return Status::Ok();
@@ -165,7 +165,7 @@ Status SlotRouter::AwaitDecision(const Session& session) {
 
 int64_t SlotRouter::TimeoutFromNow() const {
   return turn_->boot_ns() +
-         replica::PatienceNs(server_->replica(), limits_->request_timeout_ms * 1'000'000);
+         replica::PatienceNs(server_->replica(), settings_->request_timeout_ms * 1'000'000);
 }
 
 bool SlotRouter::Stalls(const Session& session) const {
@@ -191,7 +191,7 @@ void SlotRouter::Close(const Session& session) {
 }
 
 void SlotRouter::Refresh() {
-  active_ |= limits_->cluster_enabled;
+  active_ |= settings_->cluster_enabled;
   slots_.Refresh();
   if (slots_.version() == seen_version_) return;
   seen_version_ = slots_.version();

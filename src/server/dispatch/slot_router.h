@@ -25,7 +25,7 @@ namespace metastore::server {
 class SlotRouter : public EventListener {
  public:
   // The pointers outlive the object.
-  SlotRouter(Server* server, const Limits* limits, const TurnClock* turn, Batches* batches,
+  SlotRouter(Server* server, const Settings* settings, const TurnClock* turn, Batches* batches,
              PubSub* pubsub, std::function<uint64_t()> request_read);
 
   const KnownSlots& slots() const { return slots_; }
@@ -63,7 +63,7 @@ class SlotRouter : public EventListener {
   int64_t TimeoutFromNow() const;
 
   Server* const server_;
-  const Limits* const limits_;
+  const Settings* const settings_;
   const TurnClock* const turn_;
   Batches* const batches_;
   PubSub* const pubsub_;

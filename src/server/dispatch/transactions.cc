@@ -81,11 +81,11 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
     refusal = GuardRefusal(*session->transaction, *command, args);
   }
   if (!refusal.empty()) return refuse(errors::Custom(refusal));
-  const SealedArgs sealed(*command->spec, args, limits_.requirepass);
+  const SealedArgs sealed(*command->spec, args);
   if (!sealed.status().ok()) return refuse(sealed.status());
   Taken(session, command, args);
   session->transaction->Queue(command, sealed.args(),
-                              limits_.cluster_enabled ? 1 : engine::kDatabases);
+                              settings_.cluster_enabled ? 1 : engine::kDatabases);
   transactions_.Changed(session);
   Answer(session, "+QUEUED\r\n");
 }

@@ -21,7 +21,7 @@ inline Status NeedsUpgrade(std::string_view what, uint8_t version,
   const bool is_held = replica != nullptr && replica->Info().version_is_held;
   return commands::errors::Custom(
       "ERR '" + std::string(what) + "' needs state-machine version " + std::to_string(version) +
-      (is_held ? ": set hold-version no on all nodes, and" : ":") + " upgrade all members first");
+      (is_held ? ": set hold-version no, and" : ":") + " upgrade all members first");
 }
 
 class VersionGate {

@@ -5,7 +5,7 @@
 #include <cstdint>
 #include <string_view>
 
-#include "config/limits.h"
+#include "config/settings.h"
 #include "machine/shards/published.h"
 #include "replica/replica.h"
 #include "server/node/cluster_view.h"
@@ -25,7 +25,7 @@ inline AnnouncedRole AnnouncedRoleOf(const replica::ReplicaInfo& info, Server& s
       shards::PublishedOf(server.replica().interest()).map() == nullptr) {
     return kMaster;
   }
-  if (server.limits().cluster_enabled) {
+  if (server.settings()->cluster_enabled) {
     const ClusterView view = ViewForClients(server, info, /*by_tls=*/false);
     if (const NodeView* self = view.Find(info.id)) return self->replica ? kReplica : kMaster;
   }
@@ -37,16 +37,16 @@ inline AnnouncedRole AnnouncedRoleOf(const replica::ReplicaInfo& info, Server& s
 inline void NoteRoleQuestion(Server& server, Session* session) {
   const replica::ReplicaInfo info = server.replica().Info();
   const bool relies_on_role =
-      !server.limits().cluster_enabled ||
+      !server.settings()->cluster_enabled ||
       (session->identity.Has(Quirk::kReadsRolesInClusterMode) &&
        AnnouncedRoleOf(info, server, session->identity.port) == AnnouncedRole::kReplica);
   session->cues.awaits_promotion = relies_on_role && info.role != raft::Role::kLeader &&
                                    session->identity.port == ClientPort::kRedis;
 }
 
-inline std::string_view AnnouncedMode(const Limits& limits, ClientPort port) {
+inline std::string_view AnnouncedMode(const Settings& settings, ClientPort port) {
   if (port == ClientPort::kSentinel) return "sentinel";
-  return limits.cluster_enabled ? "cluster" : "standalone";
+  return settings.cluster_enabled ? "cluster" : "standalone";
 }
 
 }  // namespace metastore::server

@@ -3,7 +3,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 #include <filesystem>
 #include <sstream>
@@ -20,22 +19,31 @@
 #include "config/text_file.h"
 #include "disk/file.h"
 #include "disk/layout.h"
-#include "engine/core/released_versions.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/system_keys.h"
 #include "machine/shards/copy.h"
+#include "server/dispatch/shard_forwarding.h"
 #include "server/node/users.h"
 
 namespace metastore::server {
 namespace {
 
 using commands::kDefaultUser;
-using commands::kEditedLine;
 using commands::User;
 
 constexpr char kInitialMark = '?';
 constexpr char kRestoredMark = '!';
+constexpr char kPasswordLine[] = "metastore:requirepass";
 
 std::string DigestOf(const User& user) { return commands::HashPassword(user.Describe()); }
+
+std::string HashUnlessEmpty(const std::string& password) {
+  return password.empty() ? "" : commands::HashPassword(password);
+}
+
+std::string DigestOfPassword(const std::string& hash) {
+  return commands::HashPassword("requirepass " + hash);
+}
 
 std::map<std::string, std::string> DigestsOf(const std::vector<User>& users) {
   std::map<std::string, std::string> digests;
@@ -73,10 +81,10 @@ Status CheckLimits(const std::vector<User>& users) {
 }
 
 // A sentence for each rule that the cluster cannot store at that version.
-std::string TooNewRules(const UserLines& users, uint8_t machine_version) {
+std::string TooNewRules(const UserChanges& changes, uint8_t machine_version) {
   std::string errors;
-  for (const auto& [name, line] : users) {
-    for (const std::string& rule : line.rules) {
+  for (const auto& [name, rules] : changes.rules) {
+    for (const std::string& rule : rules) {
       const uint8_t needed = commands::MachineVersionOfRule(rule, FindCommandSpec);
       if (needed <= machine_version) continue;
       errors +=
@@ -89,140 +97,130 @@ std::string TooNewRules(const UserLines& users, uint8_t machine_version) {
 
 }  // namespace
 
-std::vector<User> DeclaredUsers::Changes::AppliedTo(std::vector<User> users) const {
-  std::erase_if(users, [this](const User& user) {
-    return set.contains(user.name()) || removed.contains(user.name());
-  });
-  for (const auto& [name, line] : set) users.push_back(line.user);
-  std::sort(users.begin(), users.end(),
-            [](const User& a, const User& b) { return a.name() < b.name(); });
-  return users;
-}
-
-bool DeclaredUsers::Changes::AreIn(const std::vector<User>& users) const {
-  return DigestsOf(AppliedTo(users)) == DigestsOf(users);
-}
-
-replica::BatchBuilder DeclaredUsers::Changes::Commands(bool as_edit) const {
-  replica::BatchBuilder batch;
-  const auto add = [&batch](std::vector<std::string_view> args, const auto& more) {
-    args.insert(args.end(), more.begin(), more.end());
-    batch.Add(replica::ItemKind::kWrite, /*protocol=*/2, /*db=*/0, args);
-  };
-  // This changes nothing, and provides the reply of ACL LOAD.
-  add({"ACL", "SETUSER"}, std::vector{kDefaultUser});
-  if (as_edit) {
-    for (const std::string& name : removed) add({"ACL", "SETUSER", kEditedLine}, std::array{name});
-    for (const auto& [name, line] : set)
-      add({"ACL", "SETUSER", kEditedLine, name, "reset"}, line.rules);
-    return batch;
-  }
-  if (!removed.empty()) add({"ACL", "DELUSER"}, removed);
-  for (const auto& [name, line] : set) add({"ACL", "SETUSER", name, "reset"}, line.rules);
-  return batch;
-}
-
-void DeclaredUsers::Changes::DropRevoked(const commands::Revocations& revoked) {
-  std::erase_if(set, [&](const auto& line) {
-    const std::string& name = line.first;
-    const auto is_revoked = [&](const std::string& hash) {
-      return revoked.Contains(name, hash) &&
-             (initial.contains(name) || !revoked.MayUndo(name, hash, known));
-    };
-    if (std::ranges::none_of(line.second.user.password_hashes(), is_revoked)) return false;
-    log::warn("the line of user {} is ignored, because it has a revoked password; update the file",
-              line.first);
-    return true;
-  });
-}
-
-void DeclaredUsers::Changes::DropSeen(const std::vector<User>& stored) {
-  for (const std::string& name : std::exchange(initial, {})) {
-    const auto line = set.find(name);
-    if (line == set.end()) continue;
-    const auto user = std::ranges::find(stored, name, &User::name);
-    // Revoked passwords are already left out, so one that the user lacks is new to the cluster. It
-    // may be newer than a backup, though, and it is no reason to enable a user again.
-    const bool may_change = user == stored.end() || (user->on() && origin != Origin::kRestored);
-    const auto is_new = [&](const std::string& hash) {
-      return user == stored.end() || std::ranges::count(user->password_hashes(), hash) == 0;
-    };
-    if (may_change && std::ranges::any_of(line->second.user.password_hashes(), is_new)) continue;
-    // A deleted user without a password leaves no trace, so only a founder may create one.
-    const bool is_first = user == stored.end() ? origin == Origin::kFounder
-                                               : DigestOf(*user) == DigestOf(User::Default());
-    if (!is_first) set.erase(line);
-  }
-}
-
 Status DeclaredUsers::Open(const Config& config, const engine::View& state, bool log_is_empty,
-                           Origin origin) {
+                           bool has_joined, bool has_restarted_itself) {
   const auto settings = config.settings();
-  const UserLines& declared = config.loaded().users;
-  // Forgetting the file on one command line must not delete the users of the whole cluster.
-  if (declared.empty() && config.file().empty() && settings->aclfile.empty()) return Status::Ok();
+  declared_ = &config.loaded().users;
+  password_hash_ = HashUnlessEmpty(settings->requirepass);
   const MutexLock files(files_mutex_);
-  MutexLock lock(mutex_);
-  retry_ns_ = settings->request_timeout_ms * 1'000'000;
+  const MutexLock lock(mutex_);
   directory_ = settings->data_dir;
   const Result<std::string> text = ReadRecord(directory_);
-  if (text.code() == Code::kCorruption) {
-    // A wrong record would reset or delete users of the whole cluster.
-    log::warn("{}; the declared users count as those of a new member", text.status().message());
-    if (!std::exchange(log_is_empty, true)) origin = Origin::kJoined;
-  } else if (text.code() != Code::kNotFound) {
-    RETURN_IF_ERROR(text.status());
-  }
+  const bool is_damaged = text.code() == Code::kCorruption;
+  if (!is_damaged && text.code() != Code::kNotFound) RETURN_IF_ERROR(text.status());
   std::istringstream lines(text.ok() && !log_is_empty ? *text : "");
-  Changes changes;
-  changes.origin = origin;
-  if (text.ok() && !log_is_empty) changes.known = commands::Revocations(state);
-  // A backup has no record, and the members that join its cluster share its configuration.
-  const bool is_restored =
-      log_is_empty ? !settings->restore_from.empty()
-                   : !text.ok() && engine::HasOwn(directory_, engine::Part::kNewCluster);
-  if (log_is_empty || (is_restored && settings->restore_users == "backup")) {
-    Digests initial;
-    for (const auto& [name, line] : declared) {
-      initial[name] = (is_restored ? kRestoredMark : kInitialMark) + DigestOf(line.user);
-    }
-    WriteRecord(initial);
+  for (std::string digest, name; lines >> digest >> name;) record_[name] = digest;
+
+  UserEdits edits = {.password_hash = password_hash_};
+  const char mark = record_.empty() ? '\0' : record_.begin()->second[0];
+  // A backup has no record.
+  const bool is_restored = !text.ok() && engine::HasOwn(directory_, engine::Part::kNewCluster);
+  if (log_is_empty || mark == kInitialMark) {
+    edits.origin = has_joined ? Origin::kJoined : Origin::kFounder;
+  } else if (is_damaged) {
+    // A wrong record would reset or delete users of the whole cluster.
+    log::warn("{}; this node's configuration counts as that of a new member",
+              text.status().message());
+    edits.origin = Origin::kJoined;
+  } else if (is_restored || mark == kRestoredMark) {
+    if (settings->restore_users == "backup") edits.origin = Origin::kRestored;
+    edits.password = UserEdits::Password::kReplaced;
+  } else if (text.ok()) {
+    edits.known = commands::Revocations(state);
   }
-  for (std::string digest, name; lines >> digest >> name;) {
-    record_[name] = digest;
-    if (declared.contains(name) || digest[0] == kInitialMark || digest[0] == kRestoredMark)
-      continue;
-    if (name == kDefaultUser) {
-      log::warn(
-          "user default is no longer declared and keeps its rules; declare it to change them");
-    } else {
-      changes.removed.insert(name);
+
+  next_record_[kPasswordLine] = DigestOfPassword(password_hash_);
+  for (const auto& [name, line] : *declared_) next_record_[name] = DigestOf(line.user);
+  if (edits.origin != Origin::kMember) {
+    Digests marked = next_record_;
+    for (auto& [name, digest] : marked) {
+      digest.insert(0, 1, edits.origin == Origin::kRestored ? kRestoredMark : kInitialMark);
     }
+    WriteRecord(marked);
   }
-  for (const auto& [name, line] : declared) {
-    changes.record[name] = DigestOf(line.user);
-    if (record_[name] != changes.record[name]) changes.set.emplace(name, line);
-    const bool is_of_restore = record_[name] == kRestoredMark + changes.record[name];
-    if (is_of_restore) changes.origin = Origin::kRestored;
-    if (is_of_restore || record_[name] == kInitialMark + changes.record[name]) {
-      changes.initial.insert(name);
-    }
+  if (has_restarted_itself && edits.origin == Origin::kMember && record_.contains(kPasswordLine) &&
+      mark != kRestoredMark) {
+    edits.origin = Origin::kRepaired;
+    next_record_ = record_;
+  } else {
+    CompareWithRecord(config, &edits);
   }
-  if (!record_.empty()) at_start_ = std::move(changes);
+  at_start_ = std::move(edits);
   return Status::Ok();
 }
 
-std::vector<User> DeclaredUsers::InForce(std::vector<User> stored,
-                                         const commands::Revocations& revoked) {
-  MutexLock lock(mutex_);
-  if (at_start_) at_start_->DropRevoked(revoked);
-  if (at_start_) return at_start_->AppliedTo(std::move(stored));
+void DeclaredUsers::CompareWithRecord(const Config& config, UserEdits* edits) {
+  const auto has_changed = [&](const std::string& name) REQUIRES(files_mutex_) {
+    return !record_.contains(name) || record_.at(name) != next_record_.at(name);
+  };
+  for (const auto& [name, line] : *declared_) {
+    if (has_changed(name)) edits->lines.emplace(name, line);
+  }
+  if (edits->password == UserEdits::Password::kUnchanged && has_changed(kPasswordLine)) {
+    // Founders, and members of 0.8.0, may each have a password of their own.
+    const bool is_edit = edits->origin == Origin::kMember && record_.contains(kPasswordLine);
+    edits->password = is_edit ? UserEdits::Password::kReplaced : UserEdits::Password::kAdded;
+    if (is_edit && password_hash_.empty()) {
+      log::warn(
+          "requirepass is no longer set, and the cluster keeps its password; to remove that, "
+          "run CONFIG SET requirepass \"\"");
+    }
+  }
+  // Forgetting the file on one command line must not delete the users of the whole cluster.
+  const bool has_file =
+      !declared_->empty() || !config.file().empty() || !config.settings()->aclfile.empty();
+  for (const auto& [name, digest] : record_) {
+    if (digest[0] == kInitialMark || digest[0] == kRestoredMark || name == kPasswordLine) continue;
+    if (!has_file) {
+      next_record_[name] = digest;
+    } else if (name == kDefaultUser && !declared_->contains(name)) {
+      log::warn(
+          "user default is no longer declared and keeps its rules; declare it to change them");
+    } else if (!declared_->contains(name)) {
+      edits->removed.insert(name);
+    }
+  }
+}
+
+Origin DeclaredUsers::origin() {
+  const MutexLock lock(mutex_);
+  return at_start_ ? at_start_->origin : Origin::kMember;
+}
+
+bool DeclaredUsers::HasPendingChanges() {
+  const MutexLock lock(mutex_);
+  return at_start_ || loading_ || keeps_password_;
+}
+
+UserEdits DeclaredUsers::EditsAt(uint8_t machine_version) const {
+  UserEdits edits = *at_start_;
+  // Until the upgrade is finished, the other members may have their password only in their files.
+  if (edits.origin == Origin::kJoined && machine_version >= engine::kOneConfiguration) {
+    edits.password = UserEdits::Password::kUnchanged;
+  }
+  return edits;
+}
+
+std::vector<User> DeclaredUsers::InForce(std::vector<User> stored, bool lacks_users,
+                                         const engine::View& view, uint8_t machine_version) {
+  const MutexLock lock(mutex_);
   if (loading_ && loading_->AreIn(stored)) {
-    unrecorded_ = std::move(loading_->record);
+    unrecorded_ = std::move(loaded_record_);
     ignored_.clear();
     loading_.reset();
   }
-  return stored;
+  UserEdits edits = {.origin = Origin::kFounder, .password = UserEdits::Password::kAdded};
+  const commands::Revocations revoked(view);
+  if (lacks_users) {
+    edits.lines = *declared_;
+    if (!revoked.Contains(kDefaultUser, password_hash_)) edits.password_hash = password_hash_;
+  } else if (at_start_) {
+    edits = EditsAt(machine_version);
+  } else if (keeps_password_ && FindByName(stored, kDefaultUser)->no_password()) {
+    edits.password_hash = password_hash_;
+  }
+  const UserChanges changes = PlanChanges(edits, stored, revoked);
+  return changes.AppliedTo(std::move(stored));
 }
 
 std::vector<std::string> DeclaredUsers::IgnoredLines(const Users& users) {
@@ -250,83 +248,120 @@ void DeclaredUsers::RecordLoad() {
   if (record) WriteRecord(*record);
 }
 
-bool DeclaredUsers::CheckVersion(replica::Replica* replica, int64_t now_ns) {
-  const std::string errors = TooNewRules(at_start_->set, replica->interest().machine_version());
-  if (errors.empty()) return true;
-  if (now_ns < check_version_at_ns_) return false;
-  // The version rises only with an entry, so an idle cluster may support more than it shows.
-  if (std::exchange(check_version_at_ns_, now_ns + retry_ns_) != 0) {
-    log::warn("cannot store the declared users: {}until then, this node serves no data", errors);
-  }
-  replica::BatchBuilder nothing;
-  nothing.Add(replica::ItemKind::kExpire, /*protocol=*/2, /*db=*/0, {});
-  replica->Submit(replica::kNoLane, /*ticket=*/0, nothing.Take(), 1);
-  return false;
+void DeclaredUsers::RecordPassword(const std::string& requirepass) {
+  const MutexLock files(files_mutex_);
+  if (const MutexLock lock(mutex_); at_start_) return;  // CONFIG SET cannot have changed it yet
+  Digests record = record_;
+  record[kPasswordLine] = DigestOfPassword(HashUnlessEmpty(requirepass));
+  WriteRecord(record);
 }
 
-bool DeclaredUsers::Store(replica::Replica* replica, int64_t now_ns) {
+void DeclaredUsers::Submit(Server& server, const UserChanges& changes,
+                           const std::vector<User>& stored, bool is_copy) {
+  const uint8_t version = server.replica().interest().machine_version();
+  if (const std::string errors = TooNewRules(changes, version); !errors.empty()) {
+    if (resubmitter_.SubmitNothing(server) && std::exchange(has_asked_for_version_, true)) {
+      log::warn("cannot store the declared users: {}until then, this node serves no data", errors);
+    }
+    return;
+  }
+  replica::BatchBuilder batch = changes.Commands(version >= engine::kEditedLines);
+  const uint32_t count = batch.count();
+  std::string items = batch.Take();
+  if (!resubmitter_.IsDue(server, items)) return;
+  if (const Status fits = CheckLimits(changes.AppliedTo(stored)); !fits.ok()) {
+    log::critical("cannot store the declared users: {}", fits.message());
+    std::_Exit(1);
+  }
+  log::info("storing {} declared users and deleting {}", changes.rules.size(),
+            changes.removed.size());
+  if (ShardForwarding* const shards = is_copy ? ShardForwarding::Of(server) : nullptr) {
+    return shards->ForwardUserChanges(std::move(items))(server.replica(), replica::kNoLane, 0);
+  }
+  server.replica().Submit(replica::kNoLane, /*ticket=*/0, std::move(items), count);
+}
+
+bool DeclaredUsers::Store(Server& server) {
   const MutexLock files(files_mutex_);
-  MutexLock lock(mutex_);
+  const MutexLock lock(mutex_);
   if (!at_start_) return true;
-  const std::unique_ptr<engine::View> view = replica->NewView();
-  at_start_->DropRevoked(commands::Revocations(*view));
+  const std::unique_ptr<engine::View> view = server.replica().NewView();
+  const commands::Revocations revoked(*view);
   const std::vector<User> stored = commands::AllUsers(*view, FindCommandSpec);
-  at_start_->DropSeen(stored);
-  if (shards::CopyRoleOf(*view) == shards::CopyRole::kCopy) {
-    if (!at_start_->AreIn(stored)) {
-      log::warn("the declared users have no effect, because this shard copies those of shard 0");
-    }
-  } else if (!at_start_->AreIn(stored)) {
-    if (now_ns < submit_at_ns_ || !CheckVersion(replica, now_ns)) return false;
-    submit_at_ns_ = now_ns + retry_ns_;
-    if (const Status fits = CheckLimits(at_start_->AppliedTo(stored)); !fits.ok()) {
-      log::critical("cannot store the declared users: {}", fits.message());
-      std::_Exit(1);
-    }
-    log::info("storing {} declared users and deleting {}", at_start_->set.size(),
-              at_start_->removed.size());
-    replica::BatchBuilder batch =
-        at_start_->Commands(replica->interest().machine_version() >= engine::kEditedLines);
-    const uint32_t count = batch.count();
-    replica->Submit(replica::kNoLane, /*ticket=*/0, batch.Take(), count);
+  UserEdits edits = EditsAt(server.replica().interest().machine_version());
+  const bool is_copy = shards::CopyRoleOf(*view) == shards::CopyRole::kCopy;
+  if (is_copy) {
+    // Only the files of shard 0 count, but an upgrade must not end a password.
+    keeps_password_ = ShardForwarding::Of(server) == nullptr && !password_hash_.empty();
+    if (keeps_password_ || edits.password != UserEdits::Password::kAdded)
+      edits.password_hash.clear();
+    edits.lines.clear();
+    edits.removed.clear();
+  }
+  if (const UserChanges changes = PlanChanges(edits, stored, revoked); !changes.AreIn(stored)) {
+    Submit(server, changes, stored, is_copy);
     return false;
   }
-  Digests digests = DigestsOf(stored);
-  for (const auto& [name, digest] : at_start_->record) {
-    if (digests[name] == digest) continue;
-    ignored_[name] = digest;
-    log::warn(
-        "user {} was changed in the cluster, which overrides its declaration; update the file",
-        name);
-  }
-  WriteRecord(at_start_->record);
+  ReportIgnored(stored);
+  // A password that this shard could not store is added at a later start.
+  if (!keeps_password_ || record_.contains(kPasswordLine)) WriteRecord(next_record_);
   at_start_.reset();
   // Drops the cached result of InForce, whose declared users lack their stored ids.
-  replica->interest().UsersChanged();
+  server.replica().interest().UsersChanged();
   return true;
 }
 
-Result<replica::BatchBuilder> DeclaredUsers::Load(const std::string& path,
-                                                  const engine::View& view) {
-  Changes changes;
-  std::string errors;
-  for (const std::string& error : ReadAclFile(path, &changes.set)) errors += error + "; ";
-  errors += TooNewRules(changes.set, engine::ReadEntrySettings(view).machine_version);
-  if (!errors.empty()) return Status::InvalidArgument(errors + "no user was changed");
-  const std::vector<User> stored = commands::AllUsers(view, FindCommandSpec);
-  for (const User& user : stored) {
-    if (user.name() != kDefaultUser && !changes.set.contains(user.name()))
-      changes.removed.insert(user.name());
+void DeclaredUsers::ReportIgnored(const std::vector<User>& stored) {
+  for (const auto& [name, line] : *declared_) {
+    const User* const user = FindByName(stored, name);
+    const std::string digest = user == nullptr ? "" : DigestOf(*user);
+    User declared = line.user;
+    if (digest == DigestOf(declared)) continue;
+    if (name == kDefaultUser && !password_hash_.empty()) declared.AddPassword(password_hash_);
+    if (digest == DigestOf(declared)) continue;
+    ignored_[name] = DigestOf(declared);
+    log::warn(
+        "the line of user {} is not applied, because the cluster overrides it; update the file",
+        name);
   }
+  const std::vector<std::string>& hashes = FindByName(stored, kDefaultUser)->password_hashes();
+  if (password_hash_.empty() || std::ranges::count(hashes, password_hash_) > 0) return;
+  log::warn(
+      "requirepass of this node's configuration is not applied: the cluster has {}; use CONFIG "
+      "SET, or update the configuration",
+      hashes.empty() ? "no password" : "another password");
+}
+
+Result<replica::BatchBuilder> DeclaredUsers::Load(const std::string& path,
+                                                  const std::string& requirepass,
+                                                  const engine::View& view) {
+  UserLines lines;
+  std::string errors;
+  for (const std::string& error : ReadAclFile(path, &lines)) errors += error + "; ";
+  const std::vector<User> stored = commands::AllUsers(view, FindCommandSpec);
+  UserChanges changes;
+  Digests record;
+  for (const auto& [name, line] : lines) {
+    changes.Replace(line);
+    record[name] = DigestOf(line.user);
+    if (name != kDefaultUser || requirepass.empty()) continue;
+    changes.KeepPassword(line, *FindByName(stored, name), commands::HashPassword(requirepass));
+  }
+  errors += TooNewRules(changes, engine::ReadEntrySettings(view).machine_version);
+  if (!errors.empty()) return Status::InvalidArgument(errors + "no user was changed");
+  const auto remove_unless_kept = [&](const std::string& name) {
+    if (name != kDefaultUser && !lines.contains(name)) changes.removed.insert(name);
+  };
+  for (const User& user : stored) remove_unless_kept(user.name());
   RETURN_IF_ERROR(CheckLimits(changes.AppliedTo(stored)));
-  for (const auto& [name, line] : changes.set) changes.record[name] = DigestOf(line.user);
   RecordLoad();
   const MutexLock files(files_mutex_);
-  MutexLock lock(mutex_);
+  const MutexLock lock(mutex_);
   // Users that this node has stored may be missing from a view that lags.
   for (const auto& [name, digest] : record_) {
-    if (name != kDefaultUser && !changes.set.contains(name)) changes.removed.insert(name);
+    if (name != kPasswordLine) remove_unless_kept(name);
   }
+  loaded_record_ = std::move(record);
   loading_ = std::move(changes);
   return loading_->Commands(/*as_edit=*/false);
 }
@@ -354,7 +389,8 @@ Status DeclaredUsers::Save(const std::string& path, const engine::View& view) {
   return Status::Ok();
 }
 
-void DeclaredUsers::WriteRecord(const Digests& record) {
+void DeclaredUsers::WriteRecord(Digests record) {
+  if (const auto line = record_.find(kPasswordLine); line != record_.end()) record.insert(*line);
   if (record == record_) return;
   std::string text;
   for (const auto& [name, digest] : record) text += fmt::format("{} {}\n", digest, name);

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "commands/core/command_table.h"
-#include "config/limits.h"
+#include "config/settings.h"
 #include "machine/batch.h"
 
 namespace metastore::replica {
@@ -55,7 +55,7 @@ class NodeService {
   // On a thread that all features share.
   virtual void EverySecond() {}
   // Any thread, after CONFIG SET and CONFIG RESETSTAT.
-  virtual void OnLimitsChanged(const Limits& /*limits*/) {}
+  virtual void OnSettingsChanged(const Settings& /*settings*/) {}
   virtual void OnStatsReset() {}
 };
 

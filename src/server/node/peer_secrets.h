@@ -14,12 +14,6 @@ namespace metastore::server {
 // `metaStore rotate` revokes a secret as the password of this user, whom it creates and deletes.
 inline constexpr std::string_view kPeerSecretUser = "metastore:cluster-secret";
 
-// `metaStore rotate` stores a new requirepass as a password of `default` too, for nodes with an old
-// file. It marks that copy by revoking it for this user, who exists while the rotation is
-// unfinished. A node with a valid requirepass ignores such copies, so that setting the option ends
-// the old value.
-inline constexpr std::string_view kRequirepassUser = "metastore:requirepass";
-
 bool IsRevokedSecret(const commands::Revocations& revoked, std::string_view secret);
 
 class PeerSecrets {

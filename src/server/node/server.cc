@@ -4,8 +4,12 @@
 #include <utility>
 
 #include "acl/user_store.h"
+#include "base/log.h"
 #include "base/memory.h"
+#include "base/queue_bytes.h"
 #include "commands/slots/script_slots.h"
+#include "config/config.h"
+#include "config/memory_total.h"
 #include "machine/presence/status.h"
 #include "machine/shards/published.h"
 #include "replica/patience.h"
@@ -25,25 +29,58 @@ std::string MakeRunId() {
   return id;
 }
 
-void ConfigureObservers(Server& server, const Limits& limits) {
-  server.replica().interest().Shared<commands::StrictViolations>().wanted = limits.cluster_enabled;
-  server.slow_log().SetLimits(limits.slow_ns, limits.slow_log_length);
-  server.large_requests().SetLimits(limits.large_request_bytes, limits.large_request_log_length);
-  server.large_replies().SetLimits(limits.large_reply_bytes, limits.large_reply_log_length);
-  server.key_profile().EnableSlots(limits.slot_stats);
-  server.replica().latency_events().SetThreshold(limits.latency_threshold_ms);
-  server.replica().interest().SetNotifyClasses(limits.notify_classes);
-  server.replica().interest().notifies_own_slots = limits.notifies_own_slots;
-  if (replica::ScriptSupervisor* scripts = server.replica().scripts()) {
-    scripts->reads().set_timeout_ms(limits.script_timeout_ms);
+replica::OptionChanges ReplicaChanges(const Settings& before, const Settings& now) {
+  replica::OptionChanges changes;
+  if (before.active_expire != now.active_expire) changes.active_expire = now.active_expire;
+  changes.own_clients = OwnClientsOf(now);
+  changes.script_limits = now.script;
+  const bool is_resized = NodeMemory(now) != NodeMemoryBytes();
+  if (is_resized) changes.log_cache_bytes = static_cast<size_t>(now.log_cache_bytes);
+  if (is_resized || before.command_memory_bytes != now.command_memory_bytes) {
+    changes.command_memory_bytes = OfferedCommandBytes(now);
   }
-  for (NodeService* service : server.services) service->OnLimitsChanged(limits);
+  if (is_resized || now.block_cache_bytes != before.block_cache_bytes ||
+      now.record_cache_bytes != before.record_cache_bytes ||
+      now.page_cache_bytes != before.page_cache_bytes) {
+    changes.caches = CacheSizesOf(now);
+    changes.prefetch_cache_bytes = ExpectedBlockBytes(now);
+  }
+  if (before.snapshot_bytes_per_s != now.snapshot_bytes_per_s) {
+    changes.snapshot_bytes_per_second = static_cast<uint64_t>(now.snapshot_bytes_per_s);
+  }
+  return changes;
+}
+
+void ConfigureObservers(Server& server, const Settings& settings) {
+  server.replica().interest().Shared<commands::StrictViolations>().wanted =
+      settings.cluster_enabled;
+  server.slow_log().SetLimits(Threshold(settings.slow_us, 1000), settings.slow_log_length);
+  server.large_requests().SetLimits(Threshold(settings.large_request_bytes),
+                                    settings.large_request_log_length);
+  server.large_replies().SetLimits(Threshold(settings.large_reply_bytes),
+                                   settings.large_reply_log_length);
+  server.key_profile().EnableSlots(settings.slot_stats && settings.cluster_enabled);
+  server.replica().latency_events().SetThreshold(settings.latency_threshold_ms);
+  server.replica().interest().SetNotifyClasses(settings.notify_classes);
+  server.replica().interest().notifies_own_slots =
+      settings.cluster_enabled && settings.cluster_slots == "even";
+  server.replica().interest().sentinels().SetOwnName(settings.sentinel_master_name);
+  if (replica::ScriptSupervisor* scripts = server.replica().scripts()) {
+    scripts->reads().set_timeout_ms(settings.script_timeout_ms);
+  }
+  for (NodeService* service : server.services) service->OnSettingsChanged(settings);
 }
 
 }  // namespace
 
+replica::OwnClientSettings OwnClientsOf(const Settings& settings) {
+  return {.encoding_limits = settings.encoding,
+          .slow_ns = Threshold(settings.slow_us, 1000),
+          .large_reply_bytes = Threshold(settings.large_reply_bytes)};
+}
+
 Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
-               const CommandTable* commands, const Limits& limits)
+               const CommandTable* commands)
     : replica_(replica),
       config_(config),
       clock_(clock),
@@ -54,10 +91,10 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
       start_wall_ms_(clock->WallMs()),
       start_boot_ns_(clock->BootNs()),
       startup_memory_bytes_(ReadMemoryInfo().allocated_bytes),
-      limits_(limits),
       disk_readers_(std::make_unique<DiskReaders>()) {
   baseline_.commands.resize(commands->size());
-  ConfigureObservers(*this, limits);
+  ConfigureObservers(*this, *settings());
+  config->SetListener(std::bind_front(&Server::PutInForce, this));
   engine::Interest& interest = replica->interest();
   monitors_.set_interest(&interest);
   // In a build without sharding or eviction, several threads would otherwise race to create these.
@@ -86,16 +123,16 @@ int64_t Server::PatienceMs() const {
   return replica::PatienceMs(*replica_, config_->settings()->request_timeout_ms);
 }
 
-Limits Server::limits() const {
-  MutexLock lock(mutex_);
-  return limits_;
-}
+std::shared_ptr<const Settings> Server::settings() const { return config_->settings(); }
 
-void Server::SetLimits(const Limits& limits) {
-  MutexLock lock(mutex_);
-  limits_ = limits;
-  ConfigureObservers(*this, limits);
-  limits_version_.fetch_add(1, std::memory_order_release);
+void Server::PutInForce(const Settings& before, const Settings& now) {
+  disk_readers_->dry_runner().SetCacheBytes(ExpectedBlockBytes(now));
+  const replica::OptionChanges changes = ReplicaChanges(before, now);
+  if (changes.command_memory_bytes) SetCommandMemory(now);
+  ConfigureObservers(*this, now);
+  settings_version_.fetch_add(1, std::memory_order_release);
+  if (before.log_level != now.log_level) CHECK_OK(log::SetLevel(now.log_level));
+  replica_->ChangeOptions(changes);
 }
 
 bool Server::LacksUsers() {
@@ -109,18 +146,27 @@ std::shared_ptr<const Users> Server::users() {
   MutexLock lock(mutex_);
   // Before the View: what that shows is not older.
   const uint64_t version = lacks ? Users::kOwnVersion : replica_->interest().users_version();
-  if (users_ == nullptr || users_->version() != version) {
-    const std::unique_ptr<engine::View> view = replica_->NewView();
+  if (users_ != nullptr && users_->version() == version) return users_;
+  // A read may throw, and the names that have been taken must not be lost then.
+  changed_users_.Add(replica_->interest().TakeChangedUsers());
+  const std::unique_ptr<engine::View> view = replica_->NewView();
+  const bool has_declared = declared_users != nullptr && declared_users->HasPendingChanges();
+  if (users_ != nullptr && !users_->are_own() && !changed_users_.are_all && !has_declared) {
+    users_ = std::make_shared<const Users>(version, *users_, changed_users_.names, *view);
+  } else {
     std::vector<commands::User> users =
         lacks ? std::vector{commands::User::Default()} : commands::AllUsers(*view, FindCommandSpec);
-    commands::Revocations revoked(*view);
-    if (declared_users != nullptr) users = declared_users->InForce(std::move(users), revoked);
-    // The ACL LOAD may have timed out, so nobody else need be waiting for this.
-    if (declared_users != nullptr && declared_users->has_unrecorded_load()) {
-      disk_readers_->Run([declared = declared_users] { declared->RecordLoad(); });
+    if (has_declared || (lacks && declared_users != nullptr)) {
+      users = declared_users->InForce(std::move(users), lacks, *view,
+                                      replica_->interest().machine_version());
+      // The ACL LOAD may have timed out, so nobody else need be waiting for this.
+      if (declared_users->has_unrecorded_load()) {
+        disk_readers_->Run([declared = declared_users] { declared->RecordLoad(); });
+      }
     }
-    users_ = std::make_shared<const Users>(version, std::move(users), std::move(revoked));
+    users_ = std::make_shared<const Users>(version, std::move(users));
   }
+  changed_users_ = {};
   return users_;
 }
 
@@ -138,13 +184,13 @@ void Server::RecordRefusal(const Session& session, std::string_view reason,
   entry.user = user;
   const int64_t now_ms = clock_->WallMs();
   entry.client = FormatClient(session, now_ms);
-  acl_log_.Add(std::move(entry), now_ms, limits().acl_log_entries);
+  acl_log_.Add(std::move(entry), now_ms, settings()->acl_log_entries);
 }
 
 LoopStats* Server::AddLoop() {
   MutexLock lock(mutex_);
   loop_stats_.push_back(std::make_unique<LoopStats>(commands_->size()));
-  limits_version_.fetch_add(1, std::memory_order_release);  // each loop's share is smaller now
+  settings_version_.fetch_add(1, std::memory_order_release);  // each loop's share is smaller now
   return loop_stats_.back().get();
 }
 

@@ -17,7 +17,7 @@
 #include "base/latency_events.h"
 #include "base/mutex.h"
 #include "commands/core/command_table.h"
-#include "config/limits.h"
+#include "config/settings.h"
 #include "replica/replica.h"
 #include "server/node/audit_log.h"
 #include "server/node/clients.h"
@@ -33,14 +33,12 @@
 
 namespace metastore::server {
 
-class Config;              // config/config.h
-class DeclaredUsers;       // server/node/declared_users.h
-class DeclaredSettings;    // server/options/declared_settings.h
-class PropagatedSettings;  // server/options/propagated_settings.h
-class KeyProfile;          // server/node/key_profile.h
-class DiskReaders;         // server/node/disk_readers.h
-class NodeService;         // server/node/node_service.h
-struct Settings;
+class Config;            // config/config.h
+class DeclaredUsers;     // server/node/declared_users.h
+class DeclaredSettings;  // server/options/declared_settings.h
+class KeyProfile;        // server/node/key_profile.h
+class DiskReaders;       // server/node/disk_readers.h
+class NodeService;       // server/node/node_service.h
 
 // Of client-side caching, all loops together, for INFO.
 struct TrackingTotals {
@@ -51,13 +49,16 @@ struct TrackingTotals {
   std::atomic<int64_t> bytes{0};
 };
 
+// What the state machine needs to know of the options, for the commands of this node's clients.
+replica::OwnClientSettings OwnClientsOf(const Settings& settings);
+
 enum class PauseMode : uint8_t { kNone, kWrites, kAll };
 
 class Server {
  public:
-  // The pointers are borrowed and outlive the Server; `config` may be null in tests.
+  // The pointers are borrowed and outlive the Server.
   Server(replica::Replica* replica, Config* config, const Clock* clock,
-         const CommandTable* commands, const Limits& limits);
+         const CommandTable* commands);
   ~Server();
 
   replica::Replica& replica() { return *replica_; }
@@ -94,10 +95,9 @@ class Server {
   int64_t uptime_s() const;
   uint64_t startup_memory_bytes() const { return startup_memory_bytes_; }
 
-  Limits limits() const;
-  void SetLimits(const Limits& limits);
-  // Changes with each SetLimits.
-  uint64_t limits_version() const { return limits_version_.load(std::memory_order_acquire); }
+  // The present options. A loop keeps a copy, and renews it when the version has changed.
+  std::shared_ptr<const Settings> settings() const;
+  uint64_t settings_version() const { return settings_version_.load(std::memory_order_acquire); }
 
   // --- users -----------------------------------------------------------------------------------
   // As of now, or later.
@@ -110,10 +110,9 @@ class Server {
   std::atomic<raft::Index> trusts_users_from{0};
   bool LacksUsers();
   HeldWrites held_writes;
-  DeclaredUsers* declared_users = nullptr;            // set before the loops start; null in tests
-  DeclaredSettings* declared_settings = nullptr;      // likewise
-  PropagatedSettings* propagated_settings = nullptr;  // likewise
-  std::vector<NodeService*> services;                 // likewise
+  DeclaredUsers* declared_users = nullptr;        // set before the loops start; null in tests
+  DeclaredSettings* declared_settings = nullptr;  // likewise
+  std::vector<NodeService*> services;             // likewise
   const AclLog& acl_log() const { return acl_log_; }
   AclLog& acl_log() { return acl_log_; }
   AuditLog& audit() { return audit_; }
@@ -193,6 +192,9 @@ class Server {
   GroupCommit group_commit;
 
  private:
+  // Passes the options to the parts of the node that do not read them at each use.
+  void PutInForce(const Settings& before, const Settings& now);
+
   replica::Replica* const replica_;
   Config* const config_;
   const Clock* const clock_;
@@ -213,15 +215,15 @@ class Server {
   uint64_t startup_memory_bytes_;
 
   mutable Mutex mutex_;
-  Limits limits_ GUARDED_BY(mutex_);
   std::vector<std::unique_ptr<LoopStats>> loop_stats_ GUARDED_BY(mutex_);
   StatsSnapshot baseline_ GUARDED_BY(mutex_);  // what ResetStats takes off
   replica::ReplicaInfo replica_baseline_ GUARDED_BY(mutex_);
   std::function<void()> shutdown_hook_ GUARDED_BY(mutex_);
   std::function<Status(const Settings&)> tls_hook_ GUARDED_BY(mutex_);
   std::shared_ptr<const Users> users_ GUARDED_BY(mutex_);
+  engine::ChangedUsers changed_users_ GUARDED_BY(mutex_);  // since users_
 
-  std::atomic<uint64_t> limits_version_{1};
+  std::atomic<uint64_t> settings_version_{1};
   std::atomic<bool> shutdown_{false};
   std::atomic<int64_t> pause_until_ms_{0};
   std::atomic<PauseMode> pause_mode_{PauseMode::kNone};

@@ -49,7 +49,7 @@ void RunDry(const ReadJob::Input& input, const engine::View& view,
   commands::Scripting scripting(input.find_command);
   scripting.set_limits({commands::kLongScriptSteps, engine::DryRunner::kCommandBytes});
   for (const replica::WatchedKey& key : input.watched) types::Exists(view, key.db, key.key);
-  const commands::ReadSetup setup = {&input.limits.encoding, &scripting, nullptr};
+  const commands::ReadSetup setup = {&input.settings->encoding, &scripting, nullptr};
   Random seeds(input.seed);
   for (const ReadJob::Read& read : input.reads) {
     poll();
@@ -61,7 +61,7 @@ void RunDry(const ReadJob::Input& input, const engine::View& view,
     DiscardingSink sink;
     resp::Writer writer(&reply, input.protocol, &sink, kShortReplyBytes);
     UnlessMissed([&] {
-      ReadForEffects(context, *read.spec, args, input.limits);
+      ReadForEffects(context, *read.spec, args, *input.settings);
       static_cast<void>(commands::RunBudgetedRead(*read.spec, context, args, writer).ok());
     });
   }
@@ -89,9 +89,9 @@ class ReadJob::Prefetcher final : public engine::SlowReadListener {
     if (!shortcuts::kDryRunsOfReads) return;
     countdown_ = kSerialReads;
     const auto copy = std::make_shared<Input>();
-    std::tie(copy->is_transaction, copy->reads, copy->watched, copy->seed, copy->limits,
+    std::tie(copy->is_transaction, copy->reads, copy->watched, copy->seed, copy->settings,
              copy->find_command) = std::tie(input.is_transaction, input.reads, input.watched,
-                                            input.seed, input.limits, input.find_command);
+                                            input.seed, input.settings, input.find_command);
     if (trail_ == nullptr) trail_ = std::make_shared<engine::Trail>();
     const auto run = input.dry_runner->Start(
         [replica = job_->replica_] { return replica->NewView(); },
@@ -110,9 +110,9 @@ class ReadJob::Prefetcher final : public engine::SlowReadListener {
 };
 
 void ReadForEffects(const commands::ReadContext& context, const commands::CommandSpec& spec,
-                    commands::Args args, const Limits& limits) {
+                    commands::Args args, const Settings& settings) {
   const bool watches = (spec.flags & commands::kWatches) != 0;
-  if (!watches && !NotifiesMisses(limits)) return;
+  if (!watches && !NotifiesMisses(settings)) return;
   for (const commands::KeyUse& use : commands::FindKeys(spec, args)) {
     const std::string_view key = args[static_cast<size_t>(use.position)];
     types::Exists(context.view(), context.db(), key);
@@ -171,7 +171,7 @@ void ReadJob::RunReads() {
     events.set_interest(&replica_->interest());
     events.set_origin({.lane = 0});
     scripting.emplace(input_.find_command);
-    scripting->set_limits(input_.limits.script);
+    scripting->set_limits(input_.settings->script);
     if (watch_) scripting->set_read_watcher(&*watch_);
     scripting->trace().Attach(&events, clock_);
     if (const replica::PresenceStatus* presence = replica_->presence()) {
@@ -184,7 +184,7 @@ void ReadJob::RunReads() {
   const types::Lookups::Scope counting(&lookups);
   engine::Events misses;
   misses.set_interest(&replica_->interest());
-  const commands::ReadSetup setup = {&input_.limits.encoding, scripting ? &*scripting : nullptr,
+  const commands::ReadSetup setup = {&input_.settings->encoding, scripting ? &*scripting : nullptr,
                                      input_.user.get()};
   Random seeds(input_.seed);
   commands::TransactionReplies charged;
@@ -200,7 +200,8 @@ void ReadJob::RunReads() {
     if (results_->over_budget) break;
     results_->ends.push_back({results_->replies.size(), clock_->BootNs() - start_ns});
     const std::vector<std::string_view> args(read.args.begin(), read.args.end());
-    if (NotifiesMisses(input_.limits)) commands::NotifyMisses(context, *read.spec, args, &misses);
+    if (NotifiesMisses(*input_.settings))
+      commands::NotifyMisses(context, *read.spec, args, &misses);
     if ((read.spec->flags & commands::kWatches) != 0) {
       results_->watched = KeysToWatch(*input_.view, read.db, commands::Args(args).subspan(1));
     }
@@ -217,7 +218,7 @@ void ReadJob::RunReads() {
 bool ReadJob::RunRead(const Read& read, commands::ReadContext& context, std::string* out) {
   const commands::CommandSpec& spec = *read.spec;
   const std::vector<std::string_view> args(read.args.begin(), read.args.end());
-  ReadForEffects(context, spec, args, input_.limits);
+  ReadForEffects(context, spec, args, *input_.settings);
   if (input_.is_transaction || runs_script_) {
     const Status status =
         commands::RunWhole(spec, context, args, input_.protocol, /*earlier_bytes=*/0, out);

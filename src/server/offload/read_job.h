@@ -15,7 +15,7 @@
 #include "base/clock.h"
 #include "base/read_turn.h"
 #include "commands/scripting.h"
-#include "config/limits.h"
+#include "config/settings.h"
 #include "engine/core/events.h"
 #include "engine/core/view.h"
 #include "engine/reads/dry_runner.h"
@@ -44,15 +44,15 @@ struct ReadResults {
   types::LookupCounts lookups;
 };
 
-inline bool NotifiesMisses(const Limits& limits) {
-  return (limits.notify_classes & engine::kNotifyKeyMiss) != 0;
+inline bool NotifiesMisses(const Settings& settings) {
+  return (settings.notify_classes & engine::kNotifyKeyMiss) != 0;
 }
 
 // Reads in advance what the I/O thread looks up once the command can no longer start again: the
 // keys of WATCH and of keymiss notifications. That also reveals an overdue key, which would expire
 // under a watch and abort the transaction.
 void ReadForEffects(const commands::ReadContext& context, const commands::CommandSpec& spec,
-                    commands::Args args, const Limits& limits);
+                    commands::Args args, const Settings& settings);
 
 class ReadJob {
  public:
@@ -78,7 +78,7 @@ class ReadJob {
     uint64_t seed = 0;
     bool counts_uses = true;
     std::shared_ptr<const commands::User> user;  // null: anything is allowed
-    Limits limits;
+    std::shared_ptr<const Settings> settings;
     commands::Scripting::Finder find_command;
     std::optional<SlowScript> slow_script;
     engine::DryRunner* dry_runner = nullptr;

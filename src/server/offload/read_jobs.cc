@@ -22,10 +22,10 @@ bool IsScriptOrTransaction(const commands::CommandSpec& spec) {
 // Whether the loop starts to listen for changes when the read has run. It would miss those that it
 // has handled since a job took its View.
 // A keymiss notification should not follow that of a later write, either.
-bool NeedsLoopView(const QueuedRead& read, const Limits& limits) {
+bool NeedsLoopView(const QueuedRead& read, const Settings& settings) {
   const commands::CommandSpec& spec = *read.command->spec;
   return read.track || IsTry(*read.session, read.slot) ||
-         (NotifiesMisses(limits) && (spec.categories & commands::kAclScripting) == 0);
+         (NotifiesMisses(settings) && (spec.categories & commands::kAclScripting) == 0);
 }
 
 }  // namespace
@@ -41,7 +41,7 @@ void ReadJobs::StartCold(const QueuedRead& read, commands::Args args, bool count
   ReadJob::Input input = MakeInput(read, args);
   // Data that does not stay in the caches can only be read by a job.
   input.is_last = read.cold_starts + 1 >= kMaxColdStarts;
-  input.only_loads = !input.is_last && NeedsLoopView(read, *limits_);
+  input.only_loads = !input.is_last && NeedsLoopView(read, *settings_);
   input.counts_uses = counts_uses;
   input.awaits_memory = read.lacked_memory;
   input.has_missed = !ExpectsDisk(read);
@@ -55,7 +55,7 @@ void ReadJobs::Score(Session* session) {
 
 bool ReadJobs::MaySkipAttempt(const QueuedRead& read) const {
   return read.cold_starts == 0 && !read.loaded_ahead &&
-         !IsScriptOrTransaction(*read.command->spec) && !NeedsLoopView(read, *limits_) &&
+         !IsScriptOrTransaction(*read.command->spec) && !NeedsLoopView(read, *settings_) &&
          server_->disk_readers().may_load_ahead();
 }
 
@@ -144,7 +144,7 @@ ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) 
   input.protocol = read.protocol;
   input.seed = read.seed;
   if (session.login.restricted_user() != nullptr) input.user = session.login.user;
-  input.limits = *limits_;
+  input.settings = server_->settings();
   input.find_command = find_command_;
   input.dry_runner = &server_->disk_readers().dry_runner();
   return input;

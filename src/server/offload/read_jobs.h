@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "commands/scripting.h"
-#include "config/limits.h"
+#include "config/settings.h"
 #include "server/node/server.h"
 #include "server/offload/disk_task.h"
 #include "server/offload/read_job.h"
@@ -22,10 +22,10 @@ inline constexpr size_t kMaxLoadAheadArgBytes = 16 << 10;
 class ReadJobs {
  public:
   // The pointers outlive the object.
-  ReadJobs(Server* server, const Limits* limits, commands::Scripting* scripting,
+  ReadJobs(Server* server, const Settings* settings, commands::Scripting* scripting,
            commands::Scripting::Finder find_command)
       : server_(server),
-        limits_(limits),
+        settings_(settings),
         scripting_(scripting),
         find_command_(std::move(find_command)),
         threads_{&server->disk_readers(), &server->replica(), std::make_shared<LoopBell>()} {}
@@ -61,7 +61,7 @@ class ReadJobs {
   void Start(Session* session, ReadJob::Input input);
 
   Server* const server_;
-  const Limits* const limits_;
+  const Settings* const settings_;
   commands::Scripting* const scripting_;
   const commands::Scripting::Finder find_command_;
   const DiskThreads threads_;

@@ -4,95 +4,201 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/text/encodings.h"
 #include "commands/core/command_table.h"
 #include "config/config.h"
 #include "config/loader.h"
 #include "config/option_values.h"
 #include "disk/file.h"
 #include "disk/layout.h"
-#include "engine/core/propagated_names.h"
+#include "engine/core/machine_version.h"
 #include "machine/settings_item.h"
 
 namespace metastore::server {
 namespace {
 
+using engine::kFirstValuesMark;
+using engine::SettingValues;
 using replica::SettingsAction;
 
-// The first entry of a new cluster sets its version.
 constexpr int64_t kAwaitVersionNs = 500'000'000;
 
-engine::SettingValues KnownAtVersion(engine::SettingValues values, uint8_t version) {
-  std::erase_if(values, [version](const auto& value) {
-    return engine::ClusterSettingVersion(value.first) > version;
-  });
-  return values;
+bool HasValue(const SettingValues& values, std::string_view name, std::string_view value) {
+  const auto found = values.find(name);
+  return found != values.end() && found->second == value;
 }
 
-bool IsDeclarable(const OptionSpec& option) {
-  return option.change == OptionChange::kClusterWide || option.change == OptionChange::kPropagated;
+std::string DefaultOf(const OptionSpec& option) {
+  static const auto* const defaults = new Settings(Defaults());
+  return FormatValue(option, *defaults);
+}
+
+bool IsStrict(const OptionSpec& option, const Settings& settings) {
+  const OptionChange& change = option.change;
+  return !change.strict_value.empty() && FormatValue(option, settings) == change.strict_value &&
+         (change.is_guard_used == nullptr || (settings.*change.is_guard_used)());
 }
 
 }  // namespace
 
-uint8_t ClusterOptionsVersion(const Command& command, commands::Args args) {
-  uint8_t version = 0;
+struct DeclaredSettings::Items {
+  void Add(SettingsAction action, raft::NodeId node, const SettingValues& values) {
+    bytes += SettingsBatch(action, node, values);
+    ++count;
+  }
+
+  std::string bytes;
+  uint32_t count = 0;
+};
+
+std::optional<uint8_t> ClusterOptionsVersion(const Command& command, commands::Args args) {
+  std::optional<uint8_t> version;
   for (size_t i = 2; command.spec->Has(commands::Trait::kSetsOptions) && i < args.size(); i += 2) {
     const OptionSpec* option = FindOption(args[i]);
-    if (option == nullptr || option->change != OptionChange::kClusterWide) continue;
-    version = std::max(version, engine::ClusterSettingVersion(option->name));
+    if (option == nullptr || !option->change.is_of_cluster) continue;
+    version = std::max(version.value_or(0), option->change.since);
   }
   return version;
 }
 
-DeclaredSettings::DeclaredSettings(const Config* config, raft::NodeId node)
-    : config_(config),
+DeclaredSettings::DeclaredSettings(Server* server, raft::NodeId node, Origin origin,
+                                   const engine::View& state)
+    : server_(*server),
       node_(node),
-      inherits_(engine::HasOwn(config->settings()->data_dir, engine::Part::kNewCluster)) {
-  for (const auto& [option, in_file] : config->loaded().given) {
-    if (!IsDeclarable(*option)) continue;
-    declared_.emplace(option->name, FormatValue(*option, config->loaded().settings));
+      is_restored_(engine::HasOwn(server->settings()->data_dir, engine::Part::kNewCluster)),
+      declared_{{std::string(kFirstValuesMark), "yes"}} {
+  const Loaded& loaded = server->config().loaded();
+  const bool adopts = origin == Origin::kJoined || origin == Origin::kRepaired;
+  origin_ = is_restored_ ? Origin::kRestored : adopts ? origin : Origin::kMember;
+  const SettingValues before = replica::DeclarationOf(state, node);
+  has_given_first_values_ =
+      !is_restored_ && origin_ != Origin::kJoined && before.contains(kFirstValuesMark);
+  for (const auto& [option, in_file] : loaded.given) {
+    if (option->change.since == 0) continue;
+    const std::string value = FormatValue(*option, loaded.settings);
+    declared_.emplace(option->name, value);
+    if (origin_ != Origin::kRepaired && !HasValue(before, option->name, value))
+      edited_.emplace(option->name);
   }
+  OnStored(engine::ReadSettingValues(state, engine::kClusterSettingsKey));
+  server->replica().interest().SetSettingsListener(
+      [this](const SettingValues& stored) { OnStored(stored); });
 }
 
-uint8_t DeclaredSettings::NeededVersion() const {
-  uint8_t version = 0;
-  for (const auto& [name, value] : declared_) {
-    version = std::max(version, engine::ClusterSettingVersion(name));
+bool DeclaredSettings::Store() {
+  const MutexLock store_lock(store_mutex_);
+  const uint8_t version = server_.replica().interest().machine_version();
+  if (version == stored_at_version_) return true;
+  if (AwaitsVersion(version)) return false;
+  Items items = NextItems(*server_.replica().NewView(), version);
+  if (items.count > 0) {
+    resubmitter_.Submit(server_, std::move(items.bytes), items.count);
+    return false;
   }
-  return version;
-}
-
-bool DeclaredSettings::Store(replica::Replica* replica, int64_t now_ns) {
+  origin_ = Origin::kMember;
+  stored_at_version_ = version;
+  stored_ = version >= engine::kOneConfiguration;
   const MutexLock lock(mutex_);
-  if (stored_) return true;
-  const uint8_t version = replica->interest().machine_version();
-  if (version < NeededVersion()) {
-    if (await_version_until_ns_ == 0) {
-      await_version_until_ns_ = now_ns + kAwaitVersionNs;
-      log::info("the declared cluster-wide options apply once all members run this version");
-      replica::BatchBuilder nothing;
-      nothing.Add(replica::ItemKind::kExpire, /*protocol=*/2, /*db=*/0, {});
-      replica->Submit(replica::kNoLane, /*ticket=*/0, nothing.Take(), 1);
-    }
-    if (now_ns < await_version_until_ns_) return false;
-    if (inherits_ || version == stored_at_version_) return true;
-  }
+  edited_.clear();
+  has_given_first_values_ = stored_;
+  PutInForce(values_);
+  ReportOverrides(nullptr);
+  return true;
+}
+
+bool DeclaredSettings::AwaitsVersion(uint8_t version) {
+  if (stored_at_version_) return false;
+  const uint8_t expected = server_.replica().Info().machine_version;
+  if (expected <= version) return false;
+  const int64_t now_ns = server_.clock().BootNs();
+  if (await_version_until_ns_ == 0) await_version_until_ns_ = now_ns + kAwaitVersionNs;
+  resubmitter_.SubmitNothing(server_);
+  // A new cluster has no version before its first entry.
+  return (version == 0 && expected == engine::kMachineVersion) || now_ns < await_version_until_ns_;
+}
+
+DeclaredSettings::Items DeclaredSettings::NextItems(const engine::View& view, uint8_t version) {
   // During an upgrade, an option that is too new must not hold back the others.
-  const engine::SettingValues known = KnownAtVersion(declared_, version);
-  const std::unique_ptr<engine::View> view = replica->NewView();
-  if (inherits_ && !DropInherited(replica, *view, now_ns)) return false;
-  if (replica::DeclarationOf(*view, node_) == known) {
-    if (known.size() == declared_.size()) WarnOfOverrides(*view);
-    stored_at_version_ = version;
-    submit_at_ns_ = 0;
-    stored_ = known.size() == declared_.size();
-    return true;
+  const SettingValues declared = engine::KnownAtVersion(declared_, version);
+  if (origin_ == Origin::kRestored) {
+    if (Items items = DropInherited(view, declared); items.count > 0) return items;
+    origin_ = Origin::kMember;
+    const std::string directory = server_.settings()->data_dir;
+    Status removed = engine::RemoveOwn(directory, engine::Part::kNewCluster);
+    if (removed.ok()) removed = engine::SyncDirectory(directory);
+    if (!removed.ok()) log::warn("{}", removed.message());
   }
-  if (MaySubmit(now_ns)) {
-    replica->Submit(replica::kNoLane, /*ticket=*/0,
-                    SettingsBatch(SettingsAction::kDeclare, node_, known), 1);
+  const SettingValues before = replica::DeclarationOf(view, node_);
+  Items items;
+  const bool is_first = declared.contains(kFirstValuesMark) && !before.contains(kFirstValuesMark);
+  if (before == declared || (origin_ == Origin::kRepaired && !is_first)) return items;
+  const bool has_joined = origin_ == Origin::kJoined;
+  if (is_first && !has_joined) items = FirstValues(view, declared);
+  items.Add(has_joined ? SettingsAction::kRecord : SettingsAction::kDeclare, node_, declared);
+  return items;
+}
+
+// The stored declarations describe the files of another cluster. Dropping them leaves their values
+// in force, as if CONFIG SET had set them.
+DeclaredSettings::Items DeclaredSettings::DropInherited(const engine::View& view,
+                                                        const SettingValues& declared) const {
+  Items items;
+  SettingValues repeated;
+  SettingValues former;
+  for (const raft::NodeId node : replica::DeclaringNodes(view)) {
+    for (const auto& [name, value] : replica::DeclarationOf(view, node)) {
+      const OptionSpec* const option = FindOption(name);
+      if (option == nullptr) continue;
+      if (HasValue(declared, name, value)) repeated[name] = value;
+      // This start makes such a guard strict, so a later file must be able to change it.
+      if (!declared.contains(name) && option->change.strict_value.empty())
+        former.emplace(name, value);
+    }
+    if (node != node_ && node != replica::kFormerCluster)
+      items.Add(SettingsAction::kRecord, node, {});
   }
-  return false;
+  for (const auto& [node, kept] :
+       {std::pair(node_, repeated), std::pair(replica::kFormerCluster, former)}) {
+    if (kept != replica::DeclarationOf(view, node)) items.Add(SettingsAction::kRecord, node, kept);
+  }
+  return items;
+}
+
+// Until now this node had values of its own, which may also come from CONFIG SET.
+DeclaredSettings::Items DeclaredSettings::FirstValues(const engine::View& view,
+                                                      const SettingValues& declared) const {
+  const auto present = server_.settings();
+  const bool has_backup =
+      is_restored_ &&
+      engine::ReadSettingValues(view, engine::kClusterSettingsKey).contains(kFirstValuesMark);
+  // Filling leaves a stored value alone, but the backup may also be strict by default.
+  const auto is_strict_in_backup = [has_backup](const OptionSpec& option) {
+    return has_backup && option.change.is_guard_used == nullptr &&
+           !option.change.strict_value.empty() &&
+           option.change.strict_value == option.default_value;
+  };
+  SettingValues before = replica::DeclarationOf(view, node_);
+  SettingValues first = {{std::string(kFirstValuesMark), "yes"}};
+  SettingValues strict;
+  for (const OptionSpec& option : Options()) {
+    if (option.change.since == 0 || option.StoredSetter() != nullptr) continue;
+    const std::string value = FormatValue(option, *present);
+    if (IsStrict(option, *present)) {
+      strict.emplace(option.name, value);
+    } else if (value != DefaultOf(option) && !is_strict_in_backup(option)) {
+      first.emplace(option.name, value);
+    }
+    // As an edit, the value would replace another node's strict one, or its list.
+    const bool is_merged =
+        !option.change.strict_value.empty() || (option.type == OptionType::kList && !is_restored_);
+    const auto own = declared.find(option.name);
+    if (is_merged && own != declared.end()) before.insert(*own);
+  }
+  Items items;
+  items.Add(SettingsAction::kFill, raft::kNoNode, first);
+  items.Add(SettingsAction::kSet, raft::kNoNode, strict);
+  items.Add(SettingsAction::kRecord, node_, before);
+  return items;
 }
 
 void DeclaredSettings::Load(const engine::View& view) {
@@ -100,93 +206,79 @@ void DeclaredSettings::Load(const engine::View& view) {
   for (const raft::NodeId node : replica::DeclaringNodes(view)) replica::DeclarationOf(view, node);
 }
 
-bool DeclaredSettings::DropInherited(replica::Replica* replica, const engine::View& view,
-                                     int64_t now_ns) {
-  std::string items;
-  uint32_t count = 0;
-  engine::SettingValues former;
-  for (const raft::NodeId node : replica::DeclaringNodes(view)) {
-    if (node == replica::kFormerCluster) continue;
-    engine::SettingValues kept = replica::DeclarationOf(view, node);
-    former.insert(kept.begin(), kept.end());
-    const size_t before = kept.size();
-    for (auto it = kept.begin(); it != kept.end();) {
-      it = node == node_ && declared_.contains(it->first) ? std::next(it) : kept.erase(it);
-    }
-    if (kept.size() == before) continue;
-    items += SettingsBatch(SettingsAction::kRecord, node, kept);
-    ++count;
-  }
-  if (count > 0) {
-    former.merge(replica::DeclarationOf(view, replica::kFormerCluster));
-    for (const auto& [name, value] : replica::DeclarationOf(view, node_)) {
-      if (declared_.contains(name)) former.erase(name);
-    }
-    items += SettingsBatch(SettingsAction::kRecord, replica::kFormerCluster, former);
-    ++count;
-    if (MaySubmit(now_ns)) replica->Submit(replica::kNoLane, /*ticket=*/0, std::move(items), count);
-    return false;
-  }
-  for (const auto& [name, value] : engine::ReadSettingValues(view, engine::kClusterSettingsKey)) {
-    if (declared_.contains(name) || engine::IsStampName(name)) continue;
-    log::info("keeping {} '{}' of the former cluster", name, value);
-  }
-  inherits_ = false;
-  submit_at_ns_ = 0;
-  Status removed = engine::RemoveOwn(config_->settings()->data_dir, engine::Part::kNewCluster);
-  if (removed.ok()) removed = engine::SyncDirectory(config_->settings()->data_dir);
-  if (!removed.ok()) log::warn("{}", removed.message());
-  return true;
-}
-
-bool DeclaredSettings::MaySubmit(int64_t now_ns) {
-  if (now_ns < submit_at_ns_) return false;
-  submit_at_ns_ = now_ns + config_->settings()->request_timeout_ms * 1'000'000;
-  return true;
-}
-
-void DeclaredSettings::WarnOfOverrides(const engine::View& view) const {
-  const Settings in_force =
-      WithClusterSettings(*config_->settings(), engine::ReadClusterSettings(view));
-  for (const auto& [name, value] : declared_) {
-    if (FormatValue(*FindOption(name), in_force) == value) continue;
+void DeclaredSettings::ReportOverrides(const Settings* before) const {
+  const Loaded& loaded = server_.config().loaded();
+  const auto present = server_.settings();
+  for (const auto& [option, in_file] : loaded.given) {
+    if (option->change.since == 0) continue;
+    const std::string own = FormatValue(*option, loaded.settings);
+    const std::string value = FormatValue(*option, *present);
+    if (value == own || (before != nullptr && FormatValue(*option, *before) != own)) continue;
     log::warn(
-        "the declared value of {} is not in force: the cluster has refused or changed it; use "
-        "CONFIG SET, or update this node's configuration",
-        name);
+        "{} '{}' of this node's configuration is not applied: the cluster has '{}'; use CONFIG "
+        "SET, or update the configuration",
+        option->name, PrintableAscii(own), PrintableAscii(value));
   }
 }
 
-engine::ClusterSettings DeclaredSettings::Expected(const engine::View& view) {
-  engine::ClusterSettings settings = engine::ReadClusterSettings(view);
-  const engine::SettingValues before = replica::DeclarationOf(view, node_);
-  const MutexLock lock(mutex_);
-  for (const auto& [name, value] : declared_) {
-    if (!before.contains(name) || before.at(name) != value) settings.Set(name, value);
-  }
-  return settings;
-}
-
-void DeclaredSettings::OnRewrite(replica::Replica* replica, const engine::ClusterSettings& saved) {
-  const Settings now = WithClusterSettings(*config_->settings(), saved);
-  const Settings defaults = Defaults();
-  const auto& given = config_->loaded().given;
-  const MutexLock lock(mutex_);
-  const engine::SettingValues before = declared_;
+void DeclaredSettings::OnRewrite(const Settings& saved) {
+  const auto& given = server_.config().loaded().given;
+  const MutexLock lock(store_mutex_);
+  const SettingValues before = declared_;
   for (const OptionSpec& option : Options()) {
     const bool overrides_file = given.contains(&option) && !given.at(&option);
-    if (!IsDeclarable(option) || overrides_file) continue;
-    const std::string name(option.name), value = FormatValue(option, now);
-    const bool is_added = value != FormatValue(option, defaults) && name != replica::kModuleRules;
+    if (option.change.since == 0 || !option.change.is_settable || overrides_file) continue;
+    const std::string name(option.name);
+    const std::string value = FormatValue(option, saved);
+    const bool is_added = value != DefaultOf(option) && name != replica::kModuleRules;
     if (declared_.contains(name) || is_added) declared_[name] = value;
   }
-  if (declared_ == before || !stored_at_version_) return;
-  const uint8_t version = replica->interest().machine_version();
-  const engine::SettingValues known = KnownAtVersion(declared_, version);
-  if (known.size() != declared_.size()) stored_ = false;
-  if (known == KnownAtVersion(before, version)) return;
-  replica->Submit(replica::kNoLane, /*ticket=*/0,
-                  SettingsBatch(SettingsAction::kRecord, node_, known), 1);
+  const uint8_t version = server_.replica().interest().machine_version();
+  if (declared_ == before || version != stored_at_version_) return;
+  server_.replica().Submit(
+      replica::kNoLane, /*ticket=*/0,
+      SettingsBatch(SettingsAction::kRecord, node_, engine::KnownAtVersion(declared_, version)), 1);
+}
+
+void DeclaredSettings::OnStored(const SettingValues& stored) {
+  const MutexLock lock(mutex_);
+  const auto before = server_.settings();
+  PutInForce(stored);
+  values_ = stored;
+  // Another founder or upgraded member may overrule this node after its own start.
+  if (has_given_first_values_) ReportOverrides(before.get());
+}
+
+void DeclaredSettings::PutInForce(const SettingValues& stored) {
+  server_.config().Change([&](Settings* settings) REQUIRES(mutex_) {
+    for (const OptionSpec& option : Options()) {
+      const std::optional<std::string> value = ValueInForce(option, *settings, stored);
+      if (!value) continue;
+      const Status set = SetValue(option, *value, settings);
+      if (!set.ok()) log::warn("this node keeps its own {}: {}", option.name, set.message());
+    }
+    settings->cluster_enabled |= settings->cluster_strict;
+  });
+}
+
+std::optional<std::string> DeclaredSettings::ValueInForce(const OptionSpec& option,
+                                                          const Settings& present,
+                                                          const SettingValues& stored) const {
+  if (option.change.since == 0 || edited_.contains(option.name)) return std::nullopt;
+  // Another member's first values must not replace those that this node has yet to give.
+  const bool has_own_list = option.type == OptionType::kList && option.StoredSetter() == nullptr &&
+                            !FormatValue(option, present).empty();
+  if (!has_given_first_values_ && (IsStrict(option, present) || has_own_list)) return std::nullopt;
+  if (const auto value = stored.find(option.name); value != stored.end()) return value->second;
+  if (option.name == replica::kModuleRules) {
+    // A new cluster stores its rules only with its first entry.
+    if (server_.replica().interest().machine_version() < engine::kBoundedWork) return std::nullopt;
+    return engine::ClusterSettings().module_rules;
+  }
+  const bool is_decided = has_given_first_values_ && stored.contains(kFirstValuesMark);
+  if (is_decided || option.StoredSetter() != nullptr) return DefaultOf(option);
+  if (!values_.contains(option.name)) return std::nullopt;
+  return FormatValue(option, server_.config().loaded().settings);
 }
 
 }  // namespace metastore::server

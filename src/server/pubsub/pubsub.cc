@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "base/glob.h"
-#include "config/limits.h"
+#include "config/settings.h"
 #include "resp/writer.h"
 
 namespace metastore::server {
@@ -29,11 +29,11 @@ std::shared_ptr<const std::string> Encode(int protocol,
 
 }  // namespace
 
-PubSub::PubSub(Subscriptions* node, engine::Interest* interest, const Limits* limits,
+PubSub::PubSub(Subscriptions* node, engine::Interest* interest, const Settings* settings,
                MarkDirty mark_dirty, PushMessage push)
     : node_(node),
       interest_(interest),
-      limits_(limits),
+      settings_(settings),
       mark_dirty_(std::move(mark_dirty)),
       push_(std::move(push)) {}
 
@@ -197,7 +197,7 @@ size_t PubSub::Push(Session* session, const engine::Origin& origin,
   const std::shared_ptr<const std::string>& bytes = session->protocol == 3 ? resp3 : resp2;
   push_(session, origin, bytes);
   // Here and not when it is sent: a turn may bring any number of messages.
-  const uint64_t most = limits_->pubsub_output.hard_bytes;
+  const uint64_t most = settings_->client_output_buffer_limit.pubsub.hard_bytes;
   if (most > 0 && session->replies.reply_bytes() > most) session->cut_off = true;
   return bytes->size();
 }

@@ -25,7 +25,7 @@
 
 namespace metastore::server {
 
-struct Limits;
+struct Settings;
 
 class PubSub : public EventListener {
  public:
@@ -35,7 +35,7 @@ class PubSub : public EventListener {
   using PushMessage = std::function<void(Session*, const engine::Origin&,
                                          const std::shared_ptr<const std::string>&)>;
   // The pointers outlive the object; `limits` are looked at whenever something is sent.
-  PubSub(Subscriptions* node, engine::Interest* interest, const Limits* limits,
+  PubSub(Subscriptions* node, engine::Interest* interest, const Settings* settings,
          MarkDirty mark_dirty, PushMessage push);
   ~PubSub() override;
 
@@ -104,7 +104,7 @@ class PubSub : public EventListener {
 
   Subscriptions* const node_;
   engine::Interest* const interest_;
-  const Limits* const limits_;
+  const Settings* const settings_;
   const MarkDirty mark_dirty_;
   const PushMessage push_;
   std::function<void(Session*)> on_change_;

@@ -5,7 +5,7 @@
 
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
-#include "config/limits.h"
+#include "config/settings.h"
 #include "resp/writer.h"
 #include "server/node/server.h"
 
@@ -80,8 +80,8 @@ bool Insert(std::vector<uint64_t>* ids, uint64_t id) {
 
 }  // namespace
 
-Tracking::Tracking(Loop* loop, Server* server, engine::Interest* interest, const Limits* limits)
-    : loop_(loop), server_(server), interest_(interest), limits_(limits) {}
+Tracking::Tracking(Loop* loop, Server* server, engine::Interest* interest, const Settings* settings)
+    : loop_(loop), server_(server), interest_(interest), settings_(settings) {}
 
 Tracking::~Tracking() {
   TrackingTotals& totals = server_->tracking_totals;
@@ -269,8 +269,8 @@ void Tracking::EndOfTurn() {
   Listen();
   const TrackingTotals& totals = server_->tracking_totals;
   while (!keys_.empty() &&
-         (IsOverLimit(keys_.size(), totals.keys, limits_->tracking_table_max_keys) ||
-          IsOverLimit(bytes_, totals.bytes, limits_->client_memory_bytes / 4))) {
+         (IsOverLimit(keys_.size(), totals.keys, settings_->tracking_table_max_keys) ||
+          IsOverLimit(bytes_, totals.bytes, settings_->client_memory_bytes / 4))) {
     Invalidate(std::string(keys_.front().name), Origin());
   }
   SendDeferred();

@@ -28,7 +28,7 @@
 namespace metastore::server {
 
 class Server;
-struct Limits;
+struct Settings;
 
 struct TrackingOptions {
   bool bcast = false;
@@ -56,7 +56,7 @@ class Tracking : public EventListener {
     virtual bool SendTo(uint64_t session_id, const Push& push) = 0;
   };
 
-  Tracking(Loop* loop, Server* server, engine::Interest* interest, const Limits* limits);
+  Tracking(Loop* loop, Server* server, engine::Interest* interest, const Settings* settings);
   ~Tracking() override;
 
   // CLIENT TRACKING ON, once more too. Redis's errors.
@@ -132,7 +132,7 @@ class Tracking : public EventListener {
   Server* const server_;
   engine::Interest* const interest_;
   int listening_ = 0;  // what this object has added to it
-  const Limits* const limits_;
+  const Settings* const settings_;
   std::unordered_map<uint64_t, Client> clients_;
   Keys keys_;
   std::unordered_map<std::string_view, Keys::iterator> by_name_;  // the name within keys_

@@ -45,6 +45,7 @@ void DiagnosisSection(const Source& s, Report* out) {
   const auto settings = s.server.config().settings();
   out->Field("node_id", info.id);
   out->Field("learner", info.learner ? 1 : 0);
+  out->Field("has_requirepass", int{!settings->requirepass.empty()});
   if (info.version_is_held) out->Field("held_version", info.machine_version);
   for (const MemberOverview& member : overview.members) {
     out->Field(fmt::format("member_{}", member.id), AnnouncedAddress(info, member.id));
@@ -56,10 +57,9 @@ void DiagnosisSection(const Source& s, Report* out) {
   const std::vector<std::string>& secrets = settings->cluster_secrets;
   out->Field("peer_listen", settings->peer_listen.empty() ? info.address : settings->peer_listen);
   const GeneratedSecrets* generated = s.server.Find<GeneratedSecrets>();
-  const bool admits_strangers =
-      (secrets.empty() || std::ranges::count(secrets, "none") > 0) &&
-      ((generated != nullptr && generated->is_upgrading()) ||
-       (!settings->protected_mode && s.server.users()->AreOpen(s.server.limits())));
+  const bool admits_strangers = (secrets.empty() || std::ranges::count(secrets, "none") > 0) &&
+                                ((generated != nullptr && generated->is_upgrading()) ||
+                                 (!settings->protected_mode && s.server.users()->AreOpen()));
   out->Field("peers_need_secret", admits_strangers ? 0 : 1);
   // A flag or a variable would override the rewritten file at the next start.
   const auto& given = s.server.config().loaded().given;

@@ -106,11 +106,6 @@ void AddClusterAlarms(const Settings& settings, Overview* overview) {
     alarms.push_back(
         {"clocks_differ", "A peer's clock differs by more than a second. Synchronize the clocks."});
   }
-  if (info.options_differ > 0) {
-    alarms.push_back({"options_differ",
-                      "A peer differs in options that should match; the log names them. Use the "
-                      "same values on every node."});
-  }
 }
 
 void AddUserAlarms(Server& server, std::vector<replica::Alarm>* alarms) {
@@ -126,13 +121,6 @@ void AddUserAlarms(Server& server, std::vector<replica::Alarm>* alarms) {
              "and restart the node.",
              PrintableAscii(fmt::format("{}", fmt::join(names, ", ")).substr(0, kMaxNamesBytes))),
          /*fails_probes=*/false});
-  }
-  const std::string requirepass = server.limits().requirepass;
-  if (!requirepass.empty() && users->RefusesRequirepass(requirepass)) {
-    alarms->push_back({"requirepass_ignored",
-                       "This node's requirepass was revoked. Set the current password with CONFIG "
-                       "SET requirepass and in the configuration file.",
-                       /*fails_probes=*/false});
   }
 }
 

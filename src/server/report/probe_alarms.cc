@@ -29,7 +29,8 @@ replica::ReplicaInfo InfoForProbes(Server& server) {
          "--url."});
   }
   // An empty group is waiting to be added.
-  if (map == nullptr && server.limits().needs_shard_map && HasKeys(*server.replica().NewView())) {
+  if (map == nullptr && server.settings()->needs_shard_map &&
+      HasKeys(*server.replica().NewView())) {
     info.alarms.push_back({"not_a_shard",
                            "This group has keys but serves none, because it has cluster-slots "
                            "assigned and no shard map. "

@@ -39,7 +39,7 @@ void ServerSection(const Source& s, Report* out) {
   out->Field("redis_git_sha1", "00000000");
   out->Field("redis_git_dirty", 0);
   out->Field("redis_build_id", "0");
-  out->Field("redis_mode", AnnouncedMode(s.server.limits(), s.port));
+  out->Field("redis_mode", AnnouncedMode(*s.server.settings(), s.port));
   out->Field("metastore_version", kVersion);
   out->Field("os", fmt::format("{} {} {}", system.sysname, system.release, system.machine));
   out->Field("arch_bits", sizeof(void*) * 8);
@@ -75,7 +75,7 @@ void ClientsSection(const Source& s, Report* out) {
   out->Field("cluster_connections",
              std::count_if(s.replica.peers.begin(), s.replica.peers.end(),
                            [](const auto& peer) { return peer.linked_since_ms != 0; }));
-  out->Field("maxclients", s.server.limits().maxclients);
+  out->Field("maxclients", s.server.settings()->maxclients);
   out->Field("blocked_clients", s.server.blocked_clients.load());
   out->Field("total_blocking_keys", s.stats().blocking_keys);
   out->Field("total_blocking_keys_on_nokey", s.stats().group_blocking_keys);
@@ -225,8 +225,8 @@ void LatencyStatsSection(const Source& s, Report* out) {
 }
 
 void ClusterSection(const Source& s, Report* out) {
-  out->Field("cluster_enabled", s.server.limits().cluster_enabled ? 1 : 0);
-  if (!s.server.limits().cluster_enabled) return;
+  out->Field("cluster_enabled", s.server.settings()->cluster_enabled ? 1 : 0);
+  if (!s.server.settings()->cluster_enabled) return;
   out->Field("cluster_strict_violations",
              s.server.replica().interest().Shared<commands::StrictViolations>().count.load());
   out->Field(

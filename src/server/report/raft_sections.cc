@@ -116,8 +116,6 @@ void RaftSection(const Source& s, Report* out) {
   out->Field("raft_clocks_differ", info.clocks_differ)
       .Gauge("Peers whose clock is more than a second from this one's.");
   out->Field("raft_expiry_offset_ms", info.expiry_offset_ms);
-  out->Field("raft_options_differ", info.options_differ)
-      .Gauge("Peers that differ in an option that should be the same.");
   out->Field("raft_command_memory", info.command_memory_bytes);
   out->Field("raft_alarms", info.alarms.size())
       .Gauge("Conditions that need an operator; INFO raft describes them.");

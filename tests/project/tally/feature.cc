@@ -29,11 +29,8 @@ struct SharedValues {
 
 constexpr server::OptionSpec kOptionRows[] = {
     {"tally-max", server::OptionType::kInteger, server::kShared<&SharedValues::max>, "1000",
-     server::Range(0, INT64_MAX), server::OptionChange::kClusterWide, "The largest tally."}};
-constexpr engine::StoredOption kStored[] = {
-    {"tally-max", kSince, engine::StoreIn<&SharedValues::max>}};
-constexpr server::OptionGroup kOptionGroup = {
-    .title = "Tally", .options = kOptionRows, .stored = kStored};
+     server::Range(0, INT64_MAX), server::OfCluster(kSince), "The largest tally."}};
+constexpr server::OptionGroup kOptionGroup = {.title = "Tally", .options = kOptionRows};
 
 bool ParseCount(std::string_view text, int64_t* count) {
   return ParseInt64(text, count) && *count >= 0;

@@ -26,7 +26,8 @@ class KnownPeersTest : public ::testing::Test {
           if (record == records_.end()) return std::nullopt;
           return record->second;
         },
-        .put_record = [this](std::string name, std::string value) { records_[name] = value; }});
+        .put_record = [this](std::string name, std::string value) { records_[name] = value; },
+        .hold = &hold_});
   }
   std::vector<raft::NodeId> SpokenTo(const raft::Membership& in_force) {
     std::vector<raft::NodeId> ids;
@@ -38,6 +39,7 @@ class KnownPeersTest : public ::testing::Test {
   }
 
   std::map<std::string, std::string> records_;
+  VersionHold hold_;
   std::optional<KnownPeers> peers_;
 };
 
@@ -94,12 +96,14 @@ TEST_F(KnownPeersTest, OneMemberThatHoldsTheVersionKeepsTheClusterAtIt) {
   const raft::Membership all = MembersAre({1, 2, 3});
   Greeting greeting = peers_->GreetingTo(2, all);
   peers_->OnGreeting(2, greeting);
-  greeting.holds_version = true;
+  VersionHold of_third;
+  of_third.Open(3, /*is_declared=*/true, "");
+  greeting.holds = of_third.Encode();
   peers_->OnGreeting(3, greeting);
   EXPECT_EQ(peers_->MachineVersion(all, kLogged), kLogged);
   EXPECT_EQ(peers_->MachineVersion(all, kNew), kNew) << "a new cluster has logged no version";
-  EXPECT_EQ(peers_->MachineVersion(MembersAre({1, 2}), kLogged), kNew) << "node 3 was removed";
-  peers_->OnHold(3, false);
+  EXPECT_EQ(peers_->MachineVersion(MembersAre({1, 2}), kLogged), kLogged) << "node 3 was removed";
+  hold_.Set(false);
   EXPECT_EQ(peers_->MachineVersion(all, kLogged), kNew);
 }
 

@@ -29,11 +29,6 @@ class AclTest : public LoopTest {
     EXPECT_EQ(client.Run("AUTH " + name + " pw"), "+OK\r\n");
     return client;
   }
-  void SetPassword(const std::string& password) {
-    Limits limits = server_.limits();
-    limits.requirepass = password;
-    server_.SetLimits(limits);
-  }
 
   Client admin_ = NewClient();
 };
@@ -229,21 +224,29 @@ TEST_F(AclTest, SubscribersThatLoseAChannelAreClosed) {
   EXPECT_FALSE(bob.session()->close_after_reply);
 }
 
-TEST_F(AclTest, RequirepassIsOneMorePasswordOfDefaultOnItsNode) {
-  SetPassword("node");
+TEST_F(AclTest, ConfigSetRequirepassReplacesAllPasswordsOfDefault) {
+  constexpr char kWrong[] = "-WRONGPASS invalid username-password pair or user is disabled.\r\n";
+  admin_.Run("ACL SETUSER default >one >two");
+  EXPECT_EQ(admin_.Run("CONFIG SET requirepass three"), "+OK\r\n");
   Client client = NewClient();
   client.session()->login.authenticated = false;
   EXPECT_EQ(client.Run("GET k"), "-NOAUTH Authentication required.\r\n");
-  EXPECT_EQ(client.Run("AUTH other"),
-            "-WRONGPASS invalid username-password pair or user is disabled.\r\n");
-  EXPECT_EQ(client.Run("AUTH node"), "+OK\r\n");
-  admin_.Run("ACL SETUSER default >all");
-  EXPECT_EQ(client.Run("AUTH all"), "+OK\r\n");
-  EXPECT_EQ(client.Run("AUTH node"), "+OK\r\n");
-  admin_.Run("ACL SETUSER default nopass");
-  EXPECT_EQ(client.Run("AUTH other"),
-            "-WRONGPASS invalid username-password pair or user is disabled.\r\n");
-  EXPECT_NE(admin_.Run("ACL LIST").find(commands::HashPassword("node")), std::string::npos);
+  EXPECT_EQ(client.Run("AUTH two"), kWrong);
+  EXPECT_EQ(client.Run("AUTH three"), "+OK\r\n");
+  EXPECT_EQ(client.Run("CONFIG GET requirepass"), "*2\r\n$11\r\nrequirepass\r\n$5\r\nthree\r\n");
+  admin_.Run("ACL SETUSER default resetpass >four");
+  EXPECT_EQ(client.Run("AUTH three"), kWrong);
+  EXPECT_EQ(client.Run("CONFIG GET requirepass"), "*2\r\n$11\r\nrequirepass\r\n$0\r\n\r\n");
+}
+
+TEST_F(AclTest, AChangeOfOneUserDecodesNoOther) {
+  admin_.Run("ACL SETUSER alice on >a");
+  admin_.Run("ACL SETUSER carol on >c");
+  const UserRef alice = server_.users()->Find("alice");
+  admin_.Run("ACL SETUSER bob on >b");
+  admin_.Run("ACL DELUSER carol");
+  EXPECT_EQ(admin_.Run("ACL USERS"), "*3\r\n$5\r\nalice\r\n$3\r\nbob\r\n$7\r\ndefault\r\n");
+  EXPECT_EQ(server_.users()->Find("alice"), alice);
 }
 
 TEST_F(AclTest, BeforeANodeKnowsItsUsersNothingRunsInTheCluster) {

@@ -6,6 +6,7 @@
 #include "tests/server/handler_test.h"
 #include "tests/server/topology_support.h"
 #include "tests/support/fake_clock.h"
+#include "tests/support/loop_settings.h"
 
 namespace metastore::server {
 namespace {
@@ -132,9 +133,9 @@ TEST_F(ClusterCommandsTest, TheRestOfWhatANodeKnows) {
 }
 
 TEST_F(ClusterCommandsTest, InClusterModeThereIsOneDatabase) {
-  Limits limits;
-  limits.cluster_enabled = true;
-  server_.SetLimits(limits);
+  Settings settings = test::LoopSettings();
+  settings.cluster_enabled = true;
+  test::UseSettings(&config_, settings);
   EXPECT_EQ(Run({"SELECT", "0"}), Ok());
   EXPECT_EQ(Run({"SELECT", "1"}), Error("ERR SELECT is not allowed in cluster mode"));
   EXPECT_EQ(Run({"SELECT", "99"}), Error("ERR SELECT is not allowed in cluster mode"));
@@ -239,9 +240,10 @@ class ClusterDispatchTest : public testing::Test, public replica::LaneSink {
   void Deliver(replica::ReadPermission permission) override { dispatcher_->Handle(permission); }
 
   void Start(bool cluster_enabled) {
-    Limits limits;
-    limits.cluster_enabled = cluster_enabled;
-    server_ = std::make_unique<Server>(&replica_, &config_, &clock_, &CommandTable::All(), limits);
+    Settings settings = test::LoopSettings();
+    settings.cluster_enabled = cluster_enabled;
+    server_ = std::make_unique<Server>(&replica_, test::UseSettings(&config_, settings), &clock_,
+                                       &CommandTable::All());
     dispatcher_ = std::make_unique<Dispatcher>(server_.get(), 0, server_->AddLoop());
     session_ =
         std::make_unique<Session>(server_->clients().NextId(), SessionKind::kResp, clock_.WallMs());

@@ -4,6 +4,7 @@
 #include "commands/core/module.h"
 #include "server/commands/command_syntax.h"
 #include "tests/server/handler_test.h"
+#include "tests/support/loop_settings.h"
 
 namespace metastore::server {
 namespace {
@@ -190,9 +191,7 @@ TEST_F(CommandCommandsTest, AclShowsDefaultAndNeverItsPassword) {
   EXPECT_EQ(Run({"ACL", "WHOAMI"}), Bulk("default"));
   EXPECT_EQ(Run({"ACL", "LIST"}),
             Value::Array({Bulk("user default on nopass sanitize-payload ~* &* +@all")}));
-  Limits limits = server_.limits();
-  limits.requirepass = "foobar";
-  server_.SetLimits(limits);
+  test::SetDefaultPassword(&replica_, "foobar");
   EXPECT_EQ(Run({"ACL", "LIST"}),
             Value::Array(
                 {Bulk("user default on sanitize-payload #c3ab8ff13720e8ad9047dd39466b3c8974e592c2"

@@ -1,5 +1,6 @@
 #include "tests/server/handler_test.h"
 #include "tests/server/loop_test.h"
+#include "tests/support/loop_settings.h"
 
 namespace metastore::server {
 namespace {
@@ -7,9 +8,7 @@ namespace {
 class ConnectionCommandsTest : public HandlerTest {
  protected:
   void RequirePassword(const std::string& password) {
-    Limits limits = server_.limits();
-    limits.requirepass = password;
-    server_.SetLimits(limits);
+    test::SetDefaultPassword(&replica_, password);
     session_->login.authenticated = false;
   }
 };

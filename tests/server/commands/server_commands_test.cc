@@ -1,8 +1,8 @@
 #include "commands/core/errors.h"
 #include "resp/writer.h"
 #include "tests/server/handler_test.h"
-#include "tests/support/memory_txn.h"
 #include "tests/server/topology_support.h"
+#include "tests/support/memory_txn.h"
 #include "types/core/keyspace.h"
 #include "types/string_value.h"
 
@@ -31,7 +31,7 @@ TEST_F(ServerCommandsTest, ConfigGetIsAMapOfWhatMatches) {
 
 TEST_F(ServerCommandsTest, ConfigSetReachesLimitsAndReplica) {
   EXPECT_EQ(Run({"CONFIG", "SET", "maxclients", "5", "active-expire", "no"}), Ok());
-  EXPECT_EQ(server_.limits().maxclients, 5);
+  EXPECT_EQ(server_.settings()->maxclients, 5);
   EXPECT_FALSE(replica_.active_expire);
   EXPECT_EQ(Run({"CONFIG", "SET", "a", "b", "c"}), Error("ERR syntax error"));
   EXPECT_EQ(Run({"CONFIG", "SET", "nosuch", "b"}),

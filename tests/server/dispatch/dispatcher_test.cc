@@ -12,6 +12,7 @@
 #include "tests/support/fake_clock.h"
 #include "tests/support/fake_replica.h"
 #include "tests/support/local_commands.h"
+#include "tests/support/loop_settings.h"
 #include "tests/support/seed.h"
 
 namespace metastore::server {
@@ -24,11 +25,12 @@ using test::TestCommands;
 
 class DispatcherTest : public testing::Test, public replica::LaneSink {
  protected:
-  DispatcherTest() { Make({}); }
+  DispatcherTest() { Make(test::LoopSettings()); }
 
-  void Make(const Limits& limits) {
+  void Make(const Settings& settings) {
     dispatcher_.reset();
-    server_ = std::make_unique<Server>(&replica_, nullptr, &clock_, &TestCommands(), limits);
+    server_ = std::make_unique<Server>(&replica_, test::UseSettings(&config_, settings), &clock_,
+                                       &TestCommands());
     stats_ = server_->AddLoop();
     dispatcher_ = std::make_unique<Dispatcher>(server_.get(), 0, stats_);
     replica_.SetLane(0, this);
@@ -62,6 +64,7 @@ class DispatcherTest : public testing::Test, public replica::LaneSink {
 
   FakeClock clock_;
   FakeReplica replica_{&TestCommands()};
+  Config config_;
   std::unique_ptr<Server> server_;
   LoopStats* stats_ = nullptr;
   std::unique_ptr<Dispatcher> dispatcher_;
@@ -178,11 +181,11 @@ TEST_F(DispatcherTest, EncodingsAreShownUnderTheNodesLimits) {
   ASSERT_TRUE(Send(session, {"OBJECT", "ENCODING", "k"}));
   dispatcher_->EndOfTurn();
   EXPECT_EQ(Replies(session), ":1\r\n$8\r\nlistpack\r\n");
-  Limits limits;
-  limits.encoding.hash_max_listpack_entries = 0;
+  Settings settings = test::LoopSettings();
+  settings.hash_max_listpack_entries = 0;
   // In the middle of a turn, as CONFIG SET does it.
   ASSERT_TRUE(Send(session, {"PING"}));
-  server_->SetLimits(limits);
+  test::UseSettings(&config_, settings);
   ASSERT_TRUE(Send(session, {"OBJECT", "ENCODING", "k"}));
   dispatcher_->EndOfTurn();
   EXPECT_EQ(Replies(session), "+PONG\r\n$9\r\nhashtable\r\n");
@@ -352,9 +355,9 @@ TEST_F(DispatcherTest, ReadsInTheLogAreBounded) {
 }
 
 TEST_F(DispatcherTest, NothingEntersTheLogWhileTooManyBytesAreUnderWay) {
-  Limits limits;
-  limits.max_inflight_bytes = 1000;
-  Make(limits);
+  Settings settings = test::LoopSettings();
+  settings.max_inflight_bytes = 1000;
+  Make(settings);
   auto session = NewSession();
   auto other = NewSession();
   ASSERT_TRUE(Send(session, {"SET", "k", std::string(2000, 'x')}));
@@ -370,11 +373,11 @@ TEST_F(DispatcherTest, NothingEntersTheLogWhileTooManyBytesAreUnderWay) {
 }
 
 TEST_F(DispatcherTest, OneLoopMayUseWhatTheOthersLeaveOfTheBytesUnderWay) {
-  Limits limits;
-  limits.max_inflight_bytes = 1 << 20;
-  Make(limits);
+  Settings settings = test::LoopSettings();
+  settings.max_inflight_bytes = 1 << 20;
+  Make(settings);
   for (int i = 1; i < 16; ++i) server_->AddLoop();
-  server_->SetLimits(limits);
+  test::UseSettings(&config_, settings);
   auto session = NewSession();
   const std::string value(100 << 10, 'v');
   for (int i = 0; i < 5; ++i) ASSERT_TRUE(Send(session, {"SET", "k", value})) << i;
@@ -458,9 +461,7 @@ TEST_F(DispatcherTest, ArityAuthAndUnknownNamesAreRefusedWithRedissWords) {
             "-ERR wrong number of arguments for 'box|item' command\r\n+PONG\r\n"
             "-ERR wrong number of arguments for 'box' command\r\n"
             "-ERR unknown command 'foo', with args beginning with: 'a' 'b' \r\n");
-  Limits limits = server_->limits();
-  limits.requirepass = "secret";
-  server_->SetLimits(limits);
+  test::SetDefaultPassword(&replica_, "secret");
   LogOut(server_.get(), session.get());
   ASSERT_TRUE(Send(session, {"GET", "k"}));
   ASSERT_TRUE(Send(session, {"AUTH", "secret"}));

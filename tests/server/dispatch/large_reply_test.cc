@@ -12,6 +12,7 @@
 #include "tests/support/fake_clock.h"
 #include "tests/support/fake_replica.h"
 #include "tests/support/local_commands.h"
+#include "tests/support/loop_settings.h"
 #include "tests/support/memory_txn.h"
 #include "tests/support/seed.h"
 
@@ -33,7 +34,7 @@ class LargeReplyTest : public testing::Test, public replica::LaneSink {
  protected:
   LargeReplyTest() {
     LargeReads::elements = 0;
-    Make({});
+    Make(test::LoopSettings());
   }
   ~LargeReplyTest() override {
     LargeReads::at_element = nullptr;
@@ -41,17 +42,18 @@ class LargeReplyTest : public testing::Test, public replica::LaneSink {
     EXPECT_EQ(LargeReads::running, 0) << "a handler was not unwound";
   }
 
-  void Make(const Limits& limits) {
+  void Make(const Settings& settings) {
     dispatcher_.reset();
-    server_ = std::make_unique<Server>(&replica_, nullptr, &clock_, &TestCommands(), limits);
+    server_ = std::make_unique<Server>(&replica_, test::UseSettings(&config_, settings), &clock_,
+                                       &TestCommands());
     stats_ = server_->AddLoop();
     dispatcher_ = std::make_unique<Dispatcher>(server_.get(), 0, stats_);
     replica_.SetLane(0, this);
   }
   void MakeWithPlaces(size_t places) {
-    Limits limits;
-    limits.output_memory_bytes = 2 * kStreamBytes * places;
-    Make(limits);
+    Settings settings = test::LoopSettings();
+    settings.output_memory_bytes = 2 * kStreamBytes * places;
+    Make(settings);
   }
 
   void Deliver(replica::BatchReply reply) override { dispatcher_->Handle(std::move(reply)); }
@@ -103,6 +105,7 @@ class LargeReplyTest : public testing::Test, public replica::LaneSink {
 
   FakeClock clock_;
   FakeReplica replica_{&TestCommands()};
+  Config config_;
   std::unique_ptr<Server> server_;
   LoopStats* stats_ = nullptr;
   std::unique_ptr<Dispatcher> dispatcher_;

@@ -11,6 +11,7 @@
 #include "tests/support/fake_clock.h"
 #include "tests/support/fake_replica.h"
 #include "tests/support/local_commands.h"
+#include "tests/support/loop_settings.h"
 
 namespace metastore::server {
 namespace {
@@ -44,7 +45,9 @@ class LocalReadsTest : public testing::Test, public replica::LaneSink {
 
   test::FakeClock clock_;
   test::FakeReplica replica_{&test::TestCommands()};
-  Server server_{&replica_, nullptr, &clock_, &test::TestCommands(), Limits()};
+  Config config_;
+  Server server_{&replica_, test::UseSettings(&config_, test::LoopSettings()), &clock_,
+                 &test::TestCommands()};
   Session session_{1, SessionKind::kResp, 0};
   Session other_{2, SessionKind::kResp, 0};
   Dispatcher dispatcher_{&server_, 0, server_.AddLoop()};

@@ -3,6 +3,7 @@
 #include "server/report/overview.h"
 #include "tests/server/handler_test.h"
 #include "tests/server/topology_support.h"
+#include "tests/support/loop_settings.h"
 
 namespace metastore::server {
 namespace {
@@ -71,14 +72,14 @@ TEST_F(InfoTest, TheOverviewHasAnAlarmForEachCondition) {
   EXPECT_TRUE(CollectOverview(server_).alarms.empty());
   replica::ReplicaInfo& info = replica_.info;
   info.alarms = {{"two_histories", ""}};
-  info.state_differs = info.clocks_differ = info.options_differ = 1;
+  info.state_differs = info.clocks_differ = 1;
   info.snapshots = {{replica::SnapshotProgress::Phase::kWaitingForSpace, 2, 0, 100}};
   replica_.disk_nearly_full = true;
   replica_.backup.last_failed = true;
   std::string names;
   for (const replica::Alarm& alarm : CollectOverview(server_).alarms) names += alarm.name + " ";
   EXPECT_EQ(names,
-            "two_histories catching_up state_differs clocks_differ options_differ "
+            "two_histories catching_up state_differs clocks_differ "
             "disk_nearly_full snapshot_needs_space backup_failed ");
 }
 
@@ -147,9 +148,9 @@ TEST_F(InfoTest, ReplicationFollowsTheRole) {
 
 TEST_F(InfoTest, ClusterModeShows) {
   EXPECT_TRUE(Has(Info({"server"}), "redis_mode:standalone"));
-  Limits limits;
-  limits.cluster_enabled = true;
-  server_.SetLimits(limits);
+  Settings settings = test::LoopSettings();
+  settings.cluster_enabled = true;
+  test::UseSettings(&config_, settings);
   EXPECT_TRUE(Has(Info({"server"}), "redis_mode:cluster"));
   EXPECT_TRUE(Has(Info({"cluster"}), "cluster_enabled:1"));
 }

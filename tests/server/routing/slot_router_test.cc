@@ -211,7 +211,7 @@ TEST_F(SlotRouterTest, HeldCommandsTimeOutWithoutEffect) {
   SetState(SlotState::kPrepared);
   Settle();
   EXPECT_FALSE(outside.Send("GET {a}"));
-  clock_.Advance(server_.limits().request_timeout_ms);
+  clock_.Advance(server_.settings()->request_timeout_ms);
   EXPECT_TRUE(Answers(in_log).starts_with("-CLUSTERDOWN"));
   EXPECT_TRUE(Ask(outside, "GET {a}").starts_with("-CLUSTERDOWN"));
   // The rest of its pipeline does not wait again, but a later move makes it wait.

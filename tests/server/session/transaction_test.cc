@@ -13,6 +13,7 @@
 #include "tests/support/fake_clock.h"
 #include "tests/support/fake_replica.h"
 #include "tests/support/local_commands.h"
+#include "tests/support/loop_settings.h"
 #include "tests/support/reply_parser.h"
 
 namespace metastore::server {
@@ -25,14 +26,15 @@ using test::TestCommands;
 
 class TransactionTest : public testing::Test, public replica::LaneSink {
  protected:
-  TransactionTest() { Make({}); }
+  TransactionTest() { Make(test::LoopSettings()); }
   ~TransactionTest() override {
     for (auto& session : sessions_) dispatcher_->Close(std::move(session));
   }
 
-  void Make(const Limits& limits) {
+  void Make(const Settings& settings) {
     dispatcher_.reset();
-    server_ = std::make_unique<Server>(&replica_, nullptr, &clock_, &TestCommands(), limits);
+    server_ = std::make_unique<Server>(&replica_, test::UseSettings(&config_, settings), &clock_,
+                                       &TestCommands());
     dispatcher_ = std::make_unique<Dispatcher>(server_.get(), 0, server_->AddLoop());
     replica_.SetLane(0, this);
   }
@@ -92,6 +94,7 @@ class TransactionTest : public testing::Test, public replica::LaneSink {
 
   FakeClock clock_;
   FakeReplica replica_{&TestCommands()};
+  Config config_;
   std::unique_ptr<Server> server_;
   std::unique_ptr<Dispatcher> dispatcher_;
   std::vector<std::unique_ptr<Session>> sessions_;
@@ -317,9 +320,9 @@ TEST_F(TransactionTest, AClientMayLeaveAtAnyTime) {
 
 // What a client has queued takes no room from others, however little may be under way to the log.
 TEST_F(TransactionTest, ATransactionMayBeLargerThanWhatMayBeUnderWay) {
-  Limits limits;
-  limits.max_inflight_bytes = 4000;
-  Make(limits);
+  Settings settings = test::LoopSettings();
+  settings.max_inflight_bytes = 4000;
+  Make(settings);
   Session* first = NewSession();
   Session* second = NewSession();
   const std::string line = "SET k " + std::string(3000, 'v');

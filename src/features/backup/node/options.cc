@@ -4,8 +4,8 @@ namespace metastore::backup {
 namespace {
 
 using enum server::OptionType;
-using enum server::OptionChange;
 using server::kAny;
+using server::kAtStart;
 using server::kOwn;
 using server::Range;
 

@@ -82,7 +82,7 @@ class WatcherSet : public net::HttpExtension {
   // Call it after reading changes, so that none is sent under rules that were revoked before it.
   void CheckAccess() {
     const std::pair versions(server_->replica().interest().users_version(),
-                             server_->limits_version());
+                             server_->settings_version());
     if (std::exchange(access_versions_, versions) == versions) return;
     ForEach([this](Watcher* watcher) { Authorize(watcher); });
   }

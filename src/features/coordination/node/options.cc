@@ -6,27 +6,21 @@ namespace metastore::coordination {
 namespace {
 
 using enum server::OptionType;
-using enum server::OptionChange;
 using server::kShared;
+using server::OfCluster;
 using server::Range;
-using server::Settings;
 
 constexpr server::OptionSpec kRows[] = {
     {"once-retention", kInteger, kShared<&SharedValues::retention_seconds>, "300",
-     Range(1, 2592000, "s"), kClusterWide, "How long ONCE keeps a token and its reply."},
+     Range(1, 2592000, "s"), OfCluster(engine::kCoordination),
+     "How long ONCE keeps a token and its reply."},
     {"once-max-bytes", kMemory, kShared<&SharedValues::max_bytes>, "256mb",
-     Range(0, int64_t{64} << 30, "bytes"), kClusterWide,
+     Range(0, int64_t{64} << 30, "bytes"), OfCluster(engine::kCoordination),
      "Space for ONCE tokens and replies; at the limit, new tokens are refused."},
-};
-
-constexpr engine::StoredOption kStored[] = {
-    {"once-retention", engine::kCoordination, engine::StoreIn<&SharedValues::retention_seconds>},
-    {"once-max-bytes", engine::kCoordination, engine::StoreIn<&SharedValues::max_bytes>},
 };
 
 }  // namespace
 
-constinit const server::OptionGroup kOptionGroup = {
-    .title = "Safe retries", .options = kRows, .stored = kStored};
+constinit const server::OptionGroup kOptionGroup = {.title = "Safe retries", .options = kRows};
 
 }  // namespace metastore::coordination

@@ -247,7 +247,7 @@ Result<commands::ScanOptions> ParseClusterScan(Args args, std::optional<int>* sl
 
 Status ClusterSlotStats(server::LocalContext& ctx, Args args, Writer& reply) {
   StatsQuery query;
-  if (ctx.server().limits().slot_stats) query.metrics = kMetrics.size();
+  if (ctx.server().settings()->slot_stats) query.metrics = kMetrics.size();
   RETURN_IF_ERROR(ParseQuery(args, &query));
   if (Survey::running() >= kMaxSurveys)
     return Custom("ERR too many CLUSTER SLOT-STATS are running; try again later");

@@ -114,7 +114,7 @@ net::BodyRule BodyRuleOf(net::IoLoop* loop, bool is_forwarded) {
                   404, "ERR this route is off; set http-commands yes on this node");
             }};
   }
-  const uint64_t most = server::HttpBodyBytes(loop->dispatcher().limits().client_memory_bytes);
+  const uint64_t most = server::HttpBodyBytes(loop->dispatcher().settings().client_memory_bytes);
   return {most, [most](uint64_t) {
             return HttpResponse::Text(
                 413, fmt::format("ERR the body exceeds {} bytes; nothing was run", most));
@@ -138,7 +138,7 @@ CommandRequest::~CommandRequest() {
 }
 
 size_t CommandRequest::MaxBytes() const {
-  return server::HttpBodyBytes(loop_.dispatcher().limits().client_memory_bytes);
+  return server::HttpBodyBytes(loop_.dispatcher().settings().client_memory_bytes);
 }
 
 void CommandRequest::Advance() {
@@ -151,7 +151,7 @@ void CommandRequest::Advance() {
     }
     session_ = &exchange_.OpenSession();
     session_->login.chooses_commands = caller_.request().target != kAttemptRoute;
-    session_->max_staleness = loop_.dispatcher().limits().max_staleness;
+    session_->max_staleness = loop_.dispatcher().settings().max_staleness;
     // An absence of this node, and CLIENT KILL, must find the wait.
     if (is_long_poll_) loop_.server().clients().Add(session_, &loop_);
     session_->identity.user_name = session_->login.user->name();

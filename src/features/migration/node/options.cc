@@ -4,8 +4,8 @@ namespace metastore::migration {
 namespace {
 
 using enum server::OptionType;
-using enum server::OptionChange;
 using server::kAny;
+using server::kAtRunTime;
 using server::kOwn;
 using server::OneOf;
 using server::Range;

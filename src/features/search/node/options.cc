@@ -13,21 +13,16 @@ uint64_t AutoBytes(uint64_t memory_bytes) {
 
 constexpr server::OptionSpec kOptionRows[] = {
     {"search-memory", server::OptionType::kMemoryOrShare, server::kOwn<&OptionValues::memory_bytes>,
-     "auto", server::Range(0, INT64_MAX, "bytes"), server::OptionChange::kAtRunTime,
+     "auto", server::Range(0, INT64_MAX, "bytes"), server::kAtRunTime,
      "Memory for word postings and vectors; queries read the documents that do not fit.",
      server::OptionTier::kAdvanced, "", AutoBytes},
     {"search-default-dialect", server::OptionType::kInteger,
      server::kShared<&SharedValues::default_dialect>, "1", server::Range(1, kLastDialect),
-     server::OptionChange::kClusterWide, "The dialect of a query without DIALECT."},
-};
-
-constexpr engine::StoredOption kStored[] = {
-    {"search-default-dialect", engine::kExactAggregates,
-     engine::StoreIn<&SharedValues::default_dialect>},
+     server::OfCluster(engine::kExactAggregates), "The dialect of a query without DIALECT."},
 };
 
 }  // namespace
 
-constinit const server::OptionGroup kOptionGroup = {"Search", kOptionRows, nullptr, kStored};
+constinit const server::OptionGroup kOptionGroup = {"Search", kOptionRows};
 
 }  // namespace metastore::search

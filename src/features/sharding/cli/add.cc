@@ -40,40 +40,11 @@ std::optional<std::string> OptionOf(client::Client* node, std::string_view name)
   return pair->children[1].text;
 }
 
-// Unlike the users, requirepass is not copied, so the new shard could be open or lock clients out.
-Status CheckPassword(client::Client* node, const std::string& requirepass) {
-  if (requirepass.empty() || OptionOf(node, "requirepass").value_or(requirepass) == requirepass) {
-    return Status::Ok();
-  }
-  return Status::InvalidArgument(fmt::format(
-      "{} lacks the cluster's requirepass, which is not copied; set it on every new node",
-      node->endpoint().Name()));
-}
-
 std::optional<uint64_t> MachineVersionIn(const Result<resp::Value>& info) {
   if (!info.ok()) return std::nullopt;
   const std::string_view field = client::InfoField(info->text, "raft_state_machine_version");
   uint64_t version = 0;
   return ParseUint64(field, &version) ? std::optional(version) : std::nullopt;
-}
-
-// Needs every member, because one that is not upgraded yet, or has not heard from the member with
-// hold-version since its start, knows nothing of the hold.
-Status CheckNobodyHoldsVersion(client::Endpoint cluster) {
-  cluster.timeout_ms = kMemberCheckMs;
-  const Result<std::vector<doctor::Node>> members = doctor::Survey(cluster);
-  std::string failure = members.status().message();
-  for (const doctor::Node& member : members.ok() ? *members : std::vector<doctor::Node>()) {
-    if (member.Number("held_version") != 0) {
-      return Status::InvalidArgument(
-          "a new shard starts at the newest state-machine version, so it could not be rolled "
-          "back; set hold-version no on all nodes first");
-    }
-    if (!member.error.empty()) failure = fmt::format("node {}: {}", member.id, member.error);
-  }
-  if (failure.empty()) return Status::Ok();
-  return Status::InvalidArgument(fmt::format(
-      "cannot tell whether a member has hold-version ({}); finish the upgrade first", failure));
 }
 
 bool HaveSameAddress(const replica::TopologyNode& a, const replica::TopologyNode& b) {
@@ -208,13 +179,16 @@ class Addition {
     const Result<std::unique_ptr<client::Client>> node = links_->Connect(shards::kFirstShard);
     RETURN_IF_ERROR(node.status());
     RETURN_IF_ERROR(CheckClusterMode(node->get()));
-    requirepass_ = OptionOf(node->get(), "requirepass").value_or("");
     if (OptionOf(node->get(), "cluster-strict") == "no") {
       return Status::InvalidArgument(
           "cluster-strict is off; switch the applications to cluster clients, and then run "
           "CONFIG SET cluster-strict yes");
     }
-    return IsGroupNewer() ? CheckNobodyHoldsVersion(links_->endpoint()) : Status::Ok();
+    if (!IsGroupNewer()) return Status::Ok();
+    // It could not be rolled back, and the users that it copies may still lack the password.
+    return Status::InvalidArgument(
+        "the new group has a newer state-machine version than the cluster; upgrade all members and "
+        "set hold-version no first");
   }
 
   bool IsGroupNewer() {
@@ -233,7 +207,6 @@ class Addition {
       const Result<std::unique_ptr<client::Client>> node = client::Client::Connect(member);
       if (!node.ok()) continue;
       RETURN_IF_ERROR(CheckClusterMode(node->get()));
-      RETURN_IF_ERROR(CheckPassword(node->get(), requirepass_));
     }
     return Status::Ok();
   }
@@ -286,7 +259,6 @@ class Addition {
 
   ClusterLinks* const links_;
   const client::Endpoint group_;
-  std::string requirepass_;  // of a member of shard 0
 };
 
 }  // namespace

@@ -25,6 +25,7 @@ constexpr MessageHandler kHandlers[] = {
     {Method::kExchangeMaps, AnswerExchange}, {Method::kCheckJoined, AnswerCheckJoined},
     {Method::kOfferSlots, AnswerOffer},      {Method::kAskDecision, AnswerDecision},
     {Method::kReadCopy, AnswerCopy},         {Method::kAskRoom, AnswerRoom},
+    {Method::kCatchUp, AnswerCatchUp},
 };
 
 constexpr std::array kRemoteItems = {shards::kMoveItem,      shards::kStepsItem,

@@ -22,6 +22,7 @@ enum class Method : uint8_t {
   kAskDecision = 4,
   kAskRoom = 5,
   kReadCopy = 8,
+  kCatchUp = 9,
   kCheckJoined = 16,
   kHttp = 32,  // features/sharding/node/http/forwarder.h
   kChangeFeed = 33,

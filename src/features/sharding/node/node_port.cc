@@ -11,6 +11,7 @@
 #include "machine/shards/items.h"
 #include "machine/shards/published.h"
 #include "replica/patience.h"
+#include "server/options/catch_up_call.h"
 
 namespace metastore::sharding {
 namespace {
@@ -124,6 +125,12 @@ Result<std::unique_ptr<engine::View>> NodePort::Read() {
   Result<std::unique_ptr<engine::View>> view = base_->log.Read();
   if (!view.ok()) return NoQuorum();
   return view;
+}
+
+void NodePort::AwaitMembers() {
+  const auto done = std::make_shared<std::promise<void>>();
+  server::AskMembersToCatchUp(base_->log.replica(), /*holds=*/"", [done] { done->set_value(); });
+  done->get_future().wait_for(std::chrono::milliseconds(kCallTimeoutMs));
 }
 
 Port::CallId NodePort::Send(ShardId to, std::string message) {

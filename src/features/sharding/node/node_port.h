@@ -82,6 +82,7 @@ class NodePort final : public Port {
 
   Result<std::string> Propose(replica::ItemKind kind, std::string_view request) override;
   Result<std::unique_ptr<engine::View>> Read() override;
+  void AwaitMembers() override;
   std::unique_ptr<engine::View> Peek() override { return base_->log.replica().NewView(); }
   CallId Send(ShardId to, std::string message) override;
   Result<std::string> Await(CallId call, int64_t timeout_ms) override;

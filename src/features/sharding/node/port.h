@@ -47,6 +47,8 @@ class Port {
   virtual Result<std::string> Propose(replica::ItemKind kind, std::string_view request) = 0;
   // A View that shows every entry that was committed before the call.
   virtual Result<std::unique_ptr<engine::View>> Read() = 0;
+  // Waits briefly until the reachable members of the own shard have applied what is committed.
+  virtual void AwaitMembers() {}
   // The visible state, without waiting.
   virtual std::unique_ptr<engine::View> Peek() = 0;
 

@@ -71,8 +71,7 @@ void AdoptOptionsOf(server::Server& server, replica::LogAccess& log, const std::
         value == pair.second) {
       continue;
     }
-    if (!config.Set({&pair, 1}, [](const auto&, const auto&) { return Status::Ok(); }).ok())
-      continue;
+    if (!config.Set(std::vector{server::Config::Pair(pair)}).ok()) continue;
     log::info("{} is {} again, as before for the standby {}", pair.first, pair.second, name);
   }
 }

@@ -3,11 +3,8 @@
 #include <algorithm>
 #include <memory>
 #include <utility>
-#include <vector>
 
-#include "commands/core/errors.h"
 #include "config/config.h"
-#include "config/option_values.h"
 #include "features/sharding/node/service.h"
 #include "features/sharding/node/shared/copier.h"
 #include "machine/shards/published.h"
@@ -16,12 +13,6 @@
 namespace metastore::sharding {
 namespace {
 
-// Null for an option that each node has for itself.
-const server::OptionSpec* FindSharedOption(std::string_view name) {
-  const server::OptionSpec* option = server::FindOption(name);
-  return option != nullptr && engine::ClusterSettingVersion(option->name) != 0 ? option : nullptr;
-}
-
 template <class Change>
 server::LocalContext::Ask AskShards(server::Server& server, Change change) {
   return
@@ -29,25 +20,6 @@ server::LocalContext::Ask AskShards(server::Server& server, Change change) {
        change = std::move(change)](replica::Replica&, replica::Lane lane, uint64_t ticket) {
         shards->Run([=](Port& port) { return change(port, timeout_ms); }, lane, ticket);
       };
-}
-
-// Checks all values without putting any in force.
-Result<engine::SettingValues> SharedValues(server::Config& config, commands::Args args,
-                                           server::CheckOptions check) {
-  std::vector<std::pair<std::string_view, std::string_view>> pairs;
-  for (size_t i = 2; i < args.size(); i += 2) pairs.emplace_back(args[i], args[i + 1]);
-  engine::SettingValues values;
-  Status refusal =
-      config.Set(pairs, [&](const server::Settings& before, const server::Settings& now) {
-        RETURN_IF_ERROR(check(before, now));
-        for (const auto& [name, text] : pairs) {
-          const server::OptionSpec* option = FindSharedOption(name);
-          if (option != nullptr) values.emplace(option->name, server::FormatValue(*option, now));
-        }
-        return Status(Code::kBusy);
-      });
-  if (values.empty()) return refusal;
-  return values;
 }
 
 }  // namespace
@@ -68,37 +40,10 @@ server::LocalContext::Ask ForwardingToShard0::ForwardUserChanges(std::string ite
   });
 }
 
-bool ForwardingToShard0::SetsOptionOfAllShards(commands::Args args) const {
-  // A node that does not know its users may have let in a client that the others would refuse.
-  if (!server_.knows_users) return false;
-  for (size_t i = 2; i < args.size(); i += 2) {
-    if (FindSharedOption(args[i]) != nullptr) return true;
-  }
-  return false;
-}
-
-Status ForwardingToShard0::SetOnAllShards(server::LocalContext& ctx, commands::Args args,
-                                          server::CheckOptions check, server::SetOptions set) {
-  Result<engine::SettingValues> values = SharedValues(ctx.config(), args, check);
-  RETURN_IF_ERROR(values.status());
-  if (ctx.in_transaction()) return commands::errors::Custom(server::kSharedChangeInMultiError);
-  std::vector<std::string> own(args.begin(), args.begin() + 2);
-  for (size_t i = 2; i < args.size(); i += 2) {
-    if (FindSharedOption(args[i]) == nullptr) own.insert(own.end(), &args[i], &args[i] + 2);
-  }
-  const auto change = [shared = std::move(*values)](Port& port, int64_t timeout_ms) {
-    return ChangeOptionsEverywhere(port, shared, timeout_ms);
-  };
-  const auto set_own = [set, own](server::LocalContext& later, std::string_view answer,
-                                  resp::Writer& out) {
-    if (answer.starts_with('-') || own.size() == 2) {
-      out.Raw(answer);
-      return Status::Ok();
-    }
-    return set(later, std::vector<std::string_view>(own.begin(), own.end()), {}, out);
-  };
-  ctx.AnswerBeforeNext(AskShards(ctx.server(), change), server::WaitsFor::kSettings, set_own);
-  return Status::Ok();
+server::LocalContext::Ask ForwardingToShard0::ForwardOptions(engine::SettingValues values) {
+  return AskShards(server_, [values = std::move(values)](Port& port, int64_t timeout_ms) {
+    return ChangeOptionsEverywhere(port, values, timeout_ms);
+  });
 }
 
 }  // namespace metastore::sharding

@@ -12,9 +12,7 @@ class ForwardingToShard0 final : public server::ShardForwarding {
   explicit ForwardingToShard0(server::Server* server) : server_(*server) {}
 
   server::LocalContext::Ask ForwardUserChanges(std::string items) override;
-  bool SetsOptionOfAllShards(commands::Args args) const override;
-  Status SetOnAllShards(server::LocalContext& ctx, commands::Args args, server::CheckOptions check,
-                        server::SetOptions set) override;
+  server::LocalContext::Ask ForwardOptions(engine::SettingValues values) override;
 
  private:
   bool HasOtherShards() const override;

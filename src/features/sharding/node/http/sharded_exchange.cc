@@ -20,17 +20,13 @@ namespace {
 // Its users are no longer kept up to date.
 constexpr std::string_view kRemovedShardError = "this node's shard was removed; use another node";
 
-// Each node has its own requirepass, so no other can check it.
+// During an upgrade, a node of 0.8.0 sends this for a password that only it can check.
 constexpr std::string_view kByRequirepass = "requirepass";
 constexpr std::string_view kByCertificate = "certificate";
 
-// The hash of the client's password, one of those two, or nothing if the user needs no password.
-std::string CredentialOf(const net::HttpAccess& access, const std::string& requirepass) {
+// The hash of the client's password, kByCertificate, or nothing if the user needs no password.
+std::string CredentialOf(const net::HttpAccess& access) {
   if (access.is_certified) return std::string(kByCertificate);
-  if (access.user->name() == commands::kDefaultUser && !requirepass.empty() &&
-      access.password == requirepass) {
-    return std::string(kByRequirepass);
-  }
   return access.user->no_password() ? std::string() : commands::HashPassword(access.password);
 }
 
@@ -97,7 +93,7 @@ void ShardedExchange::Forward(int slot, const net::HttpRequest& request, std::st
     caller_->must_reconnect = true;
     return done(net::HttpResponse::Of(resp::kWasAway));
   }
-  const std::string credential = CredentialOf(access_, loop_->dispatcher().limits().requirepass);
+  const std::string credential = CredentialOf(access_);
   sharding::Forward(
       calls_, slot, request, body,
       {access_.user->name(), access_.user->id(), credential, max_staleness_, event_id_},

@@ -12,6 +12,7 @@
 
 #include "base/algorithms/crc16.h"
 #include "base/log.h"
+#include "commands/core/command_table.h"
 #include "engine/core/released_versions.h"
 #include "features/sharding/node/messages.h"
 #include "features/sharding/state/shared_state/code.h"
@@ -92,6 +93,21 @@ std::map<ShardId, Status> CallUntilAnswered(Port& port, std::vector<ShardId> ids
   }
 }
 
+bool IsTooNewForShard(const Status& status) {
+  return status.code() == Code::kReply && status.message().ends_with(kUnreadableCopy);
+}
+
+// For a shard whose upgrade is not finished. It has the version before the copy's, so that shard 0
+// keeps offering the whole.
+std::string OlderCopy(std::string_view encoded) {
+  std::optional<shards::SharedCopy> copy =
+      shards::SharedCopy::Decode(encoded, server::FindCommandSpec);
+  if (!copy) return std::string(encoded);
+  copy->options = engine::KnownAtVersion(copy->options, kOldestCopyVersion);
+  --copy->version.changes;
+  return copy->Encode();
+}
+
 // Runs before a change, whose failure would leave its outcome unknown. Empty: it may proceed.
 std::string Probe(Port& port, ShardId id, const std::string& message, int64_t timeout_ms) {
   const Status status = CallUntilAnswered(port, {id}, message, timeout_ms).at(id);
@@ -126,8 +142,12 @@ std::string ChangeEverywhere(Port& port, const std::string& message, int64_t tim
   if (reply.starts_with('-')) return reply;
   if (auto newer = published.map()) map = std::move(newer);
   const std::vector<ShardId> ids = CopyHolders(*map);
-  for (const auto& [id, stored] :
+  for (auto [id, stored] :
        CallUntilAnswered(port, ids, SharedMessage(SharedRequest::kStoreCopy, copy), timeout_ms)) {
+    if (IsTooNewForShard(stored)) {
+      const std::string older = SharedMessage(SharedRequest::kStoreCopy, OlderCopy(copy));
+      stored = CallUntilAnswered(port, {id}, older, timeout_ms).at(id);
+    }
     if (stored.ok()) continue;
     return RefusalReply(
         Cause::kUnknownOutcome,
@@ -135,7 +155,10 @@ std::string ChangeEverywhere(Port& port, const std::string& message, int64_t tim
                     "not confirmed it: {}",
                     id, stored.message()));
   }
-  // The client's next command must meet the change on this node.
+  // The client's next command must meet the change, on whichever node.
+  std::vector<ShardId> all = ids;
+  all.push_back(shards::kFirstShard);
+  CallAll(port, all, MessageFor(Method::kCatchUp, ""), kCopierTimeoutMs);
   if (port.Read().ok()) return reply;
   return RefusalReply(Cause::kUnknownOutcome,
                       "all shards have applied the change, but this node has not");
@@ -162,8 +185,10 @@ class Copier {
       std::vector<ShardId> outdated = Lacking(*map, is_outdated);
       std::erase_if(outdated, [this](ShardId id) { return !known_[id].answers; });
       if (!outdated.empty()) {
-        Send(outdated, SharedMessage(SharedRequest::kStoreCopy,
-                                     shards::SharedCopy::Of(*port_.Peek()).Encode()));
+        const std::string copy = shards::SharedCopy::Of(*port_.Peek()).Encode();
+        const std::vector<ShardId> older =
+            Send(outdated, SharedMessage(SharedRequest::kStoreCopy, copy));
+        if (!older.empty()) Send(older, SharedMessage(SharedRequest::kStoreCopy, OlderCopy(copy)));
       }
       for (const ShardId id : Lacking(*map, [](const Holdings& has) { return !has.has_code; })) {
         if (known_[id].answers && SendCode(id).ok())
@@ -224,9 +249,15 @@ class Copier {
     return ids;
   }
 
-  void Send(const std::vector<ShardId>& ids, const std::string& message) {
+  // Returns the shards for which the message is too new.
+  std::vector<ShardId> Send(const std::vector<ShardId>& ids, const std::string& message) {
+    std::vector<ShardId> older;
     for (const auto& [id, reply] : CallAll(port_, ids, message, kCopierTimeoutMs)) {
       Known& known = known_[id];
+      if (IsTooNewForShard(reply.status())) {
+        older.push_back(id);
+        continue;
+      }
       known.answers = reply.ok();
       if (reply.ok()) known.holdings = Holdings::Decode(*reply).value_or(Holdings());
       // A shard without a copy may not have learned yet that it was added.
@@ -235,6 +266,7 @@ class Copier {
       if (std::exchange(known.last_refusal, why) == why) continue;
       log::warn("shard {} does not take the users and options: {}", id, why);
     }
+    return older;
   }
 
   Status SendCode(ShardId to) {
@@ -287,6 +319,12 @@ std::string ChangeOptionsEverywhere(Port& port, const engine::SettingValues& val
 }
 
 void RunCopier(Port& port) { Copier(&port).Run(); }
+
+Result<std::string> AnswerCatchUp(Port& port, std::string_view /*request*/) {
+  RETURN_IF_ERROR(port.Read().status());
+  port.AwaitMembers();
+  return std::string();
+}
 
 Result<std::string> AnswerCopy(Port& port, std::string_view /*request*/) {
   const Result<std::unique_ptr<engine::View>> view = port.Read();

@@ -20,6 +20,8 @@ std::string ChangeOptionsEverywhere(Port& port, const engine::SettingValues& val
                                     int64_t timeout_ms);
 
 void RunCopier(Port& port);
+// Answers Method::kCatchUp once the reachable members of this shard have applied all changes.
+Result<std::string> AnswerCatchUp(Port& port, std::string_view request);
 // Answers Method::kReadCopy with this shard's encoded shards::SharedCopy.
 Result<std::string> AnswerCopy(Port& port, std::string_view request);
 

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "engine/core/machine_version.h"
 #include "engine/core/propagated_names.h"
 #include "engine/core/uncharged.h"
 #include "features/changes/stream_writer.h"
@@ -85,6 +86,7 @@ Result<std::string> SharedState::ChangeOptions(std::string_view encoded) {
       engine::ReadSettingValues(txn(), engine::kClusterSettingsKey);
   engine::SettingValues values = *given;
   for (const auto& [name, value] : *given) {
+    if (txn().machine_version() >= engine::kOneConfiguration) break;
     if (!engine::IsPropagatedSetting(name)) continue;
     engine::SetStamp(name, std::max(engine::StampOf(stored, name) + 1, txn().wall_ms()), &values);
   }
@@ -121,7 +123,11 @@ Status SharedState::Follow(SharedRequest request, std::string_view body) {
 
 Status SharedState::StoreCopy(std::string_view encoded) {
   std::optional<shards::SharedCopy> copy = shards::SharedCopy::Decode(encoded, host().find_command);
-  if (!copy) return shards::Refusal("this shard cannot read the users and options; upgrade it");
+  // A member of 0.8.0 cannot decode the newer options, and all replicas must do the same.
+  const uint8_t readable = std::max(txn().machine_version(), kOldestCopyVersion);
+  if (!copy || engine::KnownAtVersion(copy->options, readable) != copy->options) {
+    return shards::Refusal(std::string(kUnreadableCopy));
+  }
   shards::Holdings holdings = shards::ReadHoldings(txn());
   if (copy->version <= holdings.version) return Status::Ok();
   shards::ReplaceUsers(txn(), *copy);

@@ -22,6 +22,11 @@
 
 namespace metastore::sharding {
 
+// A shard refuses a copy with options that are newer than both this version and its own.
+inline constexpr uint8_t kOldestCopyVersion = engine::kHttpScripts;
+inline constexpr std::string_view kUnreadableCopy =
+    "this shard cannot read the users and options; upgrade it";
+
 // Stored in the log: never renumber.
 enum class SharedRequest : uint8_t {
   kChangeUsers = 0,
