@@ -145,9 +145,14 @@ class JoinTest : public ::testing::Test {
     EXPECT_NE(run.output.find(why), std::string::npos) << run.output;
     EXPECT_NE(admin->Run({"INFO", "raft"}).text.find("raft_peers:0"), std::string::npos);
   }
-  void ExpectJoined(const Words& flags) {
+  void ExpectJoined(const Words& flags, const std::string& password = "") {
     const Process process(Command(flags, joiner_.redis_port()), cluster_.directory() + "/joiner");
-    EXPECT_TRUE(WaitFor([&] { return Ask(joiner_, {"GET", "k"}).text == "v"; }));
+    EXPECT_TRUE(WaitFor([&] {
+      Client client(joiner_.redis_port());
+      return (password.empty() || client.Run({"AUTH", password}).ok()) &&
+             client.Run({"GET", "k"}).text == "v";
+    }));
+    EXPECT_EQ(Ask(joiner_, {"GET", "k"}).text.starts_with("NOAUTH"), !password.empty());
   }
 
   Cluster cluster_{2};
@@ -163,7 +168,7 @@ TEST_F(JoinTest, AProtectedClusterNeedsAUserWhoMayAddMembers) {
   ExpectRefused(&admin, {}, "join-password");
   ExpectRefused(&admin, {"--requirepass", "wrong"}, "join-password");
   ExpectRefused(&admin, {"--join-user", "reader", "--join-password", "r"}, "RAFT ADD");
-  ExpectJoined({"--join-password", "right"});
+  ExpectJoined({"--join-password", "right"}, "right");
 }
 
 TEST_F(JoinTest, AClusterWithASecretNeedsThatSecret) {

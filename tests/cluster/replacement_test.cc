@@ -231,6 +231,11 @@ TEST_F(ReplacementTest, AJoinedLearnerNeedsThePasswordAndStaysALearner) {
   EXPECT_TRUE(Logs(learner, "requires authentication"));
   argv.insert(argv.end(), {"--join-password", "word"});
   const Process process(argv, other.directory() + "/out");
+  ASSERT_TRUE(WaitFor([&] {
+    Client client(learner.redis_port());
+    return client.Run({"AUTH", "word"}).ok() &&
+           client.Run({"CONFIG", "SET", "requirepass", ""}).ok();
+  }));
   ExpectHistory(learner);
   EXPECT_TRUE(Request(node(0))->permanent_learners.contains(2));
 

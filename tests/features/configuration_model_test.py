@@ -28,7 +28,7 @@ IDS = (1, 2, 3, 4)
 def cluster_options():
     """Those of the reference. Only a node that was given the text of requirepass shows it."""
     reference = (servers.ROOT / "docs/operating/options.md").read_text()
-    names = re.findall(r"^\| `([\w-]+)` \|[^|]*\|[^|]*\| cluster \|", reference, re.M)
+    names = re.findall(r"^\| `([\w-]+)` \|[^|]*\|[^|]*\| cluster\b", reference, re.M)
     return sorted(set(names) - {"requirepass"})
 
 

@@ -1,4 +1,4 @@
-"""maxmemory, cluster-wide options and the administration commands, on running nodes."""
+"""maxmemory, options of the cluster and the administration commands, on running nodes."""
 
 import os
 import re

@@ -130,9 +130,9 @@ class DoctorTest(Case):
                                  server_hostname=HOSTS[1]) as second:
             second.sendall(f"AUTH {password}\r\n".encode()
                            + b"CONFIG SET log-level warning masterauth hush\r\n")
-            text = self.doctor(login, "log-level differs: 'info' on node 1, 'warning' on node 2",
-                               "masterauth differs\n")
-        self.assertNotIn("hush", text)
+            with second.makefile("rb") as replies:
+                self.assertEqual([replies.readline(), replies.readline()], [b"+OK\r\n"] * 2)
+        self.assertNotIn("hush", self.doctor(login, "ok +options"))
         nodes[2].kill()
         self.doctor(login, "FIX +members +node 3: not examined", "FIX +alarms +node 1: peer_down")
 

@@ -131,6 +131,22 @@ class ConfigSetTest(ConfigurationCase):
         self.assert_options(before)
         self.assert_passwords("a")
 
+    def test_a_rewrite_without_a_quorum_is_no_edit_at_a_later_start(self):
+        self.found({}, {}, flags=("--request-timeout", 500))
+        self.command("CONFIG SET timeout 100")
+        self.cluster.stop(2, kill=True)
+        until(lambda: "raft_leader:0" in self.cluster.call(1, "INFO", "raft"))
+        self.cluster.call(1, "CONFIG", "REWRITE")
+        with self.assertRaisesRegex(Refusal, "^CLUSTERDOWN"):  # as long as the record has waited
+            self.cluster.call(1, "SET", "k", "v")
+        self.cluster.start(2)
+        self.cluster.catch_up()
+        # The next attempt is due after one request timeout, which this wait outlasts.
+        self.assertIsNone(self.cluster.call(1, "BLPOP", "nothing", 1))
+        self.command("CONFIG SET timeout 0")
+        self.cluster.restart(1)
+        self.assert_options({"timeout": "0"})
+
     def test_inside_multi_only_options_that_decide_no_write_can_change(self):
         self.found({}, {}, {})
         replies = self.cluster.pipeline(2, "MULTI", "SET k v",
@@ -224,6 +240,24 @@ class FilesTest(ConfigurationCase):
         with self.assertRaisesRegex(Refusal, "DEBUG command not allowed"):
             self.cluster.call(1, "DEBUG", "SLEEP", 0)
 
+    def test_a_founder_that_starts_late_undoes_no_command(self):
+        urls = ",".join(f"http://{servers.HOST}:{port}" for port in self.servers.ports(3))
+
+        def start(number):
+            return launch(self.servers, f"node{number}", "--id", number, "--cluster", urls,
+                          "--require-all-founders", "no", "--maxmemory", "1mb", "--timeout", 100)
+
+        def await_service(node):
+            until(lambda: call(node, "SET k v"), ignoring=(OSError, Refusal), explain=node.log_tail)
+
+        first, _ = start(1), start(2)
+        await_service(first)
+        changes = {"maxmemory": GIGABYTE, "timeout": "0", "protected-mode": "no"}
+        call(first, ["CONFIG", "SET", *itertools.chain(*changes.items())])
+        late = start(3)
+        await_service(late)
+        self.assertEqual({name: call(late, f"CONFIG GET {name}")[1] for name in changes}, changes)
+
     def test_a_removed_requirepass_opens_nothing(self):
         self.found({"requirepass": "a"})
         for file in {}, {"requirepass": ""}:
@@ -249,6 +283,18 @@ class FilesTest(ConfigurationCase):
         self.assertEqual(call(node, "AUTH a", "ACL LOAD"), "OK")
         self.assert_passwords("a", nodes=[node])
         self.assert_passwords("b", "shop", nodes=[node])
+
+    def test_only_an_edited_aclfile_removes_a_password_that_was_set_on_another_node(self):
+        path = self.servers.directory / "users.acl"
+        path.write_text(f"user default on nopass {EVERYTHING}\n")
+        first, second = nodes = self.servers.metastore(2, "node", ["--aclfile", str(path)])
+        until(lambda: call(second, "SET k v"), ignoring=Refusal)
+        call(first, "CONFIG SET requirepass a")
+        self.assertEqual(call(second, "AUTH a", "ACL LOAD"), "OK")
+        self.assert_passwords("a", nodes=nodes)
+        path.write_text(f"user default on nopass {EVERYTHING} -flushall\n")
+        self.assertEqual(call(second, "AUTH a", "ACL LOAD"), "OK")
+        self.assertTrue(accepts(second, None))
 
     def test_a_new_line_in_one_file_replaces_a_lost_password(self):
         self.found(*[{"requirepass": "a"}] * 3)

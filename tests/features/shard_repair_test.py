@@ -65,6 +65,31 @@ class BeforeTheFirstAddTest(RepairCase):
 
 
 class RestoreTest(RepairCase):
+    def test_the_password_of_the_files_works_on_every_restored_shard_and_attaches_them(self):
+        connect(self.node(0)).config_set("requirepass", "leaked")
+        self.succeed("backup", "--url", f"redis://:leaked@{address(self.node(0))}",
+                     "--output", self.backup)
+        for shard in (0, 1):
+            node = self.node(shard)
+            self.servers.kill(node)
+            shutil.rmtree(node.data)
+            self.succeed("restore", "--from", self.backup, "--shard", shard,
+                         "--data-dir", node.data)
+            command = [*node.command, "--requirepass", "new"]
+            self.cluster.groups[shard] = [
+                self.servers._start(node.name, command, node.port, node.http_port)]
+
+        def assert_only_the_new_one_works():
+            for node in self.node(0), self.node(1):
+                until(lambda: ask(node.port, "AUTH new") == "+OK", ignoring=OSError)
+                self.assertIn("WRONGPASS", ask(node.port, "AUTH leaked"))
+
+        assert_only_the_new_one_works()
+        self.succeed("shard", "attach", *(f"redis://:new@{address(self.node(n))}" for n in (0, 1)))
+        assert_only_the_new_one_works()
+        connect(self.node(1), password="new").execute_command("ACL SETUSER app")
+        assert_only_the_new_one_works()
+
     def test_the_newest_users_and_options_outlast_a_restore_of_either_shard(self):
         self.cluster.move(0, 99, 1)
         connect(self.node(0)).execute_command("ACL SETUSER leaver on >secret ~* +@all")

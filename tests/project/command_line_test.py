@@ -18,7 +18,7 @@ SUBCOMMANDS = {"backup", "check", "check-config", "compare", "export", "help", "
                "new-cluster", "restore", "status", "init", "doctor", "migrate", "shard", "rotate",
                "renew"}
 HELP_OPTION = r"(?m)^  --([\w-]+)  \("
-REFERENCE_OPTION = r"(?m)^\| `([\w-]+)` .* \| (?:yes|no|propagated|cluster-wide) \| "
+REFERENCE_OPTION = r"(?m)^\| `([\w-]+)` .* \| (?:node|cluster)(?:, at start)? \| "
 
 
 class CommandLineTest(ServersCase):

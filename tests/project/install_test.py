@@ -101,7 +101,7 @@ class InstallTest(unittest.TestCase):
         options = (ROOT / "docs/operating/options.md").read_text()
         manual = (prefix / "share/man/man1/metaStore.1").read_text().replace("\\-", "-")
         self.assertEqual(re.findall(r"^\\fB--([\w-]+)\\fR \(default", manual, re.M),
-                         re.findall(r"^\| `([\w-]+)` .* \| (?:yes|no|propagated|cluster-wide) \| ",
+                         re.findall(r"^\| `([\w-]+)` .* \| (?:node|cluster)(?:, at start)? \| ",
                                     options, re.M))
 
     def test_the_package_installs_a_service_that_it_does_not_start(self):

@@ -158,6 +158,12 @@ class HoldVersionTest(unittest.TestCase):
         nodes[2] = crash(self.running, nodes[2])
         self.assert_released(nodes)
 
+    def test_doctor_names_an_option_that_is_still_per_node(self):
+        first, url = self.restored(*HOLD)
+        self.joined("second", url, "--moving-address", "announced")
+        self.assertIn("moving-address differs: 'none' on node 1, 'announced' on node 2",
+                      " ".join(cli("doctor", "--url", address(first)).stdout.split()))
+
     def test_a_new_cluster_starts_at_the_newest_version(self):
         for count in (1, 3):
             nodes = self.running.metastore(count, f"new{count}", HOLD)

@@ -7,7 +7,6 @@
 #include <map>
 #include <set>
 
-#include "base/glob.h"
 #include "base/parse.h"
 #include "base/text/url.h"
 #include "config/options.h"
@@ -33,34 +32,6 @@ constexpr int64_t kMaxBytesPerLookup = 32 << 10;
 constexpr int64_t kMinLookups = 1000;
 constexpr int64_t kMaxStalledPercent = 25;
 constexpr int64_t kHarmlessDebtBytes = 1 << 30;
-
-// Options that identify a node, or that depend on its machine.
-constexpr std::string_view kPerNodeOptions[] = {"id",
-                                                "cluster",
-                                                "join*",
-                                                "restore-*",
-                                                "peer-*",
-                                                "bind",
-                                                "*port",
-                                                "*-ip",
-                                                "*dir",
-                                                "*file",
-                                                "*-file-pass",
-                                                "unixsocket*",
-                                                "backup-*",
-                                                "log-archive*",
-                                                "io-threads",
-                                                "*-cache",
-                                                "write-buffer",
-                                                "*-memory",
-                                                "max-inflight-bytes",
-                                                "maxmemory-clients",
-                                                "usage-table",
-                                                "maxclients",
-                                                "replica-priority",
-                                                "availability-zone",
-                                                "replace-empty-member",
-                                                "require-all-founders"};
 
 std::string Ms(int64_t us) { return fmt::format("{:.1f} ms", static_cast<double>(us) / 1000); }
 std::string Mib(int64_t bytes) { return fmt::format("{} MiB", bytes >> 20); }
@@ -239,12 +210,12 @@ Verdict CheckCompaction(const Nodes& nodes) {
   return verdict;
 }
 
+// Members differ only until an upgrade is finished, or while an edit waits for a quorum.
 Verdict CheckOptions(const Nodes& nodes) {
   Verdict verdict = {"options", "the same on all nodes"};
   for (const server::OptionSpec& option : server::Options()) {
+    if (option.change.since == 0) continue;
     const std::string name(option.name);
-    const auto matches = [&name](std::string_view pattern) { return GlobMatch(pattern, name); };
-    if (option.change.is_of_cluster || std::ranges::any_of(kPerNodeOptions, matches)) continue;
     std::set<std::string> values;
     std::string list;
     for (const Node& node : nodes) {
@@ -254,12 +225,9 @@ Verdict CheckOptions(const Nodes& nodes) {
           fmt::format("{} '{}' on node {}", list.empty() ? ":" : ",", node.Option(name), node.id);
     }
     if (values.size() < 2) continue;
-    const bool is_secret = matches("*pass*") || matches("*secret") || name == "masterauth";
     verdict.findings.push_back(
-        {name + " differs" + (is_secret ? "" : list),
-         !option.change.is_settable
-             ? "Put one value in every node's configuration, and restart one node at a time."
-             : "Run CONFIG SET with one value, and then CONFIG REWRITE, on every node."});
+        {name + " differs" + list,
+         "Put one value in every node's configuration, and restart one node at a time."});
   }
   return verdict;
 }

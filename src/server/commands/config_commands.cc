@@ -205,6 +205,13 @@ Result<Settings> RewriteFile(Server* server) {
     if (loaded.settings.cluster_slots == "assigned" && ShardForwarding::Of(*server) != nullptr) {
       settings->cluster_slots = "assigned";
     }
+    // Without a CA, the node would not start with any other value.
+    if (settings->UsesTls() && settings->tls_ca_cert_file.empty() &&
+        settings->tls_ca_cert_dir.empty()) {
+      settings->tls_auth_clients = "no";
+    }
+    const VersionHold* const hold = server->Find<VersionHold>();
+    if (hold != nullptr && !hold->is_held()) settings->hold_version = false;
   });
   const auto given = loaded.given.find(FindOption("requirepass"));
   const bool is_overridden = given != loaded.given.end() && !given->second;

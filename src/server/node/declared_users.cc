@@ -189,7 +189,7 @@ Origin DeclaredUsers::origin() {
 
 bool DeclaredUsers::HasPendingChanges() {
   const MutexLock lock(mutex_);
-  return at_start_ || loading_ || keeps_password_;
+  return at_start_ || loading_ || detached_;
 }
 
 UserEdits DeclaredUsers::EditsAt(uint8_t machine_version) const {
@@ -202,7 +202,7 @@ UserEdits DeclaredUsers::EditsAt(uint8_t machine_version) const {
 }
 
 std::vector<User> DeclaredUsers::InForce(std::vector<User> stored, bool lacks_users,
-                                         const engine::View& view, uint8_t machine_version) {
+                                         const engine::View& view, Server& server) {
   const MutexLock lock(mutex_);
   if (loading_ && loading_->AreIn(stored)) {
     unrecorded_ = std::move(loaded_record_);
@@ -215,9 +215,11 @@ std::vector<User> DeclaredUsers::InForce(std::vector<User> stored, bool lacks_us
     edits.lines = *declared_;
     if (!revoked.Contains(kDefaultUser, password_hash_)) edits.password_hash = password_hash_;
   } else if (at_start_) {
-    edits = EditsAt(machine_version);
-  } else if (keeps_password_ && FindByName(stored, kDefaultUser)->no_password()) {
-    edits.password_hash = password_hash_;
+    edits = EditsAt(server.replica().interest().machine_version());
+  } else if (detached_ && ShardForwarding::Of(server) == nullptr) {
+    edits = *detached_;
+  } else {
+    detached_.reset();
   }
   const UserChanges changes = PlanChanges(edits, stored, revoked);
   return changes.AppliedTo(std::move(stored));
@@ -291,20 +293,18 @@ bool DeclaredUsers::Store(Server& server) {
   UserEdits edits = EditsAt(server.replica().interest().machine_version());
   const bool is_copy = shards::CopyRoleOf(*view) == shards::CopyRole::kCopy;
   if (is_copy) {
-    // Only the files of shard 0 count, but an upgrade must not end a password.
-    keeps_password_ = ShardForwarding::Of(server) == nullptr && !password_hash_.empty();
-    if (keeps_password_ || edits.password != UserEdits::Password::kAdded)
-      edits.password_hash.clear();
-    edits.lines.clear();
+    // Only the files of shard 0 count, but neither an upgrade nor a restore may open this shard.
     edits.removed.clear();
+    if (edits.origin != Origin::kRestored) edits.lines.clear();
+    if (ShardForwarding::Of(server) == nullptr) detached_ = std::exchange(edits, {});
+    if (edits.password != UserEdits::Password::kAdded) edits = {};
   }
   if (const UserChanges changes = PlanChanges(edits, stored, revoked); !changes.AreIn(stored)) {
     Submit(server, changes, stored, is_copy);
     return false;
   }
-  ReportIgnored(stored);
-  // A password that this shard could not store is added at a later start.
-  if (!keeps_password_ || record_.contains(kPasswordLine)) WriteRecord(next_record_);
+  ReportIgnored(detached_ ? PlanChanges(*detached_, stored, revoked).AppliedTo(stored) : stored);
+  if (!detached_) WriteRecord(next_record_);
   at_start_.reset();
   // Drops the cached result of InForce, whose declared users lack their stored ids.
   server.replica().interest().UsersChanged();
@@ -329,7 +329,7 @@ void DeclaredUsers::ReportIgnored(const std::vector<User>& stored) {
   log::warn(
       "requirepass of this node's configuration is not applied: the cluster has {}; use CONFIG "
       "SET, or update the configuration",
-      hashes.empty() ? "no password" : "another password");
+      FindByName(stored, kDefaultUser)->no_password() ? "no password" : "other passwords");
 }
 
 Result<replica::BatchBuilder> DeclaredUsers::Load(const std::string& path,
@@ -339,12 +339,18 @@ Result<replica::BatchBuilder> DeclaredUsers::Load(const std::string& path,
   std::string errors;
   for (const std::string& error : ReadAclFile(path, &lines)) errors += error + "; ";
   const std::vector<User> stored = commands::AllUsers(view, FindCommandSpec);
+  RecordLoad();
+  const MutexLock files(files_mutex_);
   UserChanges changes;
   Digests record;
   for (const auto& [name, line] : lines) {
     changes.Replace(line);
     record[name] = DigestOf(line.user);
-    if (name != kDefaultUser || requirepass.empty()) continue;
+    // The password may come from CONFIG SET on another node, and only an edit asks to remove it.
+    const bool is_edited = !record_.contains(name) || record_.at(name) != record[name];
+    if (name != kDefaultUser ||
+        (requirepass.empty() && (is_edited || !line.user.password_hashes().empty())))
+      continue;
     changes.KeepPassword(line, *FindByName(stored, name), commands::HashPassword(requirepass));
   }
   errors += TooNewRules(changes, engine::ReadEntrySettings(view).machine_version);
@@ -354,8 +360,6 @@ Result<replica::BatchBuilder> DeclaredUsers::Load(const std::string& path,
   };
   for (const User& user : stored) remove_unless_kept(user.name());
   RETURN_IF_ERROR(CheckLimits(changes.AppliedTo(stored)));
-  RecordLoad();
-  const MutexLock files(files_mutex_);
   const MutexLock lock(mutex_);
   // Users that this node has stored may be missing from a view that lags.
   for (const auto& [name, digest] : record_) {

@@ -39,7 +39,7 @@ class DeclaredUsers {
   // Returns the users in force on this node: the changes hold from its start, before a quorum has
   // stored them. A node that `lacks_users` has all those of its configuration.
   std::vector<commands::User> InForce(std::vector<commands::User> stored, bool lacks_users,
-                                      const engine::View& view, uint8_t machine_version);
+                                      const engine::View& view, Server& server);
 
   // For a node that has caught up. Submits the changes, again if they time out, and returns true
   // once they are applied. If a rule needs an upgrade of other members, all changes wait for it.
@@ -88,8 +88,9 @@ class DeclaredUsers {
   Digests next_record_ GUARDED_BY(files_mutex_);  // once `at_start_` is stored
   Mutex mutex_;                                   // taken after files_mutex_
   std::optional<UserEdits> at_start_ GUARDED_BY(mutex_);
-  // A shard that is cut off from shard 0 cannot store its requirepass, and must not be open.
-  bool keeps_password_ GUARDED_BY(mutex_) = false;
+  // A shard that is cut off from shard 0 can store nothing, so these are in force only on this
+  // node.
+  std::optional<UserEdits> detached_ GUARDED_BY(mutex_);
   std::optional<UserChanges> loading_ GUARDED_BY(mutex_);
   Digests loaded_record_ GUARDED_BY(mutex_);
   std::optional<Digests> unrecorded_ GUARDED_BY(mutex_);

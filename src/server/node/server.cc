@@ -131,6 +131,12 @@ void Server::PutInForce(const Settings& before, const Settings& now) {
   if (changes.command_memory_bytes) SetCommandMemory(now);
   ConfigureObservers(*this, now);
   settings_version_.fetch_add(1, std::memory_order_release);
+  if (now.UsesTls() && now.tls_auth_clients != before.tls_auth_clients &&
+      now.tls_auth_clients != "no" && now.tls_ca_cert_file.empty() && now.tls_ca_cert_dir.empty()) {
+    log::warn(
+        "the cluster verifies client certificates, so this node refuses them; set "
+        "tls-ca-cert-file");
+  }
   if (before.log_level != now.log_level) CHECK_OK(log::SetLevel(now.log_level));
   replica_->ChangeOptions(changes);
 }
@@ -157,8 +163,7 @@ std::shared_ptr<const Users> Server::users() {
     std::vector<commands::User> users =
         lacks ? std::vector{commands::User::Default()} : commands::AllUsers(*view, FindCommandSpec);
     if (has_declared || (lacks && declared_users != nullptr)) {
-      users = declared_users->InForce(std::move(users), lacks, *view,
-                                      replica_->interest().machine_version());
+      users = declared_users->InForce(std::move(users), lacks, *view, *this);
       // The ACL LOAD may have timed out, so nobody else need be waiting for this.
       if (declared_users->has_unrecorded_load()) {
         disk_readers_->Run([declared = declared_users] { declared->RecordLoad(); });

@@ -201,7 +201,7 @@ void UserChanges::KeepPassword(const UserLine& line, const User& stored, const s
   Rules& own = rules[stored.name()];
   if (HasPassword(stored, hash)) {
     own.push_back("#" + hash);
-  } else if (line.user.no_password() && !stored.no_password()) {
+  } else if (line.user.password_hashes().empty() && !stored.no_password()) {
     own.emplace_back("resetpass");
     AddPasswords(stored.password_hashes(), &own);
   }

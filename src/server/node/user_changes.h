@@ -39,8 +39,8 @@ struct UserChanges {
   replica::BatchBuilder Commands(bool as_edit) const;
 
   void Replace(const UserLine& line);
-  // After Replace of `default`, on a node that has a requirepass: that password stays if it works,
-  // and the line's `nopass` does not open the cluster.
+  // After Replace of `default`: the password with this hash stays if it works,
+  // and a line without passwords neither opens the cluster nor locks it.
   void KeepPassword(const UserLine& line, const commands::User& stored, const std::string& hash);
 
   std::map<std::string, std::vector<std::string>> rules = {};  // of ACL SETUSER, by user

@@ -39,6 +39,15 @@ bool IsStrict(const OptionSpec& option, const Settings& settings) {
          (change.is_guard_used == nullptr || (settings.*change.is_guard_used)());
 }
 
+// Whether the option has a stored value that no node declares.
+bool IsFromCommand(const engine::View& view, const SettingValues& stored, std::string_view name) {
+  const auto value = stored.find(name);
+  return value != stored.end() &&
+         std::ranges::none_of(replica::DeclaringNodes(view), [&](raft::NodeId node) {
+           return HasValue(replica::DeclarationOf(view, node), name, value->second);
+         });
+}
+
 }  // namespace
 
 struct DeclaredSettings::Items {
@@ -68,8 +77,9 @@ DeclaredSettings::DeclaredSettings(Server* server, raft::NodeId node, Origin ori
       is_restored_(engine::HasOwn(server->settings()->data_dir, engine::Part::kNewCluster)),
       declared_{{std::string(kFirstValuesMark), "yes"}} {
   const Loaded& loaded = server->config().loaded();
-  const bool adopts = origin == Origin::kJoined || origin == Origin::kRepaired;
-  origin_ = is_restored_ ? Origin::kRestored : adopts ? origin : Origin::kMember;
+  origin_ = is_restored_                  ? Origin::kRestored
+            : origin == Origin::kRestored ? Origin::kMember
+                                          : origin;
   const SettingValues before = replica::DeclarationOf(state, node);
   has_given_first_values_ =
       !is_restored_ && origin_ != Origin::kJoined && before.contains(kFirstValuesMark);
@@ -102,7 +112,7 @@ bool DeclaredSettings::Store() {
   edited_.clear();
   has_given_first_values_ = stored_;
   PutInForce(values_);
-  ReportOverrides(nullptr);
+  if (!std::exchange(is_rewritten_, false)) ReportOverrides(nullptr);
   return true;
 }
 
@@ -132,9 +142,12 @@ DeclaredSettings::Items DeclaredSettings::NextItems(const engine::View& view, ui
   Items items;
   const bool is_first = declared.contains(kFirstValuesMark) && !before.contains(kFirstValuesMark);
   if (before == declared || (origin_ == Origin::kRepaired && !is_first)) return items;
-  const bool has_joined = origin_ == Origin::kJoined;
-  if (is_first && !has_joined) items = FirstValues(view, declared);
-  items.Add(has_joined ? SettingsAction::kRecord : SettingsAction::kDeclare, node_, declared);
+  const SettingValues stored = engine::ReadSettingValues(view, engine::kClusterSettingsKey);
+  // Commands may have changed the cluster since the other founders gave their values.
+  const bool is_late = origin_ == Origin::kFounder && stored.contains(kFirstValuesMark);
+  if (is_first && origin_ != Origin::kJoined) items = FirstValues(view, stored, is_late);
+  const bool has_edits = origin_ != Origin::kJoined && !is_late && !is_rewritten_;
+  items.Add(has_edits ? SettingsAction::kDeclare : SettingsAction::kRecord, node_, declared);
   return items;
 }
 
@@ -166,33 +179,30 @@ DeclaredSettings::Items DeclaredSettings::DropInherited(const engine::View& view
 
 // Until now this node had values of its own, which may also come from CONFIG SET.
 DeclaredSettings::Items DeclaredSettings::FirstValues(const engine::View& view,
-                                                      const SettingValues& declared) const {
+                                                      const SettingValues& stored,
+                                                      bool is_late) const {
   const auto present = server_.settings();
-  const bool has_backup =
-      is_restored_ &&
-      engine::ReadSettingValues(view, engine::kClusterSettingsKey).contains(kFirstValuesMark);
-  // Filling leaves a stored value alone, but the backup may also be strict by default.
-  const auto is_strict_in_backup = [has_backup](const OptionSpec& option) {
-    return has_backup && option.change.is_guard_used == nullptr &&
-           !option.change.strict_value.empty() &&
-           option.change.strict_value == option.default_value;
-  };
   SettingValues before = replica::DeclarationOf(view, node_);
   SettingValues first = {{std::string(kFirstValuesMark), "yes"}};
   SettingValues strict;
   for (const OptionSpec& option : Options()) {
-    if (option.change.since == 0 || option.StoredSetter() != nullptr) continue;
+    const OptionChange& change = option.change;
+    if (change.since == 0 || (option.StoredSetter() != nullptr && !is_late)) continue;
     const std::string value = FormatValue(option, *present);
+    const bool is_guard = !change.strict_value.empty();
+    // Filling leaves a stored value alone, but a backup may also be strict by default.
+    const bool is_strict_in_backup = is_restored_ && stored.contains(kFirstValuesMark) &&
+                                     is_guard && change.is_guard_used == nullptr &&
+                                     change.strict_value == option.default_value;
     if (IsStrict(option, *present)) {
-      strict.emplace(option.name, value);
-    } else if (value != DefaultOf(option) && !is_strict_in_backup(option)) {
+      if (!is_late || !IsFromCommand(view, stored, option.name)) strict.emplace(option.name, value);
+    } else if (value != DefaultOf(option) && !is_strict_in_backup) {
       first.emplace(option.name, value);
     }
     // As an edit, the value would replace another node's strict one, or its list.
-    const bool is_merged =
-        !option.change.strict_value.empty() || (option.type == OptionType::kList && !is_restored_);
-    const auto own = declared.find(option.name);
-    if (is_merged && own != declared.end()) before.insert(*own);
+    const bool is_merged = is_guard || (option.type == OptionType::kList && !is_restored_);
+    if (const auto own = declared_.find(option.name); is_merged && own != declared_.end())
+      before.insert(*own);
   }
   Items items;
   items.Add(SettingsAction::kFill, raft::kNoNode, first);
@@ -233,11 +243,11 @@ void DeclaredSettings::OnRewrite(const Settings& saved) {
     const bool is_added = value != DefaultOf(option) && name != replica::kModuleRules;
     if (declared_.contains(name) || is_added) declared_[name] = value;
   }
-  const uint8_t version = server_.replica().interest().machine_version();
-  if (declared_ == before || version != stored_at_version_) return;
-  server_.replica().Submit(
-      replica::kNoLane, /*ticket=*/0,
-      SettingsBatch(SettingsAction::kRecord, node_, engine::KnownAtVersion(declared_, version)), 1);
+  if (declared_ == before || !stored_at_version_) return;
+  // Store now records it, as often as it takes.
+  is_rewritten_ = true;
+  stored_at_version_.reset();
+  stored_ = false;
 }
 
 void DeclaredSettings::OnStored(const SettingValues& stored) {

@@ -48,7 +48,8 @@ class DeclaredSettings {
   // What has to go through the log next; nothing once all is stored.
   Items NextItems(const engine::View& view, uint8_t version) REQUIRES(store_mutex_);
   Items DropInherited(const engine::View& view, const engine::SettingValues& declared) const;
-  Items FirstValues(const engine::View& view, const engine::SettingValues& declared) const;
+  Items FirstValues(const engine::View& view, const engine::SettingValues& stored,
+                    bool is_late) const REQUIRES(store_mutex_);
   // Logs the values of the configuration that are not in force: all, or those that were `before`.
   void ReportOverrides(const Settings* before) const;
 
@@ -68,6 +69,7 @@ class DeclaredSettings {
   Mutex store_mutex_;  // held while reading the state, so apply never takes it
   engine::SettingValues declared_ GUARDED_BY(store_mutex_);
   Origin origin_ GUARDED_BY(store_mutex_);
+  bool is_rewritten_ GUARDED_BY(store_mutex_) = false;  // and not yet recorded
   // All declarations that this state-machine version knows are stored.
   std::optional<uint8_t> stored_at_version_ GUARDED_BY(store_mutex_);
   int64_t await_version_until_ns_ GUARDED_BY(store_mutex_) = 0;

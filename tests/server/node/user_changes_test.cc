@@ -53,10 +53,12 @@ TEST(UserChangesTest, AnEditedRequirepassReplacesPasswordsAndAFirstOneIsAdded) {
                Revoked("metastore:requirepass", "a"));
 }
 
-TEST(UserChangesTest, ALineWithNopassOpensNothingBesideRequirepass) {
-  const UserEdits edits = {.lines = Lines({"default on nopass +get"}),
-                           .password_hash = HashPassword("own")};
+TEST(UserChangesTest, BesideRequirepassALineWithoutPasswordsNeitherOpensNorLocks) {
+  UserEdits edits = {.lines = Lines({"default on nopass +get"}),
+                     .password_hash = HashPassword("own")};
   ExpectResult(edits, {"default on >own >other"}, {"default on >own +get"});
+  ExpectResult(edits, {"default on >other"}, {"default on >other +get"});
+  edits.lines = Lines({"default on +get"});
   ExpectResult(edits, {"default on >other"}, {"default on >other +get"});
 }
 
