@@ -454,27 +454,6 @@ Status OpenNode(Node* node, StartupWait* wait) {
   return Status::Ok();
 }
 
-net::IoOptions MakeIoOptions(Node* node) {
-  const server::Settings& settings = *node->settings;
-  net::IoOptions options;
-  options.threads = static_cast<int>(settings.io_threads);
-  options.bind = settings.bind;
-  options.redis_port = settings.redis_port == 0 ? -1 : static_cast<int>(settings.redis_port);
-  options.tls_port = settings.tls_port == 0 ? -1 : static_cast<int>(settings.tls_port);
-  if (settings.sentinel_port != 0) options.sentinel_port = static_cast<int>(settings.sentinel_port);
-  if (settings.balancer_port != 0) options.balancer_port = static_cast<int>(settings.balancer_port);
-  options.unix_socket = settings.unixsocket;
-  options.unix_socket_mode =
-      static_cast<mode_t>(std::strtoul(settings.unixsocketperm.c_str(), nullptr, 8));
-  options.http_by_tls = settings.tls_http;
-  options.tls = &node->tls;
-  options.spill_directory = settings.data_dir;
-  options.http_port = static_cast<int>(settings.http_port);
-  options.http_connections = static_cast<size_t>(node->descriptors.http);
-  options.tcp_backlog = static_cast<int>(settings.tcp_backlog);
-  return options;
-}
-
 using Services = std::vector<std::unique_ptr<server::NodeService>>;
 
 // Their lanes follow those of the I/O loops.
@@ -581,8 +560,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
   server.SetShutdownHook([] { kill(getpid(), SIGTERM); });
   server.SetTlsHook([node](const server::Settings& now) { return node->tls.Load(now); });
 
-  const net::IoOptions io_options = MakeIoOptions(node);
-  net::IoLoops loops(&server, io_options);
+  net::IoLoops loops(&server, {&node->tls, static_cast<size_t>(node->descriptors.http)});
   const Services services = MakeServices(node, &server);
   MemoryWatch memory_watch(config, node->engine.get(), replica);
   node->repair->BeginServing();

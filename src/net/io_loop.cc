@@ -605,22 +605,18 @@ void IoLoop::Tick() {
 // --- IoLoops ---------------------------------------------------------------------------------
 
 IoLoops::IoLoops(server::Server* server, const IoOptions& options)
-    : server_(server), options_(options) {
-  CHECK_GT(options.threads, 0);
+    : server_(server), options_(options), settings_(server->settings()) {
   if (options.tls != nullptr) {
     server->certificate_expiry_s = [tls = options.tls] { return tls->ExpiryTimeS(); };
   }
-  if (!options.spill_directory.empty()) {
-    Result<std::shared_ptr<SpillFile>> file = SpillFile::Open(options.spill_directory);
-    if (file.ok()) {
-      unread_.file = std::move(*file);
-      const auto reserve = static_cast<uint64_t>(server->config().settings()->disk_reserve_bytes);
-      unread_.file->KeepFree(replica::LogFloorBytes(reserve), reserve);
-    } else {
-      log::warn("unread replies cannot be moved to disk: {}", file.status().message());
-    }
+  if (Result<std::shared_ptr<SpillFile>> file = SpillFile::Open(settings_->data_dir); file.ok()) {
+    unread_.file = std::move(*file);
+    const auto reserve = static_cast<uint64_t>(settings_->disk_reserve_bytes);
+    unread_.file->KeepFree(replica::LogFloorBytes(reserve), reserve);
+  } else {
+    log::warn("unread replies cannot be moved to disk: {}", file.status().message());
   }
-  for (int i = 0; i < options.threads; ++i) {
+  for (int i = 0; i < settings_->io_threads; ++i) {
     auto lane = static_cast<replica::Lane>(i);
     loops_.push_back(std::make_unique<IoLoop>(server, lane, options.tls, &unread_, &input_turns_));
     server->replica().SetLane(lane, loops_.back().get());
@@ -631,11 +627,11 @@ IoLoops::~IoLoops() {
   if (running_) Stop(0);
 }
 
-Status IoLoops::Open(const char* flag, int port, int* bound, std::vector<int>* sockets) {
-  if (port < 0) return Status::Ok();
-  *bound = port;
+Status IoLoops::Open(const char* flag, int64_t port, int* bound, std::vector<int>* sockets) {
+  if (port <= 0) return Status::Ok();
+  *bound = options_.takes_free_ports ? 0 : static_cast<int>(port);
   Result<std::vector<int>> opened =
-      OpenListeningSockets(options_.bind, bound, options_.tcp_backlog);
+      OpenListeningSockets(settings_->bind, bound, static_cast<int>(settings_->tcp_backlog));
   if (!opened.ok()) {
     return Status::IoError(opened.status().message() + "; see " + flag + " and --bind");
   }
@@ -644,29 +640,31 @@ Status IoLoops::Open(const char* flag, int port, int* bound, std::vector<int>* s
 }
 
 Status IoLoops::Start() {
-  if (options_.redis_port < 0 && options_.tls_port < 0 && !options_.unix_socket.empty() &&
-      (options_.sentinel_port >= 0 || options_.balancer_port >= 0)) {
+  if (settings_->HasOnlyUnixSocket() &&
+      (settings_->HasSentinelPort() || settings_->balancer_port != 0)) {
     return Status::InvalidArgument(
         "sentinel-port and balancer-port would bypass the permissions of unixsocket; remove them, "
         "or set redis-port or tls-port");
   }
   std::vector<int> redis_sockets, tls_sockets, sentinel_sockets, balancer_sockets, http_sockets;
   int bound = 0;
-  Status opened = Open("--redis-port", options_.redis_port, &redis_port_, &redis_sockets);
-  if (opened.ok()) opened = Open("--tls-port", options_.tls_port, &tls_port_, &tls_sockets);
+  Status opened = Open("--redis-port", settings_->redis_port, &redis_port_, &redis_sockets);
+  if (opened.ok()) opened = Open("--tls-port", settings_->tls_port, &tls_port_, &tls_sockets);
   if (opened.ok()) {
-    opened = Open("--sentinel-port", options_.sentinel_port, &bound, &sentinel_sockets);
+    opened = Open("--sentinel-port", settings_->sentinel_port, &bound, &sentinel_sockets);
   }
   if (opened.ok()) {
-    opened = Open("--balancer-port", options_.balancer_port, &bound, &balancer_sockets);
+    opened = Open("--balancer-port", settings_->balancer_port, &bound, &balancer_sockets);
   }
-  if (opened.ok() && !options_.unix_socket.empty()) {
+  if (opened.ok() && !settings_->unixsocket.empty()) {
+    const auto mode =
+        static_cast<mode_t>(std::strtoul(settings_->unixsocketperm.c_str(), nullptr, 8));
     Result<int> socket =
-        OpenUnixSocket(options_.unix_socket, options_.unix_socket_mode, options_.tcp_backlog);
+        OpenUnixSocket(settings_->unixsocket, mode, static_cast<int>(settings_->tcp_backlog));
     if (socket.ok()) redis_sockets.push_back(*socket);
     opened = socket.status();
   }
-  if (opened.ok()) opened = Open("--port", options_.http_port, &http_port_, &http_sockets);
+  if (opened.ok()) opened = Open("--port", settings_->http_port, &http_port_, &http_sockets);
   if (!opened.ok()) {
     for (int fd : redis_sockets) ::close(fd);
     for (int fd : tls_sockets) ::close(fd);
@@ -684,7 +682,7 @@ Status IoLoops::Start() {
   home->set_listener(std::move(listener));
   // A shard serves the requests that other shards forward even without a port of its own.
   home->set_http(std::make_unique<HttpServer>(home, http_sockets, options_.http_connections,
-                                              options_.http_by_tls ? options_.tls : nullptr));
+                                              settings_->tls_http ? options_.tls : nullptr));
   server_->redis_port = redis_port_;
   server_->tls_port = tls_port_;
   server_->http_port = http_port_;
@@ -700,7 +698,7 @@ void IoLoops::Stop(int64_t grace_ms) {
   for (auto& loop : loops_) loop->BeginStop(grace_ms);
   for (auto& loop : loops_) loop->Join();
   server_->disk_readers().AwaitIdle();
-  if (!options_.unix_socket.empty()) RemoveUnusedSocket(options_.unix_socket);
+  if (!settings_->unixsocket.empty()) RemoveUnusedSocket(settings_->unixsocket);
 }
 
 }  // namespace metastore::net

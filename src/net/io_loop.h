@@ -250,23 +250,11 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   Relay relay_;
 };
 
+// What the loops need besides the server's Settings.
 struct IoOptions {
-  int threads = 1;
-  // "*", "::*" or an address each; with "-" in front it may fail to bind, as in Redis's `bind`.
-  std::vector<std::string> bind = {"*", "-::*"};
-  int redis_port = 6379;        // 0: any free port; -1: none
-  int tls_port = -1;            // the same
-  int http_port = 12380;        // the same
-  int sentinel_port = -1;       // the same; it uses TLS if only tls_port is open
-  int balancer_port = -1;       // as sentinel_port
-  std::string unix_socket;      // a path; empty: none
-  mode_t unix_socket_mode = 0;  // 0: as the umask says
-  bool http_by_tls = false;
-  // Loaded, where TLS is spoken; outlives the loops.
-  const TlsCredentials* tls = nullptr;
-  int tcp_backlog = 511;
-  std::string spill_directory;     // for unread replies beyond output-memory; empty: none
-  size_t http_connections = 1024;  // open at once; each may hold one body
+  const TlsCredentials* tls = nullptr;  // loaded, where TLS is spoken; outlives the loops
+  size_t http_connections = 1024;       // open at once; each may hold one body
+  bool takes_free_ports = false;        // instead of those that the options name
 };
 
 class IoLoops {
@@ -288,11 +276,12 @@ class IoLoops {
   int http_port() const { return http_port_; }
 
  private:
-  // Nothing for port -1.
-  Status Open(const char* flag, int port, int* bound, std::vector<int>* sockets);
+  // Nothing unless the port is positive.
+  Status Open(const char* flag, int64_t port, int* bound, std::vector<int>* sockets);
 
   server::Server* const server_;
   const IoOptions options_;
+  const std::shared_ptr<const server::Settings> settings_;  // as at the start
   UnreadReplies unread_;
   InputTurns input_turns_;
   std::vector<std::unique_ptr<IoLoop>> loops_;

@@ -24,8 +24,9 @@ inline constexpr int kMaxAcceptsPerTurn = 256;
 // ip:port, [ip]:port or path:0.
 std::string AddressText(const struct sockaddr_storage& address);
 
-// Binds every address of the list (see IoOptions) to the port. Port 0: the first address takes a
-// free one and the others the same. *port becomes the port that is bound.
+// Binds every address of the list to the port. Each is "*", "::*" or an address; with "-" in front
+// it may fail to bind, as in Redis's `bind`. Port 0: the first address takes a free one and the
+// others the same. *port becomes the port that is bound.
 Result<std::vector<int>> OpenListeningSockets(const std::vector<std::string>& bind, int* port,
                                               int backlog);
 

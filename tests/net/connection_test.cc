@@ -284,12 +284,9 @@ TEST_P(ConnectionTest, WithoutADiskOneLongReplyIsReadWhateverOutputMemorySays) {
   server::Settings settings = test::LoopSettings();
   settings.output_memory_bytes = 1 << 20;
   Node node(settings);
-  IoOptions options;
-  options.bind = {"127.0.0.1"};
-  options.redis_port = by_tls() ? -1 : 0;
-  options.tls_port = by_tls() ? 0 : -1;
-  options.http_port = -1;
-  options.tls = by_tls() ? &SharedTls().credentials : nullptr;
+  node.config.Change([](server::Settings* written) { written->data_dir = "/dev/null/none"; });
+  const IoOptions options = {.tls = by_tls() ? &SharedTls().credentials : nullptr,
+                             .takes_free_ports = true};
   node.loops = std::make_unique<IoLoops>(node.server.get(), options);
   node.Start();
   const size_t length = 50'000'000;
@@ -645,12 +642,11 @@ TEST(UnixSocketTest, ClientsOfTheMachineConnectAndTheFileGoesWithTheNode) {
   ASSERT_TRUE(left.ok());
   ::close(*left);
   Node node;
-  IoOptions options;
-  options.bind = {"127.0.0.1"};
-  options.redis_port = 0;
-  options.http_port = -1;
-  options.unix_socket = path;
-  options.unix_socket_mode = 0600;
+  node.config.Change([&path](server::Settings* written) {
+    written->unixsocket = path;
+    written->unixsocketperm = "600";
+  });
+  const IoOptions options = {.takes_free_ports = true};
   node.loops = std::make_unique<IoLoops>(node.server.get(), options);
   node.Start();
   struct stat file = {};

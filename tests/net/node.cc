@@ -85,18 +85,16 @@ SSL_CTX* SharedClientContext() {
 Node::Node(const server::Settings& settings, int threads, const TlsCredentials* tls,
            const Clock* clock) {
   replica.at_once = true;
-  server = std::make_unique<server::Server>(&replica, test::UseSettings(&config, settings), clock,
-                                            &test::TestCommands());
-  IoOptions options;
-  options.threads = threads;
-  options.spill_directory = testing::TempDir();
-  options.bind = {"127.0.0.1"};
-  options.redis_port = tls == nullptr ? 0 : -1;
-  options.tls_port = tls == nullptr ? -1 : 0;
-  options.http_port = 0;
-  options.http_by_tls = tls != nullptr;
-  options.tls = tls;
-  loops = std::make_unique<IoLoops>(server.get(), options);
+  test::UseSettings(&config, settings)->Change([&](server::Settings* written) {
+    written->io_threads = threads;
+    written->data_dir = testing::TempDir();
+    if (tls == nullptr) return;
+    written->redis_port = 0;
+    written->tls_port = 1;
+    written->tls_http = true;
+  });
+  server = std::make_unique<server::Server>(&replica, &config, clock, &test::TestCommands());
+  loops = std::make_unique<IoLoops>(server.get(), IoOptions{.tls = tls, .takes_free_ports = true});
 }
 
 Node::~Node() { Stop(); }

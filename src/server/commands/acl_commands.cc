@@ -24,9 +24,9 @@
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/permissions.h"
-#include "server/dispatch/shard_forwarding.h"
 #include "server/dispatch/version_gate.h"
 #include "server/node/declared_users.h"
+#include "server/node/shard_forwarding.h"
 
 namespace metastore::server {
 namespace {

@@ -17,10 +17,10 @@
 #include "machine/shards/published.h"
 #include "server/commands/state_reply.h"
 #include "server/commands/tls_options.h"
-#include "server/dispatch/shard_forwarding.h"
 #include "server/dispatch/version_gate.h"
 #include "server/node/declared_users.h"
 #include "server/node/peer_secrets.h"
+#include "server/node/shard_forwarding.h"
 #include "server/options/catch_up_call.h"
 #include "server/options/declared_settings.h"
 

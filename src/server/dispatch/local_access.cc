@@ -2,8 +2,8 @@
 
 #include "config/config.h"
 #include "machine/shards/published.h"
-#include "server/dispatch/shard_forwarding.h"
 #include "server/node/server.h"
+#include "server/node/shard_forwarding.h"
 #include "server/session/session.h"
 
 namespace metastore::server {

@@ -17,9 +17,9 @@
 #include "server/dispatch/dispatcher.h"
 #include "server/dispatch/local_reads.h"
 #include "server/dispatch/sealed_args.h"
-#include "server/dispatch/shard_forwarding.h"
 #include "server/dispatch/sync_arguments.h"
 #include "server/dispatch/write_pause.h"
+#include "server/node/shard_forwarding.h"
 #include "server/options/declared_settings.h"
 
 namespace metastore::server {

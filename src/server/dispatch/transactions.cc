@@ -7,9 +7,9 @@
 #include "resp/refusal.h"
 #include "server/dispatch/dispatcher.h"
 #include "server/dispatch/sealed_args.h"
-#include "server/dispatch/shard_forwarding.h"
 #include "server/dispatch/write_pause.h"
 #include "server/node/key_profile.h"
+#include "server/node/shard_forwarding.h"
 #include "server/offload/disk_task.h"
 #include "server/session/transaction.h"
 

@@ -22,7 +22,7 @@
 #include "engine/core/machine_version.h"
 #include "engine/core/system_keys.h"
 #include "machine/shards/copy.h"
-#include "server/dispatch/shard_forwarding.h"
+#include "server/node/shard_forwarding.h"
 #include "server/node/users.h"
 
 namespace metastore::server {

@@ -16,8 +16,8 @@
 
 #include "base/mutex.h"
 #include "base/status.h"
+#include "server/node/resubmitter.h"
 #include "server/node/user_changes.h"
-#include "server/options/resubmitter.h"
 
 namespace metastore::server {
 

@@ -15,8 +15,8 @@
 
 #include "base/mutex.h"
 #include "engine/core/cluster_settings.h"
+#include "server/node/resubmitter.h"
 #include "server/node/user_changes.h"
-#include "server/options/resubmitter.h"
 
 namespace metastore::server {
 

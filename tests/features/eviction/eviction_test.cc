@@ -316,6 +316,7 @@ TEST_F(EvictionTest, OnlyAChangedDeclarationTakesEffect) {
   EXPECT_EQ(declare(1, {{"maxmemory", "100"}}), 100);
   Configure({{"maxmemory", "200"}});
   EXPECT_EQ(declare(1, {{"maxmemory", "100"}}), 200);
+  Configure({{"maxmemory", "100"}}, SettingsAction::kRecord, 2);  // as a node that joins
   EXPECT_EQ(declare(2, {{"maxmemory", "100"}}), 200);
   EXPECT_EQ(declare(2, {{"maxmemory", "300"}}), 300);
   EXPECT_EQ(declare(2, {{"maxmemory", "100"}}), 100);

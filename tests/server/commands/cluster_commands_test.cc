@@ -19,7 +19,7 @@ class ClusterCommandsTest : public HandlerTest {
  protected:
   ClusterCommandsTest() {
     replica_.info = TestClusterInfo(1);
-    EXPECT_EQ(Run({"CONFIG", "SET", "cluster-slots", "even"}), Ok());
+    config_.Change([](Settings* written) { written->cluster_slots = "even"; });
   }
   // Lines without the first `skip` words, so that times do not matter.
   std::string Text(const std::vector<std::string>& words) { return Run(words).text; }

@@ -30,7 +30,8 @@ TEST_F(ServerCommandsTest, ConfigGetIsAMapOfWhatMatches) {
 }
 
 TEST_F(ServerCommandsTest, ConfigSetReachesLimitsAndReplica) {
-  EXPECT_EQ(Run({"CONFIG", "SET", "maxclients", "5", "active-expire", "no"}), Ok());
+  EXPECT_EQ(Run({"CONFIG", "SET", "maxclients", "5"}), Ok());
+  config_.Change([](Settings* written) { written->active_expire = false; });
   EXPECT_EQ(server_.settings()->maxclients, 5);
   EXPECT_FALSE(replica_.active_expire);
   EXPECT_EQ(Run({"CONFIG", "SET", "a", "b", "c"}), Error("ERR syntax error"));

@@ -1,5 +1,6 @@
 #include "server/pubsub/pubsub.h"
 
+#include "server/options/declared_settings.h"
 #include "tests/server/loop_test.h"
 
 namespace metastore::server {
@@ -8,6 +9,8 @@ namespace {
 class PubSubTest : public LoopTest {
  protected:
   using LoopTest::LoopTest;
+  // Puts the options of the cluster in force.
+  DeclaredSettings declared_{&server_, /*node=*/1, Origin::kMember, *replica_.NewView()};
   Client publisher_ = NewClient();
 };
 

@@ -11,7 +11,7 @@
 #include "features/sharding/node/node_side.h"
 #include "features/sharding/node/report.h"
 #include "features/sharding/state/shared_state/outbox.h"
-#include "server/dispatch/shard_forwarding.h"
+#include "server/node/shard_forwarding.h"
 
 namespace metastore::sharding {
 namespace {

@@ -14,7 +14,7 @@ namespace metastore::sharding {
 namespace {
 
 template <class Change>
-server::LocalContext::Ask AskShards(server::Server& server, Change change) {
+server::ShardForwarding::Ask AskShards(server::Server& server, Change change) {
   return
       [shards = server.Find<Service>(), timeout_ms = server.config().settings()->request_timeout_ms,
        change = std::move(change)](replica::Replica&, replica::Lane lane, uint64_t ticket) {
@@ -34,13 +34,13 @@ bool ForwardingToShard0::HasOtherShards() const {
          });
 }
 
-server::LocalContext::Ask ForwardingToShard0::ForwardUserChanges(std::string items) {
+server::ShardForwarding::Ask ForwardingToShard0::ForwardUserChanges(std::string items) {
   return AskShards(server_, [items = std::move(items)](Port& port, int64_t timeout_ms) {
     return ChangeUsersEverywhere(port, items, timeout_ms);
   });
 }
 
-server::LocalContext::Ask ForwardingToShard0::ForwardOptions(engine::SettingValues values) {
+server::ShardForwarding::Ask ForwardingToShard0::ForwardOptions(engine::SettingValues values) {
   return AskShards(server_, [values = std::move(values)](Port& port, int64_t timeout_ms) {
     return ChangeOptionsEverywhere(port, values, timeout_ms);
   });

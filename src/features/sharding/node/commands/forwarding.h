@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "server/dispatch/shard_forwarding.h"
+#include "server/node/shard_forwarding.h"
 
 namespace metastore::sharding {
 
@@ -11,8 +11,8 @@ class ForwardingToShard0 final : public server::ShardForwarding {
  public:
   explicit ForwardingToShard0(server::Server* server) : server_(*server) {}
 
-  server::LocalContext::Ask ForwardUserChanges(std::string items) override;
-  server::LocalContext::Ask ForwardOptions(engine::SettingValues values) override;
+  Ask ForwardUserChanges(std::string items) override;
+  Ask ForwardOptions(engine::SettingValues values) override;
 
  private:
   bool HasOtherShards() const override;

@@ -2,10 +2,12 @@
 // sends a client's change there, on any node. A feature provides it through the Server.
 #pragma once
 
+#include <functional>
 #include <string>
 
+#include "commands/core/context.h"
 #include "engine/core/cluster_settings.h"
-#include "server/dispatch/local_context.h"
+#include "machine/batch.h"
 #include "server/node/server.h"
 
 namespace metastore::server {
@@ -15,6 +17,9 @@ inline constexpr std::string_view kSharedChangeInMultiError =
 
 class ShardForwarding {
  public:
+  // As LocalContext::Ask.
+  using Ask = std::function<void(replica::Replica&, replica::Lane, uint64_t ticket)>;
+
   virtual ~ShardForwarding() = default;
   // Null while this group decides for itself.
   static ShardForwarding* Of(const Server& server) {
@@ -23,13 +28,13 @@ class ShardForwarding {
   }
 
   // `items` are ACL commands from a BatchBuilder. The answer is the reply to the first.
-  virtual LocalContext::Ask ForwardUserChanges(std::string items) = 0;
-  LocalContext::Ask ForwardUserChange(commands::Args args) {
+  virtual Ask ForwardUserChanges(std::string items) = 0;
+  Ask ForwardUserChange(commands::Args args) {
     replica::BatchBuilder batch;
     batch.Add(replica::ItemKind::kWrite, /*protocol=*/2, /*db=*/0, args);
     return ForwardUserChanges(batch.Take());
   }
-  virtual LocalContext::Ask ForwardOptions(engine::SettingValues values) = 0;
+  virtual Ask ForwardOptions(engine::SettingValues values) = 0;
 
  private:
   virtual bool HasOtherShards() const = 0;
