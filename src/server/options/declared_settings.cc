@@ -224,10 +224,11 @@ void DeclaredSettings::ReportOverrides(const Settings* before) const {
     const std::string own = FormatValue(*option, loaded.settings);
     const std::string value = FormatValue(*option, *present);
     if (value == own || (before != nullptr && FormatValue(*option, *before) != own)) continue;
-    log::warn(
-        "{} '{}' of this node's configuration is not applied: the cluster has '{}'; use CONFIG "
-        "SET, or update the configuration",
-        option->name, PrintableAscii(own), PrintableAscii(value));
+    log::warn("{} '{}' of this node's configuration is not applied: the cluster has '{}'; {}",
+              option->name, PrintableAscii(own), PrintableAscii(value),
+              option->change.is_settable
+                  ? "use CONFIG SET, or update the configuration"
+                  : "to apply it, start once without the option, then with it");
   }
 }
 
