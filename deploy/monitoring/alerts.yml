@@ -158,6 +158,12 @@ groups:
         annotations:
           summary: The last backup failed.
           description: Fix the cause given in the log. Scheduled backups retry; BGSAVE does not.
+      - alert: MetaStoreBackupDamaged
+        expr: metastore_alarm{name="backup_damaged"} == 1
+        labels: {severity: warning}
+        annotations:
+          summary: A file in backup-dir was damaged or missing.
+          description: Check that volume, and verify the older backups with metaStore check --from.
       - alert: MetaStoreStaleRdbFile
         expr: metastore_alarm{name="stale_rdb_file"} == 1
         labels: {severity: warning}

@@ -534,7 +534,16 @@ tests:
         values: 1+0x40
       - series: metastore_alarm{name="stale_rdb_file",instance="bad"}
         values: 1+0x40
+      - series: metastore_alarm{name="backup_damaged",instance="bad"}
+        values: 1+0x40
     alert_rule_test:
+      - alertname: MetaStoreBackupDamaged
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: bad, name: backup_damaged}
+            exp_annotations:
+              summary: A file in backup-dir was damaged or missing.
+              description: Check that volume, and verify the older backups with metaStore check --from.
       - alertname: MetaStoreStaleRdbFile
         eval_time: 30m
         exp_alerts:

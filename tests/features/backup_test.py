@@ -188,6 +188,23 @@ class ScheduleTest(BackupCase):
         self.assertIn(blob.name, self.tool("check", "--from", self.store, code=1))
         self.assertIn(blob.name, self.refused_restore("--from", self.store))
 
+    def test_a_damaged_file_is_copied_again_and_raises_an_alarm(self):
+        (node,) = self.servers.metastore(extra=[
+            "--backup-dir", str(self.store), "--backup-interval", "1"])
+        client = connect(node)
+        fill(client, 1)
+        stored = node.output.read_text().count("stored a backup")
+        until(lambda: node.output.read_text().count("stored a backup") >= stored + 2)
+        self.assertFalse(has_alarm(node, "backup_damaged"))
+        older = max(self.store.rglob("*.manifest"))
+        blob = max(self.store.rglob("*.blob"), key=lambda path: path.stat().st_size)
+        flip_byte(blob)
+        until(lambda: has_alarm(node, "backup_damaged"))
+        self.assertIn(blob.name, node.output.read_text())
+        until(lambda: client.info("persistence")["scheduled_backup_verified_time"])
+        for source in (older, self.store):
+            self.assertEqual(contents(self.restore("--from", source)), contents(client))
+
     def test_two_clusters_in_one_directory_are_kept_apart(self):
         (node,) = self.start_archiving()
         archive = self.directory / "archive"

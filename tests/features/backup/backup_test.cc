@@ -188,6 +188,52 @@ TEST_F(RepositoryTest, CopiesOnlyNewAndMissingDataFiles) {
   ExpectIntactBackups(3);
 }
 
+TEST_F(RepositoryTest, ADamagedFileIsCopiedAgainWhichRepairsOlderBackups) {
+  const Backup backup = BackupOf({{"1.sst", "aaaa"}, {"2.blob", "bb"}});
+  Store(backup);
+  const std::string path = FilesEndingIn(root_.path(), ".sst").at(0);
+  const std::function<void()> faults[] = {
+      [&] { engine::FlipBit(path, 3, 0); }, [&] { std::filesystem::resize_file(path, 3); },
+      [&] { std::filesystem::resize_file(path, 5); }, [&] { std::filesystem::remove(path); }};
+  size_t backups = 1;
+  for (const auto& fault : faults) {
+    fault();
+    std::string damaged;
+    const Repository::Audit audit = {
+        {}, [&](const Manifest::File& file, const Status&) { damaged += file.name; }};
+    CHECK_OK(repository_.Store(
+        backup, [](uint64_t) { return Status::Ok(); }, audit));
+    EXPECT_EQ(damaged, "1.sst");
+    ExpectIntactBackups(++backups);
+  }
+}
+
+TEST_F(RepositoryTest, EveryReusedByteIsPacedAndACancelledReadIsNoDamage) {
+  const Backup backup = BackupOf({{"1.sst", std::string(2 * kChunkBytes + 1, 'a')}});
+  Store(backup);
+  std::vector<uint64_t> reads;
+  Repository::Audit audit = {[&](uint64_t bytes) {
+                               reads.push_back(bytes);
+                               return reads.size() <= 3 ? Status::Ok() : Status::IoError("stop");
+                             },
+                             [](const Manifest::File&, const Status&) { ADD_FAILURE(); }};
+  const auto admit = [](uint64_t) { return Status::Ok(); };
+  CHECK_OK(repository_.Store(backup, admit, audit));
+  EXPECT_EQ(reads, (std::vector<uint64_t>{kChunkBytes, kChunkBytes, 1}));
+  EXPECT_EQ(repository_.Store(backup, admit, audit).message(), "stop");
+  ExpectIntactBackups(2);
+}
+
+TEST_F(RepositoryTest, ADamagedManifestMattersOnlyUntilALaterBackupIsStored) {
+  for (const raft::Index index : {1u, 2u}) Store(BackupOf({}, index));
+  engine::FlipBit(repository_.Manifests()->back(), 40, 0);
+  EXPECT_EQ(Catalog::Open({root_.path()})->ChooseBackup({}).code(), Code::kCorruption);
+  Store(BackupOf({}, 3));
+  const Result<Catalog> catalog = Catalog::Open({root_.path()});
+  EXPECT_EQ(catalog->ChooseBackup({})->manifest.index, 3u);
+  EXPECT_EQ(catalog->ChooseBackup(LogPoint{.index = 3}).code(), Code::kCorruption);
+}
+
 TEST_F(RepositoryTest, AFileNumberThatRepeatsAfterASnapshotIsAnotherFile) {
   Store(BackupOf({{"1.sst", "old"}}, 1, /*modified_ns=*/1));
   EXPECT_EQ(Store(BackupOf({{"1.sst", "new"}}, 2, /*modified_ns=*/2)), 3u);
@@ -236,6 +282,7 @@ TEST_F(RepositoryTest, OnlyFilesThatCannotBeReusedNeedSpace) {
   Store(BackupOf({{"1.sst", "aaaa"}, {"CURRENT", "1"}}));
   const Backup next = BackupOf({{"1.sst", "aaaa"}, {"2.sst", "bb"}, {"CURRENT", "2"}});
   EXPECT_EQ(repository_.SizesFor(next.manifest).to_copy, 3u);
+  EXPECT_EQ(repository_.SizesFor(next.manifest, /*damaged=*/{"1.sst"}).to_copy, 7u);
   EXPECT_EQ(Store(next), 3u);
 }
 
@@ -404,6 +451,42 @@ TEST_F(BackupJobsTest, TheScheduleSurvivesRestartsAndNeedsAQuorum) {
   has_quorum_ = true;
   CHECK_OK(scheduler_.BackUpIfDue());
   EXPECT_EQ(Backups(), 2u);
+}
+
+TEST_F(BackupJobsTest, TheAlarmForDamageLastsAMinuteAndUntilABackupFindsNone) {
+  Apply(1);
+  CHECK_OK(scheduler_.BackUpIfDue());
+  engine::FlipBit(FilesEndingIn(root_.path(), ".sst").at(0), 3, 0);
+  const std::pair<int64_t, bool> steps[] = {{1000, true}, {59'000, true}, {1000, false}};
+  for (const auto& [wait_ms, has_alarm] : steps) {
+    clock_.Advance(wait_ms);
+    CHECK_OK(scheduler_.BackUpIfDue());
+    EXPECT_EQ(scheduler_.found_damage(), has_alarm);
+    EXPECT_EQ(scheduler_.verified_ms(), clock_.WallMs());
+  }
+}
+
+TEST_F(BackupJobsTest, TheNewestBackupIsVerifiedAfterAStartAndDaily) {
+  constexpr int64_t kDayMs = 86'400'000;
+  node_.options.interval_ms = 7 * kDayMs;
+  Apply(1);
+  CHECK_OK(scheduler_.BackUpIfDue());
+  clock_.Advance(5);
+  Scheduler restarted(&node_, &archiver_, &job_);
+  CHECK_OK(restarted.BackUpIfDue());
+  EXPECT_EQ(restarted.verified_ms(), clock_.WallMs());
+
+  engine::FlipBit(FilesEndingIn(root_.path(), ".sst").at(0), 3, 0);
+  clock_.Advance(kDayMs - 1);
+  CHECK_OK(restarted.BackUpIfDue());
+  EXPECT_EQ(Backups(), 1u);
+  clock_.Advance(1);
+  CHECK_OK(restarted.BackUpIfDue());
+  EXPECT_TRUE(restarted.found_damage());
+  EXPECT_EQ(Backups(), 2u);
+  for (const std::string& path : FilesEndingIn(root_.path(), ".manifest")) {
+    EXPECT_EQ(Verify(*OpenStoredBackup(path)).message(), "");
+  }
 }
 
 TEST_F(BackupJobsTest, OnlyAnotherVolumeIsWrittenWhenTheDataDiskIsShort) {

@@ -32,6 +32,7 @@ void JudgeBackups(const std::vector<doctor::Node>& nodes, std::vector<doctor::Ve
   constexpr int64_t kMaxBackupAgeIntervals = 2;
   doctor::Verdict verdict = {"backups"};
   int64_t newest_s = INT64_MAX;
+  std::string verified;  // of the newest
   size_t scheduled = 0;
   bool has_last_move = false;
   for (const doctor::Node& node : nodes) {
@@ -39,13 +40,19 @@ void JudgeBackups(const std::vector<doctor::Node>& nodes, std::vector<doctor::Ve
     ++scheduled;
     const int64_t age_s = node.Number("backup_age_s");
     const bool has_backup = node.fields.contains("backup_age_s");
-    if (has_backup) newest_s = std::min(newest_s, age_s);
+    if (has_backup && age_s < newest_s) {
+      newest_s = age_s;
+      verified = node.fields.contains("backup_verified_age_s")
+                     ? fmt::format("was verified {} s ago", node.Number("backup_verified_age_s"))
+                     : "is not verified yet";
+    }
     if (has_backup && node.Number("backup_precedes_move") == 0) has_last_move = true;
     if (has_backup && age_s / kMaxBackupAgeIntervals <= NumericOption(node, "backup-interval")) {
       continue;
     }
     Report(node, has_backup ? fmt::format("its last backup is {} s old", age_s) : "no backup yet",
-           "Check that backup-dir is writable and has free space; the node's log has the cause.",
+           "Check that backup-dir is writable and has free space; the node's log has the cause. "
+           "If backups take longer than backup-interval, raise that or backup-rate.",
            &verdict);
   }
   if (scheduled < std::min<size_t>(2, nodes.size())) {
@@ -59,7 +66,7 @@ void JudgeBackups(const std::vector<doctor::Node>& nodes, std::vector<doctor::Ve
          "Its nodes take one when no move is pending. Wait for that, or run metaStore shard "
          "cancel; metaStore backup saves all shards meanwhile."});
   }
-  verdict.measured = fmt::format("the newest is {} s old", newest_s);
+  verdict.measured = fmt::format("the newest is {} s old, and {}", newest_s, verified);
   verdicts->push_back(std::move(verdict));
   if (scheduled > 0) verdicts->push_back(CheckBackupDisk(nodes));
 }

@@ -163,6 +163,7 @@ BackupInfo BackupService::Summary() const {
   info.held_bytes = held_bytes_;
   info.downloads = downloads_.size();
   info.scheduled_ms = scheduler_.newest_ms();
+  info.verified_ms = scheduler_.verified_ms();
   info.scheduled_copied_bytes = scheduler_.copied_bytes();
   info.scheduled_ownership = scheduler_.newest_ownership();
   info.is_on_data_disk = scheduler_.is_on_data_disk();
@@ -173,6 +174,13 @@ BackupInfo BackupService::Summary() const {
   if (const std::string problem = schedule_job_.problem(); !problem.empty()) {
     info.scheduled_failed = true;
     info.alarms.push_back({"scheduled_backup_failed", "The scheduled backup failed: " + problem});
+  }
+  if (scheduler_.found_damage()) {
+    info.alarms.push_back(
+        {"backup_damaged",
+         "A file in backup-dir was damaged or missing; the log names it. The node "
+         "replaces it with a new backup. Check that volume, and run metaStore "
+         "check --from to see whether older backups are affected."});
   }
   if (const std::string problem = archive_job_.problem(); !problem.empty()) {
     info.archive_failed = true;

@@ -1,6 +1,7 @@
 #include "features/backup/node/catalog.h"
 
 #include <algorithm>
+#include <map>
 #include <tuple>
 #include <utility>
 
@@ -120,16 +121,25 @@ Result<Backup> Catalog::ChooseBackup(const std::optional<LogPoint>& until) const
   if (named_backup && Precedes(named_backup->manifest, until)) return *named_backup;
   std::optional<Backup> best;
   std::optional<Backup> oldest = named_backup;
+  // By directory. A damaged manifest does not matter if a later one of its node will do.
+  std::map<std::string, Status> unreadable;
   for (const std::string& path : manifests) {
     const Result<Backup> backup = OpenStoredBackup(path);
     if (!backup.ok()) {
-      return Status(backup.code(), backup.status().message() + "; add another manifest as --from");
+      unreadable[ParentOf(path)] = backup.status();
+      continue;
     }
     const Manifest& manifest = backup->manifest;
     if (manifest.cluster_key() != cluster_key)
       return Status::Corruption(path + " is from another cluster");
     if (!oldest || IsOlder(manifest, oldest->manifest)) oldest = *backup;
-    if (Precedes(manifest, until) && (!best || IsOlder(best->manifest, manifest))) best = *backup;
+    if (!Precedes(manifest, until)) continue;
+    unreadable.erase(ParentOf(path));
+    if (!best || IsOlder(best->manifest, manifest)) best = *backup;
+  }
+  if (!unreadable.empty()) {
+    const Status& cause = unreadable.begin()->second;
+    return Status(cause.code(), cause.message() + "; add another manifest as --from");
   }
   if (best) return std::move(*best);
   if (!oldest) return Status::InvalidArgument("there is no backup to replay the archived log on");

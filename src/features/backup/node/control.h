@@ -23,6 +23,7 @@ struct BackupInfo {
   // Downloads, scheduled backups and the log archive.
   uint64_t downloads = 0;    // in progress
   int64_t scheduled_ms = 0;  // when the newest backup in backup-dir was taken; 0: there is none
+  int64_t verified_ms = 0;   // see Scheduler::verified_ms
   uint64_t scheduled_copied_bytes = 0;  // since the start
   size_t scheduled_ownership = 0;       // OwnershipOf the newest one
   bool is_on_data_disk = false;

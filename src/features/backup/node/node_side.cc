@@ -59,6 +59,9 @@ void AddFields(const BackupInfo& info, int64_t now_ms, server::Report* out) {
       .Gauge("Disk space that only the last SAVE uses.");
   out->Field("backup_downloads", info.downloads);
   out->Field("scheduled_backup_last_time", info.scheduled_ms / 1000);
+  out->Field("scheduled_backup_verified_time", info.verified_ms / 1000)
+      .Gauge("When the newest scheduled backup was last verified; 0: not yet.",
+             "backup_verified_timestamp_seconds");
   out->Field("scheduled_backup_status", info.scheduled_failed ? "err" : "ok");
   out->Field("scheduled_backup_copied_bytes", info.scheduled_copied_bytes);
   out->Field("log_archive_enabled", info.archives_log ? 1 : 0);
@@ -98,6 +101,10 @@ void Describe(server::Server& server, server::Report* report) {
   if (!report->Begin("diagnosis")) return;
   if (info.scheduled_ms != 0) {
     report->Field("backup_age_s", std::max<int64_t>(0, now_ms / 1000 - info.scheduled_ms / 1000));
+    if (info.verified_ms != 0) {
+      report->Field("backup_verified_age_s",
+                    std::max<int64_t>(0, now_ms - info.verified_ms) / 1000);
+    }
     const size_t ownership = OwnershipOf(shards::ReadShardMap(*server.replica().NewView()));
     report->Field("backup_precedes_move", ownership != info.scheduled_ownership ? 1 : 0);
     report->Field("backup_on_data_disk", info.is_on_data_disk ? 1 : 0);

@@ -1,7 +1,6 @@
 #include "features/backup/node/repository.h"
 
 #include <fmt/core.h>
-#include <sys/stat.h>
 
 #include <algorithm>
 #include <cstdlib>
@@ -10,7 +9,7 @@
 
 #include "base/algorithms/crc32c.h"
 #include "base/text/operator_text.h"
-#include "disk/damage.h"
+#include "disk/direct_reader.h"
 #include "disk/file.h"
 #include "disk/layout.h"
 
@@ -96,12 +95,11 @@ std::string NextManifestName(const Names& paths, int64_t taken_ms) {
 }
 
 // RocksDB's file numbers repeat after a snapshot is installed, so the name alone proves nothing.
-bool CanReuse(const Manifest::File& stored, const Manifest::File& file, const std::string& files) {
-  struct stat about = {};
-  return IsDataFile(file.name) && stored.size == file.size &&
-         stored.modified_ns == file.modified_ns &&
-         ::stat((files + "/" + StoredName(stored)).c_str(), &about) == 0 &&
-         static_cast<uint64_t>(about.st_size) == file.size;
+const Manifest::File* FindSame(const Manifest& previous, const Manifest::File& file) {
+  const Manifest::File* stored = IsDataFile(file.name) ? previous.Find(file.name) : nullptr;
+  const bool is_same =
+      stored != nullptr && stored->size == file.size && stored->modified_ns == file.modified_ns;
+  return is_same ? stored : nullptr;
 }
 
 uint64_t FileBytes(const std::string& path) {
@@ -139,15 +137,6 @@ Result<ByteSource> OpenStoredFile(const std::string& files, const Manifest::File
     if (!bytes->empty() || crc == expected) return bytes;
     return Status::Corruption(path + " is damaged: checksum mismatch");
   });
-}
-
-// A stored file was verified when it was copied, so later damage to the node's file does not affect
-// it. But on a damaged node it may be the only good copy, so there it is read before it is trusted.
-bool IsTrusted(const Manifest::File& stored, const Repository::Admit& admit,
-               const std::string& files) {
-  if (!engine::Damage::OfProcess().Has(engine::Damage::kState)) return true;
-  const Result<ByteSource> source = OpenStoredFile(files, stored);
-  return source.ok() && Copy(*source, [&](std::string_view) { return admit(0); }).ok();
 }
 
 }  // namespace
@@ -214,7 +203,28 @@ Result<std::string> Repository::ReadClusterKey() const {
   return key;
 }
 
-Status Repository::Store(const Backup& backup, const Admit& admit) const {
+Result<bool> Repository::IsIntact(const Manifest::File& stored, const Audit& audit) const {
+  const std::string path = path_ + "/files/" + StoredName(stored);
+  engine::DirectReader reader({});
+  Status read = reader.Open(path);
+  uint32_t crc = 0;
+  for (uint64_t at = 0; read.ok() && at < stored.size; at += engine::DirectReader::kPieceBytes) {
+    if (audit.pace) {
+      RETURN_IF_ERROR(
+          audit.pace(std::min<uint64_t>(engine::DirectReader::kPieceBytes, stored.size - at)));
+    }
+    const Result<std::string_view> bytes = reader.Read(at);
+    read = bytes.status();
+    if (bytes.ok()) crc = ExtendCrc32c(crc, *bytes);
+  }
+  if (read.ok() && (reader.size() != stored.size || crc != stored.crc)) {
+    read = Status::Corruption(path + " is damaged: size or checksum mismatch");
+  }
+  if (!read.ok() && audit.on_damage) audit.on_damage(stored, read);
+  return read.ok();
+}
+
+Status Repository::Store(const Backup& backup, const Admit& admit, const Audit& audit) const {
   const std::string files = path_ + "/files";
   RETURN_IF_ERROR(engine::CreateDirectories(files));
   RETURN_IF_ERROR(engine::CreateDirectories(path_ + "/backups"));
@@ -223,8 +233,10 @@ Status Repository::Store(const Backup& backup, const Admit& admit) const {
   Manifest manifest = backup.manifest;
   for (Manifest::File& file : manifest.files) {
     RETURN_IF_ERROR(admit(0));
-    const Manifest::File* stored = previous.ok() ? previous->Find(file.name) : nullptr;
-    if (stored != nullptr && CanReuse(*stored, file, files) && IsTrusted(*stored, admit, files)) {
+    const Manifest::File* stored = previous.ok() ? FindSame(*previous, file) : nullptr;
+    const Result<bool> reuses = stored != nullptr ? IsIntact(*stored, audit) : false;
+    RETURN_IF_ERROR(reuses.status());
+    if (stored != nullptr && *reuses) {
       file.crc = stored->crc;
     } else {
       RETURN_IF_ERROR(StoreFile(backup, admit, files, &file));
@@ -242,14 +254,17 @@ Status Repository::Store(const Backup& backup, const Admit& admit) const {
   return out.Commit();
 }
 
-Repository::Sizes Repository::SizesFor(const Manifest& manifest) const {
+Repository::Sizes Repository::SizesFor(const Manifest& manifest,
+                                       const std::set<std::string>& damaged) const {
   const std::string files = path_ + "/files";
   const Result<Manifest> read = Newest();
   const Manifest newest = read.ok() ? *read : Manifest();
   Sizes sizes;
   for (const Manifest::File& file : manifest.files) {
-    const Manifest::File* stored = newest.Find(file.name);
-    if (stored == nullptr || !CanReuse(*stored, file, files)) sizes.to_copy += file.size;
+    const Manifest::File* stored = FindSame(newest, file);
+    const bool is_stored = stored != nullptr && !damaged.contains(file.name) &&
+                           FileBytes(files + "/" + StoredName(*stored)) == file.size;
+    if (!is_stored) sizes.to_copy += file.size;
   }
   const Result<Names> stored = ListIfPresent(files);
   const Result<std::vector<Segment>> segments = Segments();

@@ -7,13 +7,14 @@
 //   ARCHIVING                      empty; see archiving_mark
 //   UPLOADED                       empty; see uploaded_mark
 //
-// Files never change, and only that node writes here, so nodes can share a backup-dir without
-// locks. The object holds only the path. One thread may call Store and Prune while another adds
-// segments.
+// Files never change, except that a damaged one is replaced. Only that node writes here, so nodes
+// can share a backup-dir without locks. The object holds only the path. One thread may call Store
+// and Prune while another adds segments.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -30,6 +31,11 @@ class Repository {
  public:
   // Called before that many bytes are written. It may wait, and an error cancels the backup.
   using Admit = std::function<Status(uint64_t bytes)>;
+  // How stored files are read back.
+  struct Audit {
+    Admit pace;  // called before that many bytes are read
+    std::function<void(const Manifest::File& file, const Status& cause)> on_damage;
+  };
 
   explicit Repository(std::string path) : path_(std::move(path)) {}
   Repository(const std::string& backup_dir, const engine::Identity& identity, uint64_t history_id);
@@ -52,8 +58,11 @@ class Repository {
   // From the files' headers, because the directories may have been renamed. kNotFound: no files.
   Result<std::string> ReadClusterKey() const;
 
-  // Copies the files that the newest backup does not have. It opens only those.
-  Status Store(const Backup& backup, const Admit& admit) const;
+  // Copies the files of which the newest backup has no intact copy. It opens only those. A damaged
+  // copy is replaced under its name, which also repairs the older backups that share it.
+  Status Store(const Backup& backup, const Admit& admit, const Audit& audit = {}) const;
+  // Reads a stored file from the volume itself. It fails only if `audit.pace` does.
+  Result<bool> IsIntact(const Manifest::File& stored, const Audit& audit) const;
   // Keeps the newest `keep` backups, their files, and the log since the oldest of them.
   // It keeps more if they are closer together than `interval_ms`, so that a burst of backups after
   // gaps cannot erase the history.
@@ -64,7 +73,8 @@ class Repository {
     uint64_t to_copy = 0;  // the backup's files that are not stored yet
     uint64_t history = 0;  // all that the two functions below can delete
   };
-  Sizes SizesFor(const Manifest& manifest) const;
+  // `damaged` names the files whose stored copies are known to be useless.
+  Sizes SizesFor(const Manifest& manifest, const std::set<std::string>& damaged = {}) const;
   // Deletes the oldest backup and its log, but nothing that the newest needs. Returns whether more
   // than one backup is left.
   Result<bool> DropOldest() const;

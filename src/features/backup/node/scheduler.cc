@@ -26,6 +26,9 @@ constexpr int64_t kMaxRetryNs = 300'000'000'000;
 constexpr int64_t kUnavailableGraceNs = 30'000'000'000;
 // Limits the extra backups that a series of small moves causes.
 constexpr int64_t kMinMoveBackupGapMs = 5000;
+constexpr int64_t kVerifyIntervalMs = 86'400'000;
+// Monitoring must get to see the alarm, however soon the next backup follows.
+constexpr int64_t kMinDamageAlarmNs = 60'000'000'000;
 
 std::optional<shards::ShardMap> ShardMapOf(const Manifest& manifest) {
   const auto survey = Survey::Decode(manifest.shard);
@@ -45,8 +48,8 @@ bool AreOnOneFileSystem(const std::string& first, const std::string& second) {
 // Gives up the oldest history for a new backup, unless even all of it would not be enough. The
 // newest backup still needs its log if the new one fails, so the new one first borrows from the
 // headroom. Returns true if it has to replace the newest, to pay that back.
-Result<bool> MakeRoom(const Node& node, const Repository& repository, const Manifest& manifest) {
-  const Repository::Sizes sizes = repository.SizesFor(manifest);
+Result<bool> MakeRoom(const Node& node, const Repository& repository,
+                      const Repository::Sizes& sizes) {
   const auto missing_bytes = [&](uint64_t borrowed_bytes) {
     const uint64_t needed = node.SpaceNeededFor(sizes.to_copy, borrowed_bytes);
     return needed - std::min(needed, node.free_bytes(node.options.directory));
@@ -102,6 +105,7 @@ void Scheduler::Run() {
 bool Scheduler::IsDue() const {
   const int64_t age_ms = std::abs(node_->clock->WallMs() - newest_ms_);
   if (newest_ms_ == 0 || has_gap() || age_ms >= node_->options.interval_ms) return true;
+  if (!damaged_files_.empty()) return true;
   const std::optional<shards::ShardMap> map = shards::ReadShardMap(*node_->engine->NewView(0));
   if (newest_sharded_cluster_ != (map ? map->cluster : "")) return true;
   return map && age_ms >= kMinMoveBackupGapMs && newest_ownership_ != OwnershipOf(map) &&
@@ -133,7 +137,50 @@ Status Scheduler::BackUpIfDue() {
   NoteNewest(newest.ok() ? *newest : Manifest());
   struct stat mark = {};
   uploaded_s_ = ::stat(repository.uploaded_mark().c_str(), &mark) == 0 ? mark.st_mtime : 0;
+  if (!IsDue() &&
+      (verified_ms_ == 0 || std::abs(node_->clock->WallMs() - verified_ms_) >= kVerifyIntervalMs)) {
+    VerifyNewest(repository, *newest);
+  }
   return IsDue() ? BackUp(repository) : Status::Ok();
+}
+
+Repository::Audit Scheduler::MakeAudit() {
+  return {[this](uint64_t bytes) { return job_->Throttle(bytes, node_->options.bytes_per_second); },
+          [this](const Manifest::File& file, const Status& cause) {
+            verified_ms_ = 0;
+            damaged_files_.insert(file.name);
+            NoteDamage(cause);
+          }};
+}
+
+void Scheduler::NoteDamage(const Status& cause) {
+  log::error("a stored backup is damaged: {}", cause.message());
+  damage_found_ns_ = node_->clock->BootNs();
+  found_damage_ = true;
+}
+
+void Scheduler::NoteVerified(const Repository& repository, int64_t began_ns) {
+  const Result<std::vector<std::string>> manifests = repository.Manifests();
+  for (size_t i = 0; manifests.ok() && i < manifests->size(); ++i) {
+    const Status opened = OpenStoredBackup((*manifests)[i]).status();
+    if (opened.code() == Code::kCorruption) NoteDamage(opened);
+  }
+  damaged_files_.clear();
+  verified_ms_ = node_->clock->WallMs();
+  if (began_ns - damage_found_ns_ >= kMinDamageAlarmNs) found_damage_ = false;
+}
+
+void Scheduler::VerifyNewest(const Repository& repository, const Manifest& newest) {
+  const int64_t began_ns = node_->clock->BootNs();
+  Repository::Audit audit = MakeAudit();
+  audit.pace = [this, pace = audit.pace](uint64_t bytes) {
+    return IsDue() ? Status(Code::kBusy, "a backup is due") : pace(bytes);
+  };
+  for (const Manifest::File& file : newest.files) {
+    const Result<bool> is_intact = repository.IsIntact(file, audit);
+    if (!is_intact.ok() || !*is_intact) return;
+  }
+  NoteVerified(repository, began_ns);
 }
 
 Status Scheduler::AwaitReadBarrier() {
@@ -150,24 +197,28 @@ Status Scheduler::AwaitReadBarrier() {
 
 Status Scheduler::BackUp(const Repository& repository) {
   const int64_t taken_ms = node_->clock->WallMs();
+  const int64_t began_ns = node_->clock->BootNs();
   RETURN_IF_ERROR(AwaitReadBarrier());
   const Result<Backup> backup = TakeCheckpoint(node_->engine, node_->data_directory, taken_ms);
   if (!backup.ok()) return backup.status();
   if (backup->manifest.index < newest_index_) return RolledBack(repository.path());
-  const Result<bool> replaces = MakeRoom(*node_, repository, backup->manifest);
+  const Result<bool> replaces =
+      MakeRoom(*node_, repository, repository.SizesFor(backup->manifest, damaged_files_));
   RETURN_IF_ERROR(replaces.status());
   const uint64_t copied_before = copied_bytes_;
-  const Status stored = repository.Store(*backup, [&](uint64_t bytes) {
+  const auto admit = [&](uint64_t bytes) {
     RETURN_IF_ERROR(node_->CheckSpaceFor(bytes, *replaces ? node_->lendable_bytes : 0));
     copied_bytes_ += bytes;
     return job_->Throttle(bytes, node_->options.bytes_per_second);
-  });
+  };
+  const Status stored = repository.Store(*backup, admit, MakeAudit());
   // After a failure this removes the partial copy, which may be what fills the volume.
   const Options& options = node_->options;
   const Status pruned =
       repository.Prune(*replaces ? 1 : options.keep, options.interval_ms,
                        options.max_age_ms == 0 ? INT64_MIN : taken_ms - options.max_age_ms);
   RETURN_IF_ERROR(stored);
+  NoteVerified(repository, began_ns);
   NoteNewest(backup->manifest);
   log::info("stored a backup in {}: {}, of which {} new", repository.path(),
             backup->manifest.Describe(), FormatSize(copied_bytes_ - copied_before));

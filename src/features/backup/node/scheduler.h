@@ -1,10 +1,14 @@
 // Scheduler: takes incremental backups into the node's repository and applies the retention. The
 // schedule follows from the newest manifest, so a restart neither skips nor adds a backup.
+//
+// Every backup reads back the stored files that it reuses. The newest one is also read after a
+// start and once a day, and damage to it makes another backup due.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "features/backup/node/job.h"
@@ -30,6 +34,9 @@ class Scheduler {
 
   // Any thread.
   int64_t newest_ms() const { return newest_ms_; }
+  // When all files of the newest backup had last been written or read back; 0: not known.
+  int64_t verified_ms() const { return verified_ms_; }
+  bool found_damage() const { return found_damage_; }
   size_t newest_ownership() const { return newest_ownership_; }
   bool is_on_data_disk() const { return is_on_data_disk_; }
   int64_t uploaded_s() const { return uploaded_s_; }
@@ -42,6 +49,11 @@ class Scheduler {
   void NoteNewest(const Manifest& manifest);
   Status AwaitReadBarrier();
   Status BackUp(const Repository& repository);
+  // Gives way to a backup that becomes due.
+  void VerifyNewest(const Repository& repository, const Manifest& newest);
+  Repository::Audit MakeAudit();
+  void NoteDamage(const Status& cause);
+  void NoteVerified(const Repository& repository, int64_t began_ns);
 
   const Node* const node_;
   const LogArchiver* const archiver_;
@@ -52,7 +64,13 @@ class Scheduler {
   std::atomic<bool> is_on_data_disk_{false};
   std::atomic<int64_t> uploaded_s_{0};
   std::atomic<uint64_t> copied_bytes_{0};
-  std::string newest_sharded_cluster_;  // the job's thread
+  std::atomic<int64_t> verified_ms_{0};
+  std::atomic<bool> found_damage_{false};
+
+  // The job's thread.
+  std::string newest_sharded_cluster_;
+  std::set<std::string> damaged_files_;  // of the newest backup
+  int64_t damage_found_ns_ = 0;
 };
 
 }  // namespace metastore::backup
