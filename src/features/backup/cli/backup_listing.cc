@@ -8,10 +8,12 @@
 
 #include "base/glob.h"
 #include "features/backup/cli/replay.h"
+#include "features/backup/cli/restore.h"
 #include "features/backup/node/log_cursor.h"
 #include "features/backup/node/repository.h"
 #include "machine/presence/items.h"
 #include "machine/proposal.h"
+#include "machine/shards/items.h"
 
 namespace metastore::backup {
 namespace {
@@ -19,6 +21,9 @@ namespace {
 using replica::ItemKind;
 
 constexpr size_t kMaxShownArguments = 8;
+constexpr char kNoArchive[] =
+    "there is no archived log; give the backup-dir of a node that runs with log-archive yes";
+constexpr std::string_view kInternal = "(internal)";
 
 // Quoted only where that is needed.
 std::string Show(std::string_view argument) {
@@ -45,6 +50,18 @@ raft::Index FirstIndex(const Catalog& catalog, const std::optional<LogPoint>& si
   return first;
 }
 
+// What the listing shows in place of a command.
+std::string_view LabelOf(ItemKind kind) {
+  if (kind == ItemKind::kTransaction) return "MULTI";
+  if (kind == ItemKind::kExpire || kind == ItemKind::kExpireFields) return "(expiry)";
+  if (kind == ItemKind::kEvict) return "(eviction)";
+  if (kind == ItemKind::kFollow) return "(live-import)";
+  if (kind == ItemKind::kWait || kind == ItemKind::kPresence) return "(blocking-command)";
+  const bool moves =
+      kind == shards::kMoveItem || kind == shards::kStepsItem || kind == shards::kDropItem;
+  return moves ? "(slot-move)" : kInternal;
+}
+
 struct EntryPrinter {
   // Returns false once the filter's end is reached.
   bool PrintEntry(const raft::Entry& entry, int64_t time_ms) {
@@ -59,6 +76,30 @@ struct EntryPrinter {
       }
     }
     return true;
+  }
+
+  // The same, for only the items that changed the key.
+  bool PrintChanges(const raft::Entry& entry, int64_t time_ms, const KeyChanges& changes) {
+    at = {.time_ms = time_ms, .index = entry.index};
+    for (const KeyChange& change : changes) {
+      at.command = change.command;
+      batch.node = change.node;
+      if (filter.until && HasReached(at, *filter.until)) return false;
+      if (filter.since && !HasReached(at, *filter.since)) continue;
+      const std::string note = fmt::format(" [{} in db {}]", change.effect, change.db);
+      const std::optional<replica::Item>& item = change.item;
+      const auto wait = item && item->kind == ItemKind::kWait
+                            ? replica::DecodeWaitRequest(item->args)
+                            : std::nullopt;
+      if (item && (item->kind == ItemKind::kWrite || (wait && !wait->command.empty()))) {
+        PrintItem(*item, note);
+        continue;
+      }
+      const std::string_view label[] = {item ? LabelOf(item->kind) : kInternal};
+      PrintCommand(change.db, label, note);
+      if (item) PrintItem(*item);
+    }
+    return !filter.until || !HasReached(at, *filter.until);
   }
 
   // Other kinds of items are not client commands, and may hold credentials.
@@ -179,6 +220,31 @@ void NoteUnarchived(const Catalog& catalog, bool found_any, const replica::Print
   }
 }
 
+// The backups that the archived log can be replayed on, oldest first. Those that only lead up to
+// `since` are left out.
+std::vector<Backup> SearchBases(const Catalog& catalog, const std::optional<LogPoint>& since) {
+  if (catalog.named_backup) return {*catalog.named_backup};
+  const Result<Backup> start = since ? catalog.ChooseBackup(since) : Status::NotFound();
+  const raft::Index first =
+      std::max(catalog.segments.front().first - 1, start.ok() ? start->manifest.index : 0);
+  std::vector<Backup> bases;
+  for (const std::string& path : catalog.manifests) {
+    Result<Backup> backup = OpenStoredBackup(path);
+    if (backup.ok() && backup->manifest.index >= first) bases.push_back(std::move(*backup));
+  }
+  std::ranges::sort(bases, {}, [](const Backup& backup) { return backup.manifest.index; });
+  return bases;
+}
+
+Status SearchFrom(const Backup& base, Catalog catalog, const RestoreSource& source,
+                  const std::string& scratch_parent) {
+  const Result<TemporaryDirectory> scratch = TemporaryDirectory::Create(scratch_parent);
+  if (!scratch.ok()) return scratch.status();
+  catalog.named_backup = base;
+  catalog.other_manifests.clear();
+  return Rebuild(catalog, source, scratch->path()).status();
+}
+
 }  // namespace
 
 Status ListBackups(const Catalog& catalog, const replica::PrintLine& print) {
@@ -202,10 +268,7 @@ Status ListBackups(const Catalog& catalog, const replica::PrintLine& print) {
 Status ListLog(const Catalog& catalog, const LogFilter& filter,
                commands::CommandFinder find_command, const replica::PrintLine& print,
                const replica::PrintLine& warn) {
-  if (catalog.segments.empty()) {
-    return Status::InvalidArgument(
-        "there is no archived log; give the backup-dir of a node that runs with log-archive yes");
-  }
+  if (catalog.segments.empty()) return Status::InvalidArgument(kNoArchive);
   bool found_any = false;
   const replica::PrintLine print_found = [&](const std::string& line) {
     found_any = true;
@@ -229,6 +292,52 @@ Status ListLog(const Catalog& catalog, const LogFilter& filter,
     if (!time_ms.ok()) return time_ms.status();
     if (time_ms->has_value() && !printer.PrintEntry(*entry, **time_ms)) return status;
   }
+}
+
+Status ListKeyChanges(const Catalog& catalog, const LogFilter& filter,
+                      commands::CommandFinder find_command, const std::string& scratch_parent,
+                      const replica::PrintLine& print, const replica::PrintLine& warn) {
+  if (catalog.segments.empty()) return Status::InvalidArgument(kNoArchive);
+  const std::vector<Backup> bases = SearchBases(catalog, filter.since);
+  if (bases.empty()) {
+    return Status::InvalidArgument(
+        "--key replays the archived log on a backup, and there is none that the log continues; "
+        "--match searches the arguments of commands without one");
+  }
+  EntryPrinter printer{filter, find_command, print};
+  bool wants_more = true;
+  std::optional<LogPoint> first;  // of the range that is being searched
+  const auto on_entry = [&](const raft::Entry& entry, int64_t time_ms, const KeyChanges& changes) {
+    const LogPoint end = {.time_ms = time_ms, .index = entry.index, .command = UINT64_MAX};
+    if (!first && (!filter.since || HasReached(end, *filter.since))) first = end;
+    return wants_more = printer.PrintChanges(entry, time_ms, changes);
+  };
+  const KeySearch search = {filter.key.value_or(""), filter.db, on_entry};
+  const RestoreSource source = {.from = {}, .find_command = find_command, .search = &search};
+  Status status;
+  for (const Backup& base : bases) {
+    const LogPoint start = {.time_ms = base.manifest.entry_ms, .index = base.manifest.index + 1};
+    if (start.index <= printer.at.index) continue;
+    if (!status.ok() && filter.until && HasReached(start, *filter.until)) break;
+    first.reset();
+    const Status replayed = SearchFrom(base, catalog, source, scratch_parent);
+    if (first) {
+      warn(fmt::format("Searched entries {} to {}, from {} to {}.", first->index, printer.at.index,
+                       FormatTime(first->time_ms.value_or(0)),
+                       FormatTime(printer.at.time_ms.value_or(0))));
+    } else if (replayed.ok()) {
+      warn("Searched no entry: the archive has none in that range after the backup of " +
+           base.manifest.Describe() + ".");
+    }
+    if (replayed.ok()) break;
+    if (replayed.code() == Code::kNoSpace)
+      return {Code::kNoSpace, replayed.message() + "; set TMPDIR"};
+    if (replayed.code() != Code::kCorruption) return replayed;
+    warn(replayed.message());
+    status = Status::Corruption("the listing is incomplete");
+  }
+  if (wants_more) NoteUnarchived(catalog, /*found_any=*/true, warn);
+  return status;
 }
 
 }  // namespace metastore::backup

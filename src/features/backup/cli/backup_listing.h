@@ -18,6 +18,8 @@ struct LogFilter {
   std::optional<LogPoint> since;
   std::optional<LogPoint> until;
   std::string pattern;  // a glob for the command's name or any argument; empty: all commands
+  std::optional<std::string> key;
+  std::optional<int> db;  // of `key`; none: all databases
 };
 
 // A line for each write command, starting with its position. Gaps and damage go to `warn`; the
@@ -26,5 +28,11 @@ struct LogFilter {
 Status ListLog(const Catalog& catalog, const LogFilter& filter,
                commands::CommandFinder find_command, const replica::PrintLine& print,
                const replica::PrintLine& warn);
+
+// The same for what changed `filter.key`, which it finds by replaying the log on a backup in
+// `scratch_parent`. After a gap it continues with the next backup. `warn` gets each searched range.
+Status ListKeyChanges(const Catalog& catalog, const LogFilter& filter,
+                      commands::CommandFinder find_command, const std::string& scratch_parent,
+                      const replica::PrintLine& print, const replica::PrintLine& warn);
 
 }  // namespace metastore::backup

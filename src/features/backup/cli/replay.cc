@@ -31,6 +31,7 @@ class Replayer {
   }
 
   raft::Index applied() const { return machine_.applied().index; }
+  KeyWatch& key_watch() { return machine_.feature<KeyWatch>(); }
 
   // kNotFound: the archive ends before the verdict on a run of the entry. The committed state is
   // then that of the entry before, and Commit must not follow.
@@ -38,6 +39,7 @@ class Replayer {
     if (entry.term < machine_.applied().term) return Diverged(entry.index);
     std::vector<replica::LaneReply> no_replies;
     Commit();  // any entry may be abandoned
+    key_watch().Expect(entry);
     try {
       machine_.Apply(entry, &no_replies);
     } catch (const unwind::Abandoned&) {
@@ -133,11 +135,13 @@ Result<raft::Entry> KeepFirstCommands(const raft::Entry& entry, uint64_t count) 
 
 static Status ReplayHere(const Catalog& catalog, const Manifest& base,
                          const std::optional<LogPoint>& until, commands::CommandFinder find_command,
-                         const std::string& directory, engine::Engine* engine) {
+                         const std::string& directory, engine::Engine* engine,
+                         const KeySearch* search) {
   Replayer replayer(&catalog, engine, find_command, directory);
   if (replayer.applied() != base.index) {
     return Status::Corruption("the backup's data does not match its manifest");
   }
+  if (search != nullptr) replayer.key_watch().Start(search->key, search->db);
   const LogPoint end = until.value_or(LogPoint());
   LogCursor cursor(&catalog, base.index + 1);
   int64_t last_ms = base.entry_ms;
@@ -165,6 +169,7 @@ static Status ReplayHere(const Catalog& catalog, const Manifest& base,
     }
     RETURN_IF_ERROR(applied);
     if (is_last) break;
+    if (search != nullptr && !search->on_entry(*entry, last_ms, replayer.key_watch().Take())) break;
   }
   replayer.Commit();
   return engine->Flush();
@@ -173,10 +178,10 @@ static Status ReplayHere(const Catalog& catalog, const Manifest& base,
 // The main thread's stack may be too small for a script.
 Status Replay(const Catalog& catalog, const Manifest& base, const std::optional<LogPoint>& until,
               commands::CommandFinder find_command, const std::string& directory,
-              engine::Engine* engine) {
+              engine::Engine* engine, const KeySearch* search) {
   Status status;
   os::Thread([&] {
-    status = ReplayHere(catalog, base, until, find_command, directory, engine);
+    status = ReplayHere(catalog, base, until, find_command, directory, engine, search);
   }).Join();
   return status;
 }

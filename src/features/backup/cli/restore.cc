@@ -103,7 +103,8 @@ Result<Rebuilt> Rebuild(const Catalog& catalog, const RestoreSource& source,
   if (source.id != raft::kNoNode) identity.node_id = source.id;
   // The log may remove the node from its cluster.
   const std::string first_url = PeerUrl(state, identity.node_id, "");
-  RETURN_IF_ERROR(Replay(catalog, manifest, source.until, source.find_command, directory, &state));
+  RETURN_IF_ERROR(Replay(catalog, manifest, source.until, source.find_command, directory, &state,
+                         source.search));
   const auto applied = engine::DecodeApplied(state.ReadFlushed(engine::kAppliedKey).value_or(""));
   if (!applied) return Status::Corruption(base->name + " has no applied index");
   if (!source.until) RETURN_IF_ERROR(catalog.CheckNothingNewer(applied->index));

@@ -18,12 +18,15 @@
 
 namespace metastore::backup {
 
+struct KeySearch;  // replay.h
+
 struct RestoreSource {
   std::vector<std::string> from;       // see Catalog::Open
   std::optional<LogPoint> until = {};  // none: as far as the archive goes
   commands::CommandFinder find_command = nullptr;
   raft::NodeId id = raft::kNoNode;  // of the restored node; none: that of the backup's node
   std::optional<shards::ShardId> shard = {};  // which the restored state must be of
+  const KeySearch* search = nullptr;
 };
 
 struct Rebuilt {
