@@ -428,11 +428,19 @@ Status OpenTransport(Node* node, StartupWait* wait) {
 Status OpenNode(Node* node, StartupWait* wait) {
   log::info("data directory {}", node->settings->data_dir);
   RETURN_IF_ERROR(PrepareProcess(node));
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    if (spec->check_start != nullptr) RETURN_IF_ERROR(spec->check_start(*node->config));
+  }
   node->repair.emplace(node->settings, &node->tls);
   RETURN_IF_ERROR(OpenMember(node, wait));
   if (wait->interrupted()) return Status::Ok();
   node->guard->generated().Save();
   RETURN_IF_ERROR(OpenStorage(node));
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    if (spec->fill_node == nullptr || node->repair->lacks_state()) continue;
+    RETURN_IF_ERROR(
+        spec->fill_node(*node->config, node->engine.get(), node->log_store.get(), wait));
+  }
   // Other nodes can judge their peers by their users, and need not send a password.
   if (node->has_joined() || node->settings->joins() || node->repair->lacks_state()) {
     AskForSecrets(*node->settings, node->credentials(), node->founding, node->guard->generated());
@@ -459,11 +467,11 @@ using Services = std::vector<std::unique_ptr<server::NodeService>>;
 // Their lanes follow those of the I/O loops.
 Services MakeServices(Node* node, server::Server* server) {
   auto lane = static_cast<replica::Lane>(node->settings->io_threads);
-  const server::NodeParts parts = {.server = *server,
-                                   .replica = *node->replica,
-                                   .new_lane = [&lane] { return lane++; },
-                                   .commands_per_s = [node] { return node->commands_per_s.load(); },
-                                   .has_new_directory = node->directory->created()};
+  const server::NodeParts parts = {
+      .server = *server,
+      .replica = *node->replica,
+      .new_lane = [&lane] { return lane++; },
+      .commands_per_s = [node] { return node->commands_per_s.load(); }};
   Services services;
   for (const FeatureSpec* spec : FeatureSpecs()) {
     if (spec->make_service == nullptr) continue;

@@ -223,6 +223,10 @@ Status Loader::TakeRedisOption(const Directive& directive, const std::string& pl
   const Treatment treatment = TreatmentOf(name, value);
   if (treatment.kind == kUnknown) return UnknownOption(name);
   if (name == "dbfilename") loaded_.dbfilename = value;
+  if (name == "appenddirname") loaded_.appenddirname = value;
+  if (name == "appendfilename") loaded_.appendfilename = value;
+  if (name == "appendonly") ParseBool(value, &loaded_.appendonly.emplace());
+  if (name == "aof-load-truncated") ParseBool(value, &loaded_.aof_load_truncated);
   if (name == kMinReplicas || name == "min-slaves-to-write") {
     if (!ParseInt64(value, &min_replicas_)) return Bad("'" + name + "' takes a number");
     places_[kMinReplicas] = place;
@@ -355,12 +359,6 @@ void Loader::ReadNamedFiles() {
       AddError(PlaceOf("aclfile"), error);
     }
     if (loaded_.users.empty()) Warn(PlaceOf("aclfile"), settings.aclfile + " declares no users");
-  }
-  if (loaded_.dialect != Dialect::kRedis) return;
-  for (const char* pattern : {"*.rdb", "*.aof", "*/*.aof"}) {
-    const Result<std::vector<std::string>> found = Matches(fs::path(settings.data_dir) / pattern);
-    if (!found.ok() || found->empty()) continue;
-    Warn("", found->front() + " is not loaded; use metaStore import (docs/operating/migration.md)");
   }
 }
 

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -39,9 +40,13 @@ struct Loaded {
   // The options that were set, and whether a file has the last word on them.
   std::map<const OptionSpec*, bool> given;
   std::vector<std::string> warnings;
-  // Where Redis would write its RDB file under this configuration.
+  // Where and how Redis would keep its data under this configuration.
   std::string redis_dir;
   std::string dbfilename = "dump.rdb";
+  std::string appenddirname = "appendonlydir";
+  std::string appendfilename = "appendonly.aof";
+  std::optional<bool> appendonly;
+  bool aof_load_truncated = true;
 };
 
 class Loader {
@@ -65,7 +70,7 @@ class Loader {
   void AssumeNodeMemory(int64_t bytes);
   // After Finish: checks the options against each other.
   void CheckTogether();
-  // After Finish: reads aclfile, and looks for data that Redis left in the data directory.
+  // After Finish: reads aclfile.
   void ReadNamedFiles();
 
   // One line for each error.

@@ -51,6 +51,7 @@ constexpr Row kRows[] = {
     {kOldSave, "backup.old", Shape::kSave, "SAVE", 0},
     {kStaging, "backup.tmp", Shape::kStages, "backup", kScratch},
     {kScrubScratch, "scrub.tmp", Shape::kStage, "scrub", kScratch},
+    {kImportScratch, "import.tmp", Shape::kImports, "import", kScratch},
     {kSnapshotIn, "snapshot/in", Shape::kDatabase, "snapshot", 0},
     {kSnapshotOut, "snapshot/out", Shape::kGenerations, "snapshot", kScratch},
     {kRepairScratch, "repair", Shape::kSave, "repair", kScratch},
@@ -78,6 +79,7 @@ constexpr struct {
     {Shape::kSave, "db", Shape::kGenerations},
     {Shape::kStage, "db db.tmp db.dropped", Shape::kDatabase},
     {Shape::kStages, "metastore-??????", Shape::kStage},
+    {Shape::kImports, "metastore-??????", Shape::kSave},
 };
 
 const Row& RowOf(Part part) { return kRows[static_cast<size_t>(part)]; }

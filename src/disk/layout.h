@@ -42,6 +42,7 @@ enum class Part : uint8_t {
   kOldSave,
   kStaging,
   kScrubScratch,
+  kImportScratch,
   kSnapshotIn,
   kSnapshotOut,
   kRepairScratch,
@@ -77,6 +78,7 @@ enum class Shape : uint8_t {
   kSave,
   kStage,
   kStages,
+  kImports,
 };
 
 std::string_view NameOf(Part part);

@@ -76,6 +76,8 @@ void FailReadsOnInterrupt() {
 
 bool WasInterrupted() { return interrupted; }
 
+void SetInterrupted() { interrupted = true; }
+
 OutputFile::~OutputFile() {
   if (fd_ >= 0) ::close(fd_);
   if (!temporary_.empty()) ::unlink(temporary_.c_str());

@@ -30,6 +30,8 @@ Status Copy(const ByteSource& source, const ByteSink& sink);
 // error path removes partial output. A second one ends the process.
 void FailReadsOnInterrupt();
 bool WasInterrupted();
+// For a process that takes those signals itself.
+void SetInterrupted();
 
 // A file that gets its name only when it is complete and durable. Only its owner can read it.
 class OutputFile {

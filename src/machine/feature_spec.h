@@ -9,6 +9,12 @@
 
 namespace metastore {
 
+class StartupWait;
+class Status;
+namespace engine {
+class Engine;
+class LogStore;
+}  // namespace engine
 namespace commands {
 struct Module;
 }
@@ -17,6 +23,7 @@ class FeatureSet;
 }
 namespace server {
 class CommandGroups;
+class Config;
 class NodeService;
 class Report;
 class Server;
@@ -46,6 +53,12 @@ struct FeatureSpec {
   commands::Module (*module)() = nullptr;
 
   const server::OptionGroup* options = nullptr;  // config/options.h
+
+  // Its part in a node's start, which a failure ends. The first runs before the node contacts any
+  // other. The second runs before the log is recovered, and may give a new node its first state.
+  Status (*check_start)(const server::Config& config) = nullptr;
+  Status (*fill_node)(const server::Config& config, engine::Engine* engine, engine::LogStore* log,
+                      StartupWait* wait) = nullptr;
 
   // Its side of a running node (server/node/node_service.h and report.h).
   void (*add_commands)(server::CommandGroups* groups) = nullptr;

@@ -22,7 +22,8 @@ using VisitKey = std::function<bool(types::KeyPlace place, const types::Record& 
 constexpr int kKeysPerIterator = 1 << 14;
 
 // False if `visit` or the output has stopped the walk.
-bool ForEachKey(const engine::View& view, int db, Output& out, const VisitKey& visit) {
+bool ForEachKey(const engine::View& view, int db, const FileOptions& options, Output& out,
+                const VisitKey& visit) {
   const uint8_t prefix = types::PrefixOf(view, db);
   for (std::string from = types::PrefixBytes(prefix);;) {
     const auto it = types::NewVisibleKeys(view, db);
@@ -32,7 +33,9 @@ bool ForEachKey(const engine::View& view, int db, Output& out, const VisitKey& v
       const types::Record record{std::string(it->value())};
       if (!out.Step()) return false;
       if (view.Expired(record.header().deadline_ms)) continue;
-      if (!visit({db, types::UserKeyOf(it->key())}, record)) return false;
+      const types::KeyPlace place = {db, types::UserKeyOf(it->key())};
+      if (options.has_key && !options.has_key(db, place.key)) continue;
+      if (!visit(place, record)) return false;
     }
     if (!it->Valid()) return true;
     from = it->key();
@@ -51,7 +54,7 @@ Result<uint16_t> ChooseVersion(const engine::View& view, const FileOptions& opti
     return holds.ok() && (version != kReleasedEntriesVersion || !options.allows_modules);
   };
   for (int db = 0; db < engine::kDatabases; ++db) {
-    if (!ForEachKey(view, db, out, check)) break;
+    if (!ForEachKey(view, db, options, out, check)) break;
   }
   RETURN_IF_ERROR(holds);
   return version;
@@ -73,6 +76,7 @@ void WriteHead(uint16_t version, int64_t wall_ms, Output& out) {
 }  // namespace
 
 void WriteLibrary(std::string_view code, const FileOptions& options, Output& out) {
+  if (options.has_key) return;
   if (options.loads_library && !options.loads_library(code)) {
     return WriteAuxiliary(kLibraryField, code, out);
   }
@@ -104,10 +108,12 @@ Status WriteFile(const engine::View& view, const FileOptions& options, const Sin
     if (counts.keys == 0) continue;
     out.Byte(kRdbSelect);
     out.Length(static_cast<uint64_t>(db));
-    out.Byte(kRdbDatabaseSizes);
-    out.Length(static_cast<uint64_t>(counts.keys));
-    out.Length(static_cast<uint64_t>(counts.expiring));
-    if (!ForEachKey(view, db, out, write)) break;
+    if (!options.has_key) {
+      out.Byte(kRdbDatabaseSizes);
+      out.Length(static_cast<uint64_t>(counts.keys));
+      out.Length(static_cast<uint64_t>(counts.expiring));
+    }
+    if (!ForEachKey(view, db, options, out, write)) break;
   }
   return out.FinishFile();
 }
@@ -134,7 +140,7 @@ Status WriteFileOfShards(std::span<const engine::View* const> views, const FileO
       return (!stream.empty() && place.key == stream) ||
              WriteValue(*view, place, record, types::kDefaultEncodingLimits, version, out);
     };
-    if (!out.Continue() || !ForEachKey(*view, /*db=*/0, out, write)) break;
+    if (!out.Continue() || !ForEachKey(*view, /*db=*/0, options, out, write)) break;
   }
   return out.FinishFile();
 }

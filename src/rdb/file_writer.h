@@ -27,6 +27,8 @@ struct FileOptions {
   bool is_for_valkey = false;  // only for those who ask a node for the file
   // Null: all. Any other library is stored in kLibraryField, which only metaStore reads.
   std::function<bool(std::string_view code)> loads_library = nullptr;
+  // Null: all. Otherwise the file has only these keys, and no libraries.
+  std::function<bool(int db, std::string_view key)> has_key = nullptr;
 };
 
 void WriteLibrary(std::string_view code, const FileOptions& options, Output& out);

@@ -132,12 +132,10 @@ TEST_F(LoaderTest, WhatRelease08WroteLoadsWithoutAWarningAndSurvivesARewrite) {
 }
 
 TEST_F(LoaderTest, IgnoringWhatClientsMayNoticeGetsItsOwnWarning) {
-  Write("dump.rdb", "");
   ASSERT_EQ(LoadRedis("databases 32\nio-threads 128\ndir " + scratch_.path()), "");
-  ASSERT_EQ(warnings().size(), 4U);
+  ASSERT_EQ(warnings().size(), 3U);
   EXPECT_NE(warnings()[0].find("16 databases"), std::string::npos);
   EXPECT_TRUE(warnings()[1].ends_with("using io-threads 64 instead of 128"));
-  EXPECT_NE(warnings()[3].find("dump.rdb is not loaded"), std::string::npos);
 }
 
 TEST_F(LoaderTest, AllErrorsAreReportedWithTheirPlacesAndWithoutPasswords) {

@@ -1,4 +1,5 @@
 // Moving data from and to other servers: REPLICAOF, MIGRATE, IMPORT, SYNC and their tools.
+#include "features/migration/cli/load_at_start.h"
 #include "features/migration/cli/tools.h"
 #include "features/migration/node/node_side.h"
 #include "features/migration/node/options.h"
@@ -21,6 +22,8 @@ constexpr const cli::Subcommand* kSubcommands[] = {&kMigrate, &kImport, &kExport
 
 extern constinit const FeatureSpec kFeature = {.add_state = AddState,
                                                .options = &kOptionGroup,
+                                               .check_start = RefuseRedisFilesWithPeers,
+                                               .fill_node = LoadRedisFiles,
                                                .add_commands = AddCommands,
                                                .make_service = MakeService,
                                                .describe = Describe,

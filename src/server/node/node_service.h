@@ -41,7 +41,6 @@ struct NodeParts {
   std::function<replica::Lane()> new_lane;
   // Of this node's own clients. Any thread.
   std::function<uint64_t()> commands_per_s;
-  bool has_new_directory = false;
 };
 
 // It is constructed before the replica starts, and offers itself to its commands through

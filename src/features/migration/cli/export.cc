@@ -11,6 +11,7 @@
 #include "features/backup/cli/subcommands/stored_data.h"
 #include "features/migration/cli/export_backup.h"
 #include "features/migration/cli/tools.h"
+#include "features/migration/cli/transfer/key_filter.h"
 #include "features/migration/cli/transfer/server_copy.h"
 #include "rdb/rdb_format.h"
 
@@ -38,9 +39,12 @@ int RunExport(cli::CommandLine* line) {
   };
   line->Add("--output FILE", cli::Into(&output),
             "appears only when it is complete; - is standard output");
+  KeyFilter filter;
+  filter.AddFlags(line);
   bool may_replace = false;
   line->Add("--replace", cli::Into(&may_replace),
-            "delete the keys and functions that the server has")
+            "delete the keys and functions that the server has; with --match or --db, only\n"
+            "overwrite the exported keys")
       .needs = "--into-url";
   line->Add("--target SERVER", take_target,
             "the server that will load it, such as redis-7.0, redis-8.8 or valkey-9.1\n"
@@ -71,12 +75,14 @@ int RunExport(cli::CommandLine* line) {
   if (output == "-" && ::isatty(STDOUT_FILENO) != 0) {
     return line->Refuse("standard output is a terminal");
   }
+  if (filter.IsSet()) file.has_key = std::bind_front(&KeyFilter::Has, &filter);
   std::signal(SIGPIPE, SIG_IGN);
   backup::PrepareForReplay();
   if (output.empty()) {
     const Result<client::Endpoint> receiver = into.Resolve();
     if (!receiver.ok()) return line->Refuse(receiver.status().message());
-    const ServerCopy copy = {*endpoint, *receiver, temp_dir, may_replace, file.allow_loss};
+    ServerCopy copy = {*endpoint, *receiver, temp_dir, may_replace, file.allow_loss};
+    copy.has_key = file.has_key;
     const Status copied = copy.Run();
     return line->Finish(copied.ok() ? copy.Save() : copied);
   }

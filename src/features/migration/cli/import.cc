@@ -9,6 +9,7 @@
 #include "commands/core/command_table.h"
 #include "features/backup/cli/subcommands/stored_data.h"
 #include "features/migration/cli/tools.h"
+#include "features/migration/cli/transfer/first_state.h"
 
 namespace metastore::migration {
 namespace {
@@ -31,6 +32,10 @@ int RunImport(cli::CommandLine* line) {
   options.temp_dir = backup::DefaultTempDirectory();
   options.find_command = server::FindCommandSpec;
   line->AddPathOperand(&options.path);
+  options.filter.AddFlags(line);
+  line->Add("--prune", cli::Into(&options.prune),
+            "also delete the keys that match and that the input lacks")
+      .needs = "--match";
   line->Add("--dry-run", cli::Into(&options.dry_run), "only validate and count; needs no server");
   line->Add("--replace", cli::Into(&options.replace),
             "overwrite keys and function libraries that exist")
@@ -52,9 +57,17 @@ int RunImport(cli::CommandLine* line) {
             "for JSON in an AOF: redis-8.8, redis-8.0, redis-stack or valkey");
   line->Add("--temp-dir DIR", cli::Into(&options.temp_dir),
             "holds a copy of the data meanwhile ($TMPDIR, or /var/tmp)");
+  std::string data_dir;
+  line->Add("--data-dir DIR", cli::Into(&data_dir),
+            "load into this stopped node, which has refused to load the input at its first start")
+      .excludes = "--dry-run";
   cli::ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;
   if (options.path.empty()) return line->Refuse("PATH is required");
+  if (!data_dir.empty() && server.IsGiven())
+    return line->Refuse("give either --data-dir or connection options");
+  if (options.prune && (options.skip_unsupported || options.drop_unreadable_tail))
+    return line->Refuse("--prune would delete the keys that are left out of the input");
   for (const auto& [name, set] : kRuleNames) {
     if (name == rules) options.rules = set;
   }
@@ -66,7 +79,8 @@ int RunImport(cli::CommandLine* line) {
   options.endpoint = *endpoint;
   std::signal(SIGPIPE, SIG_IGN);
   backup::PrepareForReplay();
-  return line->Finish(ImportFiles(options));
+  return line->Finish(data_dir.empty() ? ImportFiles(options)
+                                       : ImportIntoDirectory(options, data_dir));
 }
 
 }  // namespace

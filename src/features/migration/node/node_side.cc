@@ -2,7 +2,6 @@
 
 #include "config/config.h"
 #include "features/migration/node/options.h"
-#include "features/migration/node/redis_files.h"
 #include "features/migration/node/service.h"
 #include "features/migration/node/standby/service.h"
 #include "server/node/server.h"
@@ -14,7 +13,6 @@ class Service final : public server::NodeService {
  public:
   explicit Service(const server::NodeParts& parts)
       : server_(parts.server),
-        has_new_directory_(parts.has_new_directory),
         outbound_(&server_.replica(), parts.new_lane(),
                   {.cluster = server_.cluster_id,
                    .find_command = server::FindCommandSpec,
@@ -25,12 +23,7 @@ class Service final : public server::NodeService {
     server_.Provide(&standbys_);
   }
 
-  void Start() override {
-    outbound_.Start();
-    if (!has_new_directory_) return;
-    WarnAboutRedisFiles(server_.config().settings()->data_dir, server_.redis_port,
-                        server_.tls_port);
-  }
+  void Start() override { outbound_.Start(); }
   void Stop() override {
     standbys_.Stop();
     outbound_.Stop();
@@ -41,7 +34,6 @@ class Service final : public server::NodeService {
   client::Endpoint Defaults() { return OutboundDefaults(*server_.config().settings()); }
 
   server::Server& server_;
-  const bool has_new_directory_;
   ImportService outbound_;
   StandbyService standbys_;
 };

@@ -1,6 +1,5 @@
 #include "features/migration/node/redis_files.h"
 
-#include "base/log.h"
 #include "disk/file.h"
 #include "disk/stream_files.h"
 #include "features/migration/node/aof_reader.h"
@@ -56,17 +55,6 @@ std::vector<std::string> FindRedisFiles(const std::string& directory) {
   std::stable_partition(paths.begin(), paths.end(),
                         [](const std::string& path) { return !path.ends_with(".rdb"); });
   return paths;
-}
-
-void WarnAboutRedisFiles(const std::string& directory, int port, int tls_port) {
-  const std::string url =
-      port != 0 ? "127.0.0.1:" + std::to_string(port) : "rediss://HOST:" + std::to_string(tls_port);
-  for (const std::string& path : FindRedisFiles(directory)) {
-    log::warn(
-        "{} holds Redis data, which a node does not load at start. To load it, run: metaStore "
-        "import {} --url {}",
-        path, path, url);
-  }
 }
 
 }  // namespace metastore::migration

@@ -14,7 +14,4 @@ Result<std::vector<std::string>> InputFilesOf(const std::string& path);
 // The paths in `directory` that can be imported. AOFs come first, because they are usually newer.
 std::vector<std::string> FindRedisFiles(const std::string& directory);
 
-// Logs how to import the files that a new node's directory holds.
-void WarnAboutRedisFiles(const std::string& directory, int port, int tls_port);
-
 }  // namespace metastore::migration

@@ -139,4 +139,22 @@ Result<std::vector<Fingerprint>> Dataset::Read(const Keys& keys, Depth depth) {
   return prints;
 }
 
+// Each key gets its own command, because a command may be limited to one slot.
+Status Dataset::Delete(const Keys& keys) {
+  for (Shard& shard : shards_) {
+    size_t unanswered = 0;
+    for (const std::string& key : keys) {
+      if (!shard.slots.ContainsKey(key)) continue;
+      shard.remote.client()->Send({"UNLINK", key});
+      ++unanswered;
+    }
+    for (; unanswered > 0; --unanswered) {
+      const Result<resp::Value> reply = shard.remote.client()->Receive();
+      RETURN_IF_ERROR(reply.status());
+      if (reply->IsError()) return {Code::kReply, reply->text};
+    }
+  }
+  return Status::Ok();
+}
+
 }  // namespace metastore::migration

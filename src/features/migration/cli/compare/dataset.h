@@ -1,5 +1,5 @@
 // One side of a comparison: a server, all masters of a Redis Cluster, or all shards of a metaStore
-// cluster. It only reads.
+// cluster. Only Delete writes.
 #pragma once
 
 #include <cstdint>
@@ -38,6 +38,7 @@ class Dataset {
   Status Select(uint64_t db);
   Status Scan(const std::string& pattern, const std::function<Status(const Keys&)>& visit);
   Result<std::vector<Fingerprint>> Read(const Keys& keys, Depth depth);
+  Status Delete(const Keys& keys);
 
  private:
   struct Shard {

@@ -142,6 +142,8 @@ Status DownloadFile(const client::Endpoint& endpoint, const rdb::FileOptions& op
                     const std::string& temp_dir, const rdb::Sink& sink) {
   const auto client = client::Client::Connect(endpoint, WasInterrupted);
   if (!client.ok()) return client.status();
+  // That also serves for a single group, and copies the keys one by one.
+  if (options.has_key) return WriteAllShards(client->get(), options, temp_dir, sink);
   WarnOfIndexes(**client);
   const Result<ShardLayout> layout = ShardLayout::Ask(client->get());
   RETURN_IF_ERROR(layout.status());
@@ -159,7 +161,7 @@ Status ExportNode(const client::Endpoint& endpoint, const rdb::FileOptions& opti
 
 Status ExportView(const engine::View& view, const rdb::FileOptions& options,
                   const std::string& path) {
-  WarnOfIndexes(view);
+  if (!options.has_key) WarnOfIndexes(view);
   const engine::SlotStates* states = engine::SlotStatesOf(view);
   if (states != nullptr && states->Readable() != SlotSet::All()) {
     PrintNotice("warning: the backup has " + OnlyOneShard(states->Readable()));
@@ -172,9 +174,11 @@ Status ExportView(const engine::View& view, const rdb::FileOptions& options,
 
 Status ExportShardViews(std::span<const engine::View* const> views, const rdb::FileOptions& options,
                         const std::string& path) {
-  WarnOfIndexes(*views.front());
-  WarnOfChangeStream(engine::ReadClusterSettings(*views.front()).change_stream);
-  WarnOfDifferentLibraries(views);
+  if (!options.has_key) {
+    WarnOfIndexes(*views.front());
+    WarnOfChangeStream(engine::ReadClusterSettings(*views.front()).change_stream);
+    WarnOfDifferentLibraries(views);
+  }
   return WriteOutput(path, [&](const rdb::Sink& sink) {
     const Status status = rdb::WriteFileOfShards(views, options, sink);
     return status.code() == Code::kInvalidArgument ? WouldLose(status.message()) : status;

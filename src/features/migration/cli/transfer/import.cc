@@ -9,11 +9,14 @@
 
 #include "base/parse.h"
 #include "cli/subcommands/progress.h"
+#include "features/migration/cli/compare/dataset.h"
 #include "features/migration/cli/transfer/aof_replay.h"
 #include "features/migration/cli/transfer/inventory.h"
 #include "features/migration/cli/transfer/shard_upload.h"
 #include "features/migration/node/module_commands.h"
 #include "features/migration/node/redis_files.h"
+#include "rdb/file_writer.h"
+#include "rdb/piece.h"
 #include "rdb/rdb_format.h"
 
 namespace metastore::migration {
@@ -71,7 +74,8 @@ class InputReader final : public Inventory {
       : options_(options),
         layout_(layout),
         scripting_(options.find_command),
-        spool_(std::in_place, layout, options.temp_dir) {}
+        spool_(std::in_place, layout, options.temp_dir),
+        left_out_(std::in_place, options.temp_dir) {}
 
   Status Read(const std::vector<InputFile>& files) {
     RETURN_IF_ERROR(ReadFiles(files));
@@ -80,17 +84,28 @@ class InputReader final : public Inventory {
                                      " cannot be stored; --skip-unsupported imports the rest");
     }
     if (replay_ != nullptr) RETURN_IF_ERROR(SpoolReplayedState());
+    left_out_.reset();
+    std::ranges::sort(chosen_);
     return spool_->Finish();
   }
   ShardSpools* spools() { return &*spool_; }
+  // Only with `prune`.
+  bool HasKey(int db, std::string_view key) const {
+    return std::ranges::binary_search(chosen_, HashOf(key, static_cast<uint64_t>(db)));
+  }
 
   Status OnPiece(const rdb::KeyHeader& key, const rdb::Piece& piece) override {
+    if (!Chooses(key)) return left_out_ ? left_out_->AddPiece(key, piece) : Status::Ok();
+    if (options_.prune && piece.last)
+      chosen_.push_back(HashOf(key.name, static_cast<uint64_t>(key.db)));
     RETURN_IF_ERROR(Inventory::OnPiece(key, piece));
     return spool_->AddPiece(key, piece);
   }
 
   Status OnLibrary(std::string_view code) override {
     const Status loaded = scripting_.LoadLibrary(code).status();
+    if (options_.filter.IsSet())
+      return loaded.ok() && left_out_ ? left_out_->AddLibrary(code) : Status::Ok();
     if (loaded.ok()) {
       RETURN_IF_ERROR(Inventory::OnLibrary(code));
       return spool_->AddLibrary(code);
@@ -105,6 +120,10 @@ class InputReader final : public Inventory {
     if (name == "aof-base" || name == "aof-preamble") is_aof_base_ = value == "1";
     if (name == "valkey-ver") named_rules_ = commands::RuleSet::kValkey;
     if (name == "redis-ver" && !named_rules_) named_rules_ = RulesOfRedis(value);
+    if (name == rdb::kSlotsField && options_.refuses_one_shard &&
+        SlotSet::Decode(value) != SlotSet::All()) {
+      return Status::InvalidArgument("it has the keys of only one of several shards");
+    }
     return Status::Ok();
   }
 
@@ -123,6 +142,10 @@ class InputReader final : public Inventory {
   }
 
  private:
+  bool Chooses(const rdb::KeyHeader& key) const override {
+    return options_.filter.Has(key.db, key.name);
+  }
+
   // `effect` names the option that accepts the fault, and what is lost by it.
   Status Tolerate(const std::string& fault, bool accepted, const std::string& effect) {
     if (!accepted) return Status::Corruption(fault + "; " + effect);
@@ -193,17 +216,22 @@ class InputReader final : public Inventory {
 
   Status StartReplay() {
     auto replay = AofReplay::Open({options_.temp_dir, options_.find_command, this,
-                                   unsupported() > 0, options_.skip_failed_commands,
+                                   has_met_unsupported(), options_.skip_failed_commands,
                                    options_.rules ? options_.rules : named_rules_});
     if (!replay.ok()) return replay.status();
     replay_ = std::move(*replay);
     RETURN_IF_ERROR(spool_->Finish());
-    Progress progress("preparing", spool_->bytes());
-    RETURN_IF_ERROR(spool_->Drain([&](const std::string& chunk) {
+    RETURN_IF_ERROR(left_out_->Finish());
+    Progress progress("preparing", spool_->bytes() + left_out_->bytes());
+    const auto load = [&](const std::string& chunk) {
       progress.Add(chunk.size());
       return replay_->LoadChunk(chunk);
-    }));
+    };
+    RETURN_IF_ERROR(spool_->Drain(load));
+    RETURN_IF_ERROR(left_out_->Drain(load));
     spool_.emplace(layout_, options_.temp_dir);
+    left_out_.reset();
+    chosen_.clear();
     ResetCounts();
     return Status::Ok();
   }
@@ -227,6 +255,9 @@ class InputReader final : public Inventory {
   const ShardLayout& layout_;
   commands::Scripting scripting_;
   std::optional<ShardSpools> spool_;
+  // What the filter leaves out of the first file. Commands may follow that rename or read it.
+  std::optional<Spool> left_out_;
+  std::vector<uint64_t> chosen_;  // hashes of keys
   std::unique_ptr<AofReplay> replay_;
   const rdb::Input* input_ = nullptr;  // during ReadRdb
   std::optional<commands::RuleSet> named_rules_;
@@ -240,6 +271,31 @@ Result<ShardLayout> LayoutOfTarget(const ImportOptions& options) {
   const auto node = client::Client::Connect(options.endpoint, WasInterrupted);
   RETURN_IF_ERROR(node.status());
   return ShardLayout::AskConfirmed(node->get());
+}
+
+// Deletes the cluster's keys that the filter chooses and the input lacks, and counts them.
+Result<uint64_t> Prune(const ImportOptions& options, const InputReader& input) {
+  const cli::Arguments& patterns = options.filter.patterns;
+  Dataset cluster;
+  RETURN_IF_ERROR(cluster.Connect(options.endpoint, /*whole_cluster=*/false));
+  std::set<uint64_t> databases;
+  RETURN_IF_ERROR(cluster.ListDatabases(&databases));
+  uint64_t deleted = 0;
+  for (const uint64_t number : databases) {
+    const int db = static_cast<int>(number);
+    RETURN_IF_ERROR(cluster.Select(number));
+    RETURN_IF_ERROR(cluster.Scan(patterns.size() == 1 ? patterns[0] : "*", [&](Dataset::Keys keys) {
+      std::erase_if(keys, [&](const std::string& key) {
+        return !options.filter.Has(db, key) || input.HasKey(db, key) ||
+               (db == 0 && cluster.IsChangeStream(key));
+      });
+      deleted += keys.size();
+      RETURN_IF_ERROR(CheckInterrupt());
+      return cluster.Delete(keys);
+    }));
+  }
+  RETURN_IF_ERROR(cluster.CheckUnmoved());
+  return deleted;
 }
 
 void PrintSummary(const std::string& text) {
@@ -282,6 +338,11 @@ Status ImportFiles(const ImportOptions& options) {
   if (totals.stored + totals.expired + totals.kept < input.keys()) {
     PrintSummary("left out the change stream in the input; the cluster continues its own\n");
   }
+  if (options.prune) {
+    const Result<uint64_t> deleted = Prune(options, input);
+    if (!deleted.ok()) return {deleted.code(), "cannot prune: " + deleted.status().message()};
+    PrintSummary(fmt::format("deleted {} that the input lacks\n", CountKeys(*deleted)));
+  }
   if (totals.kept == 0 || options.keep_existing) return Status::Ok();
   const std::string name = rdb::QuoteName(totals.first_kept);
   if (options.replace)
@@ -289,6 +350,22 @@ Status ImportFiles(const ImportOptions& options) {
   return {Code::kAlreadyExists,
           "existing keys or libraries, such as " + name +
               ", were not replaced; use --replace to overwrite them, or --keep-existing"};
+}
+
+Status ReadAsChunks(const ImportOptions& options, const rdb::ChunkBuilder::Emit& emit) {
+  const Result<std::vector<InputFile>> files = OpenInputFiles(options.path);
+  RETURN_IF_ERROR(files.status());
+  const ShardLayout layout({options.endpoint});
+  InputReader input(options, layout);
+  RETURN_IF_ERROR(input.Read(*files));
+  if (options.refuses_databases && input.highest_db() > 0) {
+    return Status::InvalidArgument("cluster-enabled allows only database 0; --db 0 imports that");
+  }
+  Progress progress("loading", input.spools()->bytes());
+  return input.spools()->Drain([&](std::string chunk) {
+    progress.Add(chunk.size());
+    return emit(std::move(chunk));
+  });
 }
 
 }  // namespace metastore::migration

@@ -9,6 +9,8 @@
 #include "client/endpoint.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/rule_set.h"
+#include "features/migration/cli/transfer/key_filter.h"
+#include "rdb/chunk.h"
 
 namespace metastore::migration {
 
@@ -17,6 +19,8 @@ struct ImportOptions {
   client::Endpoint endpoint;
   std::string temp_dir;
   commands::CommandFinder find_command = nullptr;
+  KeyFilter filter;
+  bool prune = false;  // deletes the keys that the filter chooses and the input lacks
   bool dry_run = false;
   bool replace = false;
   bool keep_existing = false;  // existing keys are not an error
@@ -25,11 +29,17 @@ struct ImportOptions {
   bool drop_unreadable_tail = false;
   bool skip_failed_commands = false;
   bool ignore_checksum = false;
+  // For ReadAsChunks: the export of one of several shards, and keys outside database 0.
+  bool refuses_one_shard = false;
+  bool refuses_databases = false;
   // For the commands of an AOF. By default, those of the server that its base file names.
   std::optional<commands::RuleSet> rules;
 };
 
 // Prints a summary to standard output.
 Status ImportFiles(const ImportOptions& options);
+
+// Validates the input in the same way, and passes on the chunks instead of sending them.
+Status ReadAsChunks(const ImportOptions& options, const rdb::ChunkBuilder::Emit& emit);
 
 }  // namespace metastore::migration

@@ -35,6 +35,8 @@ Status Inventory::OnUnsupported(const rdb::KeyHeader& key, std::string_view type
   constexpr size_t kMaxRememberedKeys = 100'000;
   if (reported_.size() == kMaxRememberedKeys) reported_.clear();
   if (!reported_.insert(HashOf(key.name) + static_cast<size_t>(key.db)).second) return Status::Ok();
+  ++met_unsupported_;
+  if (!Chooses(key)) return Status::Ok();
   ++unsupported_;
   PrintNotice(fmt::format("unsupported: key {} of database {}: {}", rdb::QuoteName(key.name),
                           key.db, type));
@@ -51,7 +53,7 @@ void Inventory::OnWarning(std::string_view message) {
 }
 
 bool Inventory::MayBeUnsupported(std::string_view key) const {
-  if (reported_.size() < unsupported_) return true;  // some were forgotten
+  if (reported_.size() < met_unsupported_) return true;  // some were forgotten
   const auto next = reported_.lower_bound(HashOf(key));
   return next != reported_.end() && *next - HashOf(key) < engine::kDatabases;
 }

@@ -24,6 +24,8 @@ class Inventory : public rdb::FileVisitor {
   void ResetCounts();
   uint64_t keys() const;
   uint64_t unsupported() const { return unsupported_; }
+  // Also of the keys that are not chosen.
+  bool has_met_unsupported() const { return met_unsupported_ > 0; }
   // Whether a key of this name may have been reported, in any database.
   bool MayBeUnsupported(std::string_view key) const;
   int highest_db() const;
@@ -33,6 +35,9 @@ class Inventory : public rdb::FileVisitor {
   std::string Describe() const;
 
  private:
+  // Only a chosen key is counted and reported as unsupported.
+  virtual bool Chooses(const rdb::KeyHeader& /*key*/) const { return true; }
+
   struct Database {
     uint64_t keys = 0;
     uint64_t expiring = 0;
@@ -43,6 +48,7 @@ class Inventory : public rdb::FileVisitor {
   uint64_t module_keys_ = 0;
   uint64_t libraries_ = 0;
   uint64_t unsupported_ = 0;
+  uint64_t met_unsupported_ = 0;
   std::set<size_t> reported_;  // hashes of recent keys, since an AOF names a key many times
 };
 

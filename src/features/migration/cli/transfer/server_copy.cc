@@ -137,10 +137,13 @@ class KeySender final : public rdb::FileVisitor {
         again_(file.ReadFrom(0), file.size()),
         progress_("copying", file.size()) {}
 
-  Status Run() {
+  Status Run(bool replaces_libraries) {
     RETURN_IF_ERROR(rdb::ReadFile(in_, *this));
     RETURN_IF_ERROR(status_);
-    for (Receiver& receiver : receivers_) RETURN_IF_ERROR(receiver.ReplaceLibraries(libraries_));
+    for (Receiver& receiver : receivers_) {
+      RETURN_IF_ERROR(replaces_libraries ? receiver.ReplaceLibraries(libraries_)
+                                         : receiver.Flush());
+    }
     return Status::Ok();
   }
   uint64_t keys() const { return keys_; }
@@ -232,15 +235,15 @@ Result<uint64_t> CountEvictions(const client::Endpoint& like, std::span<const cl
   return evicted;
 }
 
-Status CheckIsEmpty(client::Remote* server) {
+Status CheckIsEmpty(client::Remote* server, bool is_filtered) {
   const Result<std::string> info = server->Info();
   RETURN_IF_ERROR(info.status());
   const uint64_t keys = KeysInInfo(*info);
   const uint64_t libraries = NumberIn(InfoField(*info, "number_of_libraries"));
   if (keys + libraries == 0) return Status::Ok();
-  return Status::InvalidArgument(
-      fmt::format("{} has keys or functions: {} and {} libraries; --replace deletes them",
-                  server->name(), CountKeys(keys), libraries));
+  return Status::InvalidArgument(fmt::format(
+      "{} has keys or functions: {} and {} libraries; --replace {}", server->name(),
+      CountKeys(keys), libraries, is_filtered ? "overwrites the exported keys" : "deletes them"));
 }
 
 // Managed services have no CONFIG, and persist by their own rules.
@@ -292,8 +295,10 @@ Status ServerCopy::Run() const {
     return bytes.empty() ? CheckInterrupt() : file.Append(bytes);
   };
   const bool is_valkey = !InfoField(*info, "valkey_version").empty();
-  const rdb::FileOptions options = WithLibraryWarnings(
-      {.version = *version, .allow_loss = allow_loss, .is_for_valkey = is_valkey});
+  const rdb::FileOptions options = WithLibraryWarnings({.version = *version,
+                                                        .allow_loss = allow_loss,
+                                                        .is_for_valkey = is_valkey,
+                                                        .has_key = has_key});
   if (const Status got = DownloadFile(cluster, options, temp_dir, keep); !got.ok()) {
     std::string text = got.message();
     const size_t advice = text.rfind(kLossAdvice);
@@ -319,7 +324,7 @@ Status ServerCopy::Run() const {
   std::vector<Receiver> receivers;
   for (const client::Master& master : *masters) {
     client::Remote remote = RemoteOf(server, master);
-    if (!may_replace) RETURN_IF_ERROR(CheckIsEmpty(&remote));
+    if (!may_replace) RETURN_IF_ERROR(CheckIsEmpty(&remote, has_key != nullptr));
     // Managed services have no CONFIG, and no fence either.
     const Result<std::string> fence = remote.Option(kFenceOption);
     const bool is_fenced = fence.ok() && NumberIn(*fence) > 0;
@@ -330,13 +335,13 @@ Status ServerCopy::Run() const {
   }
   if (prepare) RETURN_IF_ERROR(prepare());
   for (Receiver& receiver : receivers) {
-    RETURN_IF_ERROR(receiver.Write(0, {"FLUSHALL"}));
+    if (!has_key) RETURN_IF_ERROR(receiver.Write(0, {"FLUSHALL"}));
     RETURN_IF_ERROR(receiver.Flush());
   }
   const Result<uint64_t> before = CountEvictions(server, *masters);
   RETURN_IF_ERROR(before.status());
   KeySender sender(file, *version, is_valkey ? Loader::kValkey : Loader::kRedis, &receivers);
-  RETURN_IF_ERROR(sender.Run());
+  RETURN_IF_ERROR(sender.Run(/*replaces_libraries=*/!has_key));
   const Result<uint64_t> after = CountEvictions(server, *masters);
   RETURN_IF_ERROR(after.status());
   if (*after > *before) {

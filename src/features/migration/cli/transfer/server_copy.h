@@ -30,6 +30,8 @@ struct ServerCopy {
   std::function<Status()> prepare = nullptr;  // runs after all checks, before the first change
   // Ends the error for a key that the server's version cannot hold.
   std::string loss_advice = "change that key, or use --allow-loss";
+  // If set, only these keys are copied, and the server keeps its other keys and its functions.
+  std::function<bool(int db, std::string_view key)> has_key = nullptr;
 };
 
 }  // namespace metastore::migration

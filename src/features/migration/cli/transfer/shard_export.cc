@@ -82,7 +82,8 @@ Status AppendFile(const ScratchFile& file, rdb::Output& out) {
   return Status::Ok();
 }
 
-Status WriteKeys(Snapshots& snapshots, const std::string& temp_dir, rdb::Output& out) {
+Status WriteKeys(Snapshots& snapshots, const rdb::FileOptions& options, const std::string& temp_dir,
+                 rdb::Output& out) {
   std::vector<SlotSet> wanted;
   std::deque<ScratchFile> waiting;
   SlotSet taken;
@@ -92,7 +93,7 @@ Status WriteKeys(Snapshots& snapshots, const std::string& temp_dir, rdb::Output&
     waiting.emplace_back(temp_dir);
   }
   RETURN_IF_ERROR(RunInParallel(snapshots.size(), [&](size_t i, const auto& has_failed) {
-    return snapshots[i].CopyKeys(wanted[i], [&](std::string_view bytes) {
+    return snapshots[i].CopyKeys(wanted[i], options, [&](std::string_view bytes) {
       if (has_failed) return Status(Code::kUnavailable);
       if (bytes.empty()) return Status::Ok();
       return i == 0 ? Append(bytes, out) : waiting[i].Append(bytes);
@@ -133,13 +134,14 @@ Status WriteAllShards(client::Client* node, const rdb::FileOptions& options,
   Result<Snapshots> snapshots = TakeSnapshots(node, options);
   RETURN_IF_ERROR(snapshots.status());
   const FileHead& head = snapshots->front().head();
-  WarnOfChangeStream(head.change_stream);
+  if (!options.has_key || options.has_key(0, head.change_stream))
+    WarnOfChangeStream(head.change_stream);
   rdb::Output out(sink);
   out.Raw(head.magic);
   out.Byte(rdb::kRdbSelect);
   out.Length(0);
-  RETURN_IF_ERROR(WriteKeys(*snapshots, temp_dir, out));
-  RETURN_IF_ERROR(WriteLibraries(*snapshots, options, out));
+  RETURN_IF_ERROR(WriteKeys(*snapshots, options, temp_dir, out));
+  if (!options.has_key) RETURN_IF_ERROR(WriteLibraries(*snapshots, options, out));
   return out.FinishFile();
 }
 

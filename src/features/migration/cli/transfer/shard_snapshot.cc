@@ -45,7 +45,7 @@ class HeadReader final : public NodeFileVisitor {
 // Holds the bytes of an item until its first piece shows whether they are wanted.
 class KeyCopier final : public NodeFileVisitor {
  public:
-  using Wanted = std::function<bool(std::string_view key)>;
+  using Wanted = std::function<bool(const rdb::KeyHeader& key)>;
 
   KeyCopier(client::Client* node, Wanted wanted, const rdb::Sink& sink)
       : node_(*node),
@@ -69,8 +69,11 @@ class KeyCopier final : public NodeFileVisitor {
     is_wanted_ = false;
   }
   Status OnPiece(const rdb::KeyHeader& key, const rdb::Piece& /*piece*/) override {
-    if (key.db != 0) return Status::Corruption("a shard has keys outside database 0");
-    is_wanted_ = wanted_(key.name);
+    is_wanted_ = wanted_(key);
+    // Only a cluster without shards has other databases. A number below 64 takes one byte.
+    if (is_wanted_ && std::exchange(db_, key.db) != key.db) {
+      copied_ += {static_cast<char>(rdb::kRdbSelect), static_cast<char>(key.db)};
+    }
     SettleUpTo(in_.offset());
     return Status::Ok();
   }
@@ -103,6 +106,7 @@ class KeyCopier final : public NodeFileVisitor {
   uint64_t held_offset_ = 0;
   uint64_t settled_ = 0;  // the bytes before this offset were copied or dropped
   std::string copied_;
+  int db_ = 0;  // that the copy has selected
   uint8_t last_opcode_ = 0;
   bool is_wanted_ = false;  // the current item
   std::vector<std::string> libraries_;
@@ -134,9 +138,11 @@ Status ShardSnapshot::ReadHead() {
   return Status::Ok();
 }
 
-Status ShardSnapshot::CopyKeys(const SlotSet& slots, const rdb::Sink& sink) {
-  const auto wanted = [&](std::string_view key) {
-    return slots.ContainsKey(key) && (key.empty() || key != head_.change_stream);
+Status ShardSnapshot::CopyKeys(const SlotSet& slots, const rdb::FileOptions& options,
+                               const rdb::Sink& sink) {
+  const auto wanted = [&](const rdb::KeyHeader& key) {
+    return slots.ContainsKey(key.name) && (key.name.empty() || key.name != head_.change_stream) &&
+           (!options.has_key || options.has_key(key.db, key.name));
   };
   KeyCopier copier(node_.get(), wanted, sink);
   RETURN_IF_ERROR(copier.Run(mark_));

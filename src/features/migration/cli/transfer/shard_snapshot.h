@@ -29,8 +29,9 @@ class ShardSnapshot {
 
   // Waits for the start of the file. Call it first.
   Status ReadHead();
-  // Validates the whole file, and passes on the keys of these slots, except the change stream.
-  Status CopyKeys(const SlotSet& slots, const rdb::Sink& sink);
+  // Validates the whole file, and passes on the keys of these slots that `options` choose,
+  // except the change stream. Database 0 must be selected before them.
+  Status CopyKeys(const SlotSet& slots, const rdb::FileOptions& options, const rdb::Sink& sink);
 
   const FileHead& head() const { return head_; }
   // The code of each function library, after CopyKeys.
