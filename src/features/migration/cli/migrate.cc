@@ -119,6 +119,9 @@ int RunMigrate(cli::CommandLine* line) {
             "cancel a cutover, or a rollback to a standby, before writes pause this long (10)");
   line->Add("--skip-unreachable", cli::Into(&options.skip_unreachable),
             "continue although a replica of the source does not answer");
+  line->Add("--skip-unsupported", cli::Into(&options.skip_unsupported),
+            "leave keys that metaStore cannot store on the source")
+      .excludes = "--standby";
   line->Add("--use-masterauth", cli::Into(&options.use_masterauth),
             "keep the source's password out of the Raft log; the nodes use masterauth");
   line->Add("--rollback", cli::Into(&rolls_back),

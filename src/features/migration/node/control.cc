@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "client/master_slots.h"
 #include "commands/core/errors.h"
+#include "engine/core/machine_version.h"
 #include "features/migration/state/requests.h"
 #include "features/migration/state/slot_rules.h"
 #include "features/migration/state/steps.h"
@@ -72,11 +73,11 @@ Status Discover(const ImportNode& node, const std::optional<SlotSet>& kept, Plan
   return Status::Ok();
 }
 
-Status RequireMachineVersion(replica::LogAccess* log) {
+Status RequireMachineVersion(replica::LogAccess* log, uint8_t version) {
   const engine::Interest& interest = log->replica().interest();
-  if (interest.machine_version() < engine::kMigration) RETURN_IF_ERROR(log->CommitEmptyEntry());
-  if (interest.machine_version() >= engine::kMigration) return Status::Ok();
-  return server::NeedsUpgrade("replicaof", engine::kMigration, &log->replica());
+  if (interest.machine_version() < version) RETURN_IF_ERROR(log->CommitEmptyEntry());
+  if (interest.machine_version() >= version) return Status::Ok();
+  return server::NeedsUpgrade("replicaof", version, &log->replica());
 }
 
 Result<std::string> Propose(replica::LogAccess* log, const std::string& request) {
@@ -156,7 +157,8 @@ Status CatchUp(const ImportNode& node, const Import& started, size_t source) {
 
 Result<std::string> StartImport(const ImportNode& node, Plan plan, bool whole_cluster,
                                 bool plaintext) {
-  RETURN_IF_ERROR(RequireMachineVersion(node.log));
+  RETURN_IF_ERROR(RequireMachineVersion(
+      node.log, plan.skips_unsupported ? engine::kOneConfiguration : engine::kMigration));
   plan.uses_tls |= !plaintext && node.UsesTls();
   AdoptNodeOptions(node, &plan);
   std::optional<SlotSet> kept;

@@ -51,6 +51,7 @@ std::vector<std::string> ImportInfoLines(const Import& current, int64_t now_ms) 
       fmt::format("master_repl_offset:{}", offset),
       fmt::format("import_sources:{}", current.progress.size()),
   };
+  if (current.plan.skips_unsupported) lines.emplace_back("import_skips_unsupported:1");
   for (size_t i = 0; i < current.progress.size(); ++i) {
     const ImportProgress& progress = current.progress[i];
     lines.push_back(fmt::format(

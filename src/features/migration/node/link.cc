@@ -57,7 +57,7 @@ class Attempt {
                 return cancelled_();
               }),
         emit_([this](const Step& step) { return feed_.Add(step); }),
-        recopier_(emit_) {}
+        recopier_(emit_, plan.skips_unsupported) {}
 
   // Returns false if the import has failed and needs an operator.
   bool Run() {
@@ -184,8 +184,9 @@ class Attempt {
       return is_replaced && !indexes->empty() ? emit_({Step::Kind::kCommands, *indexes})
                                               : Status::Ok();
     };
-    const Result<uint64_t> db = ReadSnapshot(source_.get(), replication_id, slots_, emit,
-                                             MachineVersion(), kept_slots_, is_shadowed);
+    const Result<uint64_t> db =
+        ReadSnapshot(source_.get(), replication_id, slots_, emit, MachineVersion(), kept_slots_,
+                     is_shadowed, plan_.skips_unsupported);
     RETURN_IF_ERROR(db.status());
     progress_.replication_id = replication_id;
     progress_.db = *db;
@@ -200,6 +201,7 @@ class Attempt {
     options.machine_version = [this] { return MachineVersion(); };
     options.check_filter_defaults = [this] { return CheckFilterDefaults(); };
     options.kept_slots = kept_slots_;
+    options.skips_unsupported = plan_.skips_unsupported;
     if (rules_) options.ask_keys = [this](commands::Args args) { return AskKeys(args); };
     StreamDecoder decoder(options, [this](const Step& step) {
       RETURN_IF_ERROR(emit_(step));

@@ -73,6 +73,8 @@ Status ReplicaOf(server::LocalContext& ctx, commands::Args args, resp::Writer& /
       plan.flush = true;
     } else if (EqualsIgnoreCase(args[i], "CLUSTER")) {
       whole_cluster = true;
+    } else if (EqualsIgnoreCase(args[i], "SKIPUNSUPPORTED")) {
+      plan.skips_unsupported = true;
     } else if (EqualsIgnoreCase(args[i], "TLS")) {
       plan.uses_tls = true;
     } else if (EqualsIgnoreCase(args[i], "NOTLS")) {
@@ -170,11 +172,13 @@ constexpr CommandSpec MigrateRow() {
 
 constexpr CommandSpec kTable[] = {
     ReplicaOfRow("replicaof args((host port:integer [FLUSH] [CLUSTER] [TLS] [NOTLS] [SNI name] "
+                 "[SKIPUNSUPPORTED] "
                  "[authentication(AUTH password|AUTH2 (username password))])|(NO (ONE) [FORCE]))",
                  "5.0.0")
         .Since(engine::kMigration)
         .Redacts(IsRemoteSecret),
     ReplicaOfRow("slaveof args((host port:integer [FLUSH] [CLUSTER] [TLS] [NOTLS] [SNI name] "
+                 "[SKIPUNSUPPORTED] "
                  "[authentication(AUTH password|AUTH2 (username password))])|(NO (ONE) [FORCE]))",
                  "1.0.0")
         .Since(engine::kMigration)

@@ -43,6 +43,7 @@ Status CheckDatabases(const StaleKeys::Key& key, std::string_view info) {
   return Status::Ok();
 }
 
+// kNotFound: its type is not supported.
 Status AddValue(const StaleKeys::Key& key, std::string_view payload, int64_t expire_at_ms,
                 rdb::ChunkBuilder* chunks) {
   if (!types::HasValidFooter(payload)) return CannotCopy(key, "its DUMP has a wrong checksum");
@@ -60,7 +61,7 @@ Status AddValue(const StaleKeys::Key& key, std::string_view payload, int64_t exp
     return added.ok() ? CannotCopy(key, decoder.cause()) : added;
   }
   if (reader.unsupported().empty()) return Status::Ok();
-  return CannotCopy(key, "its type is not supported: " + reader.unsupported());
+  return {Code::kNotFound, "its type is not supported: " + reader.unsupported()};
 }
 
 }  // namespace
@@ -114,7 +115,7 @@ Status Recopier::Fetch(client::Client* source, const StaleKeys& stale,
         !ParseUint64(client::InfoField(copy.replies[0].text, "master_repl_offset"), &copy.offset)) {
       return Status::IoError("the source has sent copies of keys without an offset in its stream");
     }
-    RETURN_IF_ERROR(CheckDatabases(copy.keys[0], copy.replies[0].text));
+    if (!skips_unsupported_) RETURN_IF_ERROR(CheckDatabases(copy.keys[0], copy.replies[0].text));
     copies_.push_back(std::move(copy));
   }
   const auto now = steady_clock::now();
@@ -143,8 +144,12 @@ Status Recopier::Emit(const Copy& copy) const {
     if (exists && (reply[1].IsError() || reply[2].IsError())) {
       return CannotCopy(key, reply[reply[1].IsError() ? 1 : 2].text);
     }
-    if (exists) RETURN_IF_ERROR(AddValue(key, reply[1].text, reply[2].integer, &chunks));
-    PutFields(&copied, key.first, key.second, exists);
+    const Status added =
+        exists ? AddValue(key, reply[1].text, reply[2].integer, &chunks) : Status::Ok();
+    if (added.code() != Code::kNotFound) RETURN_IF_ERROR(added);
+    if (!added.ok() && !skips_unsupported_)
+      return CannotCopy(key, added.message() + std::string(kSkipAdvice));
+    PutFields(&copied, key.first, key.second, exists && added.ok());
     reply += kRepliesPerKey;
   }
   RETURN_IF_ERROR(chunks.Flush());

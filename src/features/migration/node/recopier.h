@@ -21,7 +21,9 @@ inline constexpr size_t kMaxKeysPerRound = 1024;
 
 class Recopier {
  public:
-  explicit Recopier(EmitStep emit) : emit_(std::move(emit)) {}
+  // With `skips_unsupported`, a key that cannot be stored counts as absent.
+  Recopier(EmitStep emit, bool skips_unsupported)
+      : emit_(std::move(emit)), skips_unsupported_(skips_unsupported) {}
 
   bool IsReady() const { return copies_.empty() && std::chrono::steady_clock::now() >= ready_at_; }
   // Reads the keys that have been stale longest. kCorruption: the source refuses, or has keys in a
@@ -43,6 +45,7 @@ class Recopier {
   Status Emit(const Copy& copy) const;
 
   const EmitStep emit_;
+  const bool skips_unsupported_;
   std::set<StaleKeys::Key> keys_;  // of the last round
   uint64_t spreads_ = 0;
   std::deque<Copy> copies_;

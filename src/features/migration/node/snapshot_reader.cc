@@ -43,8 +43,11 @@ class SnapshotVisitor final : public rdb::FileVisitor {
   }
   Status OnUnsupported(const rdb::KeyHeader& key, std::string_view type) override {
     if (IsOfOtherShard(key)) return Status::Ok();
-    return Status::Corruption(fmt::format("the key '{}' in database {} is not supported: {}",
-                                          Printable(key.name, 128), key.db, type));
+    const std::string cause = fmt::format("the key '{}' in database {} is not supported: {}",
+                                          Printable(key.name, 128), key.db, type);
+    if (!skips_unsupported) return Status::Corruption(cause + std::string(kSkipAdvice));
+    OnWarning(cause + "; it is left out");
+    return Status::Ok();
   }
   Status OnModuleData(std::string_view module) override {
     const bool is_read_otherwise = module == "ft_index0" && machine_version_ >= engine::kRuleSets;
@@ -61,6 +64,7 @@ class SnapshotVisitor final : public rdb::FileVisitor {
   uint64_t stream_db() const { return stream_db_; }
 
   std::optional<std::vector<std::string>> held_libraries;
+  bool skips_unsupported = false;
 
  private:
   bool IsOfOtherShard(const rdb::KeyHeader& key) const {
@@ -96,7 +100,8 @@ Result<std::string> ReadNonEmptyLine(client::Client* source) {
 
 Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replication_id,
                               std::string_view slots, const EmitStep& emit, uint8_t machine_version,
-                              const std::optional<SlotSet>& kept_slots, bool is_shadowed) {
+                              const std::optional<SlotSet>& kept_slots, bool is_shadowed,
+                              bool skips_unsupported) {
   const Result<std::string> head = ReadNonEmptyLine(source);
   RETURN_IF_ERROR(head.status());
   std::string mark;
@@ -125,6 +130,7 @@ Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replicati
     return emit({Step::Kind::kChunk, chunk, in.offset()});
   });
   SnapshotVisitor visitor(&chunks, slots, machine_version, kept_slots);
+  visitor.skips_unsupported = skips_unsupported;
   if (is_shadowed) visitor.held_libraries.emplace();
   RETURN_IF_ERROR(rdb::ReadFile(in, visitor));
   RETURN_IF_ERROR(chunks.Flush());

@@ -24,6 +24,6 @@ Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replicati
                               std::string_view slots, const EmitStep& emit,
                               uint8_t machine_version = engine::kMachineVersion,
                               const std::optional<SlotSet>& kept_slots = std::nullopt,
-                              bool is_shadowed = false);
+                              bool is_shadowed = false, bool skips_unsupported = false);
 
 }  // namespace metastore::migration

@@ -10,6 +10,7 @@
 #include "commands/core/keys.h"
 #include "commands/source_commands.h"
 #include "features/migration/node/module_commands.h"
+#include "features/migration/state/destination.h"
 #include "features/migration/state/records.h"
 #include "features/migration/state/slot_rules.h"
 
@@ -74,6 +75,8 @@ Status StreamDecoder::OnCommand() {
 Status StreamDecoder::AddCommand() {
   const ModuleCommand kind = ClassifyModuleCommand(args_);
   const bool recopies = options_.ask_keys != nullptr;
+  const bool is_above = options_.skips_unsupported && db_ >= engine::kDatabases;
+  if (is_above && StaysAboveDatabases()) return Status::Ok();
   if (kind == ModuleCommand::kIndexDefinition && recopies) {
     NormalizeIndexCommand(&args_);
     args_.insert(args_.begin(), kIndexCommand);
@@ -85,6 +88,7 @@ Status StreamDecoder::AddCommand() {
     return Status::Ok();
   }
   if (kind == ModuleCommand::kValkeyFilter) {
+    if (options_.skips_unsupported) return AddStaleKeys({resp::Value::Bulk(std::string(args_[1]))});
     return Invalid(fmt::format("the key '{}' is {}", Printable(args_[1], 64), kValkeyFilter));
   }
   if (kind != ModuleCommand::kNone && options_.machine_version() < engine::kBoundedWork) {
@@ -105,8 +109,19 @@ Status StreamDecoder::AddCommand() {
   }
   if (!options_.slots.empty()) RETURN_IF_ERROR(AdaptToMerge());
   const Result<bool> is_kept = ConcernsShard();
-  if (is_kept.ok() && *is_kept) AppendCommand(db_, args_, &commands_);
+  // These do not depend on the selected database. For any other command, apply refuses it.
+  const bool is_global =
+      is_above && IsAnyOf(args_[0], {"FLUSHALL", "FUNCTION", "SWAPDB", "PUBLISH"});
+  if (is_kept.ok() && *is_kept) AppendCommand(is_global ? 0 : db_, args_, &commands_);
   return is_kept.status();
+}
+
+// Whether a command in a database above 15 changes none of the others.
+bool StreamDecoder::StaysAboveDatabases() const {
+  const commands::CommandSpec* spec = FindSpec();
+  if (spec == nullptr || IsAnyOf(args_[0], {"FLUSHDB"})) return true;
+  const std::optional<Destination> to = DestinationOf(*spec, engine::kDatabases, args_);
+  return to ? to->db >= engine::kDatabases : !commands::FindKeys(*spec, args_).empty();
 }
 
 // Scripts and commands that delete the documents of an index can write keys that they do not name.

@@ -26,6 +26,10 @@ using EmitStep = std::function<Status(const Step&)>;
 // The error for a key that a merged source sends but does not own.
 Status ForeignKey(std::string_view key);
 
+// Ends the error for a key that metaStore cannot store.
+inline constexpr std::string_view kSkipAdvice =
+    "; migrate --skip-unsupported, or REPLICAOF with SKIPUNSUPPORTED, leaves such keys out";
+
 class StreamDecoder {
  public:
   struct Options {
@@ -42,6 +46,7 @@ class StreamDecoder {
     std::optional<SlotSet> kept_slots = std::nullopt;
     // Asks the source with COMMAND GETKEYS. Set it only after a kRules step.
     std::function<Result<resp::Value>(commands::Args)> ask_keys = nullptr;
+    bool skips_unsupported = false;  // needs ask_keys
   };
   StreamDecoder(const Options& options, EmitStep emit);
 
@@ -53,6 +58,7 @@ class StreamDecoder {
  private:
   Status OnCommand();
   Status AddCommand();
+  bool StaysAboveDatabases() const;
   Status AddUnknownCommand();
   Status AddStaleKeys(const std::vector<resp::Value>& keys);
   const commands::CommandSpec* FindSpec() const;

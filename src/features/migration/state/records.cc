@@ -52,6 +52,7 @@ std::string Plan::Encode() const {
   for (const client::Master& source : sources) {
     PutFields(&value, source.host, source.port, source.slots);
   }
+  if (skips_unsupported) PutFields(&value, skips_unsupported);
   return value;
 }
 
@@ -69,6 +70,8 @@ std::optional<Plan> Plan::Decode(std::string_view value) {
     const bool is_standalone = count == 1 && source.slots.empty();
     if (!is_standalone && source.slots.size() != client::kSlotBitmapBytes) return std::nullopt;
   }
+  if (!value.empty() && (!TakeFields(&value, plan.skips_unsupported) || !plan.skips_unsupported))
+    return std::nullopt;
   if (!value.empty()) return std::nullopt;
   return plan;
 }

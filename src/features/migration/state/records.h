@@ -42,6 +42,7 @@ struct Plan {
   std::string server_name;
   bool flush = false;  // all data is deleted when the first snapshot arrives
   std::vector<client::Master> sources;
+  bool skips_unsupported = false;  // stored only if set, from engine::kOneConfiguration on
 };
 
 // Stored: never renumber.

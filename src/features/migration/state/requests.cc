@@ -7,6 +7,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/slot_states.h"
 #include "features/migration/state/slot_rules.h"
 #include "features/migration/state/steps.h"
@@ -54,6 +55,8 @@ Status Start(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
   if (!TakeFields(&in, encoded)) return Malformed();
   std::optional<Plan> plan = Plan::Decode(encoded);
   if (!plan) return Malformed();
+  if (plan->skips_unsupported && txn.machine_version() < engine::kOneConfiguration)
+    return Malformed();
   RETURN_IF_ERROR(CheckImportMayBegin(txn));
   if (const engine::SlotStates* states = engine::SlotStatesOf(txn)) {
     std::string_view slots;
@@ -74,6 +77,8 @@ Status Start(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
         "ERR this cluster holds keys or functions, which the import would delete; add FLUSH to "
         "REPLICAOF to allow that");
   }
+  // The data still lacks the keys that were skipped.
+  if (resumes) plan->skips_unsupported |= current->plan.skips_unsupported;
   if (current) EraseImport(txn, current->plan);
   plan->generation = txn.NewVersion();
   WritePlan(txn, *plan);

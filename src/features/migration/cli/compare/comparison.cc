@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/clock.h"
+#include "engine/core/view.h"
 
 namespace metastore::migration {
 namespace {
@@ -99,6 +100,12 @@ class Comparison {
       if (db_ == 0 && (source_->IsChangeStream(keys[i]) || target_->IsChangeStream(keys[i])))
         continue;
       for (auto* side : {&source, &target}) (**side)[i].ExpireUntil(now_ms);
+      if (options_.on_unsupported && (*source)[i].exists() && !(*target)[i].exists() &&
+          (db_ >= engine::kDatabases || (*source)[i].has_unknown_type)) {
+        options_.on_unsupported(fmt::format("unsupported: key {} of database {}: {}",
+                                            Quoted(keys[i]), db_, (*source)[i].type));
+        continue;
+      }
       if (depth == Depth::kEverything && NeedLongDocuments((*source)[i], (*target)[i])) {
         RETURN_IF_ERROR(FindSuspects({keys[i]}, Depth::kLongDocuments));
         continue;

@@ -28,6 +28,8 @@ struct CompareOptions {
   // The rest is optional. These keys are compared instead of all that match the pattern.
   const KeysByDatabase* only_keys = nullptr;
   std::function<void(uint64_t db, const std::string& key)> on_different_key;
+  // Gets a line for each key that the target lacks and cannot store, which is then no difference.
+  std::function<void(const std::string&)> on_unsupported;
   // Called before each batch of keys. A failure ends the comparison.
   std::function<Status()> check;
 };

@@ -102,6 +102,7 @@ class Reader {
     if (print->type == "stream") return ReadStream(print);
     if (print->type == kDocumentType) return ReadDocument(print, depth);
     if (print->type == "MBbloom--") return ReadFilter(print, 0, {});
+    print->has_unknown_type = true;
     print->error = "the type " + print->type + " cannot be compared";
   }
 

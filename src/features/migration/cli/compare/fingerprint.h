@@ -37,6 +37,7 @@ struct Fingerprint {
   std::string error = {};                    // why the key could not be read
   // The text of a JSON document, since equal documents can have different hashes.
   std::string document = {};
+  bool has_unknown_type = false;
 };
 
 // Only the last keeps the text of a long document, so ask for one key at a time with it.

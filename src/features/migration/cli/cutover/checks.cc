@@ -21,16 +21,18 @@ using client::InfoField;
 constexpr uint64_t kTargetDatabases = 16;
 constexpr uint64_t kAdvisedBacklogBytes = 16 << 20;
 
-Status CheckDatabases(const Server& master, bool is_strict) {
+Status CheckDatabases(const Server& master, bool is_strict, bool skips_unsupported) {
   for (const std::string& line : SplitAtAny(master.info, "\r\n")) {
     if (!line.starts_with("db")) continue;
     const uint64_t db = NumberIn(line.substr(2, line.find(':') - 2));
     if (db < (is_strict ? 1 : kTargetDatabases)) continue;
+    if (skips_unsupported && db >= kTargetDatabases) continue;
     const std::string limit = is_strict
                                   ? "cluster-strict allows only database 0"
                                   : fmt::format("metaStore has {} databases", kTargetDatabases);
-    return Status::InvalidArgument(fmt::format(
-        "{} has keys in database {}, and {}; move them first", master.endpoint.Name(), db, limit));
+    return Status::InvalidArgument(
+        fmt::format("{} has keys in database {}, and {}; move them first{}", master.endpoint.Name(),
+                    db, limit, db < kTargetDatabases ? "" : ", or use --skip-unsupported"));
   }
   return Status::Ok();
 }
@@ -113,11 +115,11 @@ Status CheckTarget(Remote* target) {
                                  " runs an older version of metaStore; upgrade it first");
 }
 
-Status CheckSource(const Deployment& source, Remote* target) {
+Status CheckSource(const Deployment& source, Remote* target, bool skips_unsupported) {
   std::set<std::string> warnings;
   const Result<std::string> strict = target->Option("cluster-strict");
   for (const Server* master : source.Masters()) {
-    RETURN_IF_ERROR(CheckDatabases(*master, strict.ok() && *strict == "yes"));
+    RETURN_IF_ERROR(CheckDatabases(*master, strict.ok() && *strict == "yes", skips_unsupported));
     Remote remote(master->endpoint);
     if (HasModule(*master, "bf")) CheckFilterDefaults(&remote, &warnings);
     FindMissingCommands(&remote, target, &warnings);

@@ -15,7 +15,7 @@ namespace metastore::migration {
 Status CheckTarget(Remote* target);
 
 // Fails if the data cannot be imported. Warns of what the applications will miss on the target.
-Status CheckSource(const Deployment& source, Remote* target);
+Status CheckSource(const Deployment& source, Remote* target, bool skips_unsupported);
 
 // Returns warnings of the search indexes that an import which has caught up did not create.
 std::set<std::string> CheckIndexes(const Deployment& source, const TargetState& state,

@@ -53,8 +53,9 @@ bool HasOnlyStream(const Server& master, std::string_view stream_prefix) {
 Origin Origin::Of(const Deployment& source, const TargetState& cluster) {
   Origin origin;
   origin.fence = cluster.tag;
+  // A source that has the only copy of some keys gets no proof, so that nothing overwrites them.
   for (const Server* master : source.Masters()) {
-    origin.masters += LineOf(*master, cluster, kIdFields[0]);
+    if (!cluster.skips_unsupported) origin.masters += LineOf(*master, cluster, kIdFields[0]);
   }
   for (const Server& server : source.servers) origin.servers += server.endpoint.Name() + " ";
   return origin;
@@ -117,9 +118,10 @@ Status CheckNothingIsLost(const CutoverOptions& options, const Deployment& sourc
   if (!losses.ok() || losses->empty()) return losses.status();
   for (const std::string& line : *losses) PrintNotice(line);
   return Status::InvalidArgument(
-      "the source may have taken writes since the cutover, and a copy would destroy the keys above "
-      "and any others that metaStore compare shows. If the cluster has the newer data, add "
-      "--overwrite-source. If the source has, use --rollback --accept-loss");
+      "the source may have taken writes since the cutover, or kept unsupported keys, and a copy "
+      "would destroy the keys above and any others that metaStore compare shows. If the cluster "
+      "has the newer data, add --overwrite-source. If the source has, use --rollback "
+      "--accept-loss");
 }
 
 }  // namespace metastore::migration

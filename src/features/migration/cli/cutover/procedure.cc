@@ -58,7 +58,7 @@ class Procedure {
     RETURN_IF_ERROR(is_done.status());
     if (*is_done) return Finish(steady_clock::time_point::max());
     Remote node(options_.target);
-    RETURN_IF_ERROR(CheckSource(source_, &node));
+    RETURN_IF_ERROR(CheckSource(source_, &node, options_.skip_unsupported));
     WarnOfSettings(source_, &node);
     if (!options_.no_cutover) RETURN_IF_ERROR(CheckFenceable());
     if (source_.is_metastore) {
@@ -191,7 +191,8 @@ class Procedure {
 
   Status Follow(bool flush) {
     if (flush) RETURN_IF_ERROR(RefreshTarget());
-    RETURN_IF_ERROR(target_.StartImport(source_, state_, flush, !options_.use_masterauth));
+    RETURN_IF_ERROR(target_.StartImport(source_, state_, flush, !options_.use_masterauth,
+                                        options_.skip_unsupported));
     return RefreshTarget();
   }
 
@@ -208,7 +209,8 @@ class Procedure {
     };
     const bool has_failed = any_link([](const ImportLink& link) { return link.state == "failed"; });
     const bool has_error = any_link([](const ImportLink& link) { return !link.error.empty(); });
-    if (resumes && !has_error && state_.Follows(source_)) return Status::Ok();
+    const bool lacks_option = options_.skip_unsupported && !state_.skips_unsupported;
+    if (resumes && !has_error && !lacks_option && state_.Follows(source_)) return Status::Ok();
     return Retry([&] { return Repoint(options_.flush && (!resumes || has_failed)); });
   }
 
@@ -292,13 +294,14 @@ class Procedure {
     options_.print("Comparing.");
     RETURN_IF_ERROR(Retry([this] {
       RETURN_IF_ERROR(Refresh());
-      Result<KeysByDatabase> busy = CompareAll(source_, options_.target);
+      Result<KeysByDatabase> busy = CompareAll(source_, options_.target, options_.skip_unsupported);
       if (busy.ok()) busy_keys_ = std::move(*busy);
       return busy.status();
     }));
     size_t count = 0;
     for (const auto& database : busy_keys_) count += database.second.size();
-    options_.print(count == 0 ? "All keys are equal."
+    options_.print(count == 0 ? fmt::format("All {}keys are equal.",
+                                            options_.skip_unsupported ? "supported " : "")
                               : fmt::format("Keys that differ or are being written: {}. The "
                                             "cutover compares them again.",
                                             count));
@@ -310,7 +313,7 @@ class Procedure {
       if (options_.no_compare) return Status::Ok();
       client::Endpoint target = options_.target;
       target.timeout_ms = options_.max_pause.count();
-      return CompareAgain(source_, target, busy_keys_);
+      return CompareAgain(source_, target, busy_keys_, options_.skip_unsupported);
     };
     for (int attempt = 1;; ++attempt) {
       RETURN_IF_ERROR(CatchUp(/*shows_progress=*/false));

@@ -17,6 +17,7 @@ struct CutoverOptions {
   bool no_compare = false;
   bool no_cutover = false;
   bool skip_unreachable = false;
+  bool skip_unsupported = false;
   bool use_masterauth = false;
   bool standby = false;
   bool accept_loss = false;

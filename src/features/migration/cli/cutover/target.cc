@@ -31,6 +31,7 @@ Status AddState(Remote* shard, TargetState* state) {
   }
   const uint64_t sources = NumberIn(InfoField(info, "import_sources"));
   state->imports.push_back(sources > 0);
+  state->skips_unsupported |= InfoField(info, "import_skips_unsupported") == "1";
   const std::string_view id = InfoField(info, "master_replid");
   if (sources > 0 && id.find_first_not_of('0') != id.npos) state->replication_ids.emplace_back(id);
   for (size_t i = 0; i < sources; ++i) {
@@ -149,12 +150,12 @@ Status Target::CheckEmpty(const TargetState& state) {
 // meanwhile. Any other data may date from after a cutover, and the source cannot rule that out: a
 // restart can remove its fence.
 Status Target::StartImport(const Deployment& source, const TargetState& state, bool flush,
-                           bool sends_password) {
+                           bool sends_password, bool skips_unsupported) {
   const bool is_sharded = shards_.size() > 1;
   if (is_sharded) RETURN_IF_ERROR(CheckEmpty(state));
   for (size_t i = 0; i < shards_.size(); ++i) {
     const Status status = Follow(&shards_[i], source.Masters()[0]->endpoint, source.is_cluster,
-                                 flush && state.imports[i], sends_password);
+                                 flush && state.imports[i], sends_password, skips_unsupported);
     if (status.ok()) continue;
     if (status.message().find("add FLUSH") == std::string::npos) return status;
     if (!state.imports[i]) return HoldsOwnData(shards_[i], is_sharded);
@@ -187,11 +188,12 @@ bool MayPass(const Status& status) {
 }
 
 Status Follow(Remote* shard, const client::Endpoint& master, bool is_cluster, bool flush,
-              bool sends_password) {
+              bool sends_password, bool skips_unsupported) {
   const std::string port = std::to_string(master.port);
   std::vector<std::string_view> command = {"REPLICAOF", master.host, port};
   if (flush) command.push_back("FLUSH");
   if (is_cluster) command.push_back("CLUSTER");
+  if (skips_unsupported) command.push_back("SKIPUNSUPPORTED");
   if (master.uses_tls) {
     command.insert(command.end(),
                    {"SNI", master.tls.server_name.empty() ? master.host : master.tls.server_name});

@@ -45,7 +45,8 @@ struct TargetState {
   FenceTag released_tag = 0;  // without the history, as earlier releases made it
   std::vector<std::string> replication_ids;
   std::vector<ImportLink> links;  // of all shards; empty without an import
-  std::vector<bool> imports;      // for each shard
+  bool skips_unsupported = false;
+  std::vector<bool> imports;  // for each shard
 };
 
 // Connections to all shards. They are opened on demand.
@@ -63,7 +64,7 @@ class Target {
   // import according to `state`. Without `sends_password`, the nodes use their masterauth.
   // kAlreadyExists: only a flush would let an import continue.
   Status StartImport(const Deployment& source, const TargetState& state, bool flush,
-                     bool sends_password);
+                     bool sends_password, bool skips_unsupported);
   // These try every shard and return the first failure. They can be repeated.
   Status EndImport() { return CallAll({"REPLICAOF", "NO", "ONE"}); }
   Status CancelImport() { return CallAll({"REPLICAOF", "NO", "ONE", "FORCE"}); }
@@ -80,7 +81,7 @@ bool MayPass(const Status& status);
 
 // Makes the node's group import from this server.
 Status Follow(Remote* shard, const client::Endpoint& master, bool is_cluster, bool flush,
-              bool sends_password);
+              bool sends_password, bool skips_unsupported = false);
 
 // The layout of the cluster that has this node. With `confirmed`, every shard must answer.
 Result<ShardLayout> FindShards(const client::Endpoint& node, bool confirmed);

@@ -24,7 +24,8 @@ Result<Totals> CompareSides(const Deployment& source, const client::Endpoint& ta
 
 }  // namespace
 
-Result<KeysByDatabase> CompareAll(const Deployment& source, const client::Endpoint& target) {
+Result<KeysByDatabase> CompareAll(const Deployment& source, const client::Endpoint& target,
+                                  bool skips_unsupported) {
   Progress bar("comparing", source.Keys(), Progress::Unit::kKeys);
 
   KeysByDatabase busy;
@@ -32,6 +33,7 @@ Result<KeysByDatabase> CompareAll(const Deployment& source, const client::Endpoi
   uint64_t shown = 0;
   CompareOptions options;
   options.on_difference = [](const std::string& /*line*/) {};
+  if (skips_unsupported) options.on_unsupported = PrintNotice;
   options.on_different_key = [&](uint64_t db, const std::string& key) {
     if (++count <= kMaxBusyKeys) busy[db].push_back(key);
   };
@@ -67,10 +69,11 @@ Result<std::vector<std::string>> FindLosses(const Deployment& source,
 }
 
 Status CompareAgain(const Deployment& source, const client::Endpoint& target,
-                    const KeysByDatabase& keys) {
+                    const KeysByDatabase& keys, bool skips_unsupported) {
   uint64_t printed = 0;
   CompareOptions options;
   options.only_keys = &keys;
+  if (skips_unsupported) options.on_unsupported = PrintNotice;
   options.on_difference = [&printed](const std::string& line) {
     if (++printed <= kMaxPrintedDifferences) PrintNotice(line);
   };

@@ -11,8 +11,9 @@ namespace metastore::migration {
 
 inline constexpr size_t kMaxBusyKeys = 100'000;
 
-// Returns the keys that differed.
-Result<KeysByDatabase> CompareAll(const Deployment& source, const client::Endpoint& target);
+// Returns the keys that differed. With `skips_unsupported`, it names the keys that were left out.
+Result<KeysByDatabase> CompareAll(const Deployment& source, const client::Endpoint& target,
+                                  bool skips_unsupported = false);
 
 // Describes some of the keys and libraries of the source that the target lacks or has changed.
 Result<std::vector<std::string>> FindLosses(const Deployment& source,
@@ -20,6 +21,6 @@ Result<std::vector<std::string>> FindLosses(const Deployment& source,
 
 // Also compares the functions. Prints the differences and fails if there are any.
 Status CompareAgain(const Deployment& source, const client::Endpoint& target,
-                    const KeysByDatabase& keys);
+                    const KeysByDatabase& keys, bool skips_unsupported = false);
 
 }  // namespace metastore::migration
