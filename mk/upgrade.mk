@@ -46,6 +46,7 @@ upgrade-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/reference $(RELEASES)
 	RELEASED_METASTORE=$(RELEASE_e50e8ad8) $(PYTHON_TEST) tests/upgrade/changelog_test.py
 	RELEASED_METASTORE=$(RELEASE_e50e8ad8) $(PYTHON_TEST) tests/upgrade/passwords_test.py
+	RELEASED_METASTORE=$(RELEASE_e50e8ad8) $(PYTHON_TEST) tests/upgrade/migration_test.py
 	$(PYTHON_TEST) tests/upgrade/runaways_test.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_modules_test.py
 	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/mixed_commands_test.py

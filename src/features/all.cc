@@ -16,7 +16,7 @@
   FEATURE(search, json)                                             \
   FEATURE(backup)                                                   \
   FEATURE(discovery)                                                \
-  FEATURE(migration, backup, json)                                  \
+  FEATURE(migration, backup, coordination, json)                    \
   FEATURE(sharding, backup, changes, coordination, json, discovery) \
   /* The features start and stop in this order. */
 // clang-format on

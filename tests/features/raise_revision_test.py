@@ -26,7 +26,6 @@ class RaiseRevisionTest(BackupCase):
         self.tool("export", "--url", url(old), "--output", self.directory / "dump.rdb")
         new, on_new = self.start("new")
         self.tool("import", self.directory / "dump.rdb", "--url", url(new))
-        on_new("RAISEREV", last)
         for stale in range(last + 1):
             with self.assertRaisesRegex(redis.ResponseError, "CONFLICT"):
                 on_new("IFREV", "balance", stale, "SET", "balance", 90)
@@ -86,17 +85,12 @@ class RaiseRevisionTest(BackupCase):
         run("SET", "key", "lost")
         positions = [entry[0].decode() for entry in connect(node).xrevrange("changes", count=2)]
         client = self.restore("--from", self.directory / "archive")
-        client.execute_command("RAISEREV", 1000)
         client.set("key", "new")
         watch = f"http://{servers.HOST}:{self.servers.all[-1].http_port}/-/keys/key?watch&after="
-        with self.assertRaises(urllib.error.HTTPError) as refused:
-            urllib.request.urlopen(watch + positions[0], timeout=TIMEOUT_S)
-        self.assertEqual(refused.exception.code, 410)
-        # The restored node has written one entry before RAISEREV; the gap follows that.
-        with urllib.request.urlopen(watch + positions[1], timeout=TIMEOUT_S) as response:
-            events = response.read()
-        self.assertIn(b'"gone"', events)
-        self.assertNotIn(b"event: set", events)
+        for position in positions:
+            with self.assertRaises(urllib.error.HTTPError) as refused:
+                urllib.request.urlopen(watch + position, timeout=TIMEOUT_S)
+            self.assertEqual(refused.exception.code, 410)
 
 
 if __name__ == "__main__":

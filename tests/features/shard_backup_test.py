@@ -181,6 +181,9 @@ class BackupTest(ShardCase):
         self.assertIn("interrupted", self.attach(clone))
         self.assertIn("already", self.attach(clone))
         self.assertEqual(contents(clone), expected)
+        issued = max(connect(node).execute_command("RAISEREV", 0) for node in self.nodes)
+        for node in clone:
+            self.assertGreater(connect(node).execute_command("RAISEREV", 0), issued)
         restored = sequence(clone[0])
         self.assertEqual(restored, list(range(max(len(restored), written))))
 
@@ -389,10 +392,10 @@ class ReviveTest(ShardCase):
         self.assert_detached(revived)
         self.assertIn("gained slots 200-299", self.revive(revived, code=1))
         self.assert_detached(revived)
-        self.revive(revived, "--accept-loss", "--raise-revision", 1 << 40)
+        self.revive(revived, "--accept-loss", "--raise-revision", 1 << 51)
         self.assert_serves_only_what_stayed(revived)
         self.assertEqual(connect(revived).incr(f"{arriving}key"), 1)
-        self.assertIn(connect(revived).execute_command("RAISEREV", 0) - (1 << 40), range(1, 10))
+        self.assertIn(connect(revived).execute_command("RAISEREV", 0) - (1 << 51), range(1, 10))
         self.stop_and_check([revived])
 
     def test_a_target_that_is_revived_with_a_partial_copy_deletes_it_first(self):

@@ -24,6 +24,7 @@
 #include "base/parse.h"
 #include "commands/core/command_table.h"
 #include "engine/engine.h"
+#include "features/coordination/state/handover.h"
 #include "features/migration/state/records.h"
 #include "features/migration/state/steps.h"
 #include "machine/presence/items.h"
@@ -260,6 +261,8 @@ class ScenarioRun {
               {{std::stoull(words[1]), std::stoull(words[2]), std::stoull(words[3]), words[4]}})});
     } else if (name == "@presence") {
       Add(ItemKind::kPresence, {PresenceReport(words)});
+    } else if (name == "@handover") {
+      handover_page_ = coordination::ReadHandoverPage(*Now(), "");
     } else if (name == "@follow") {
       Add(ItemKind::kFollow, {FollowRequest(words)});
     } else if (name == "@topology") {
@@ -320,6 +323,11 @@ class ScenarioRun {
     const migration::Import current = migration::ReadImport(*Now()).value();
     const migration::ImportProgress& progress = current.progress[0];
     const uint64_t generation = current.plan.generation;
+    if (words[1] == "adopt") {
+      return EncodeRequest(ImportRequest::kAdopt, generation, true) + handover_page_;
+    }
+    if (words[1] == "stop" && words.back() == "adopted")
+      return EncodeRequest(ImportRequest::kStop, generation, false, true);
     if (words[1] == "stop")
       return EncodeRequest(ImportRequest::kStop, generation, words.size() > 2);
     if (words[1] == "attach") return EncodeRequest(ImportRequest::kAttach, generation, 0, index_);
@@ -448,6 +456,7 @@ class ScenarioRun {
   const uint64_t seed_ = test::Seed();
   std::array<ScenarioNode, 3> nodes_ = {ScenarioNode(1, 0), ScenarioNode(2, 20),
                                         ScenarioNode(3, INT_MAX)};
+  std::string handover_page_;
   std::map<std::string, int64_t> numbers_ = {{"node", 1},
                                              {"incarnation", 1},
                                              {"ticket", 0},

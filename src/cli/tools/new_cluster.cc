@@ -2,6 +2,7 @@
 
 #include <memory>
 
+#include "base/clock.h"
 #include "cli/tools/detaching_entry.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
@@ -16,6 +17,10 @@
 
 namespace metastore::replica {
 namespace {
+
+constexpr char kClockWarning[] =
+    "Warning: this machine's clock is behind the last entry, so that holds only for the numbers "
+    "that were issued within a day of it.\n";
 
 // A backup has no log, and nothing to have promised: it begins behind its state.
 Status BeginLogOfBackup(const engine::Engine& engine, engine::LogStore* log) {
@@ -63,10 +68,10 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
                                    std::to_string(identity.node_id) +
                                    " is reached: give --peer-url");
   }
-  const Result<std::optional<DetachingEntry>> detaching = DetachingEntry::Plan(**engine, **log);
+  const Result<DetachingEntry> detaching =
+      DetachingEntry::Plan(**engine, **log, SystemClock()->WallMs());
   if (!detaching.ok()) return detaching.status();
-  const raft::Position at = {recovered.hard_state.term + 1,
-                             recovered.last_index + (detaching->has_value() ? 2 : 1)};
+  const raft::Position at = {recovered.hard_state.term + 1, recovered.last_index + 2};
   // Or the node would take itself for one that this entry, or one before it, has removed.
   peer.added = at;
   raft::Membership alone;
@@ -82,11 +87,9 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
   write.hard_state = raft::HardState{.term = at.term,
                                      .voted_for = identity.node_id,
                                      .commit_index = recovered.hard_state.commit_index};
-  if (detaching->has_value()) {
-    write.entries.push_back((*detaching)->Make({at.term, at.index - 1}, identity));
-    // A node is loading, and contacts no shard, until it has applied what it knows to be committed.
-    write.hard_state->commit_index = at.index - 1;
-  }
+  write.entries.push_back(detaching->Make({at.term, at.index - 1}, identity));
+  // A node is loading, and contacts no shard, until it has applied what it knows to be committed.
+  if (detaching->is_shard) write.hard_state->commit_index = at.index - 1;
   write.entries.push_back(
       {.term = at.term,
        .index = at.index,
@@ -96,10 +99,11 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
   RETURN_IF_ERROR((*directory)->EndBackup());
   return options.data_dir + " is now a separate cluster: node " + std::to_string(identity.node_id) +
          " at " + peer.url + ", with the log up to entry " + std::to_string(recovered.last_index) +
-         ".\n"
+         ".\nIts revisions and fencing tokens continue above all earlier ones.\n" +
+         (detaching->wall_ms < detaching->last_wall_ms() ? kClockWarning : "") +
          "Start it, and let other nodes join it with empty directories. Stop the remaining nodes "
          "of its old cluster, or clients will see two histories." +
-         (detaching->has_value() ? kDetachedAdvice : "");
+         (detaching->is_shard ? kDetachedAdvice : "");
 }
 
 }  // namespace metastore::replica

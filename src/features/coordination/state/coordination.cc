@@ -2,14 +2,17 @@
 
 #include "acl/user.h"
 #include "base/dry_run.h"
+#include "base/parse.h"
 #include "engine/core/cluster_settings.h"
 #include "features/coordination/state/lock.h"
 #include "features/coordination/state/lock_moves.h"
 #include "features/coordination/state/lock_position.h"
 #include "features/coordination/state/lock_sweep.h"
+#include "features/coordination/state/raise_revision.h"
 #include "features/coordination/state/token_moves.h"
 #include "machine/cleanup_job.h"
 #include "machine/fields.h"
+#include "machine/new_history.h"
 #include "machine/routing/command_slot.h"
 #include "machine/shards/items.h"
 
@@ -27,9 +30,24 @@ std::unique_ptr<replica::jobs::Job> MakeSweepJob(std::string_view name, uint64_t
       [count](const replica::jobs::Round& round) { return Steady(round, count(round.view)); });
 }
 
+// The stored revisions and locks stay valid: the lost history gave those numbers the same meaning,
+// and a holder may still be at work. Positions in the change stream may name lost entries.
+void BeginNewHistory(engine::Txn& txn, std::string_view wall_time) {
+  int64_t now_ms = 0;
+  if (!ParseInt64(wall_time, &now_ms)) return;
+  RaiseCounter(txn, replica::RevisionAfter(txn.last_revision(), txn.wall_ms(), now_ms));
+  if (engine::KeyOwner* const stream = txn.observers().owner()) stream->OnAllRevised();
+}
+
 }  // namespace
 
-void Coordination::Apply(const replica::Item& /*item*/, bool /*own*/, std::string* /*reply*/) {
+std::vector<replica::ItemType> Coordination::ItemTypes() const {
+  return {{replica::ItemKind::kSweep},
+          {replica::kNewHistoryItem, replica::Touches::kAllKeys, shards::CheckOneArgument}};
+}
+
+void Coordination::Apply(const replica::Item& item, bool /*own*/, std::string* /*reply*/) {
+  if (item.kind == replica::kNewHistoryItem) return BeginNewHistory(txn(), item.args[0]);
   tokens_->Sweep(txn(), TokenLimits::Of(engine::SettingsOf(txn())));
   SweepLocks(txn());
 }

@@ -13,9 +13,7 @@ class Coordination final : public replica::Feature,
                            public shards::Participant,
                            private replica::ReplyStore {
  public:
-  std::vector<replica::ItemType> ItemTypes() const override {
-    return {{replica::ItemKind::kSweep}};
-  }
+  std::vector<replica::ItemType> ItemTypes() const override;
   void Apply(const replica::Item& item, bool own, std::string* reply) override;
   void Load() override;
   void OnSettingsChanged() override { BeginEntry(); }
@@ -36,6 +34,8 @@ class Coordination final : public replica::Feature,
   bool DropSlots(const SlotSet& slots) override;
   void OnDecided(const shards::Outgoing& move) override;
   void OnEnded(const shards::Incoming& move, bool activated) override;
+
+  TokenStore* tokens() { return tokens_.get(); }
 
  private:
   Result<std::string_view> Admit(const replica::Item& once, uint64_t fingerprint) override;

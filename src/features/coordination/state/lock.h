@@ -82,7 +82,7 @@ class WritableLock : public Lock {
   // False if the owner has no place.
   bool Leave(std::string_view owner);
 
-  // These two are for a lock that is arriving from another shard, and ignore expiry.
+  // These two are for a lock that is arriving from another shard or cluster, and ignore expiry.
   Status Adopt(const Claim& claim, bool is_holder);
   void RemoveHolder();
 

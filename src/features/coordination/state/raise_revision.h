@@ -15,4 +15,13 @@ namespace metastore::coordination {
 // of locks, and leaves a gap in the change stream. The work does not grow with keys or locks.
 uint64_t RaiseRevision(engine::Txn& txn, uint64_t minimum);
 
+// The parts of RaiseRevision.
+void RaiseCounter(engine::Txn& txn, uint64_t minimum);
+void RemoveAllClaims(engine::Txn& txn);
+void InvalidateRevisions(engine::Txn& txn);
+
+// From engine::kNewHistories on, raises the counter above what another cluster can have issued by
+// the time of the entry. Revisions and locks stay valid.
+void RaiseCounterToClock(engine::Txn& txn);
+
 }  // namespace metastore::coordination

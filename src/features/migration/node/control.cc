@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "base/log.h"
+#include "base/parse.h"
 #include "client/master_slots.h"
 #include "commands/core/errors.h"
 #include "engine/core/machine_version.h"
@@ -117,7 +118,7 @@ Status Refusal(const std::string& source, const std::string& cause, bool may_pas
 
 // Succeeds when the import has reached the end of the source's stream, or the source is gone. An
 // idle link proves neither: a large command or a slow commit also keeps the offset still.
-Status CatchUp(const ImportNode& node, const Import& started, size_t source) {
+Status CatchUp(const ImportNode& node, const Import& started, size_t source, bool* is_gone) {
   const std::string name = started.SourceName(source);
   const Result<Position> end = AskEnd(node, started.plan, source);
   if (end.code() == Code::kCorruption)
@@ -127,6 +128,7 @@ Status CatchUp(const ImportNode& node, const Import& started, size_t source) {
   if (end.code() == Code::kReply || end.code() == Code::kInvalidArgument) {
     return Refusal(name, unknown_end);
   }
+  *is_gone = !end.ok();
   const auto deadline = steady_clock::now() + kCatchUpTimeout;
   for (;; std::this_thread::sleep_for(kCatchUpPollInterval)) {
     const auto read = ReadCurrent(node.log);
@@ -151,6 +153,45 @@ Status CatchUp(const ImportNode& node, const Import& started, size_t source) {
         name, fmt::format("the import has not caught up ({}, offset {} of {})", progress.Phase(),
                           progress.SettledOffset(), std::max(progress.offset, wanted)));
   }
+}
+
+Status CheckNoLocks(client::Client* source) {
+  const Result<resp::Value> info = source->Call({"INFO", "stats"});
+  RETURN_IF_ERROR(info.status());
+  uint64_t claims = 0;
+  if (!ParseUint64(client::InfoField(info->text, "lock_claims"), &claims) || claims == 0)
+    return Status::Ok();
+  return Status::InvalidArgument(
+      "it has locks, which cannot be copied until both clusters are upgraded; upgrade them or "
+      "release the locks");
+}
+
+// Copies the locks and ONCE tokens of a metaStore source, and updates *generation.
+Status AdoptLocks(const ImportNode& node, const Plan& plan, uint64_t* generation) {
+  client::Endpoint endpoint = node.EndpointOf(plan, 0);
+  endpoint.timeout_ms = kCutoverProbeTimeoutMs;
+  const auto source = node.Connect(endpoint);
+  RETURN_IF_ERROR(source.status());
+  const Status known = (*source)->Call({"REPLCONF", "handover", "1"}).status();
+  if (known.code() != Code::kReply) RETURN_IF_ERROR(known);
+  if (!known.ok() || node.log->replica().interest().machine_version() < engine::kNewHistories) {
+    return CheckNoLocks(source->get());
+  }
+  std::string cursor;
+  bool is_read_only = false;
+  do {
+    const Result<resp::Value> page = (*source)->Call({"PSYNC", "handover", cursor});
+    RETURN_IF_ERROR(page.status());
+    const bool is_first = cursor.empty(), was_read_only = is_read_only;
+    std::string_view head = page->text;
+    if (!TakeFields(&head, cursor, is_read_only)) return Status::IoError("it has sent no locks");
+    if (was_read_only && !is_read_only) return Status::IoError("it takes writes again");
+    const Result<resp::Value> adopted = node.log->Await(
+        node.log->Submit(EncodeRequest(ImportRequest::kAdopt, *generation, is_first) + page->text));
+    RETURN_IF_ERROR(adopted.status());
+    *generation = static_cast<uint64_t>(adopted->integer);
+  } while (!cursor.empty());
+  return Status::Ok();
 }
 
 }  // namespace
@@ -184,14 +225,24 @@ Result<std::string> CutOver(const ImportNode& node, bool force) {
   RETURN_IF_ERROR(read.status());
   const std::optional<Import>& current = *read;
   if (!current) return std::string("OK");
+  uint64_t generation = current->plan.generation;
   if (!force && !current->IsUntouched()) {
+    bool is_gone = false;
     RETURN_IF_ERROR(CheckCutover(*current));
     for (size_t source = 0; source < current->progress.size(); ++source) {
-      RETURN_IF_ERROR(CatchUp(node, *current, source));
+      RETURN_IF_ERROR(CatchUp(node, *current, source, &is_gone));
+    }
+    if (!is_gone && current->progress[0].is_of_metastore()) {
+      if (const Status adopted = AdoptLocks(node, current->plan, &generation); !adopted.ok()) {
+        const bool may_pass =
+            adopted.code() == Code::kIoError || adopted.code() == Code::kUnavailable;
+        return Refusal(current->SourceName(0), adopted.message(), may_pass);
+      }
     }
   }
-  Result<std::string> reply =
-      Propose(node.log, EncodeRequest(ImportRequest::kStop, current->plan.generation, force));
+  std::string request = EncodeRequest(ImportRequest::kStop, generation, force);
+  if (generation != current->plan.generation) PutFields(&request, true);
+  Result<std::string> reply = Propose(node.log, request);
   if (!reply.ok()) return reply;
   log::info("the live import has ended{}; accepting writes", force ? " by FORCE" : "");
   return reply;

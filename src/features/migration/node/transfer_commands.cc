@@ -6,6 +6,8 @@
 #include "base/parse.h"
 #include "commands/chunk_loading.h"
 #include "commands/core/errors.h"
+#include "features/coordination/state/handover.h"
+#include "features/coordination/state/raise_revision.h"
 #include "features/migration/node/node_side.h"
 #include "features/migration/node/standby/service.h"
 #include "features/migration/state/slot_rules.h"
@@ -13,6 +15,7 @@
 #include "rdb/rdb_format.h"
 #include "server/dispatch/local_spec.h"
 #include "server/dispatch/sync_arguments.h"
+#include "server/node/server.h"
 
 namespace metastore::migration {
 namespace {
@@ -39,6 +42,7 @@ Status ImportBegin(WriteContext& ctx, Args args, Writer& reply) {
       return Custom("ERR too many imports; an abandoned one ends after 10 minutes");
     }
     types::BeginLoad(ctx.txn(), ClientLoadId(args));
+    coordination::RaiseCounterToClock(ctx.txn());
   }
   reply.Ok();
   return Status::Ok();
@@ -90,7 +94,7 @@ Status SetSyncOption(std::string_view name, std::string_view value, server::Sync
     options->listening_port = static_cast<uint16_t>(ParseUint64(value, &port) ? port : 0);
   } else if (is("version")) {
     options->has_version = true;
-  } else if (!is("ip-address")) {
+  } else if (!is("ip-address") && !is("handover")) {
     return Custom("ERR Unrecognized REPLCONF option: " + std::string(name.substr(0, 128)));
   }
   return Status::Ok();
@@ -117,8 +121,13 @@ Status ReplConf(server::LocalContext& ctx, Args args, Writer& reply) {
   return Status::Ok();
 }
 
-// Also SYNC, unless it is a download.
-Status PSync(server::LocalContext& ctx, Args args, Writer& /*reply*/) {
+// Also SYNC, unless it is a download. `PSYNC handover CURSOR` returns a page of locks and ONCE
+// tokens, so that a standby needs no other permission for them. `REPLCONF handover 1` tests for it.
+Status PSync(server::LocalContext& ctx, Args args, Writer& reply) {
+  if (args.size() == 3 && args[1] == "handover") {
+    reply.Bulk(coordination::ReadHandoverPage(*ctx.server().replica().NewView(), args[2]));
+    return Status::Ok();
+  }
   auto* const standbys = ctx.server().Find<StandbyService>();
   if (standbys == nullptr) return Custom("ERR this node cannot serve a standby");
   if (args.size() == 1) return standbys->Serve(ctx.session(), std::nullopt);

@@ -6,8 +6,11 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
 #include "engine/core/uncharged.h"
+#include "features/coordination/state/coordination.h"
+#include "features/coordination/state/raise_revision.h"
 #include "features/migration/state/requests.h"
 #include "features/migration/state/slot_rules.h"
+#include "features/migration/state/steps.h"
 #include "machine/command_totals.h"
 #include "machine/feature.h"
 #include "machine/shards/participant.h"
@@ -22,8 +25,12 @@ class LiveImport final : public replica::Feature, public shards::Participant {
 
   void Apply(const replica::Item& item, bool /*own*/, std::string* reply) override {
     const uint64_t revision = txn().last_revision();
-    ApplyRequest({txn(), host().totals.budget, host().scripting, host().find_command}, item.args,
-                 reply);
+    ApplyRequest({txn(), host().totals.budget, host().scripting, host().find_command,
+                  host().features.Get<coordination::Coordination>().tokens()},
+                 item.args, reply);
+    // The other requests raise the counter without writing keys.
+    if (item.args.empty() || !item.args[0].starts_with(EncodeRequest(ImportRequest::kSteps)))
+      return;
     host().totals.changes += txn().last_revision() - revision;
   }
 
@@ -33,7 +40,11 @@ class LiveImport final : public replica::Feature, public shards::Participant {
   }
   void OnSettingsChanged() override {
     const engine::UnpaidWork unpaid(txn());
+    const bool was_closed = commands::RulesOf(txn()).follows_source;
     if (txn().machine_version() >= engine::kReadOnlyOption) Load();
+    // Another cluster may have served the clients in the meantime.
+    if (was_closed && !commands::RulesOf(txn()).follows_source)
+      coordination::RaiseCounterToClock(txn());
   }
 
   std::vector<replica::RecordType> RecordTypes() const override {

@@ -25,6 +25,8 @@ namespace metastore::migration {
 inline constexpr size_t kMaxSources = 128;
 // All replication IDs of one metaStore cluster begin with the same digits.
 inline constexpr size_t kClusterDigits = 24;
+// Ends each of those IDs, and tells it from the random IDs of Redis.
+inline constexpr std::string_view kIdSuffix = "57a2db";
 
 struct Plan {
   // Whether the sources are the masters of a Redis Cluster.
@@ -56,6 +58,7 @@ struct ImportProgress {
   std::string_view Phase() const;
   // The offset up to which no write is missing.
   uint64_t SettledOffset() const;
+  bool is_of_metastore() const { return replication_id.ends_with(kIdSuffix); }
   bool has_rules() const { return rules != commands::RuleSet::kVersion10; }
   std::string Encode() const;
   static std::optional<ImportProgress> Decode(std::string_view value);

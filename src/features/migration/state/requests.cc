@@ -9,6 +9,8 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/machine_version.h"
 #include "engine/core/slot_states.h"
+#include "features/coordination/state/handover.h"
+#include "features/coordination/state/raise_revision.h"
 #include "features/migration/state/slot_rules.h"
 #include "features/migration/state/steps.h"
 #include "resp/refusal.h"
@@ -89,8 +91,36 @@ Status Start(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
     WriteProgress(txn, source, progress);
   }
   commands::RulesOf(txn).follows_source = true;
+  coordination::RaiseCounterToClock(txn);
   reply.Ok();
   return Status::Ok();
+}
+
+Status Adopt(const ApplyContext& context, std::string_view in, resp::Writer& reply) {
+  engine::Txn& txn = context.txn;
+  uint64_t generation = 0;
+  bool is_first = false;
+  if (txn.machine_version() < engine::kNewHistories || !TakeFields(&in, generation, is_first))
+    return Malformed();
+  std::optional<Plan> plan = ReadPlan(txn);
+  if (!plan || plan->generation != generation) return Superseded();
+  if (is_first) {
+    coordination::RemoveAllClaims(txn);
+    plan->generation = txn.NewVersion();
+    WritePlan(txn, *plan);
+  }
+  RETURN_IF_ERROR(coordination::AdoptHandoverPage(txn, in, KeptSlots(txn), context.tokens));
+  reply.Integer(static_cast<int64_t>(plan->generation));
+  return Status::Ok();
+}
+
+// The clients of a metaStore source hold its revisions, its locks and positions in its change
+// stream. Locks from before the import are out of date.
+void ContinueHistory(engine::Txn& txn, const Import& ended, bool has_adopted) {
+  coordination::RaiseCounterToClock(txn);
+  if (txn.machine_version() < engine::kNewHistories || !ended.progress[0].is_of_metastore()) return;
+  if (!has_adopted) coordination::RemoveAllClaims(txn);
+  coordination::InvalidateRevisions(txn);
 }
 
 Status Stop(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
@@ -107,6 +137,7 @@ Status Stop(engine::Txn& txn, std::string_view in, resp::Writer& reply) {
           .ToStatus();
     }
     EraseImport(txn, current->plan);
+    ContinueHistory(txn, *current, /*has_adopted=*/!in.empty());
     commands::RulesOf(txn).follows_source = engine::SettingsOf(txn).read_only;
   }
   reply.Ok();
@@ -159,6 +190,8 @@ Status Dispatch(const ApplyContext& context, std::string_view in, resp::Writer& 
       return Attach(context.txn, in, reply);
     case ImportRequest::kSteps:
       return ApplySteps(context, in, reply);
+    case ImportRequest::kAdopt:
+      return Adopt(context, in, reply);
   }
   return Malformed();
 }

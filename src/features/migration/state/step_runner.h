@@ -9,6 +9,10 @@
 #include "commands/core/command_spec.h"
 #include "features/migration/state/records.h"
 
+namespace metastore::coordination {
+class TokenStore;
+}  // namespace metastore::coordination
+
 namespace metastore::migration {
 
 // Keys that one run of a kPurge step examines. A constant of the state machine.
@@ -20,6 +24,7 @@ struct ApplyContext {
   commands::EntryBudget& budget;
   commands::Scripting& scripting;
   commands::CommandFinder find_command;
+  coordination::TokenStore* tokens = nullptr;
 };
 
 // `first` is the number of the first step in `steps`; those already applied are skipped. Stops

@@ -1,13 +1,18 @@
 // The log items of a live import. An item of kind kFollow has one argument, a request:
 //
 //   request := kStart plan:bytes [slots:bytes]   replies +OK
-//            | kStop generation force            replies +OK
+//            | kStop generation force [adopted]  replies +OK
+//            | kAdopt generation is_first page   replies with the generation
 //            | kAttach generation source token   replies with the encoded ImportProgress
 //            | kSteps source token first step*   replies with the number of steps applied so far;
 //                                                while keys are stale, with that and SettledOffset
 //   step    := kind number extra body:bytes      (all numbers are varints)
 //
 // `slots` are those for which a shard has chosen the masters in its plan.
+//
+// From engine::kNewHistories on, the pages of features/coordination/state/handover.h precede a
+// kStop with `adopted`. The first removes all locks and changes the generation, which fences an
+// earlier attempt.
 //
 // A link attaches with a new token, which fences every earlier link, and numbers its steps from 0.
 // Apply runs only the next step, so a link can resend whatever has an unknown outcome.
@@ -24,7 +29,7 @@
 namespace metastore::migration {
 
 // Stored in the log: never renumber.
-enum class ImportRequest : uint8_t { kStart = 0, kStop = 1, kAttach = 2, kSteps = 3 };
+enum class ImportRequest : uint8_t { kStart = 0, kStop = 1, kAttach = 2, kSteps = 3, kAdopt = 4 };
 
 template <class... Fields>
 std::string EncodeRequest(ImportRequest request, const Fields&... fields) {

@@ -14,6 +14,7 @@
 #include "features/sharding/cli/actions.h"
 #include "features/sharding/cli/requests.h"
 #include "machine/fields.h"
+#include "machine/new_history.h"
 #include "server/routing/members.h"
 
 namespace metastore::sharding {
@@ -26,9 +27,7 @@ using shards::ShardId;
 constexpr int64_t kOldMemberTimeoutMs = 3000;
 // Less than a MoveHold lasts.
 constexpr auto kMaxSurveyTime = std::chrono::seconds(20);
-// A revived shard's counter is raised to the time in these units. That is above what any earlier
-// copy of the shard has issued, unless it took more than a million writes in every second.
-constexpr uint64_t kRevisionsPerMs = 1024;
+// For a counter that is ahead of the clock.
 constexpr uint64_t kMinRevisionGap = uint64_t{1} << 32;
 
 struct AttachOptions {
@@ -221,8 +220,10 @@ Status CheckOldMembersAreGone(const SurveyedShards& all, client::Endpoint like) 
 uint64_t RevisionAboveAllIssued(const backup::Surveys& surveys) {
   const auto now = std::chrono::system_clock::now().time_since_epoch();
   const auto now_ms = std::chrono::duration_cast<std::chrono::milliseconds>(now).count();
-  uint64_t revision = static_cast<uint64_t>(now_ms) * kRevisionsPerMs;
+  const uint64_t by_clock = replica::RevisionAt(now_ms);
+  uint64_t revision = by_clock;
   for (const auto& [id, survey] : surveys) {
+    if (survey.revision <= by_clock) continue;
     revision = std::max(revision, survey.revision + kMinRevisionGap);
   }
   return std::min(revision, shards::kMaxRevision);
@@ -389,8 +390,7 @@ int RunShardAttach(cli::CommandLine* line) {
   line->Add("--accept-loss", cli::Into(&options.accept_loss),
             "go on although slots have no data, or two copies");
   line->Add("--raise-revision N", IntoRevision(&options.revision),
-            "as RAISEREV N on the restored shards (with --url, a number derived from\n"
-            "the clock; otherwise 0, which changes nothing)");
+            "run RAISEREV N on the restored shards, whose counters rise even without it");
   AddWithoutFlag(line, &options.left_out);
   cli::ServerFlags server(line);
   if (const auto exit_code = line->Parse()) return *exit_code;

@@ -62,7 +62,8 @@ class Procedure {
     WarnOfSettings(source_, &node);
     if (!options_.no_cutover) RETURN_IF_ERROR(CheckFenceable());
     if (source_.is_metastore) {
-      PrintNotice("Warning: locks, ONCE tokens, revisions and the change stream are not copied.");
+      if (!HandsOver(source_))
+        PrintNotice("Warning: the source's version cannot pass on its ONCE tokens.");
       Remote old(source_.servers[0].endpoint);
       RETURN_IF_ERROR(PrepareForStandby(&old, source_.servers[0].info));
     }

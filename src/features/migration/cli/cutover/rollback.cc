@@ -2,6 +2,7 @@
 // has acknowledged, and the cluster then stays read-only. A run that was stopped can be repeated.
 #include <algorithm>
 
+#include "base/clock.h"
 #include "base/parse.h"
 #include "cli/subcommands/progress.h"
 #include "client/server_info.h"
@@ -16,6 +17,7 @@
 #include "features/migration/cli/cutover/verification.h"
 #include "features/migration/cli/transfer/server_copy.h"
 #include "features/migration/state/standby/roster.h"
+#include "machine/new_history.h"
 
 namespace metastore::migration {
 namespace {
@@ -138,6 +140,14 @@ Status CatchUpStandby(const CutoverOptions& options, const Deployment& source, R
     return Status::Corruption("the standby has just skipped a write; its log says which");
   }
   if (!options.no_compare) RETURN_IF_ERROR(CompareAgain(source, options.target, *busy));
+  if (source.is_metastore && !HandsOver(source)) {
+    const Result<resp::Value> stats = node->Call({"INFO", "stats"});
+    RETURN_IF_ERROR(stats.status());
+    if (NumberIn(client::InfoField(stats->text, "lock_claims")) > 0) {
+      return Status::InvalidArgument(
+          "the source's version cannot take over the cluster's locks; upgrade it or release them");
+    }
+  }
   RETURN_IF_ERROR(pause->Confirm());
   return PromoteStandby(source);
 }
@@ -246,6 +256,12 @@ Status RollBack(const CutoverOptions& options) {
   }
   // The record only spares a later run from refusing, so the source does not wait for it.
   RETURN_IF_ERROR(LiftFences(*source, /*always_saves=*/true));
+  if ((takeover || options.accept_loss) && source->is_metastore && !HandsOver(*source)) {
+    const std::string revision = std::to_string(replica::RevisionAt(SystemClock()->WallMs()));
+    RETURN_IF_ERROR(source->members.OnAny([&](Remote* node) {
+      return node->Call({"RAISEREV", revision}).status();
+    }));
+  }
   options.print(
       takeover
           ? "The source takes writes, and has all those of the cluster, which is now read-only."

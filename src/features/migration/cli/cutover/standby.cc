@@ -6,6 +6,7 @@
 
 #include "cli/subcommands/progress.h"
 #include "client/server_info.h"
+#include "engine/core/machine_version.h"
 #include "features/migration/cli/cutover/fence.h"
 #include "features/migration/cli/cutover/info_text.h"
 #include "features/migration/cli/cutover/target.h"
@@ -219,6 +220,12 @@ Status PromoteStandby(const Deployment& source) {
   // After a restart with its old file, it would replace newer data with the cluster's.
   const Status saved = SaveSettings(&master);
   return saved.code() == Code::kNotFound ? Status::Ok() : saved;
+}
+
+bool HandsOver(const Deployment& source) {
+  const Result<resp::Value> info = Remote(source.servers[0].endpoint).Call({"INFO", "raft"});
+  return !info.ok() ||
+         NumberIn(InfoField(info->text, "raft_state_machine_version")) >= engine::kNewHistories;
 }
 
 Status ResumeSentinels(const Deployment& source) { return SetSentinelPause(source, false); }

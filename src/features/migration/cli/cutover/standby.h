@@ -32,4 +32,8 @@ Status AwaitStandby(Remote* standby, Remote* node);
 Status PromoteStandby(const Deployment& source);
 Status ResumeSentinels(const Deployment& source);
 
+// Whether a metaStore source has the version that exchanges locks and ONCE tokens at a cutover, and
+// that raises its own revision counter when it takes writes again.
+bool HandsOver(const Deployment& source);
+
 }  // namespace metastore::migration

@@ -97,7 +97,8 @@ Status AwaitLastWrites(const Switchover& plan, Target* target) {
 Status EndImport(Target* target) {
   for (;; std::this_thread::sleep_for(kCatchUpInterval)) {
     Status status = target->EndImport();
-    if (status.ok() || client::TimeLimit::Exceeded() != nullptr) return status;
+    const bool is_refused = status.message().find("ERR cannot cut over") != std::string::npos;
+    if (status.ok() || is_refused || client::TimeLimit::Exceeded() != nullptr) return status;
   }
 }
 

@@ -17,8 +17,6 @@ namespace {
 // Some tools never acknowledge an offset of 0.
 constexpr uint64_t kFirstOffset = 1;
 constexpr size_t kPartBytes = 1 << 20;
-// Ends the ID of each stream, and tells it from the random IDs of Redis.
-constexpr std::string_view kIdSuffix = "57a2db";
 constexpr std::string_view kPing = "*1\r\n$4\r\nPING\r\n";
 
 // Shows the keys and fields that have expired but are not deleted yet. The stream deletes them
