@@ -149,7 +149,7 @@ Status CatchUpStandby(const CutoverOptions& options, const Deployment& source, R
     }
   }
   RETURN_IF_ERROR(pause->Confirm());
-  return PromoteStandby(source);
+  return PromoteStandby(source, options.max_pause);
 }
 
 Status CopyBack(const CutoverOptions& options, const Deployment& source, Takeover* takeover,
@@ -252,7 +252,7 @@ Status RollBack(const CutoverOptions& options) {
     RETURN_IF_ERROR(AllowOverwriting(options, *source, &*takeover));
     RETURN_IF_ERROR(BringUpToDate(options, *source, &*takeover, &has_copied));
   } else if (std::ranges::any_of(source->servers, &Server::is_standby)) {
-    RETURN_IF_ERROR(PromoteStandby(*source));
+    RETURN_IF_ERROR(PromoteStandby(*source, options.max_pause));
   }
   // The record only spares a later run from refusing, so the source does not wait for it.
   RETURN_IF_ERROR(LiftFences(*source, /*always_saves=*/true));

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <thread>
 
 #include "cli/subcommands/progress.h"
@@ -205,8 +206,11 @@ Status AwaitStandby(Remote* standby, Remote* node) {
 }
 
 // The credentials for its next failover are those of its replicas.
-Status PromoteStandby(const Deployment& source) {
-  Remote master(source.Masters()[0]->endpoint);
+Status PromoteStandby(const Deployment& source, milliseconds max_pause) {
+  client::Endpoint endpoint = source.Masters()[0]->endpoint;
+  if (source.is_metastore)
+    endpoint.timeout_ms = std::max<int64_t>(endpoint.timeout_ms, max_pause.count());
+  Remote master(endpoint);
   RETURN_IF_ERROR(master.Call({"REPLICAOF", "NO", "ONE"}).status());
   if (source.is_metastore) return Status::Ok();
   for (const char* option : {"masteruser", "masterauth"}) {

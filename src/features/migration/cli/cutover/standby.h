@@ -7,6 +7,7 @@
 //   quorum                  := 1,000,000 + former value
 #pragma once
 
+#include <chrono>
 #include <optional>
 
 #include "features/migration/cli/cutover/deployment.h"
@@ -29,7 +30,8 @@ Result<std::optional<uint64_t>> FollowedOffset(Remote* standby, Remote* node);
 Status AwaitStandby(Remote* standby, Remote* node);
 
 // Both can be repeated. Sentinel resumes only once it has seen the master in its role again.
-Status PromoteStandby(const Deployment& source);
+// A metaStore source gets at least `max_pause` to copy the locks and ONCE tokens.
+Status PromoteStandby(const Deployment& source, std::chrono::milliseconds max_pause = {});
 Status ResumeSentinels(const Deployment& source);
 
 // Whether a metaStore source has the version that exchanges locks and ONCE tokens at a cutover, and
