@@ -97,6 +97,9 @@ class FilterTest(BackupCase):
             self.assertEqual([client.get(f"user:{n}") for n in range(30)],
                              [b"old"] * 20 + [None] * 10)
             self.assertEqual(client.get("job:1"), b"old")
+        self.tool("export", "--from", self.directory / "all", "--shard", 1, "--output", self.file)
+        self.assertIn("one of several shards", self.tool(
+            "import", self.file, "--url", cluster.url(), "--match", "*", "--prune", code=1))
 
     def test_bad_choices_are_refused(self):
         for flags in (["--db", 16], ["--db", "x"], ["--prune"], ["--match", ""],
@@ -116,13 +119,14 @@ class FilterTest(BackupCase):
         script(node, "DEL user:2 job; MSET user:1 wrong user:4 new next 1; FUNCTION FLUSH")
         await_archive(node)
         point = datetime.datetime.fromtimestamp(point_ms / 1000, datetime.timezone.utc)
-        values = {"/mnt/backup": self.store, "2026-01-02T09:41:07Z": point.isoformat("T", "milliseconds"),
-                  "$NODE": url(node)}
+        values = {"/mnt/backup": self.store, "$NODE": url(node),
+                  "2026-01-02T09:41:07Z": point.isoformat("T", "milliseconds")}
         page = (ROOT / "docs/operating/backup.md").read_text()
         lines = re.search(r"### Getting keys back\n.*?```sh\n(.*?)```", page, re.S)[1].splitlines()
         self.assertEqual(len(lines), 2)
         for line in lines:
-            self.tool(*(values.get(word, word) for word in shlex.split(line)[1:]), cwd=self.directory)
+            words = [values.get(word, word) for word in shlex.split(line)]
+            self.tool(*words[1:], cwd=self.directory)
         self.assertEqual(keys(node),
                          {(0, "user:1"), (0, "user:2"), (0, "next"), (2, "user:3"), (2, "job")})
         self.assertEqual(script(node, "GET user:1; HGET user:2 f; FUNCTION LIST"), [b"a", b"v", []])

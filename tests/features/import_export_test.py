@@ -10,7 +10,6 @@ import os
 import pty
 import random
 import select
-import shutil
 import signal
 import socket
 import struct
@@ -164,12 +163,8 @@ class ImportTest(Case):
         self.load(DUMP, "--user", "mover")
         self.export("--user", "mover")
 
-    def test_a_new_node_names_the_command_that_imports_the_files_in_its_directory(self):
-        shutil.copytree(FIXTURES / "redis-7.0", self.running.directory / "moved")
-        (self.node,) = self.running.metastore(name="moved", extra=["--cluster-enabled", "yes"])
-        for file in ("dump.rdb", "appendonlydir"):
-            # The node already serves clients when it logs this.
-            until(lambda: f"metaStore import {self.node.data / file}" in self.node.log_tail(100))
+    def test_cluster_mode_refuses_other_databases(self):
+        (self.node,) = self.running.metastore(name="clustered", extra=["--cluster-enabled", "yes"])
         self.assertIn("not allowed in cluster mode", self.load(DUMP, code=1))
 
 

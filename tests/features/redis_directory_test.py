@@ -94,8 +94,13 @@ class LoadTest(RedisDirectoryCase):
     def test_the_files_are_found_if_the_data_is_elsewhere(self):
         self.leave_files()
         before = self.files()
-        self.assertEqual(run(self.start("--data-dir", str(self.directory / "own")), "GET n"), b"999")
+        node = self.start("--data-dir", str(self.directory / "own"))
+        self.assertEqual(run(node, "GET n"), b"999")
         self.assertEqual(self.files(), before)
+
+    def test_revisions_begin_above_those_of_any_earlier_cluster(self):
+        self.leave_files()
+        self.assertGreater(run(self.start(), "REVISION n"), 1 << 50)
 
     def test_the_configured_password_and_options_apply(self):
         self.leave_files()
@@ -153,14 +158,23 @@ class LoadTest(RedisDirectoryCase):
 
 class RefusalTest(RedisDirectoryCase):
     def test_the_advice_for_a_damaged_file_works(self):
-        self.leave_files()
-        dump = self.home / "dump.rdb"
+        self.leave_files('dbfilename "my shop.rdb"')
+        dump = self.home / "my shop.rdb"
         dump.write_bytes(dump.read_bytes()[:-8] + b"checksum")
         self.advice(self.begin(), "--ignore-checksum")
         command = self.advice(self.begin(), "--ignore-checksum")
         self.tool(*command, code=1)
         self.tool(*command, "--ignore-checksum")
         self.assertEqual(run(self.start(), "GET n"), b"999")
+
+    def test_remains_of_a_file_do_not_pass_for_an_empty_one(self):
+        self.leave_files()
+        dump = (self.home / "dump.rdb").read_bytes()
+        for remains in (b"", dump[:4], dump[:-20], bytes(len(dump))):
+            (self.home / "dump.rdb").write_bytes(remains)
+            self.advice(self.begin(), "dump.rdb")
+        (self.home / "appendonly.aof").write_bytes(OLD_AOF + bytes(100))
+        self.advice(self.begin("--appendonly", "yes"), "--allow-truncated")
 
     @unittest.skipUnless(REDIS_8.exists(), "needs Redis 8.8")
     def test_the_advice_for_an_unsupported_type_works(self):
@@ -209,7 +223,8 @@ class RefusalTest(RedisDirectoryCase):
         (cluster,) = self.servers.metastore()
         for number, flags in enumerate((["--id", 1, "--cluster", ",".join(self.peer_urls(3))],
                                         ["--join", self.peer, "--peer-url", *self.peer_urls(1)])):
-            command = self.advice(self.launch(f"member{number}", *flags, directory=self.home), "peers")
+            node = self.launch(f"member{number}", *flags, directory=self.home)
+            command = self.advice(node, "peers")
         self.assertEqual(self.files(), before)
         self.tool(*command[:-1], url(cluster))
         self.assertEqual(run(cluster, "GET n"), b"999")

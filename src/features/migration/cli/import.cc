@@ -68,6 +68,7 @@ int RunImport(cli::CommandLine* line) {
     return line->Refuse("give either --data-dir or connection options");
   if (options.prune && (options.skip_unsupported || options.drop_unreadable_tail))
     return line->Refuse("--prune would delete the keys that are left out of the input");
+  options.refuses_one_shard = options.prune;
   for (const auto& [name, set] : kRuleNames) {
     if (name == rules) options.rules = set;
   }

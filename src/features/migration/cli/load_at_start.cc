@@ -14,6 +14,7 @@
 #include "config/memory_total.h"
 #include "disk/layout.h"
 #include "disk/stream_files.h"
+#include "features/migration/cli/shell_word.h"
 #include "features/migration/cli/transfer/first_state.h"
 #include "features/migration/node/redis_files.h"
 #include "net/listener.h"
@@ -80,13 +81,20 @@ RedisData FindData(const server::Config& config) {
   return FindDataIn(loaded, config.settings()->data_dir);
 }
 
+// The operator's shell may be in another directory than the node.
+std::string PathForShell(const std::string& path) {
+  std::error_code error;
+  const fs::path absolute = fs::absolute(path, error);
+  return ShellWord(error ? path : absolute.string());
+}
+
 Status RefuseWithPeers(const RedisData& data) {
   if (data.path.empty()) return Status::Ok();
   return Status::InvalidArgument(fmt::format(
       "{0} holds data of Redis, which a node with peers does not load. Give this node a directory "
       "without it (dir, or data-dir). If the cluster lacks that data, load it before clients "
       "connect: metaStore import {0} --url HOST:PORT",
-      data.path));
+      PathForShell(data.path)));
 }
 
 // A Redis that still has the port will change its files, and this node would never look again.
@@ -145,7 +153,7 @@ Status LoadRedisFiles(const server::Config& config, engine::Engine* engine, engi
   options.path = data.path;
   options.temp_dir = PathOf(node.directory, engine::Part::kImportScratch);
   options.find_command = server::FindCommandSpec;
-  options.allow_truncated = config.loaded().aof_load_truncated;
+  options.allow_cut_short = config.loaded().aof_load_truncated;
   options.refuses_one_shard = true;
   options.refuses_databases = config.settings()->cluster_enabled;
   const Status loaded =
@@ -156,7 +164,7 @@ Status LoadRedisFiles(const server::Config& config, engine::Engine* engine, engi
       "cannot load {0}: {1}. To start without this data, move it away. To load it, correct the "
       "cause, or run this command as the node's user, with any option named above, and start the "
       "node again: metaStore import {0} --data-dir {2}",
-      data.path, loaded.message(), node.directory));
+      PathForShell(data.path), loaded.message(), PathForShell(node.directory)));
 }
 
 }  // namespace metastore::migration

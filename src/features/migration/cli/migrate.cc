@@ -3,8 +3,6 @@
 #include <fmt/core.h>
 #include <unistd.h>
 
-#include <algorithm>
-#include <cctype>
 #include <csignal>
 #include <cstdio>
 #include <fstream>
@@ -14,6 +12,7 @@
 #include "cli/subcommands/server_flags.h"
 #include "features/backup/cli/subcommands/stored_data.h"
 #include "features/migration/cli/cutover/procedure.h"
+#include "features/migration/cli/shell_word.h"
 #include "features/migration/cli/tools.h"
 
 namespace metastore::migration {
@@ -62,17 +61,6 @@ std::string WithoutPassword(std::string url) {
   const size_t colon = url.find(':', credentials);
   const size_t password = colon < at ? colon + 1 : credentials;
   return url.replace(password, at - password, "PASSWORD");
-}
-
-std::string ShellWord(const std::string& word) {
-  const auto is_plain = [](char c) {
-    return std::isalnum(static_cast<unsigned char>(c)) != 0 ||
-           std::string_view("-_./:@=,%+").find(c) != std::string_view::npos;
-  };
-  if (!word.empty() && std::all_of(word.begin(), word.end(), is_plain)) return word;
-  std::string quoted = "'";
-  for (const char c : word) quoted += c == '\'' ? std::string("'\\''") : std::string(1, c);
-  return quoted + "'";
 }
 
 std::string PrintableCommand(const cli::CommandLine& line, const std::string& source_url,

@@ -158,6 +158,11 @@ Status AofReplay::Run(rdb::Input& in, Droppable droppable) {
   }
   RETURN_IF_ERROR(in.source_status());
   if (valid_bytes == in.offset()) return Status::Ok();
+  // A file without one valid command may not be an AOF at all.
+  if (droppable == Droppable::kCutShort) {
+    const bool is_cut_short = valid_bytes > 0 && (read.ok() || in.exhausted());
+    if (!is_cut_short) droppable = Droppable::kNothing;
+  }
   // The bytes of a command that the end of the file cuts short need not be zeros.
   if (!read.ok() && in.exhausted()) in.Skip(in.buffered().size());
   return DropTail(in, valid_bytes, transaction ? "transaction" : "command", read, droppable);

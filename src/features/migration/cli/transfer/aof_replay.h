@@ -37,6 +37,7 @@ class AofReplay {
   // What may be dropped at the end of a file. Each value includes those before it.
   enum class Droppable : uint8_t {
     kNothing,
+    kCutShort,    // as in Redis: a command or transaction that the end of the file cuts short
     kIncomplete,  // a last command or transaction, also if it ends in zero bytes
     kUnreadable,  // all from the first command that does not parse
   };

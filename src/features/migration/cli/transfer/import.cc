@@ -156,7 +156,8 @@ class InputReader final : public Inventory {
   AofReplay::Droppable DroppableTail() const {
     if (!in_last_file_) return AofReplay::Droppable::kNothing;
     if (options_.drop_unreadable_tail) return AofReplay::Droppable::kUnreadable;
-    return options_.allow_truncated ? AofReplay::Droppable::kIncomplete
+    if (options_.allow_truncated) return AofReplay::Droppable::kIncomplete;
+    return options_.allow_cut_short ? AofReplay::Droppable::kCutShort
                                     : AofReplay::Droppable::kNothing;
   }
 

@@ -26,12 +26,12 @@ struct ImportOptions {
   bool keep_existing = false;  // existing keys are not an error
   bool skip_unsupported = false;
   bool allow_truncated = false;
+  bool allow_cut_short = false;  // only what aof-load-truncated allows in Redis
   bool drop_unreadable_tail = false;
   bool skip_failed_commands = false;
   bool ignore_checksum = false;
-  // For ReadAsChunks: the export of one of several shards, and keys outside database 0.
-  bool refuses_one_shard = false;
-  bool refuses_databases = false;
+  bool refuses_one_shard = false;  // the export of one of several
+  bool refuses_databases = false;  // other than 0; only for ReadAsChunks
   // For the commands of an AOF. By default, those of the server that its base file names.
   std::optional<commands::RuleSet> rules;
 };
