@@ -1,6 +1,6 @@
-// replace-empty-member: what a node with an empty data directory does before it takes part in Raft.
-// It cannot tell a first start from a lost disk, so it asks the others. It founds a cluster only if
-// all of them are empty too, and otherwise waits until a leader has added it as a new member.
+// What a node with an empty data directory does if it may have lost its disk. It asks the others,
+// founds a cluster only if all of them are empty too and it has never been a member, and otherwise
+// waits until a leader has added it as a new member.
 #pragma once
 
 #include <string>
@@ -17,6 +17,10 @@ namespace metastore {
 // until either is decided, or `wait` is interrupted. With restore-from, only member 1 founds.
 Status FoundOrReplace(const server::Settings& settings, const net::JoinCredentials& credentials,
                       StartupWait* wait, Founding* founding);
+
+// Empties the directory of a founder that has never voted, so that its next start calls
+// FoundOrReplace. The log and the state must be closed.
+Status BeginReplacement(const std::string& data_dir);
 
 // Records a completed replacement, if there is one, in the new log. Call it at every start: after a
 // crash, an identity beside an empty log would pass for a founder's.

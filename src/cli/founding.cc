@@ -6,6 +6,7 @@
 #include <cerrno>
 #include <vector>
 
+#include "base/last_words.h"
 #include "base/log.h"
 #include "cli/empty_member.h"
 #include "cli/restore_at_start.h"
@@ -15,6 +16,7 @@
 #include "net/listener.h"
 #include "net/peer/join.h"
 #include "raft/membership.h"
+#include "raft/mixed_copies.h"
 #include "replica/peers/known_peers.h"
 #include "replica/recovery.h"
 
@@ -131,7 +133,7 @@ bool SaysOwnUrl(const server::Settings& settings) {
 }
 
 Status FindCluster(const server::Settings& settings, const net::JoinCredentials& credentials,
-                   StartupWait* wait, Founding* founding) {
+                   const FoundedMark& mark, StartupWait* wait, Founding* founding) {
   const std::vector<std::string>& list = settings.cluster;
   const bool asks_for_id = !settings.join_url().empty();
   founding->id = static_cast<raft::NodeId>(settings.id);
@@ -152,7 +154,18 @@ Status FindCluster(const server::Settings& settings, const net::JoinCredentials&
   if (!settings.joins()) founding->cluster = ClusterName(list);
   if (!AwaitOwnNames(settings, founding->url, wait)) return Status::Ok();
   if (!settings.restore_from.empty()) return RestoreOrJoin(settings, credentials, wait, founding);
-  if (settings.replace_empty_member && SaysOwnUrl(settings)) {
+  const bool was_member = mark.Exists() && !settings.joins();
+  if (was_member) {
+    log::warn(
+        "this node has been a member of a cluster, and {} is empty, so it waits to rejoin. If the "
+        "whole cluster is lost, put a data directory back or set restore-from. To found a new, "
+        "empty cluster instead, stop all nodes and delete {} and its counterparts on the others",
+        settings.data_dir, mark.path());
+    founding->joins = true;
+  }
+  const bool asks_first =
+      settings.replace_empty_member || HasOwn(settings.data_dir, engine::Part::kReplacing);
+  if (was_member || (asks_first && SaysOwnUrl(settings))) {
     RETURN_IF_ERROR(CheckCanRun(settings, founding->url));
     return FoundOrReplace(settings, credentials, wait, founding);
   }
@@ -170,6 +183,9 @@ Status FindCluster(const server::Settings& settings, const net::JoinCredentials&
   if (asks_for_id) RETURN_IF_ERROR(CheckCanRun(settings, founding->url));
   // The first request adds nobody, and shows whether the two sides accept each other.
   Result<net::JoinAnswer> answer = AskUntilAnswered(members, "", credentials, wait);
+  if (answer.ok() && answer->met_urls.contains(founding->url)) {
+    return FoundOrReplace(settings, credentials, wait, founding);
+  }
   if (asks_for_id && answer.ok() && settings.id_is_set) {
     const Result<bool> lacks_id = LacksConfiguredId(settings, *answer);
     if (!lacks_id.ok()) return lacks_id.status();
@@ -184,6 +200,22 @@ Status FindCluster(const server::Settings& settings, const net::JoinCredentials&
   if (asks_for_id) founding->id = answer->id;
   for (const auto& [id, url] : answer->members) founding->seeds[id] = url;
   return Status::Ok();
+}
+
+bool IsFounder(const engine::LogStore& log) {
+  return !log.GetRecord(replica::kJoinedRecord) && !log.GetRecord(replica::kSeparatedRecord);
+}
+
+void ExitIfSuperseded(const engine::LogStore& log, const std::string& data_dir) {
+  const std::optional<std::string> peer = log.GetRecord(kSupersededRecord);
+  if (!peer || !IsFounder(log)) return;
+  EndProcess(
+      raft::kExitMixedCopies,
+      fmt::format("this node has founded a cluster on an empty disk, but node {0} counts it "
+                  "as a member of an earlier one. {1} keeps all that it has acknowledged since. To "
+                  "rejoin, move that directory away, and start the node with all members in "
+                  "--cluster. To serve that data instead, run metaStore new-cluster --data-dir {1}",
+                  *peer, data_dir));
 }
 
 void AskForSecrets(const server::Settings& settings, const net::JoinCredentials& credentials,

@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/status.h"
+#include "cli/founded_mark.h"
 #include "cli/own_address.h"
 #include "config/settings.h"
 #include "engine/engine.h"
@@ -31,7 +32,7 @@ bool SaysOwnUrl(const server::Settings& settings);
 // Before the data directory is opened. A node that joins waits here until a member answers, or
 // until `wait` is interrupted, which makes the result meaningless.
 Status FindCluster(const server::Settings& settings, const net::JoinCredentials& credentials,
-                   StartupWait* wait, Founding* founding);
+                   const FoundedMark& mark, StartupWait* wait, Founding* founding);
 
 // After FindCluster. Unless a member has given this node its secrets, it logs in to each until one
 // does. The first member may have run 0.8.0, or this node may have lost its file.
@@ -41,5 +42,13 @@ void AskForSecrets(const server::Settings& settings, const net::JoinCredentials&
 // Bootstraps an empty log, or checks that the options fit the stored membership.
 Status EnterCluster(const server::Settings& settings, const Founding& founding,
                     const engine::Engine& engine, engine::LogStore* log);
+
+// In the log store of a founder that was superseded (replica/peers/history_watch.h) after it had
+// voted: the peer's ID. It outlasts restarts, until the operator runs new-cluster.
+inline constexpr char kSupersededRecord[] = "superseded";
+
+// Whether the node has neither joined its cluster nor been made one by new-cluster or a restore.
+bool IsFounder(const engine::LogStore& log);
+void ExitIfSuperseded(const engine::LogStore& log, const std::string& data_dir);
 
 }  // namespace metastore

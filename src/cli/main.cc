@@ -27,6 +27,7 @@
 #include "base/ticker.h"
 #include "base/version.h"
 #include "cli/certificate_watch.h"
+#include "cli/empty_member.h"
 #include "cli/founding.h"
 #include "cli/memory_watch.h"
 #include "cli/node_guard.h"
@@ -188,6 +189,7 @@ struct Node {
   Descriptors descriptors;
   std::optional<SelfRepair> repair;
   Founding founding;
+  std::optional<FoundedMark> founded_mark;
   std::unique_ptr<engine::DataDirectory> directory;
   std::optional<PidFile> pid_file;
   replica::VersionHold hold;
@@ -196,8 +198,9 @@ struct Node {
   uint64_t sector_bytes = 0;
   std::unique_ptr<engine::LogStore> log_store;
   std::atomic<bool> removed = false;
-  std::atomic<bool> is_leaving = false;      // it must not get the leadership back
-  std::atomic<uint64_t> commands_per_s = 0;  // for the reports to peers
+  std::atomic<raft::NodeId> superseded_by = raft::kNoNode;  // with `removed`; see HistoryWatch
+  std::atomic<bool> is_leaving = false;                     // it must not get the leadership back
+  std::atomic<uint64_t> commands_per_s = 0;                 // for the reports to peers
   std::unique_ptr<replica::Transport> transport;
   std::unique_ptr<replica::OwnedReplica> replica;
 
@@ -281,13 +284,15 @@ Status OpenDirectory(Node* node) {
   RETURN_IF_ERROR(log_store.status());
   RETURN_IF_ERROR(CheckLogIsNotLost(**log_store, settings.data_dir));
   node->log_store = std::move(*log_store);
+  ExitIfSuperseded(*node->log_store, settings.data_dir);
   return Status::Ok();
 }
 
 // Ends with the identity and the log of a member, unless it is interrupted.
 Status OpenMember(Node* node, StartupWait* wait) {
   node->guard->Open();
-  Status status = FindCluster(*node->settings, node->credentials(), wait, &node->founding);
+  Status status = FindCluster(*node->settings, node->credentials(),
+                              node->founded_mark.emplace(*node->config), wait, &node->founding);
   if (status.ok() && !wait->interrupted()) status = OpenDirectory(node);
   if (!node->repair->MayReplaceMember(status)) return status;
   RETURN_IF_ERROR(node->repair->ReplaceMember(status, node->credentials(), wait, &node->founding));
@@ -385,6 +390,12 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
   options.on_removed = [node] {
     node->removed = true;
     kill(getpid(), SIGTERM);
+  };
+  options.on_founded = std::bind_front(&FoundedMark::Record, &*node->founded_mark);
+  if (!IsFounder(*node->log_store)) return options;
+  options.on_superseded = [node, stop = options.on_removed](raft::NodeId peer) {
+    node->superseded_by = peer;
+    stop();
   };
   return options;
 }
@@ -509,9 +520,10 @@ bool AwaitStopSignal(Node& node, server::Server* server) {
     ReloadCertificates(server);
   }
   node.repair->BeginExit();
-  log::info("stopping{}", node.removed              ? ": removed from the cluster"
-                          : signal_number == SIGINT ? " on SIGINT"
-                                                    : " on SIGTERM");
+  log::info("stopping{}",
+            node.removed ? (node.superseded_by == raft::kNoNode ? ": removed from the cluster" : "")
+            : signal_number == SIGINT ? " on SIGINT"
+                                      : " on SIGTERM");
   NotifyServiceManager("STOPPING=1");
   return true;
 }
@@ -530,7 +542,24 @@ void GiveNotice(Node& node, server::Server* server) {
   }
 }
 
-int ExitCode(const Node& node) {
+// A founder that has never voted has promised nothing, and starts again as an emptied member.
+Status YieldToEarlierCluster(Node* node) {
+  const std::string& data_dir = node->settings->data_dir;
+  const std::string peer = std::to_string(node->superseded_by);
+  if (node->log_store->hard_state().term > 0) {
+    RETURN_IF_ERROR(node->log_store->PutRecord(kSupersededRecord, peer));
+    ExitIfSuperseded(*node->log_store, data_dir);
+  }
+  log::warn("node {} has data and this node is empty, so it asks to be added", peer);
+  node->replica.reset();
+  node->engine.reset();
+  node->log_store.reset();
+  RETURN_IF_ERROR(BeginReplacement(data_dir));
+  RestartProcess();
+}
+
+int ExitCode(Node& node) {
+  if (node.superseded_by != raft::kNoNode) return Fail(YieldToEarlierCluster(&node));
   if (node.removed) {
     log::error(
         "this node was removed from the cluster; its data directory {} can be deleted, and with an "
@@ -542,8 +571,8 @@ int ExitCode(const Node& node) {
   return 0;
 }
 
-// Serves clients until a signal arrives, and returns the exit code.
-int Serve(Node* node, CertificateWatch* certificates) {
+// Serves clients until a signal arrives.
+Status Serve(Node* node, CertificateWatch* certificates) {
   const server::Settings& settings = *node->settings;
   server::Config* const config = node->config.get();
   replica::OwnedReplica* const replica = node->replica.get();
@@ -576,7 +605,7 @@ int Serve(Node* node, CertificateWatch* certificates) {
   if (started.ok()) started = loops.Start();
   if (!started.ok()) {
     replica->Stop();
-    return Fail(started);
+    return started;
   }
   for (const auto& service : services) service->Start();
   replica->peer_calls()->Start(
@@ -626,13 +655,13 @@ int Serve(Node* node, CertificateWatch* certificates) {
   AnnounceReadiness(*node, loops);
   const bool exits = AwaitStopSignal(*node, &server);
   if (exits) GiveNotice(*node, &server);
-  replica->HandOver();
+  if (node->superseded_by == raft::kNoNode) replica->HandOver();
   loops.Stop(kStopGraceMs);
   memory_watch.EndWaits();
   for (const auto& service : services) service->Stop();
   replica->Stop();
   if (!exits) RestartProcess();
-  return ExitCode(*node);
+  return Status::Ok();
 }
 
 int Main(const std::vector<std::string>& flags) {
@@ -673,8 +702,8 @@ int Main(const std::vector<std::string>& flags) {
   if (wait.interrupted()) return 0;
   if (!status.ok() && AwaitStorage(*node.settings, &node.tls)) RestartProcess();
   if (!status.ok()) return Fail(WithRemedyForDamage(status));
-  if (!node.repair->lacks_state()) return Serve(&node, &certificates);
-  status = node.repair->FetchState(node.replica.get(), &wait);
+  status = node.repair->lacks_state() ? node.repair->FetchState(node.replica.get(), &wait)
+                                      : Serve(&node, &certificates);
   return status.ok() ? ExitCode(node) : Fail(status);
 }
 

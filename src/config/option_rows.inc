@@ -43,8 +43,8 @@ OPTION(require_all_founders, "require-all-founders", kBool, "yes", kAny, kAtStar
        "Found a cluster only when every node of `cluster` is up and empty; a mere majority could "
        "found a second one while the node with the data is down.")
 OPTION(replace_empty_member, "replace-empty-member", kBool, "no", kAny, kAtStart,
-       "With an empty data directory, rejoin through a majority; found only if all nodes are "
-       "empty.")
+       "Also have this member replaced if its log is damaged, and with an empty data directory "
+       "ask the others before opening the client ports.")
 OPTION(hold_version, "hold-version", kBool, "no", kAny, kOfClusterElsewhere,
        "Keep the shard at its state-machine version, so that an upgrade can be undone.")
 OPTION(repairs_per_day, "repairs-per-day", kInteger, "2", Range(0, 1000, "repairs"), kAtStart,

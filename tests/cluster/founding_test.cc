@@ -42,26 +42,17 @@ void ExpectNoLeader(const Node& node) {
 }
 
 TEST(FoundingTest, EmptyNodesFoundNoClusterBesideAPeerWithData) {
-  for (const bool ran_alone : {false, true}) {
-    Cluster cluster(3, {"--request-timeout", "4500"});
-    Node& first = cluster.node(0);
-    if (ran_alone) {
-      first.Start(first.peer_url());
-    } else {
-      cluster.StartAll();
-    }
-    ASSERT_TRUE(Writes(first));
-    for (int i = 1; i < 3 && !ran_alone; ++i) ASSERT_TRUE(Writes(cluster.node(i)));
-    for (int i = 1; i < 3 && !ran_alone; ++i) {
-      cluster.node(i).Kill();
-      std::filesystem::remove_all(cluster.node(i).data_dir());
-    }
-    cluster.Start(1);
-    cluster.Start(2);
-    ExpectAlarm(cluster.node(1), "founding_blocked");
-    if (ran_alone) continue;
-    first.Kill();
-    ExpectNoLeader(cluster.node(1));
+  Cluster cluster(3);
+  cluster.StartAll();
+  for (int i = 0; i < 3; ++i) ASSERT_TRUE(Writes(cluster.node(i)));
+  cluster.KillAll();
+  for (int i = 1; i < 3; ++i) std::filesystem::remove_all(cluster.node(i).data_dir());
+  cluster.StartAll();
+  for (int i = 1; i < 3; ++i) ASSERT_TRUE(Logs(cluster.node(i), "no leader offers a replacement"));
+  cluster.node(0).Kill();
+  for (int i = 1; i < 3; ++i) {
+    EXPECT_TRUE(Logs(cluster.node(i), "another may have data"));
+    EXPECT_FALSE(PortAnswers(cluster.node(i).redis_port()));
   }
 }
 

@@ -75,7 +75,7 @@ class InitCase(ServersCase):
     def replace(self, host, more=""):
         self.kill(host)
         shutil.rmtree(self.root / host)
-        self.install(host, "replace-empty-member yes\n" + more)
+        self.install(host, more)
         self.await_service([host])
 
     def log(self, host):
@@ -249,20 +249,6 @@ class ReplacementTest(InitCase):
         for host in HOSTS:
             self.assertEqual(self.client(host).acl_list(), before)
         self.assertIn("the line of user zoe is not applied", self.log(HOSTS[2]))
-
-    def test_the_remedy_of_founding_blocked_works(self):
-        host = HOSTS[2]
-        self.kill(host)
-        shutil.rmtree(self.root / host)
-        self.install(host)
-        remedy = "move its data directory away, and start it with replace-empty-member yes"
-        until(lambda: remedy in self.log(host), explain=lambda: self.log(host))
-        self.kill(host)
-        (self.root / host / "data").rename(self.root / "moved")
-        config = self.root / host / "metastore.conf"
-        config.write_text(config.read_text() + "replace-empty-member yes\n")
-        self.start(host)
-        self.await_service([host])
 
 
 class CertificateTest(InitCase):

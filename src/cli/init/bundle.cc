@@ -207,7 +207,8 @@ Status MakeSecret(std::string* secret) {
 Status ExtendBundle(const std::string& directory, const Plan& added, bool is_shard) {
   Result<std::map<std::string, Lines>> hosts = ReadHosts(directory);
   RETURN_IF_ERROR(hosts.status());
-  // The host that was last added to the first group lists all its members.
+  // In a directory that 0.8.0 has extended, only the last host of the first group lists all
+  // members.
   auto& [model, lines] = *std::ranges::max_element(*hosts, {}, [](auto& host) {
     return host.second.contains("cluster-enabled") ? 0 : host.second["cluster"].size();
   });
@@ -217,7 +218,7 @@ Status ExtendBundle(const std::string& directory, const Plan& added, bool is_sha
   const size_t first = plan->hosts.size();
   plan->hosts.insert(plan->hosts.end(), added.hosts.begin(), added.hosts.end());
   plan->shared_names = added.shared_names;
-  plan->more_options = is_shard ? "cluster-enabled yes\n" : "replace-empty-member yes\n";
+  if (is_shard) plan->more_options = "cluster-enabled yes\n";
   if (is_shard || lines.contains("cluster-slots")) plan->more_options += "cluster-slots assigned\n";
   RETURN_IF_ERROR(Validate(*plan));
   for (const std::string& host : added.hosts) {
@@ -231,7 +232,13 @@ Status ExtendBundle(const std::string& directory, const Plan& added, bool is_sha
   for (size_t i = first; i < plan->hosts.size(); ++i) {
     RETURN_IF_ERROR(WriteNode(*plan, i, secrets, *authority, directory + "/" + plan->hosts[i]));
   }
-  return Status::Ok();
+  if (is_shard) return Status::Ok();
+  // A machine that replaces an earlier member must know the later ones.
+  const std::string first_line = "cluster " + SplitAtAny(lines["cluster"], ",").front() + ",";
+  const auto edit = [&](const std::string& line) {
+    return (line + ",").starts_with(first_line) ? "cluster " + ClusterList(*plan) : line;
+  };
+  return UpdateHosts(directory, /*added=*/"", edit, {}, /*changed=*/nullptr);
 }
 
 // The certificate is replaced first and the directory renamed last, so that a run can be repeated.

@@ -74,7 +74,12 @@ case "$*" in
 esac
 [ "$(id -u)" = 0 ] || fail "run it as root"
 id metastore >/dev/null 2>&1 || fail "there is no user metastore; install the package first"
+# A node with this file never founds a cluster. Only the first machine that is installed lacks it.
+mark=metastore.conf.founded-$(sed -n 's/^id //p' metastore.conf)
+is_successor=
+[ "$*" != --replace ] || is_successor=yes
 if ! cmp -s node.key "$config/node.key"; then
+  [ ! -e installed ] || is_successor=yes
   [ ! -e "$config/node.key" ] || fail "$config holds the key of another node; nothing was changed"
   [ -z "$(ls -A -I lost+found "$data" 2>/dev/null)" ] || fail "$data holds another node's data; nothing was changed"
 fi
@@ -113,7 +118,8 @@ if [ "$*" = --certificates ]; then
   exit
 fi
 put metastore "$config" password metastore.conf
-if [ "$*" = --replace ]; then echo "replace-empty-member yes" >>"$config/metastore.conf"; fi
+[ -z "$is_successor" ] || install -o metastore -g metastore -m 600 /dev/null "$config/$mark"
+[ ! -w . ] || { touch installed && chown --reference=. installed; }
 for path in "$data" "$backup"; do install -d -o metastore -g metastore -m 750 "$path"; done
 if [ "$*" = --prometheus ]; then
   cp "$rules" alerts.yml
@@ -136,14 +142,18 @@ std::string Address(const std::string& host, uint64_t port) {
   return (host.find(':') == host.npos ? host : "[" + host + "]") + ":" + std::to_string(port);
 }
 
-std::string NodeConfiguration(const Plan& plan, size_t index, const Secrets& secrets) {
+std::string ClusterList(const Plan& plan) {
   std::string cluster;
   for (const std::string& host : plan.hosts) {
     cluster += (cluster.empty() ? "http://" : ",http://") + Address(host, plan.peer_port);
   }
+  return cluster;
+}
+
+std::string NodeConfiguration(const Plan& plan, size_t index, const Secrets& secrets) {
   const std::string& host = plan.hosts[index];
   return fmt::format(fmt::runtime(kNodeTemplate), fmt::arg("id", index + 1), fmt::arg("host", host),
-                     fmt::arg("cluster", cluster), fmt::arg("data", plan.data_dir),
+                     fmt::arg("cluster", ClusterList(plan)), fmt::arg("data", plan.data_dir),
                      fmt::arg("listen", ListenOptions(host, plan.peer_port)),
                      fmt::arg("tls_port", plan.tls_port), fmt::arg("http_port", plan.http_port),
                      fmt::arg("secret", secrets.cluster_secret),

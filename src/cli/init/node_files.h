@@ -17,6 +17,8 @@ struct Secrets {
 std::string Address(const std::string& host, uint64_t port);
 std::string ListenOptions(const std::string& host, uint64_t peer_port);
 
+// The value of the option `cluster`.
+std::string ClusterList(const Plan& plan);
 // `index` is the node's position in plan.hosts.
 std::string NodeConfiguration(const Plan& plan, size_t index, const Secrets& secrets);
 std::string PrometheusConfiguration(const Plan& plan);

@@ -140,6 +140,7 @@ Result<JoinAnswer> AskAt(const Address& address, const std::string& member_url, 
     result.id = message.id();
     for (const peer::Member& member : message.members()) {
       result.members[member.id()] = member.url();
+      if (member.met()) result.met_urls.insert(member.url());
       if (member.learner()) result.permanent_learners.insert(member.id());
     }
     result.from = message.from();

@@ -18,6 +18,7 @@ struct JoinAnswer {
   std::string cluster;                          // its name, for the data directory
   raft::NodeId id = 0;                          // this node's, where it asked for one
   std::map<raft::NodeId, std::string> members;  // id to url
+  std::set<std::string> met_urls;  // of the members that have run; see KnownPeers::HasMet
 
   // From AskToReplace; see peer::JoinAnswer.
   std::set<raft::NodeId> permanent_learners;

@@ -6,6 +6,9 @@
 
 namespace metastore::net {
 
+constexpr int64_t kRepeatWarningNs = 600'000'000'000;
+constexpr size_t kMaxWarnings = 64;  // in that time
+
 std::string PeerHello::To(raft::NodeId peer, replica::wire::Channel channel,
                           const std::string& nonce, const std::string& url) const {
   const PeerTransportOptions& options = loop_->options;
@@ -29,6 +32,8 @@ std::string PeerHello::To(raft::NodeId peer, replica::wire::Channel channel,
   hello.set_nonce(nonce);
   hello.set_wants_secrets(!url.empty());
   hello.set_has_history(greeting.has_history);
+  hello.set_has_met(greeting.has_met);
+  hello.set_has_leader(greeting.has_leader);
   hello.set_history_id(greeting.history_id);
   hello.set_from_added_index(greeting.own_added.index);
   hello.set_from_added_term(greeting.own_added.term);
@@ -64,7 +69,10 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
       return refusal;
     }
     refusal.set_other_history(own.has_history && HasHistory(hello) && hello.to() == options.id);
-    if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});
+    loop_->handler->OnContact(
+        hello.from(), {.other_history = refusal.other_history(),
+                       .has_met = hello.has_met() && HasHistory(hello) && hello.to() == options.id,
+                       .has_leader = hello.has_leader()});
     if (!own.has_history && !HasHistory(hello)) {
       refusal.set_reason(
           "the two nodes have different lists in --cluster; restart the one with the wrong list. "
@@ -127,9 +135,13 @@ void PeerHello::Accept(const peer::Hello& hello) const {
 }
 
 void PeerHello::Warn(std::string_view what, const std::string& reason) {
-  if (reason == last_reason_) return;
-  last_reason_ = reason;
-  log::warn("{}: {}", what, reason);
+  if (loop_->now_ns >= forget_at_ns_) {
+    forget_at_ns_ = loop_->now_ns + kRepeatWarningNs;
+    warnings_.clear();
+  }
+  if (warnings_.size() < kMaxWarnings && warnings_.insert(reason).second) {
+    log::warn("{}: {}", what, reason);
+  }
 }
 
 }  // namespace metastore::net

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 
@@ -35,12 +36,13 @@ class PeerHello {
   // The handler learns what it says of the membership.
   void Accept(const peer::Hello& hello) const;
 
-  // "what: reason", unless the last reason was the same: who is refused tries again and again.
+  // "what: reason", unless that reason was logged recently, because a refused node keeps dialling.
   void Warn(std::string_view what, const std::string& reason);
 
  private:
   const PeerLoop* const loop_;
-  std::string last_reason_;
+  std::set<std::string> warnings_;
+  int64_t forget_at_ns_ = 0;
 };
 
 }  // namespace metastore::net

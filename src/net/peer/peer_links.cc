@@ -25,11 +25,10 @@ using replica::wire::FrameType;
 namespace {
 
 constexpr int64_t kDialMinNs = 20'000'000;
+// Also after a refusal, because the dialling shows an emptied member that its cluster exists.
 constexpr int64_t kDialMaxNs = 500'000'000;
 // For each step of a connection's set-up, which with TLS and a secret has five round trips.
 constexpr int64_t kDialTimeoutNs = 2'000'000'000;
-// A refused node needs an operator; asking every few seconds is enough.
-constexpr int64_t kRefusedRetryNs = 5'000'000'000;
 // How old the address of a name may be when its host is dialled without asking for it anew.
 constexpr int64_t kAddressNs = 1'000'000'000;
 // A peer that is heard and cannot be reached for so long has a wrong address, or a firewall
@@ -107,7 +106,6 @@ class PeerLinks::Link {
   void TakeHello(const peer::Hello& hello);
   void TakeRefusal(const peer::Refusal& refusal);
   void FailTls();
-  void FailForLong();
   enum class Cause : uint8_t { kError, kSilence, kMoved };
   void Fail(Cause cause = Cause::kError);
 
@@ -324,7 +322,7 @@ void PeerLinks::Link::TakeHello(const peer::Hello& hello) {
       peer_->id, {.answered = true, .accepted = !refusal, .has_history = HasHistory(hello)});
   if (refusal) {
     peer_->hello->Warn("not sending to node " + std::to_string(peer_->id), refusal->reason());
-    return FailForLong();
+    return Fail();
   }
   guard.Adopt(peer_->id, shared_secrets_);
   pings_ = hello.pings();
@@ -357,7 +355,7 @@ void PeerLinks::Link::TakeRefusal(const peer::Refusal& refusal) {
   handler->OnContact(peer, {.answered = true,
                             .has_history = !refusal.log_is_empty(),
                             .other_history = trusted && refusal.other_history()});
-  FailForLong();
+  Fail();
   if (trusted && refusal.not_a_member()) handler->OnNotAMember(peer, refusal.membership_index());
 }
 
@@ -372,11 +370,6 @@ void PeerLinks::Link::FailTls() {
         peer_->id, error);
     peer_->last_refusal = error;
   }
-  FailForLong();
-}
-
-void PeerLinks::Link::FailForLong() {
-  backoff_ns_ = kRefusedRetryNs;
   Fail();
 }
 
@@ -386,7 +379,7 @@ void PeerLinks::Link::Fail(Cause cause) {
   const int64_t now_ns = peer_->loop->now_ns;
   // A link that worked for a while starts over with a short wait, and keeps to it at first: a
   // leader that does not reach its followers again within their promises is replaced.
-  if (was_up && now_ns - dialled_ns_ > kDialMaxNs && backoff_ns_ <= kDialMaxNs) {
+  if (was_up && now_ns - dialled_ns_ > kDialMaxNs) {
     backoff_ns_ = kDialMinNs;
     backs_off_from_ns_ = now_ns + kDialMaxNs;
   }

@@ -3,7 +3,7 @@
 // Every node dials every other, once per wire::Channel, and sends on what it dialled (PeerLinks);
 // it reads what others dialled (PeerListener). The first frame of either side is a Hello, and each
 // checks the other's before anything else passes (PeerHello); a peer that is refused is told why
-// and tries again slowly.
+// and keeps dialling.
 #pragma once
 
 #include <cstdint>

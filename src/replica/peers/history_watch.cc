@@ -15,10 +15,31 @@ void HistoryWatch::OnContact(raft::NodeId peer, const PeerContact& contact,
     other_history_peer_ = peer;
     other_history_until_ns_ = now_ns + kOtherHistoryAlarmNs;
   }
-  if (contact.answered && raft::IsMember(membership, peer)) contacts_[peer] = contact;
+  if (contact.has_met) {
+    const bool is_alone = raft::IsOnlyVoter(membership, self_);
+    claimed_by_ = peer;
+    if (is_alone || contact.has_leader) superseded_by_ = peer;
+    if (is_alone && contact.has_leader) outvoted_until_ns_ = now_ns + kOtherHistoryAlarmNs;
+  }
+  if (!contact.answered) return;
+  if (raft::IsMember(membership, peer)) contacts_[peer] = contact;
+  if (contact.has_history && !contact.accepted) {
+    refusing_since_ns_.try_emplace(peer, now_ns);
+  } else {
+    refusing_since_ns_.erase(peer);
+  }
+}
+
+raft::NodeId HistoryWatch::SupersededBy(bool has_voted, int64_t now_ns) const {
+  if (has_voted) return superseded_by_;
+  for (const auto& [peer, since_ns] : refusing_since_ns_) {
+    if (now_ns - since_ns >= kRefusalPatienceNs) return peer;
+  }
+  return claimed_by_;
 }
 
 bool HistoryWatch::MayFound(const raft::Membership& founders, int64_t now_ns) const {
+  if (claimed_by_ != raft::kNoNode || !refusing_since_ns_.empty()) return false;
   return std::all_of(founders.voters.begin(), founders.voters.end(), [&](raft::NodeId id) {
     if (id == self_) return true;
     const auto contact = contacts_.find(id);
@@ -47,35 +68,22 @@ void HistoryWatch::LogAwaitedFounders(const raft::Membership& founders, int64_t 
             require_all_founders_ ? "all" : "a majority", awaited);
 }
 
-std::optional<Alarm> HistoryWatch::CurrentAlarm(bool log_is_empty, int64_t now_ns) const {
-  if (now_ns < other_history_until_ns_) {
-    return Alarm{
-        "two_histories",
-        "two histories: node " + std::to_string(other_history_peer_) +
-            " holds the data of another cluster. Stop the nodes of the history to discard; "
-            "if the others have no majority, run `metaStore new-cluster` on one of them; "
-            "then add the stopped nodes with --join and empty data directories"};
-  }
-  for (const auto& [peer, contact] : contacts_) {
-    if (!log_is_empty || !contact.has_history || contact.accepted) continue;
-    return Alarm{"founding_blocked",
-                 "not founding a cluster: node " + std::to_string(peer) +
-                     " has data and refuses this node, whose log is empty. To replace the lost "
-                     "member, stop this node, move its data directory away, and start it with "
-                     "replace-empty-member yes (first run "
-                     "`metaStore new-cluster` on a survivor if the others have no majority)"};
-  }
-  return std::nullopt;
-}
-
 std::vector<Alarm> HistoryWatch::Alarms(const raft::Membership& founders, bool log_is_empty,
                                         int64_t now_ns) {
-  const std::optional<Alarm> alarm = CurrentAlarm(log_is_empty, now_ns);
-  const bool was_alarmed = std::exchange(alarmed_, alarm.has_value());
-  if (!alarm && log_is_empty) LogAwaitedFounders(founders, now_ns);
-  if (!alarm) return {};
-  if (!was_alarmed) log::error("{}", alarm->message);
-  return {*alarm};
+  if (log_is_empty) LogAwaitedFounders(founders, now_ns);
+  const bool was_alarmed = std::exchange(alarmed_, now_ns < other_history_until_ns_);
+  if (!alarmed_) return {};
+  // A side without a majority fails its probes anyway.
+  const Alarm alarm = {
+      "two_histories",
+      fmt::format("two histories: node {} holds the data of another cluster. If RAFT ADD was given "
+                  "a wrong address, correct it. Otherwise stop the nodes of the history to "
+                  "discard, and add them with empty data directories; if the others have no "
+                  "majority, first run `metaStore new-cluster` on one of them",
+                  other_history_peer_),
+      /*fails_probes=*/now_ns < outvoted_until_ns_};
+  if (!was_alarmed) log::error("{}", alarm.message);
+  return {alarm};
 }
 
 }  // namespace metastore::replica

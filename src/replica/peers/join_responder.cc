@@ -20,6 +20,7 @@ void Send(const JoinResponder& self, uint64_t connection, const ChangeResult& re
     peer::Member* member = answer.add_members();
     member->set_id(peer.id);
     member->set_url(peer.url);
+    member->set_met(self.known_peers->HasMet(peer));
     member->set_learner(!peer.promote && raft::IsLearner(membership, peer.id));
   }
   self.transport->AnswerJoin(connection, wire::MakeFrame(wire::FrameType::kJoinAnswer, answer));

@@ -22,6 +22,13 @@ std::string ToText(raft::Position position) {
   return std::to_string(position.term) + " " + std::to_string(position.index);
 }
 
+std::string MeetingRecord(const raft::Peer& member) {
+  return "peer-url/" + std::to_string(member.id);
+}
+std::string MeetingText(const raft::Peer& member) {
+  return member.url + " of " + ToText(member.added);
+}
+
 }  // namespace
 
 std::optional<raft::Index> KnownPeers::NotAMember(raft::NodeId peer,
@@ -96,6 +103,7 @@ Greeting KnownPeers::GreetingTo(raft::NodeId peer, const raft::Membership& in_fo
   if (options_.hold != nullptr) greeting.holds = options_.hold->Encode();
   const raft::Peer* member = raft::FindPeer(in_force, peer);
   if (member != nullptr) greeting.added = member->added;
+  greeting.has_met = member != nullptr && HasMet(*member);
   const raft::Peer* self = raft::FindPeer(applied_.membership, options_.self);
   if (self != nullptr) {
     greeting.membership_index = applied_.index;
@@ -140,6 +148,14 @@ bool KnownPeers::Recognizes(raft::NodeId peer, uint64_t disk_incarnation,
 
 bool KnownPeers::HasSeenDisk(raft::NodeId peer) const {
   return disks_.contains(peer) || options_.get_record(DiskRecord(peer));
+}
+
+bool KnownPeers::HasMet(const raft::Peer& member) const {
+  return options_.get_record && options_.get_record(MeetingRecord(member)) == MeetingText(member);
+}
+
+void KnownPeers::OnReached(const raft::Peer& member) {
+  if (!HasMet(member)) options_.put_record(MeetingRecord(member), MeetingText(member));
 }
 
 uint8_t KnownPeers::MachineVersion(const raft::Membership& in_force, uint8_t unheard) const {

@@ -55,6 +55,10 @@ class KnownPeers {
   bool Recognizes(raft::NodeId peer, uint64_t disk_incarnation,
                   const raft::Membership& in_force) const;
   bool HasSeenDisk(raft::NodeId peer) const;
+  // Whether this node has ever reached the member at its present URL. Only then is another disk at
+  // that URL a sign of a lost one, and not of a mistyped address.
+  bool HasMet(const raft::Peer& member) const;
+  void OnReached(const raft::Peer& member);
   // As in its last Greeting.
   uint64_t HistoryId(raft::NodeId peer) const {
     const auto said = history_ids_.find(peer);

@@ -32,6 +32,8 @@ struct Greeting {
   uint64_t history_id = 0;
   raft::Position own_added = {};  // the entry that added the sender, as of membership_index
   std::string holds = {};         // VersionHold::Encode
+  bool has_met = false;           // see KnownPeers::HasMet
+  bool has_leader = false;
 };
 
 inline bool HistoriesDiffer(uint64_t id, uint64_t other_id) {
@@ -45,6 +47,10 @@ struct PeerContact {
   bool has_history = false;
   bool other_history = false;           // than this node's
   raft::NodeId called = raft::kNoNode;  // whom it dialled; only set while no peer is accepted
+  // From the Hello of a peer that has dialled this node as one of its members, and is not accepted.
+  bool has_met = false;
+  bool has_leader = false;
+  std::string url = {};
 };
 
 // A peer, as SetPeers names it.

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/memory_budget.h"
 #include "base/queue_bytes.h"
+#include "raft/membership.h"
 
 namespace metastore::replica {
 namespace {
@@ -295,6 +296,8 @@ void RaftRole::OnLinkUp(raft::NodeId peer, wire::Channel channel) {
   fitness_.probes().OnLinkUp(peer, channel);
   if (channel == wire::Channel::kForward) driver_->OnForwardLinkUp(peer);
   if (channel != wire::Channel::kRaft) return;
+  if (const raft::Peer* member = raft::FindPeer(membership(), peer))
+    known_peers_.OnReached(*member);
   info_.OnLinkUp(peer, clock_->WallMs());
   topology_watch_.OnConnected(peer);
   absences_->SendCounts(peer);
@@ -316,6 +319,7 @@ void RaftRole::OnDisconnected(raft::NodeId peer) {
 Greeting RaftRole::GreetingTo(raft::NodeId peer) {
   Greeting greeting = known_peers_.GreetingTo(peer, membership());
   greeting.has_history = driver_->node().last_index() > 0;
+  greeting.has_leader = driver_->node().leader() != raft::kNoNode;
   greeting.history_id = driver_->stamper().logged().history_id;
   return greeting;
 }
@@ -341,6 +345,7 @@ void RaftRole::OnJoin(uint64_t connection, std::string_view body) {
 void RaftRole::OnMembership() {
   SetPeers();
   RecordAddition();
+  if (driver_->node().last_index() > 0) options_.on_founded(membership());
   Publish();
 }
 
@@ -357,6 +362,7 @@ void RaftRole::OnRoleChange(raft::Role role, raft::Term term, raft::NodeId leade
   log::info("became {} at term {}{}",
             role == raft::Role::kPreCandidate ? "pre-candidate" : raft::RoleName(role), term,
             detail);
+  if (leader != raft::kNoNode) options_.on_founded(membership());
   host_->OnLeadership(leads);
   absences_->OnRoleChange(now_ns_);
   handover_.OnRoleChange(leads, now_ns_, round_ns());
@@ -417,6 +423,10 @@ void RaftRole::Publish() {
   const raft::NodeStatus status = driver_->node().GetStatus();
   std::vector<raft::Index> copies = reports_.Copies(status, now_ns_, driver_->PeersBehind(status));
   std::vector<Alarm> alarms = history_watch_.Alarms(membership(), status.last_index == 0, now_ns_);
+  const raft::NodeId superseded_by = history_watch_.SupersededBy(status.term > 0, now_ns_);
+  if (superseded_by != raft::kNoNode && options_.on_superseded && !std::exchange(removed_, true)) {
+    options_.on_superseded(superseded_by);
+  }
   if (apply_alarm_) alarms.push_back(*apply_alarm_);
   fitness_.AddAlarms(&alarms);
   info_.PublishFitness(fitness_.placements(), fitness_.state_healths(), fitness_.sick_peers(),

@@ -35,6 +35,11 @@ struct RaftRoleOptions {
   std::map<raft::NodeId, std::string> seeds;
   // Called once, in the raft role, when this node has learned that it was removed.
   std::function<void()> on_removed;
+  // Only for a founder. Called instead of on_removed with HistoryWatch::SupersededBy.
+  std::function<void(raft::NodeId peer)> on_superseded = nullptr;
+  // Called when the cluster is known to exist, before this node acknowledges anything, and whenever
+  // the role or the membership changes later.
+  std::function<void(const raft::Membership&)> on_founded = [](const raft::Membership&) {};
   bool require_all_founders = false;
   TopologyOptions topology;
   CommandFinder find_command = nullptr;

@@ -93,6 +93,21 @@ void AwaitMember(client::Endpoint member, ShardId added) {
   }
 }
 
+// Only the configuration file outlasts the loss of all data directories. A node without one relies
+// on the claims of other shards (features/sharding/node/claim.h).
+void SaveAssignedSlots(client::Endpoint member) {
+  member.timeout_ms = kMemberCheckMs;
+  Status saved = CallOnce(member, {"CONFIG", "REWRITE"}).status();
+  if (saved.message().find("without a config file") != std::string::npos) return;
+  if (saved.ok()) saved = CallOnce(member, {"CONFIG", "SET", "cluster-slots", "assigned"}).status();
+  if (saved.ok()) saved = CallOnce(member, {"CONFIG", "REWRITE"}).status();
+  if (saved.ok()) return;
+  cli::PrintNote(
+      fmt::format("Add cluster-enabled yes and cluster-slots assigned to the options of {}, "
+                  "which could not save them: {}",
+                  member.Name(), saved.message()));
+}
+
 class Addition {
  public:
   Addition(ClusterLinks* links, client::Endpoint group) : links_(links), group_(std::move(group)) {}
@@ -248,7 +263,10 @@ class Addition {
     }
     if (RefreshDirectory(links_).ok()) {
       for (const ShardId shard : {shards::kFirstShard, id}) {
-        for (const client::Endpoint& member : links_->EndpointsOf(shard)) AwaitMember(member, id);
+        for (const client::Endpoint& member : links_->EndpointsOf(shard)) {
+          AwaitMember(member, id);
+          SaveAssignedSlots(member);
+        }
       }
     }
     cli::PrintLine(fmt::format(

@@ -38,21 +38,6 @@ Status CheckApplications(const Members& members) {
   return Status::Ok();
 }
 
-// Only the configuration file outlasts the loss of all data directories.
-Status AssignSlots(const Members& members) {
-  for (const doctor::Node& member : members) {
-    RETURN_IF_ERROR(
-        CallOnce(member.endpoint, {"CONFIG", "SET", "cluster-slots", "assigned"}).status());
-    const Status saved = CallOnce(member.endpoint, {"CONFIG", "REWRITE"}).status();
-    if (saved.ok()) continue;
-    cli::PrintNote(
-        fmt::format("Add cluster-enabled yes and cluster-slots assigned to the options of {}, "
-                    "which could not save them: {}",
-                    member.address, saved.message()));
-  }
-  return Status::Ok();
-}
-
 Status Convert(ClusterLinks* links, const std::vector<client::Endpoint>& groups, bool is_forced,
                const std::string& bundle) {
   Result<Members> members = doctor::Survey(links->endpoint());
@@ -75,7 +60,6 @@ Status Convert(ClusterLinks* links, const std::vector<client::Endpoint>& groups,
     }
     return added;
   }
-  RETURN_IF_ERROR(AssignSlots(*members));
   if (!bundle.empty()) RETURN_IF_ERROR(init::UpdateBundle(bundle, "cluster-slots", "assigned"));
   return Rebalance(links, /*is_dry_run=*/false);
 }

@@ -4,6 +4,7 @@
 
 #include "config/config.h"
 #include "features/backup/node/options.h"
+#include "features/sharding/node/claim.h"
 #include "features/sharding/node/commands/forwarding.h"
 #include "features/sharding/node/commands/migration_commands.h"
 #include "features/sharding/node/commands/recovery_commands.h"
@@ -37,7 +38,8 @@ Service::Options OptionsOf(const server::NodeParts& parts) {
   const auto archive = server->config().settings()->Of<backup::OptionValues>();
   return {.link_defaults = [server] { return ShardLinkDefaults(*server->config().settings()); },
           .facts = facts,
-          .log_archive_interval_ms = archive.log_archive ? archive.log_archive_interval_ms : 0};
+          .log_archive_interval_ms = archive.log_archive ? archive.log_archive_interval_ms : 0,
+          .make_claim = std::bind_front(MakeClaim, std::ref(*server))};
 }
 
 class NodeSide final : public server::NodeService {

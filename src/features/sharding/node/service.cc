@@ -49,7 +49,8 @@ class Service::Parts {
  public:
   Parts(replica::Replica* replica, replica::Lane lane, Options options)
       : base{.log = {replica, lane},
-             .links = {&replica->interest(), std::move(options.link_defaults)},
+             .links = {&replica->interest(), std::move(options.link_defaults),
+                       std::move(options.make_claim)},
              .answering = {"shard-answer", kMaxWorkThreads},
              .facts = std::move(options.facts)},
         archive_interval_(options.log_archive_interval_ms) {}

@@ -32,6 +32,7 @@ class Service {
     std::function<client::Endpoint()> link_defaults;  // the TLS options, without an address
     std::function<NodeFacts()> facts;
     int64_t log_archive_interval_ms = 0;  // 0: the node does not archive its log
+    std::function<std::string(std::string_view cluster)> make_claim = nullptr;  // see claim.h
   };
 
   // Main thread, before the replica starts. No one else uses `lane`.

@@ -36,6 +36,12 @@ std::string NewClusterName(const engine::View& view, std::string_view random) {
   return names.empty() ? std::string(random) : names.front();
 }
 
+bool HasBeenSharded(const engine::View& view, std::string_view name) {
+  std::string unused;
+  return view.Get(engine::Family::kSystem, kWasShardedKey, &unused) ||
+         HasForgottenCluster(view, name);
+}
+
 bool HasForgottenCluster(const engine::View& view, std::string_view name) {
   std::string unused;
   return !shards::ReadShardMap(view) &&

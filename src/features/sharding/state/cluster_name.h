@@ -20,6 +20,8 @@ inline constexpr std::string_view kWasShardedKey = "+was-sharded:";
 
 // `random` has at least 20 hex digits.
 std::string NewClusterName(const engine::View& view, std::string_view random);
+// Whether this group has founded that cluster, or has erased a map on purpose.
+bool HasBeenSharded(const engine::View& view, std::string_view name);
 // Whether this group has founded that cluster in a time that it has forgotten.
 bool HasForgottenCluster(const engine::View& view, std::string_view name);
 

@@ -11,6 +11,7 @@
 #include "base/parse.h"
 #include "client/socket.h"
 #include "features/sharding/node/administration.h"
+#include "features/sharding/node/claim.h"
 #include "features/sharding/node/commands/recovery_commands.h"
 #include "features/sharding/node/commands/shard_work.h"
 #include "features/sharding/node/links/wire.h"
@@ -181,6 +182,7 @@ Status ShardLink(server::LocalContext& ctx, Args args, resp::Writer& reply) {
   if (service != nullptr && map == nullptr && args[2].size() == replica::kNodeNameSize) {
     service->Post([name = std::string(args[2])](Port& port) { RecallCluster(port, name); });
   }
+  if (service != nullptr && map == nullptr && ObeyClaim(ctx, args[2])) return Status::Ok();
   RETURN_IF_ERROR(CheckLinkToken(map.get(), args[1], args[2]));
   int64_t deadline_ms = INT64_MAX;
   if (args.size() > 5 || (args.size() == 5 && !ParseInt64(args[4], &deadline_ms))) {

@@ -59,7 +59,8 @@ Status Greet(GreetedSocket* link, shards::ShardId to, const std::string& token) 
 }
 
 Result<GreetedSocket> Dial(shards::ShardId to, const std::string& token,
-                           const std::string& reminder, std::vector<client::Endpoint> members,
+                           const std::vector<std::string>& reminders,
+                           std::vector<client::Endpoint> members,
                            const client::Cancelled& cancelled) {
   Status first_failure = Status::IoError("none of its members has announced an address");
   const size_t count = members.size();
@@ -71,8 +72,8 @@ Result<GreetedSocket> Dial(shards::ShardId to, const std::string& token,
     Status greeted = link.socket->Connect();
     if (greeted.ok()) greeted = Greet(&link, to, token);
     if (greeted.ok()) return link;
-    if (!reminder.empty() && greeted.message().find("WRONGSHARD") != std::string::npos) {
-      std::ignore = Greet(&link, to, reminder);
+    if (greeted.message().find("WRONGSHARD") != std::string::npos) {
+      for (const std::string& reminder : reminders) std::ignore = Greet(&link, to, reminder);
     }
     if (i == 0) first_failure = greeted;
     // It may only be far away, so it gets a patient attempt after the others.
@@ -91,13 +92,13 @@ bool HasTimedOut(const std::shared_ptr<LinkCall>& call) {
 
 Connection::Connection(shards::ShardId to, std::string token, std::vector<client::Endpoint> members,
                        TaskPool* dialers, std::function<void()> wake, int64_t now_ms,
-                       std::string reminder)
+                       std::vector<std::string> reminders)
     : to_(to), token_(std::move(token)), last_progress_ms_(now_ms) {
   const auto promise = std::make_shared<std::promise<Dialed>>();
   dialed_ = promise->get_future();
   dialers->Run([to, token = token_, members = std::move(members), closed = closed_, promise,
-                wake = std::move(wake), reminder = std::move(reminder)] {
-    promise->set_value(Dial(to, token, reminder, members, [closed] { return closed->load(); }));
+                wake = std::move(wake), reminders = std::move(reminders)] {
+    promise->set_value(Dial(to, token, reminders, members, [closed] { return closed->load(); }));
     wake();
   });
 }

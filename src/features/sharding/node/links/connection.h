@@ -52,10 +52,10 @@ class Connection {
   static constexpr size_t kMaxCalls = 16'384;
 
   // Connects to the first of the members that accepts the token, and then calls `wake`. Those that
-  // refuse it are sent the `reminder` (wire.h), unless that is empty.
+  // refuse it are sent the `reminders` (wire.h).
   Connection(shards::ShardId to, std::string token, std::vector<client::Endpoint> members,
              TaskPool* dialers, std::function<void()> wake, int64_t now_ms,
-             std::string reminder = {});
+             std::vector<std::string> reminders = {});
   ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;

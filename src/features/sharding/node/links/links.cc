@@ -20,8 +20,10 @@ Status LinksStopped() { return {Code::kUnavailable, "the node is stopping"}; }
 
 }  // namespace
 
-Links::Links(const engine::Interest* interest, std::function<client::Endpoint()> defaults)
-    : interest_(interest), dialing_{std::move(defaults), nullptr, [this] { Wake(); }} {}
+Links::Links(const engine::Interest* interest, std::function<client::Endpoint()> defaults,
+             decltype(Dialing::make_claim) make_claim)
+    : interest_(interest),
+      dialing_{std::move(defaults), nullptr, [this] { Wake(); }, std::move(make_claim)} {}
 
 Links::~Links() { Stop(); }
 

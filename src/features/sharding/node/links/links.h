@@ -18,7 +18,8 @@ namespace metastore::sharding {
 
 class Links {
  public:
-  Links(const engine::Interest* interest, std::function<client::Endpoint()> defaults);
+  Links(const engine::Interest* interest, std::function<client::Endpoint()> defaults,
+        decltype(Dialing::make_claim) make_claim = nullptr);
   ~Links();
 
   // The first call starts the thread. The call is answered unless it times out.

@@ -15,6 +15,7 @@ namespace {
 
 // For this long after no member could be reached, calls fail at once.
 constexpr int64_t kRedialMs = 50;
+constexpr int64_t kClaimIntervalMs = 400;
 // A connection is closed after this long without progress: if it has only calls that nobody awaits,
 // and if it has none.
 constexpr int64_t kMaxSilenceMs = 5000;
@@ -28,6 +29,12 @@ void Route::Follow(const shards::ShardMap& map) {
   token_ = LinkToken(map, to_);
   // Until a slot has moved, a first shard that has forgotten the others is no second owner.
   reminder_ = to_ == shards::kFirstShard && map.HighestEpoch() > 0 ? map.cluster : "";
+  const auto serves = [&map](shards::ShardId id) {
+    const shards::Shard* const shard = map.Find(id);
+    return shard != nullptr && (shard->status == shards::ShardStatus::kActive ||
+                                shard->status == shards::ShardStatus::kLeaving);
+  };
+  claiming_cluster_ = serves(to_) && serves(map.own) ? map.cluster : "";
   const replica::Topology& topology = map.Find(to_)->topology;
   const bool has_new_leader = topology.leader != topology_.leader;
   if (topology != topology_) {
@@ -76,7 +83,10 @@ Route::Entry* Route::Open(int64_t now_ms) {
   std::stable_partition(members.begin(), members.end(), [this](const client::Endpoint& member) {
     return member.Name() != avoided_;
   });
-  return &entries_.emplace_back(to_, token_, std::move(members), *dialing_, now_ms, reminder_);
+  std::vector<std::string> reminders;
+  if (!reminder_.empty()) reminders.push_back(reminder_);
+  if (Claims()) reminders.push_back(dialing_->make_claim(claiming_cluster_));
+  return &entries_.emplace_back(to_, token_, std::move(members), *dialing_, now_ms, reminders);
 }
 
 void Route::Advance(bool all, int64_t now_ms) {
@@ -86,6 +96,9 @@ void Route::Advance(bool all, int64_t now_ms) {
     if (!status.ok()) entry.connection.Close(Unreachable(status));
     return !status.ok();
   });
+  // The shard may come back on empty directories, and must then get a claim soon.
+  if (all && entries_.empty() && Claims() && now_ms - dial_failed_ms_ >= kClaimIntervalMs)
+    Open(now_ms);
 }
 
 Status Route::Tend(Entry* entry, int64_t now_ms) {

@@ -20,6 +20,7 @@ struct Dialing {
   std::function<client::Endpoint()> defaults;  // the TLS options
   TaskPool* pool = nullptr;
   std::function<void()> wake;
+  std::function<std::string(std::string_view cluster)> make_claim;  // may be null; see claim.h
 };
 
 class Route {
@@ -28,9 +29,9 @@ class Route {
 
   struct Entry {
     Entry(shards::ShardId to, std::string token, std::vector<client::Endpoint> members,
-          const Dialing& dialing, int64_t now_ms, std::string reminder)
+          const Dialing& dialing, int64_t now_ms, std::vector<std::string> reminders)
         : connection(to, std::move(token), std::move(members), dialing.pool, dialing.wake, now_ms,
-                     std::move(reminder)) {}
+                     std::move(reminders)) {}
 
     Connection connection;
     bool is_retired = false;  // it takes no more calls
@@ -52,6 +53,7 @@ class Route {
   Entry* Open(int64_t now_ms);
   // Returns why the connection is to be closed, if it is.
   Status Tend(Entry* entry, int64_t now_ms);
+  bool Claims() const { return !claiming_cluster_.empty() && dialing_->make_claim; }
   bool IsDown(const client::Endpoint& member) const;
   Status Unreachable(const Status& cause) const;
 
@@ -59,6 +61,7 @@ class Route {
   const Dialing* const dialing_;
   std::string token_;
   std::string reminder_;
+  std::string claiming_cluster_;  // empty while either shard is not in service
   replica::Topology topology_;
   std::list<Entry> entries_;
   std::string avoided_;  // the member that failed last, which is tried last

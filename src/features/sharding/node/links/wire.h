@@ -7,7 +7,8 @@
 // learns nothing that another shard would accept. Without a message, the command only checks the
 // token; a connection starts with that, because a client that has not logged in may send no large
 // arguments before it. If shard 0 refuses the token, the cluster's name is sent in its place, in
-// case that shard has forgotten the cluster (features/sharding/state/cluster_name.h).
+// case that shard has forgotten the cluster (features/sharding/state/cluster_name.h). Any member
+// that refuses it is also sent a claim (features/sharding/node/claim.h).
 //
 // The reply to the check is the receiver's monotonic clock in milliseconds, or empty up to 0.5.0. A
 // client's write gets a deadline on that clock, after which the receiver refuses it.
