@@ -176,29 +176,20 @@ TEST(FaultTest, AWipedFollowerIsRefusedByItsPeers) {
   ASSERT_TRUE(client.Run({"SET", "k", "v"}).ok());
   const int wiped = cluster.Other(leader);
   Node& node = cluster.node(wiped);
-  node.Kill();
+  ASSERT_TRUE(WaitFor([&] { return Client(node.redis_port()).Run({"GET", "k"}).text == "v"; }));
+  // The refusal outlives a restart of the peers: what was known of the disk is on theirs.
+  cluster.KillAll();
   std::filesystem::remove_all(node.data_dir());
   cluster.Start(wiped);
-  EXPECT_TRUE(WaitFor([&] { return node.LogText().find("another disk") != std::string::npos; }))
-      << node.LogText();
-  EXPECT_NE(node.LogText().find("refuses this node"), std::string::npos);
-  EXPECT_TRUE(node.Running()) << node.LogText();
-  // It has no say and knows nothing; the others go on.
-  EXPECT_TRUE(client.Run({"SET", "k", "w"}).ok());
+  cluster.Start(leader);
+  ASSERT_TRUE(WaitFor([&] {
+    return node.LogText().find("no leader offers a replacement") != std::string::npos;
+  })) << node.LogText();
   // Every channel was refused, and each peer has one line.
   const std::string line = "node " + std::to_string(leader + 1) + " refuses this node";
   const std::string text = node.LogText();
+  EXPECT_NE(text.find("another disk"), std::string::npos) << text;
   EXPECT_EQ(text.find(line), text.rfind(line)) << text;
-  Reply read = Client(node.redis_port()).Run({"GET", "k"});
-  EXPECT_TRUE(read.failed()) << "an empty node answered " << read.ToString();
-
-  // The refusal outlives a restart of the peers: what was known of the disk is on theirs.
-  for (int n = 0; n < 3; ++n) {
-    if (n != wiped) cluster.node(n).Kill();
-  }
-  if (node.Running()) node.Kill();
-  cluster.Start(wiped);
-  cluster.Start(leader);
   // One voter with its disk and one without are no majority.
   ASSERT_TRUE(WaitFor([&] { return PortAnswers(cluster.node(leader).redis_port()); }));
   Reply two = Client(cluster.node(leader).redis_port()).Run({"GET", "k"});

@@ -191,10 +191,6 @@ TEST_F(MembershipTest, WhoForgetsAStepOfAnAdditionIsToldWhich) {
   const auto is_told = [&node](const std::string& what) {
     return WaitFor([&] { return node.LogText().find(what) != std::string::npos; });
   };
-  node.Start(Urls(cluster, 3));
-  EXPECT_TRUE(is_told("needs --join and an empty data directory")) << node.LogText();
-  node.Kill();
-  std::filesystem::remove_all(node.data_dir());
   Join(cluster, 2);
   EXPECT_TRUE(is_told("node 3 is not a member of the cluster (RAFT ADD")) << node.LogText();
   ASSERT_EQ(Change(cluster.node(0), {"RAFT", "ADD", "3", node.peer_url()}), "3");

@@ -131,6 +131,15 @@ class FlagsTest(EmptiedCase):
         self.wipe(others[0])
         self.expect(self.again(others[0]), "GET order", "paid")
 
+    def test_an_emptied_voter_gives_no_vote_to_a_member_that_has_never_seen_its_disk(self):
+        founders = [self.member(number, 3) for number in (1, 2, 3)]
+        self.expect(founders[0], "SET order paid", "+OK")
+        self.wipe(founders[0])
+        self.await_voters(self.member(4, 4), 4)
+        for node in founders[1:]:
+            self.servers.kill(node)
+        self.await_log(self.again(founders[0]), "no leader offers a replacement")
+
     def test_a_second_cluster_stops_for_good_and_keeps_its_writes(self):
         first = self.member(1, 1)
         second, third = self.grow(first, 3)

@@ -169,6 +169,14 @@ class RunbookTest(unittest.TestCase):
         self.follow("Replace a node's data")
         self.verify()
 
+    def shrink_and_grow(self):
+        self.follow("Remove machines")
+        self.lose(FIRST[1:])
+        self.await_writes()
+        self.boot(FIRST[1:])
+        self.follow("Add machines", new=FIRST[1:])
+        self.verify()
+
     def lose_majority(self):
         with self.client.lock:
             self.client.call("DBSIZE")  # The survivor now has every acknowledged write.
@@ -233,6 +241,7 @@ class RunbookTest(unittest.TestCase):
         self.add_removed_node()
         self.replace("host2")
         self.lose_majority()
+        self.shrink_and_grow()
         self.change_address()
         self.restore()
 

@@ -105,7 +105,7 @@ serviceMonitor:
   # A Secret with the `username` and `password` of a user who may run INFO. Empty means `default`.
   existingSecret: ""
 
-# Whether a pod that has lost its volume rejoins without an operator.
+# Whether a pod with a damaged log is replaced without an operator. One that has lost its volume always is.
 replaceEmptyMember: true
 
 # Further options from docs/operating/options.md, such as `log-level: debug`. An option of the cluster

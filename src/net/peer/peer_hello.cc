@@ -95,9 +95,13 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
   const bool replaced =
       own.added && own.history_id != 0 && own.history_id == hello.history_id() &&
       raft::Position{hello.from_added_term(), hello.from_added_index()} > *own.added;
+  // A member that was added while this node was away cannot notice that its disk is another one.
+  const bool is_new_founder = !own.has_history && loop_->handler->GreetingTo(options.id).added;
   if (hello.to() != options.id) {
     refusal.set_reason("it expects node " + std::to_string(hello.to()) +
                        " at the address of node " + std::to_string(options.id));
+  } else if (is_new_founder && hello.from_added_index() > 0 && !hello.has_met()) {
+    refusal.set_reason("an empty founder cannot enter a cluster that has changed its members");
   } else if (without_it) {
     refusal.set_reason(from + " is not a member of the cluster (RAFT ADD makes it one)");
   } else if (!replaced && !loop_->handler->KnowsDisk(hello.from(), hello.disk_incarnation())) {
