@@ -29,8 +29,8 @@ class EmptiedCase(ServersCase):
     def member(self, number, count, *flags):
         return self.launch("--id", number, "--cluster", ",".join(self.urls[:count]), *flags)
 
-    def again(self, node, *flags):
-        return self.servers._start(node.name, [*node.command, *map(str, flags)], node.port, node.http_port)
+    def again(self, node):
+        return self.servers._start(node.name, node.command, node.port, node.http_port)
 
     def wipe(self, *nodes):
         for node in nodes:
@@ -135,7 +135,7 @@ class FlagsTest(EmptiedCase):
         founders = [self.member(number, 3) for number in (1, 2, 3)]
         self.expect(founders[0], "SET order paid", "+OK")
         self.wipe(founders[0])
-        self.await_voters(self.member(4, 4), 4)
+        self.expect(self.member(4, 4), "GET order", "paid")
         for node in founders[1:]:
             self.servers.kill(node)
         self.await_log(self.again(founders[0]), "no leader offers a replacement")
@@ -157,11 +157,9 @@ class FlagsTest(EmptiedCase):
         self.again(second)
         self.again(third)
         kept = first.data.rename(self.servers.directory / "kept")
-        self.expect(self.again(first, "--cluster", ",".join(self.urls[:3])), "GET order", "paid")
+        self.expect(self.member(1, 3), "GET order", "paid")
         checked_tool("new-cluster", "--data-dir", kept, "--peer-url", self.urls[4])
-        reader = self.launch()
-        self.servers.kill(reader)
-        self.expect(self.again(reader, "--data-dir", kept), "GET order", "new")
+        self.expect(launch(self.servers, "reader", directory=kept), "GET order", "new")
 
     def test_several_founders_yield_to_a_cluster_with_a_leader(self):
         founders = [self.member(number, 2) for number in (1, 2)]

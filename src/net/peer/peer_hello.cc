@@ -72,7 +72,8 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
     loop_->handler->OnContact(
         hello.from(), {.other_history = refusal.other_history(),
                        .has_met = hello.has_met() && HasHistory(hello) && hello.to() == options.id,
-                       .has_leader = hello.has_leader()});
+                       .has_leader = hello.has_leader(),
+                       .same_origin = own.history_id != 0 && own.history_id == hello.history_id()});
     if (!own.has_history && !HasHistory(hello)) {
       refusal.set_reason(
           "the two nodes have different lists in --cluster; restart the one with the wrong list. "

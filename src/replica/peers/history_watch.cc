@@ -18,7 +18,7 @@ void HistoryWatch::OnContact(raft::NodeId peer, const PeerContact& contact,
   if (contact.has_met) {
     const bool is_alone = raft::IsOnlyVoter(membership, self_);
     claimed_by_ = peer;
-    if (is_alone || contact.has_leader) superseded_by_ = peer;
+    if (!contact.same_origin && (is_alone || contact.has_leader)) superseded_by_ = peer;
     if (is_alone && contact.has_leader) outvoted_until_ns_ = now_ns + kOtherHistoryAlarmNs;
   }
   if (!contact.answered) return;

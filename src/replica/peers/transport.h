@@ -50,6 +50,7 @@ struct PeerContact {
   // From the Hello of a peer that has dialled this node as one of its members, and is not accepted.
   bool has_met = false;
   bool has_leader = false;
+  bool same_origin = false;  // new-cluster or a restore has made one of the two from the other
   std::string url = {};
 };
 
