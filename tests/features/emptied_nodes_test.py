@@ -138,7 +138,9 @@ class FlagsTest(EmptiedCase):
         self.expect(self.member(4, 4), "GET order", "paid")
         for node in founders[1:]:
             self.servers.kill(node)
-        self.await_log(self.again(founders[0]), "no leader offers a replacement")
+        first = self.again(founders[0])
+        self.await_log(first, "node 4 has data and this node is empty")
+        self.await_log(first, "waiting: ")
 
     def test_a_second_cluster_stops_for_good_and_keeps_its_writes(self):
         first = self.member(1, 1)

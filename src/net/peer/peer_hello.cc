@@ -103,6 +103,7 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
                        " at the address of node " + std::to_string(options.id));
   } else if (is_new_founder && hello.from_added_index() > 0 && !hello.has_met()) {
     refusal.set_reason("an empty founder cannot enter a cluster that has changed its members");
+    loop_->handler->OnContact(hello.from(), {.has_met = true});
   } else if (without_it) {
     refusal.set_reason(from + " is not a member of the cluster (RAFT ADD makes it one)");
   } else if (!replaced && !loop_->handler->KnowsDisk(hello.from(), hello.disk_incarnation())) {
