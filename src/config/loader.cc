@@ -209,7 +209,7 @@ Status Loader::TakeOption(const OptionSpec& option, const Directive& directive,
     if (in_file()) return Bad("'" + name + "': " + set.message());
     return Bad(fmt::format("--{} '{}': {}", name, Visible(value), set.message()));
   }
-  if (is_redis && name == "dir") loaded_.redis_dir = value;
+  if (is_redis && name == "dir") loaded_.redis_dir = fs::path(loaded_.redis_dir) / value;
   places_[option.name] = place;
   loaded_.from_environment.erase(&option);
   loaded_.given[&option] = in_file();

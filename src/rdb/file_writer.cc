@@ -75,6 +75,10 @@ void WriteHead(uint16_t version, int64_t wall_ms, Output& out) {
 
 }  // namespace
 
+void WriteFilter(const FileOptions& options, Output& out) {
+  if (options.has_key) WriteAuxiliary(kFilterField, options.filter, out);
+}
+
 void WriteLibrary(std::string_view code, const FileOptions& options, Output& out) {
   if (options.has_key) return;
   if (options.loads_library && !options.loads_library(code)) {
@@ -89,6 +93,7 @@ Status WriteFile(const engine::View& view, const FileOptions& options, const Sin
   const Result<uint16_t> version = ChooseVersion(view, options, out);
   if (!version.ok()) return version.status();
   WriteHead(*version, view.wall_ms(), out);
+  WriteFilter(options, out);
   if (const engine::SlotStates* states = engine::SlotStatesOf(view)) {
     WriteAuxiliary(kSlotsField, states->Readable().Encode(), out);
     WriteAuxiliary(kChangeStreamField, engine::ReadClusterSettings(view).change_stream, out);
@@ -128,6 +133,7 @@ Status WriteFileOfShards(std::span<const engine::View* const> views, const FileO
     version = std::max(version, *needed);
   }
   WriteHead(version, views.front()->wall_ms(), out);
+  WriteFilter(options, out);
   out.Byte(kRdbSelect);
   out.Length(0);
   std::set<std::string> libraries;

@@ -15,6 +15,7 @@ namespace metastore::rdb {
 // With cluster-strict, these auxiliary fields precede all data. They hold the encoded SlotSet that
 // the file covers, and the key of the change stream, which is empty if there is none.
 inline constexpr std::string_view kSlotsField = "metastore-slots";
+inline constexpr std::string_view kFilterField = "metastore-filter";
 inline constexpr std::string_view kChangeStreamField = "metastore-change-stream";
 
 struct FileOptions {
@@ -29,8 +30,10 @@ struct FileOptions {
   std::function<bool(std::string_view code)> loads_library = nullptr;
   // Null: all. Otherwise the file has only these keys, and no libraries.
   std::function<bool(int db, std::string_view key)> has_key = nullptr;
+  std::string filter = {};  // describes has_key, and is stored in kFilterField
 };
 
+void WriteFilter(const FileOptions& options, Output& out);
 void WriteLibrary(std::string_view code, const FileOptions& options, Output& out);
 
 // kInvalidArgument, before the first byte, if the version cannot hold a key. Other errors are the

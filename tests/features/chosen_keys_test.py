@@ -101,8 +101,32 @@ class FilterTest(BackupCase):
         self.assertIn("one of several shards", self.tool(
             "import", self.file, "--url", cluster.url(), "--match", "*", "--prune", code=1))
 
+    def test_prune_spares_the_keys_that_the_export_has_left_out(self):
+        (node,) = self.servers.metastore()
+        script(node, DATA)
+        before = keys(node)
+        self.tool("backup", "--url", url(node), "--output", self.directory / "all.msb")
+        for origin in (["--url", url(node)], ["--from", self.directory / "all.msb"]):
+            for narrower in (["--match", "user:*", "--db", 0], ["--match", "users:*"]):
+                self.tool("export", *origin, *narrower, "--output", self.file)
+                self.tool("import", self.file, "--url", url(node), "--match", "user:*", "--replace",
+                          "--prune")
+                self.assertEqual(keys(node), before)
+
+    def test_a_chosen_key_that_has_expired_does_not_delete_its_renewed_successor(self):
+        (node,) = self.servers.metastore()
+        source = self.servers.redis(options=["--enable-debug-command", "yes"])
+        script(source, "DEBUG SET-ACTIVE-EXPIRE 0; SET user:1 old PX 1; SAVE")
+        until(lambda: run(source, "GET user:1") is None)
+        run(node, "SET user:1 renewed EX 1000")
+        self.assertIn("skipped 1 expired", self.tool(
+            "import", self.directory / "redis/dump.rdb", "--url", url(node), "--match", "user:*",
+            "--replace", "--prune"))
+        self.assertEqual(run(node, "GET user:1"), b"renewed")
+
     def test_bad_choices_are_refused(self):
         for flags in (["--db", 16], ["--db", "x"], ["--prune"], ["--match", ""],
+                      ["--match", "*", "--prune", "--dry-run"],
                       ["--match", "*", "--prune", "--skip-unsupported"]):
             self.tool("import", self.file, *flags, code=2)
 

@@ -4,13 +4,15 @@ import random
 import re
 import shlex
 import socket
+import subprocess
 import unittest
 
 from backup_support import url
 from import_support import LIBRARY, REDIS_8
-from servers import HOST, end_on_signals, metastore_binary
+from servers import HOST, ask, end_on_signals, metastore_binary
 from starting_support import StartingCase
 from support.clients import connect, run, script
+from support.programs import command_line, spawn
 from support.waiting import until
 
 OLD_AOF = b"*3\r\n$3\r\nSET\r\n$1\r\nn\r\n$3\r\n999\r\n*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n"
@@ -58,6 +60,17 @@ class RedisDirectoryCase(StartingCase):
 
 
 class LoadTest(RedisDirectoryCase):
+    def test_it_finds_the_directory_as_redis_does(self):
+        self.leave_files()
+        self.config.write_text("dir ..\ndir redis\n")
+        for arguments in ([], ["redis.conf"]):
+            flags = [*arguments, "--cluster", self.peer, "--http-port", self.http_port,
+                     "--redis-port", self.port]
+            node = spawn(self, command_line(*flags), cwd=self.home, stdout=subprocess.DEVNULL)
+            self.assertEqual(until(lambda: ask(self.port, "GET n"), ignoring=OSError), "999")
+            node.kill()
+            node.wait()
+
     def check_loads(self, counter, *lines):
         self.leave_files(*lines)
         before = self.files()

@@ -23,6 +23,17 @@ class MigrationTest(unittest.TestCase):
             issued, token = token, after("LOCK", "ACQUIRE", "lock", "owner", 600_000)
             self.assertGreater(token, issued)
 
+    def test_a_target_that_would_lose_locks_is_refused(self):
+        running = self.enterContext(nodes.Nodes())
+        (old,), (source,) = running.released(1, "old"), running.metastore(1, "source")
+        (locked,) = running.metastore(1, "locked")
+        connect(locked).execute_command("LOCK", "ACQUIRE", "lock", "owner", 600_000)
+        for target, cause in ((old, "finish its upgrade"), (locked, "locks of its own")):
+            command = ("migrate", address(source), address(target), "--yes")
+            self.assertIn(cause, checked_tool(*command, code=1))
+        connect(locked).execute_command("RAISEREV", 1)
+        checked_tool(*command)
+
 
 if __name__ == "__main__":
     servers.end_on_signals()

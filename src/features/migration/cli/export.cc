@@ -76,6 +76,7 @@ int RunExport(cli::CommandLine* line) {
     return line->Refuse("standard output is a terminal");
   }
   if (filter.IsSet()) file.has_key = std::bind_front(&KeyFilter::Has, &filter);
+  file.filter = filter.Encode();
   std::signal(SIGPIPE, SIG_IGN);
   backup::PrepareForReplay();
   if (output.empty()) {

@@ -68,6 +68,8 @@ int RunImport(cli::CommandLine* line) {
     return line->Refuse("give either --data-dir or connection options");
   if (options.prune && (options.skip_unsupported || options.drop_unreadable_tail))
     return line->Refuse("--prune would delete the keys that are left out of the input");
+  if (options.prune && options.dry_run)
+    return line->Refuse("--dry-run cannot show what --prune would delete");
   options.refuses_one_shard = options.prune;
   for (const auto& [name, set] : kRuleNames) {
     if (name == rules) options.rules = set;

@@ -52,14 +52,15 @@ std::string FindAof(const server::Loaded& loaded, const fs::path& directory) {
   return "";
 }
 
-RedisData FindDataIn(const server::Loaded& loaded, const fs::path& directory) {
+RedisData FindDataIn(const server::Loaded& loaded, const fs::path& directory, bool finds_others) {
   const bool has_redis_conf = loaded.dialect == server::Dialect::kRedis;
   const std::string aof = FindAof(loaded, directory);
   std::string rdb = directory / loaded.dbfilename;
   if (loaded.dbfilename.empty() || !MayExist(rdb)) rdb.clear();
   if (aof.empty() && rdb.empty()) {
     // A redis.conf says which files are this server's, so any others are not its data.
-    const auto others = has_redis_conf ? std::vector<std::string>() : FindRedisFiles(directory);
+    const auto others =
+        has_redis_conf || !finds_others ? std::vector<std::string>() : FindRedisFiles(directory);
     return {others.empty() ? "" : others.front(), "no option names it"};
   }
   if (has_redis_conf || loaded.appendonly) {
@@ -74,11 +75,13 @@ RedisData FindDataIn(const server::Loaded& loaded, const fs::path& directory) {
 
 RedisData FindData(const server::Config& config) {
   const server::Loaded& loaded = config.loaded();
-  if (loaded.dialect == server::Dialect::kRedis) {
-    RedisData data = FindDataIn(loaded, loaded.redis_dir.empty() ? "." : loaded.redis_dir);
+  // Without `dir`, Redis keeps its files in the working directory.
+  if (loaded.dialect == server::Dialect::kRedis || loaded.settings.data_dir.empty()) {
+    RedisData data = FindDataIn(loaded, loaded.redis_dir.empty() ? "." : loaded.redis_dir,
+                                /*finds_others=*/false);
     if (!data.path.empty()) return data;
   }
-  return FindDataIn(loaded, config.settings()->data_dir);
+  return FindDataIn(loaded, config.settings()->data_dir, /*finds_others=*/true);
 }
 
 // The operator's shell may be in another directory than the node.

@@ -8,7 +8,9 @@
 #include <utility>
 
 #include "cli/subcommands/progress.h"
+#include "client/server_info.h"
 #include "client/time_limit.h"
+#include "engine/core/machine_version.h"
 #include "features/migration/cli/cutover/checks.h"
 #include "features/migration/cli/cutover/origin.h"
 #include "features/migration/cli/cutover/settings.h"
@@ -62,6 +64,7 @@ class Procedure {
     WarnOfSettings(source_, &node);
     if (!options_.no_cutover) RETURN_IF_ERROR(CheckFenceable());
     if (source_.is_metastore) {
+      RETURN_IF_ERROR(CheckTargetTakesLocks(&node));
       if (!HandsOver(source_))
         PrintNotice("Warning: the source's version cannot pass on its ONCE tokens.");
       Remote old(source_.servers[0].endpoint);
@@ -116,6 +119,22 @@ class Procedure {
     const Result<TargetState> own = Target(*layout).Read();
     if (!own.ok() || own->identity != state_.identity) return own.status();
     return Status::InvalidArgument("the source and the target are the same cluster");
+  }
+
+  Status CheckTargetTakesLocks(Remote* node) const {
+    const Result<resp::Value> info = node->Call({"INFO", "raft", "stats"});
+    RETURN_IF_ERROR(info.status());
+    const auto number = [&info](std::string_view name) {
+      return NumberIn(client::InfoField(info->text, name));
+    };
+    if (number("raft_state_machine_version") < engine::kNewHistories) {
+      return Status::InvalidArgument(
+          "the target would grant the source's locks and tokens again; finish its upgrade first");
+    }
+    if (!state_.links.empty() || number("lock_claims") == 0) return Status::Ok();
+    return Status::InvalidArgument(
+        "the target has locks of its own, which the source's would replace; wait for them, or "
+        "release them all with RAISEREV 1");
   }
 
   // Returns true if the source's fence shows that an earlier run has cut over.

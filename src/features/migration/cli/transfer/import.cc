@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <optional>
 
+#include "base/clock.h"
 #include "base/parse.h"
 #include "cli/subcommands/progress.h"
 #include "features/migration/cli/compare/dataset.h"
@@ -89,15 +90,23 @@ class InputReader final : public Inventory {
     return spool_->Finish();
   }
   ShardSpools* spools() { return &*spool_; }
-  // Only with `prune`.
-  bool HasKey(int db, std::string_view key) const {
-    return std::ranges::binary_search(chosen_, HashOf(key, static_cast<uint64_t>(db)));
+  // Only with `prune`. A filtered export says nothing about the keys that it has left out.
+  bool LacksKey(int db, std::string_view key) const {
+    return exported_.Has(db, key) &&
+           !std::ranges::binary_search(chosen_, HashOf(key, static_cast<uint64_t>(db)));
   }
+  uint64_t expired() const { return expired_; }
 
   Status OnPiece(const rdb::KeyHeader& key, const rdb::Piece& piece) override {
-    if (!Chooses(key)) return left_out_ ? left_out_->AddPiece(key, piece) : Status::Ok();
-    if (options_.prune && piece.last)
+    const bool is_chosen = Chooses(key);
+    if (is_chosen && options_.prune && piece.last)
       chosen_.push_back(HashOf(key.name, static_cast<uint64_t>(key.db)));
+    // It would only delete a key whose expiry time has been extended since.
+    const bool has_expired =
+        is_chosen && options_.filter.IsSet() && key.expire_at_ms.value_or(INT64_MAX) <= began_ms_;
+    if (has_expired && piece.last) ++expired_;
+    if (!is_chosen || has_expired)
+      return left_out_ ? left_out_->AddPiece(key, piece) : Status::Ok();
     RETURN_IF_ERROR(Inventory::OnPiece(key, piece));
     return spool_->AddPiece(key, piece);
   }
@@ -120,6 +129,9 @@ class InputReader final : public Inventory {
     if (name == "aof-base" || name == "aof-preamble") is_aof_base_ = value == "1";
     if (name == "valkey-ver") named_rules_ = commands::RuleSet::kValkey;
     if (name == "redis-ver" && !named_rules_) named_rules_ = RulesOfRedis(value);
+    if (name == rdb::kFilterField && !exported_.Decode(value)) {
+      return Status::Corruption("its record of the export's filter is damaged");
+    }
     if (name == rdb::kSlotsField && options_.refuses_one_shard &&
         SlotSet::Decode(value) != SlotSet::All()) {
       return Status::InvalidArgument("it has the keys of only one of several shards");
@@ -233,6 +245,7 @@ class InputReader final : public Inventory {
     spool_.emplace(layout_, options_.temp_dir);
     left_out_.reset();
     chosen_.clear();
+    expired_ = 0;
     ResetCounts();
     return Status::Ok();
   }
@@ -259,6 +272,9 @@ class InputReader final : public Inventory {
   // What the filter leaves out of the first file. Commands may follow that rename or read it.
   std::optional<Spool> left_out_;
   std::vector<uint64_t> chosen_;  // hashes of keys
+  KeyFilter exported_;
+  const int64_t began_ms_ = SystemClock()->WallMs();
+  uint64_t expired_ = 0;
   std::unique_ptr<AofReplay> replay_;
   const rdb::Input* input_ = nullptr;  // during ReadRdb
   std::optional<commands::RuleSet> named_rules_;
@@ -287,7 +303,7 @@ Result<uint64_t> Prune(const ImportOptions& options, const InputReader& input) {
     RETURN_IF_ERROR(cluster.Select(number));
     RETURN_IF_ERROR(cluster.Scan(patterns.size() == 1 ? patterns[0] : "*", [&](Dataset::Keys keys) {
       std::erase_if(keys, [&](const std::string& key) {
-        return !options.filter.Has(db, key) || input.HasKey(db, key) ||
+        return !options.filter.Has(db, key) || !input.LacksKey(db, key) ||
                (db == 0 && cluster.IsChangeStream(key));
       });
       deleted += keys.size();
@@ -334,7 +350,7 @@ Status ImportFiles(const ImportOptions& options) {
                                        status.message(), totals.stored, CountKeys(input.keys()))};
   }
   PrintSummary(fmt::format("imported {}; skipped {} expired, {} existing, {} unsupported\n",
-                           CountKeys(totals.stored), totals.expired, totals.kept,
+                           CountKeys(totals.stored), totals.expired + input.expired(), totals.kept,
                            input.unsupported()));
   if (totals.stored + totals.expired + totals.kept < input.keys()) {
     PrintSummary("left out the change stream in the input; the cluster continues its own\n");

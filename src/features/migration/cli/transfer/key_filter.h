@@ -10,6 +10,7 @@
 #include "base/parse.h"
 #include "cli/subcommands/command_line.h"
 #include "engine/core/view.h"
+#include "machine/fields.h"
 
 namespace metastore::migration {
 
@@ -36,6 +37,21 @@ struct KeyFilter {
     };
     return (databases.empty() || databases.contains(db)) &&
            (patterns.empty() || std::ranges::any_of(patterns, matches));
+  }
+
+  // filter := databases:bytes pattern:bytes*      one byte for each database
+  std::string Encode() const {
+    std::string encoded;
+    PutFields(&encoded, std::string(databases.begin(), databases.end()));
+    for (const std::string& pattern : patterns) PutFields(&encoded, pattern);
+    return encoded;
+  }
+  bool Decode(std::string_view encoded) {
+    std::string_view numbers;
+    bool is_valid = TakeFields(&encoded, numbers);
+    databases.insert(numbers.begin(), numbers.end());
+    while (is_valid && !encoded.empty()) is_valid = TakeFields(&encoded, patterns.emplace_back());
+    return is_valid;
   }
 
   cli::Arguments patterns;

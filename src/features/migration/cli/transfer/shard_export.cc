@@ -138,6 +138,7 @@ Status WriteAllShards(client::Client* node, const rdb::FileOptions& options,
     WarnOfChangeStream(head.change_stream);
   rdb::Output out(sink);
   out.Raw(head.magic);
+  rdb::WriteFilter(options, out);
   out.Byte(rdb::kRdbSelect);
   out.Length(0);
   RETURN_IF_ERROR(WriteKeys(*snapshots, options, temp_dir, out));
