@@ -15,7 +15,6 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "base/mutex.h"
 #include "cli/early_responder.h"
 #include "cli/own_address.h"
 #include "disk/file.h"
@@ -73,25 +72,15 @@ class EmptyAnswers {
     return replica::wire::MakeFrame(replica::wire::FrameType::kJoinAnswer, answer);
   }
   void OnContact(raft::NodeId peer, const replica::PeerContact& contact) {
-    if (!contact.has_history || founding_.seeds.contains(peer)) return;
-    unlisted_member_ = peer;
-    const MutexLock lock(mutex_);
-    if (contact.has_met && contact.called == founding_.id) former_peers_[peer] = contact.url;
+    if (contact.has_history && !founding_.seeds.contains(peer)) unlisted_member_ = peer;
   }
 
   // A node with data that has dialled this one, and that `cluster` does not list.
   raft::NodeId unlisted_member() const { return unlisted_member_; }
-  // Those of them that have met this node's former disk, with their URLs.
-  std::map<raft::NodeId, std::string> TakeFormerPeers() {
-    const MutexLock lock(mutex_);
-    return std::exchange(former_peers_, {});
-  }
 
  private:
   const Founding founding_;
   std::atomic<raft::NodeId> unlisted_member_ = raft::kNoNode;
-  Mutex mutex_;
-  std::map<raft::NodeId, std::string> former_peers_ GUARDED_BY(mutex_);
 };
 
 // What one round of questions has shown.
@@ -118,17 +107,12 @@ class EmptyMember {
     request_.url = founding->url;
   }
 
-  Status Run(EmptyAnswers* answers) {
+  Status Run(const EmptyAnswers& answers) {
     const Result<Progress> progress = ReadProgress(settings_.data_dir);
     if (!progress.ok()) return progress.status();
     request_.learner = progress->learner;
     const int64_t found_from_ns = SystemClock()->BootNs() + kListenNs;
     do {
-      // Without a cluster secret, a caller that names its own URL could obtain the password.
-      const bool follows_callers =
-          credentials_.guard->NeedsProof() || credentials_.password.empty();
-      const auto callers = answers->TakeFormerPeers();
-      if (follows_callers) AddContacts(callers, &callers_);
       const Survey survey = AskAll();
       if (survey.clusters_differ) {
         wait_->Report("the other nodes belong to different clusters; stop those to be discarded");
@@ -141,9 +125,9 @@ class EmptyMember {
                       "members, or run `metaStore new-cluster` if a majority has lost its data");
       } else if (!survey.unknown.empty()) {
         wait_->Report("this node is empty and another may have data: " + survey.unknown);
-      } else if (answers->unlisted_member() != raft::kNoNode) {
+      } else if (answers.unlisted_member() != raft::kNoNode) {
         wait_->Report(fmt::format("node {} has data and is not listed; add it to --cluster",
-                                  answers->unlisted_member()));
+                                  answers.unlisted_member()));
       } else if (founding_->joins) {
         wait_->Report("there is no cluster to join yet");
       } else if (!settings_.restore_from.empty() && founding_->id != 1) {
@@ -168,7 +152,7 @@ class EmptyMember {
 
   // A stale name can lead to another node, so an answer counts only from the node that was meant.
   Survey AskAll() {
-    std::vector<std::string> contacts = callers_;
+    std::vector<std::string> contacts;
     if (!settings_.join_url().empty()) contacts.push_back(settings_.join_url());
     AddContacts(founding_->seeds, &contacts);
     Survey survey;
@@ -179,8 +163,7 @@ class EmptyMember {
           net::AskToReplace(url, {.id = request_.id}, credentials_, kAnswerTimeoutMs);
       if (!answer.ok()) {
         survey.unknown = answer.status().message();
-      } else if (!answer->is_empty && answer->cluster == founding_->cluster &&
-                 answer->members.empty()) {
+      } else if (!answer->is_empty && answer->members.empty()) {
         survey.unknown = "the node at " + url + " is waiting to join a cluster";
       } else if (!answer->is_empty) {
         survey.with_data = url;
@@ -227,7 +210,6 @@ class EmptyMember {
   StartupWait* const wait_;
   Founding* const founding_;
   replica::ReplacementRequest request_;
-  std::vector<std::string> callers_;
 };
 
 }  // namespace
@@ -245,7 +227,7 @@ Status FoundOrReplace(const server::Settings& settings, const net::JoinCredentia
       EarlyResponder::Start(options, {std::bind_front(&EmptyAnswers::OnJoin, &answers),
                                       std::bind_front(&EmptyAnswers::OnContact, &answers)});
   if (!responder.ok()) return responder.status();
-  return EmptyMember(settings, credentials, wait, founding).Run(&answers);
+  return EmptyMember(settings, credentials, wait, founding).Run(answers);
 }
 
 // After a crash between these steps, the node starts as a founder again, and is superseded again.

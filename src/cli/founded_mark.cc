@@ -4,6 +4,7 @@
 
 #include <cerrno>
 #include <filesystem>
+#include <fstream>
 #include <utility>
 
 #include "base/log.h"
@@ -30,15 +31,23 @@ FoundedMark::FoundedMark(const server::Config& config) {
   if (!path_.empty()) path_ += fmt::format(".founded-{}", settings->id);
 }
 
-// A mark that cannot be read may exist.
-bool FoundedMark::Exists() const {
-  return !path_.empty() && (::access(path_.c_str(), F_OK) == 0 || errno == EIO);
+bool FoundedMark::Read(std::map<raft::NodeId, std::string>* members) const {
+  // After EIO, it may exist.
+  if (path_.empty() || (::access(path_.c_str(), F_OK) != 0 && errno != EIO)) return false;
+  std::ifstream file(path_);
+  std::string url;
+  for (raft::NodeId id = 0; file >> id >> url;) members->try_emplace(id, url);
+  return true;
 }
 
 void FoundedMark::Record(const raft::Membership& members) {
-  if (path_.empty() || (needs_peers_ && members.peers.size() < 2)) return;
-  if (std::exchange(is_recorded_, true) || Exists()) return;
-  const Status written = engine::WriteFileAtomically(path_, "");
+  std::string text;
+  for (const raft::Peer& peer : members.peers) text += fmt::format("{} {}\n", peer.id, peer.url);
+  if (path_.empty() || members.peers.size() < (needs_peers_ ? 2 : 1)) return;
+  if (std::exchange(recorded_, text) == text) return;
+  const Result<std::string> stored = engine::ReadSmallFile(path_, text.size());
+  if (stored.ok() && *stored == text) return;
+  const Status written = engine::WriteFileAtomically(path_, text);
   if (written.ok()) return;
   log::warn("{}; create {}, or this node may found a new cluster after the loss of its disk",
             written.message(), path_);

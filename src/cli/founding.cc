@@ -154,7 +154,7 @@ Status FindCluster(const server::Settings& settings, const net::JoinCredentials&
   if (!settings.joins()) founding->cluster = ClusterName(list);
   if (!AwaitOwnNames(settings, founding->url, wait)) return Status::Ok();
   if (!settings.restore_from.empty()) return RestoreOrJoin(settings, credentials, wait, founding);
-  const bool was_member = mark.Exists() && !settings.joins();
+  const bool was_member = !settings.joins() && mark.Read(&founding->seeds);
   if (was_member) {
     log::warn(
         "this node has been a member of a cluster, and {} is empty, so it waits to rejoin. If the "
@@ -211,11 +211,13 @@ void ExitIfSuperseded(const engine::LogStore& log, const std::string& data_dir) 
   if (!peer || !IsFounder(log)) return;
   EndProcess(
       raft::kExitMixedCopies,
-      fmt::format("this node has founded a cluster on an empty disk, but node {0} counts it "
-                  "as a member of an earlier one. {1} keeps all that it has acknowledged since. To "
-                  "rejoin, move that directory away, and start the node with all members in "
-                  "--cluster. To serve that data instead, run metaStore new-cluster --data-dir {1}",
-                  *peer, data_dir));
+      fmt::format(
+          "node {0} counts this node as a member of another cluster than the one that it has "
+          "founded, "
+          "and knows it with another disk. {1} keeps all that this node has acknowledged. To "
+          "rejoin, move that directory away, and start the node with all members in "
+          "--cluster. To serve that data instead, run metaStore new-cluster --data-dir {1}",
+          *peer, data_dir));
 }
 
 void AskForSecrets(const server::Settings& settings, const net::JoinCredentials& credentials,

@@ -24,6 +24,7 @@
 #include "base/os/heap_gate.h"
 #include "base/os/pages.h"
 #include "base/os/process.h"
+#include "base/parse.h"
 #include "base/ticker.h"
 #include "base/version.h"
 #include "cli/certificate_watch.h"
@@ -392,7 +393,11 @@ replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
     kill(getpid(), SIGTERM);
   };
   options.on_founded = std::bind_front(&FoundedMark::Record, &*node->founded_mark);
-  if (!IsFounder(*node->log_store)) return options;
+  // A node that has moved to its address did not begin there on a lost disk.
+  const bool has_moved =
+      SaysOwnUrl(settings) &&
+      std::ranges::count(SplitAtAny(identity.cluster_id, ","), node->founding.url) == 0;
+  if (has_moved || !IsFounder(*node->log_store)) return options;
   options.on_superseded = [node, stop = options.on_removed](raft::NodeId peer) {
     node->superseded_by = peer;
     stop();

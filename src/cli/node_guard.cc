@@ -56,6 +56,21 @@ std::vector<std::string> NodeGuard::Secrets() {
   return secrets;
 }
 
+std::vector<std::string> NodeGuard::Claims() {
+  std::vector<std::string> claims;
+  if (!HasUsers()) return claims;
+  const server::UserRef user = server_->users()->Default();
+  const MutexLock lock(mutex_);
+  if (claims_.size() > kMaxPasswords) claims_.clear();
+  for (const std::string& hash : user->password_hashes()) {
+    if (claims.size() == kMaxPasswords) break;
+    std::string& claim = claims_[hash];
+    if (claim.empty()) claim = net::DeriveKey(hash, "metaStore claims", kKeyRounds, kKeyBytes);
+    claims.push_back(claim);
+  }
+  return claims;
+}
+
 std::vector<std::string> NodeGuard::Passwords() const {
   std::vector<std::string> passwords;
   if (!HasUsers()) return passwords;

@@ -29,6 +29,7 @@ class NodeGuard final : public net::PeerGuard {
   server::GeneratedSecrets& generated() { return generated_; }
 
   std::vector<std::string> Secrets() override;
+  std::vector<std::string> Claims() override;
   bool NeedsProof() override;
   bool AdmitsAnonymous(bool is_loopback) override;
   bool AdmitsOldMember(raft::NodeId peer, uint64_t disk, bool is_known) override {
@@ -56,7 +57,8 @@ class NodeGuard final : public net::PeerGuard {
   server::PeerSecrets configured_;
   server::GeneratedSecrets generated_;
   Mutex mutex_;
-  std::map<std::string, std::string> keys_ GUARDED_BY(mutex_);  // by password
+  std::map<std::string, std::string> keys_ GUARDED_BY(mutex_);    // by password
+  std::map<std::string, std::string> claims_ GUARDED_BY(mutex_);  // by password hash
 };
 
 }  // namespace metastore

@@ -96,20 +96,16 @@ class ConfiguredTest(EmptiedCase):
 
     def test_a_first_node_that_lists_only_itself_finds_the_others(self):
         (first,) = self.configured(1)
-        self.grow(first, 3)
+        second, third = self.grow(first, 3)
         self.wipe(first)
+        self.expect(first := self.again(first), "GET order", "paid")
+        # After new-cluster, nobody dials it.
+        self.await_voters(first, 3)
+        self.wipe(first, third)
+        self.servers.kill(second)
+        checked_tool("new-cluster", "--data-dir", second.data)
+        self.again(second)
         self.expect(self.again(first), "GET order", "paid")
-
-    def test_it_sends_its_password_to_no_address_that_only_a_caller_has_named(self):
-        config = self.servers.directory / "first.conf"
-        config.write_text(f"cluster {self.urls[0]}\nrequirepass secret\n")
-        first = self.launch("--config", config)
-        for number in (2, 3):
-            self.await_log(self.member(number, 3, "--requirepass", "secret"), "added as learner")
-        self.wipe(first)
-        first = self.again(first)
-        self.await_log(first, "has data and is not listed; add it to --cluster")
-        self.assertRaises(OSError, self.ask, first, "PING")
 
     def test_a_node_with_the_default_url_keeps_its_mark_beside_its_directory(self):
         first = self.launch("--peer-listen", self.urls[0].removeprefix("http://"))
@@ -152,7 +148,7 @@ class FlagsTest(EmptiedCase):
         self.expect(first, "SET order new", "+OK")
         second = self.again(second)  # It has no majority.
         self.assertEqual(first.process.wait(60), 4, first.log_tail())
-        self.assertIn("node 2 counts it as a member", first.log_tail())
+        self.assertIn("node 2 counts this node as a member", first.log_tail())
         self.servers.kill(second)
         self.assertEqual(self.again(first).process.wait(60), 4)
 
@@ -163,31 +159,66 @@ class FlagsTest(EmptiedCase):
         checked_tool("new-cluster", "--data-dir", kept, "--peer-url", self.urls[4])
         self.expect(launch(self.servers, "reader", directory=kept), "GET order", "new")
 
-    def test_several_founders_yield_to_a_cluster_with_a_leader(self):
-        founders = [self.member(number, 2) for number in (1, 2)]
-        self.expect(founders[0], "SET order paid", "+OK")
-        others = [self.member(number, 5) for number in (3, 4, 5)]
-        self.await_voters(founders[0], 5)
-        for node in others:
-            self.expect(node, "GET order", "paid")
-        for node in others:
-            self.servers.kill(node)
-        self.wipe(*founders)
-        founders = [self.again(node) for node in founders]
-        self.expect(founders[0], "SET order new", "+OK")
-        # One old member might be the leftover of a discarded cluster.
-        leftover = self.again(others[0])
-        for node in founders:
-            self.await_alarm(node)
-            self.assertEqual(readiness(node), 200)
-        self.assertEqual(readiness(leftover), 503)
-        others[1:] = map(self.again, others[1:])
-        for node in founders:
-            self.assertEqual(node.process.wait(60), 4, node.log_tail())
-        until(lambda: all(readiness(node) == 200 for node in others), ignoring=OSError)
+    def test_a_second_cluster_stops_after_a_change_of_the_password(self):
+        first = self.member(1, 1, "--requirepass", "old")
+        for number in (2, 3):
+            self.await_log(self.member(number, 3, "--requirepass", "old"), "added as learner")
+        with connect(first, password="old") as client:
+            until(lambda: str(client.execute_command("RAFT MEMBERS")).count("voter") == 3)
+            client.config_set("requirepass", "new")
+        self.wipe(first)
+        stranger = self.member(1, 1, "--requirepass", "other")
+        self.await_log(stranger, "has not proved that it belongs")
+        self.assertRegex(self.ask(stranger, "PING"), "^-NOAUTH")
+        self.servers.kill(stranger)
+        first = self.member(1, 1, "--requirepass", "new")
+        self.assertEqual(first.process.wait(60), 4, first.log_tail())
+
+    def test_two_emptied_nodes_yield_to_the_only_survivor(self):
+        first = self.member(1, 1)
+        self.expect(first, "SET order paid", "+OK")
+        second = self.launch("--join", self.urls[0], "--peer-url", self.urls[1])
+        self.await_voters(first, 2)
+        third = self.launch("--join", self.urls[0], "--peer-url", self.urls[2])
+        self.await_voters(first, 3)
+        self.expect(third, "GET order", "paid")
+        self.servers.kill(third)
+        self.wipe(first, second)
+        first, second = self.again(first), self.again(second)
+        self.await_voters(first, 2)
+        self.again(third)
+        self.assertEqual(first.process.wait(60), 4, first.log_tail())
+        until(lambda: readiness(second) == 503)
 
 
 class KnockingTest(EmptiedCase):
+    def test_an_old_disk_does_not_stop_the_cluster_that_was_founded_in_its_place(self):
+        nodes = self.servers.metastore(3)
+        self.servers.kill(nodes[2])
+        old_disk = nodes[2].data.rename(self.servers.directory / "old")
+        self.wipe(*nodes[:2])
+        nodes = [self.again(node) for node in nodes]
+        for node in nodes:
+            self.expect(node, "SET order new", "+OK")
+        self.wipe(nodes[2])
+        old_disk.rename(nodes[2].data)
+        leftover = self.again(nodes[2])
+        self.assertEqual(leftover.process.wait(60), 4, leftover.log_tail())
+        for node in nodes[:2]:
+            until(lambda: readiness(node) == 200)
+        self.expect(nodes[0], "GET order", "new")
+
+    def test_a_node_that_has_moved_to_the_address_of_a_lost_member_is_not_stopped(self):
+        first = self.member(1, 1)
+        self.grow(first, 3)
+        self.servers.kill(first)
+        (ours,) = self.servers.metastore(name="ours")
+        self.expect(ours, f"RAFT ADD 1 {self.urls[0]}", ":1")
+        self.servers.kill(ours)
+        ours.command[ours.command.index("--cluster") + 1] = self.urls[0]
+        self.await_alarm(ours := self.again(ours))
+        self.expect(ours, "SET order paid", "+OK")
+
     def test_a_mistyped_address_in_another_cluster_only_raises_an_alarm(self):
         ours = self.member(1, 1)
         self.expect(ours, "SET order paid", "+OK")

@@ -24,6 +24,9 @@ class PeerGuard {
   }
 
   virtual std::vector<std::string> Secrets() { return {}; }
+  // Values that nodes share if their `default` users have a password in common. They admit nobody.
+  // They let a cluster stop its emptied member, which may have no secret but that password.
+  virtual std::vector<std::string> Claims() { return {}; }
   // Nothing but a proof admits a peer, because cluster-secret is set.
   virtual bool NeedsProof() { return false; }
   // Whether a caller could add a member through the Redis port without any credentials.

@@ -1,6 +1,9 @@
 #include "net/peer/peer_hello.h"
 
+#include <openssl/crypto.h>
+
 #include <algorithm>
+#include <tuple>
 
 #include "base/log.h"
 
@@ -33,6 +36,9 @@ std::string PeerHello::To(raft::NodeId peer, replica::wire::Channel channel,
   hello.set_wants_secrets(!url.empty());
   hello.set_has_history(greeting.has_history);
   hello.set_has_met(greeting.has_met);
+  if (greeting.has_met && !url.empty() && !options.guard->NeedsProof()) {
+    for (std::string& claim : options.guard->Claims()) hello.add_claims(std::move(claim));
+  }
   hello.set_has_leader(greeting.has_leader);
   hello.set_history_id(greeting.history_id);
   hello.set_from_added_index(greeting.own_added.index);
@@ -53,6 +59,18 @@ bool PeerHello::Admits(const PeerAuth& auth, int fd, const peer::Hello& hello) c
   const bool is_known = loop_->handler->Recognizes(hello.from(), hello.disk_incarnation());
   return guard.AdmitsOldMember(hello.from(), hello.disk_incarnation(), is_known) ||
          guard.AdmitsAnonymous(IsFromLoopback(fd));
+}
+
+void PeerHello::HeedClaim(const peer::Hello& hello) const {
+  const uint64_t history_id = loop_->handler->GreetingTo(hello.from()).history_id;
+  if (!hello.has_met() || !replica::HistoriesDiffer(history_id, hello.history_id())) return;
+  for (const std::string& own : loop_->options.guard->Claims()) {
+    for (const std::string& claim : hello.claims()) {
+      if (claim.size() == own.size() && CRYPTO_memcmp(claim.data(), own.data(), own.size()) == 0) {
+        std::ignore = Check(hello);
+      }
+    }
+  }
 }
 
 std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {

@@ -31,6 +31,8 @@ class PeerHello {
   peer::Refusal NewRefusal(const std::string& reason = {}) const;
   // Whether the guard lets the sender of this Hello pass, on the connection `fd`.
   bool Admits(const PeerAuth& auth, int fd, const peer::Hello& hello) const;
+  // For a Hello that is not admitted: reports another history if the sender's claim is valid.
+  void HeedClaim(const peer::Hello& hello) const;
   // Nothing when all is well; else why nothing may be exchanged with the sender.
   std::optional<peer::Refusal> Check(const peer::Hello& hello) const;
   // The handler learns what it says of the membership.

@@ -450,15 +450,14 @@ void PeerListener::AnswerJoin(uint64_t connection, std::string_view frame) {
 
 void PeerListener::TakeHello(Connection* from, const peer::Hello& hello) {
   if (!loop_->options.accepts_peers) {
-    const bool is_trusted = from->auth.proven() || IsFromLoopback(from->socket.fd);
-    loop_->handler->OnContact(
-        hello.from(), {.has_history = HasHistory(hello),
-                       .called = hello.to(),
-                       .has_met = is_trusted && hello.has_met() && !hello.from_url().empty(),
-                       .url = hello.from_url()});
+    loop_->handler->OnContact(hello.from(),
+                              {.has_history = HasHistory(hello), .called = hello.to()});
     return from->socket.Close();
   }
-  if (!hello_->Admits(from->auth, from->socket.fd, hello)) return RefuseStranger(from, kUnproven);
+  if (!hello_->Admits(from->auth, from->socket.fd, hello)) {
+    hello_->HeedClaim(hello);
+    return RefuseStranger(from, kUnproven);
+  }
   if (const std::optional<peer::Refusal> refusal = hello_->Check(hello)) {
     hello_->Warn("refusing a peer connection", refusal->reason());
     Refuse(&from->socket, *refusal);

@@ -18,7 +18,8 @@ void HistoryWatch::OnContact(raft::NodeId peer, const PeerContact& contact,
   if (contact.has_met) {
     const bool is_alone = raft::IsOnlyVoter(membership, self_);
     claimed_by_ = peer;
-    if (!contact.same_origin && (is_alone || contact.has_leader)) superseded_by_ = peer;
+    const bool may_be_leftover = raft::IsVoter(membership, peer) && !contact.has_leader;
+    if (!contact.same_origin && !may_be_leftover) superseded_by_ = peer;
     if (is_alone && contact.has_leader) outvoted_until_ns_ = now_ns + kOtherHistoryAlarmNs;
   }
   if (!contact.answered) return;

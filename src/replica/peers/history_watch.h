@@ -3,8 +3,8 @@
 //
 // A founder cannot tell a first start from a lost disk. It is *superseded* when its peers show that
 // the cluster existed before: one with data refuses it before it has voted, or one has met another
-// disk at this address. A group of several voters yields only to a cluster that has a leader, so
-// that a leftover of a discarded cluster cannot stop it.
+// disk at this address. That proves nothing if the founder's group has a voter of that peer's ID
+// and the peer has no leader: it may be an old disk of a cluster that was discarded on purpose.
 #pragma once
 
 #include <cstdint>

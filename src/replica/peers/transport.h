@@ -51,7 +51,6 @@ struct PeerContact {
   bool has_met = false;
   bool has_leader = false;
   bool same_origin = false;  // new-cluster or a restore has made one of the two from the other
-  std::string url = {};
 };
 
 // A peer, as SetPeers names it.
