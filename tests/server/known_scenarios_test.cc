@@ -318,6 +318,7 @@ class ScenarioRun {
       migration::Plan plan;
       plan.sources = {{"source", 1, ""}};
       plan.flush = words.size() > 2;
+      plan.skips_unsupported = words.back() == "skip";
       return EncodeRequest(ImportRequest::kStart, plan.Encode());
     }
     const migration::Import current = migration::ReadImport(*Now()).value();
