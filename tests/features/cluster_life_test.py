@@ -1,7 +1,7 @@
 """A cluster's whole life by the manual, under a client that checks every acknowledged write.
 
-It starts as one node, grows to three, loses each disk in turn, gains a shard, loses each disk of both
-shards in turn, and shrinks again. Hosts are loopback addresses with a directory each.
+It starts as one node, grows to three, loses each disk in turn, gains a shard, loses each disk of
+both shards in turn, and shrinks again. Hosts are loopback addresses with a directory each.
 tests/first_day/runbook_test.py runs the runbook's other commands too, under systemd.
 """
 
@@ -169,7 +169,8 @@ class InitTest(Life, ServersCase):
 
     def follow(self, title, new=()):
         for line in lines_of("runbook.md", title):
-            line = line.replace("/etc/metastore", "host1").replace("convert host4", "convert host4:6379")
+            line = line.replace("/etc/metastore", "host1")
+            line = line.replace("convert host4", "convert host4:6379")
             if "install.sh" in line:
                 for host in new:
                     self.install(host)

@@ -1,4 +1,4 @@
-"""Nodes that have lost their disks never answer as a new cluster, and strangers stop no healthy one."""
+"""Emptied nodes never answer as a new cluster, and strangers stop no healthy one."""
 
 import itertools
 import shutil
@@ -245,8 +245,8 @@ class KnockingTest(EmptiedCase):
 
 class ShardTest(EmptiedCase):
     def sharded(self, *flags, login=""):
-        nodes = [self.launch("--cluster", url, "--cluster-enabled", "yes", "--cluster-strict", "yes",
-                             *flags) for url in self.urls[:2]]
+        nodes = [self.launch("--cluster", url, "--cluster-enabled", "yes",
+                             "--cluster-strict", "yes", *flags) for url in self.urls[:2]]
         for node in nodes:
             self.await_log(node, "became leader")
         urls = [f"redis://{login}{HOST}:{node.port}" for node in nodes]
@@ -277,8 +277,8 @@ class ShardTest(EmptiedCase):
     def test_shard_add_saves_the_option_in_the_files(self):
         config = self.servers.directory / "first.conf"
         config.write_text("")
-        first = self.launch("--config", config, "--cluster", self.urls[0], "--cluster-enabled", "yes",
-                            "--cluster-strict", "yes")
+        first = self.launch("--config", config, "--cluster", self.urls[0],
+                            "--cluster-enabled", "yes", "--cluster-strict", "yes")
         (second,) = self.servers.metastore(1, extra=["--cluster-enabled", "yes"])
         self.expect(first, "SET order paid", "+OK")
         checked_tool("shard", "add", f"{HOST}:{second.port}", "--url", f"{HOST}:{first.port}")
