@@ -15,6 +15,8 @@ import threading
 import unittest
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 import servers
 from support.cases import ServersCase
@@ -40,7 +42,7 @@ class Life:
         super().setUp()
         self.root = self.servers.directory
         self.port, self.peer_port, self.http_port = self.servers.ports(3)
-        self.nodes, self.commands = {}, {}
+        self.nodes, self.commands, self.clients = {}, {}, {}
         self.acknowledged = {key: [] for key in KEYS}
         self.wrong = []
         (self.root / "bin").mkdir()
@@ -76,13 +78,15 @@ class Life:
         node.wait()
 
     def call(self, host, *command):
-        with self.client(host) as client:
-            try:
-                return client.execute_command(*command)
-            except redis.ResponseError as error:
-                moved = re.search(r"\d+ ([\d.]+):\d+$", str(error))
-                if not moved:
-                    raise
+        if host not in self.clients:
+            self.clients[host] = redis.Redis(host, self.port, socket_timeout=10,
+                                             retry=Retry(NoBackoff(), 0), **self.login())
+        try:
+            return self.clients[host].execute_command(*command)
+        except redis.ResponseError as error:
+            moved = re.search(r"\d+ ([\d.]+):\d+$", str(error))
+            if not moved:
+                raise
         return self.call(moved[1], *command)
 
     def write(self, stopped):
@@ -154,10 +158,9 @@ class Life:
 
 
 class InitTest(Life, ServersCase):
-    def client(self, host):
-        return redis.Redis(host, self.port, ssl=True, ssl_ca_certs=self.root / "cluster/ca.crt",
-                           password=(self.root / "cluster/password").read_text().strip(),
-                           socket_timeout=10)
+    def login(self):
+        return {"ssl": True, "ssl_ca_certs": self.root / "cluster/ca.crt",
+                "password": (self.root / "cluster/password").read_text().strip()}
 
     def install(self, host):
         """What install.sh and systemd do."""
@@ -199,8 +202,8 @@ class InitTest(Life, ServersCase):
 
 
 class FlagsTest(Life, ServersCase):
-    def client(self, host):
-        return redis.Redis(host, self.port, password="secret", socket_timeout=10)
+    def login(self):
+        return {"password": "secret"}
 
     def run_node(self, line):
         command = shlex.split(f"{self.localized(line)} --redis-port {self.port} "
