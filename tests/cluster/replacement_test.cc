@@ -242,7 +242,7 @@ TEST_F(ReplacementTest, AJoinedLearnerNeedsThePasswordAndStaysALearner) {
   // The first node's list does not name the learner, which now has the only copy.
   Wipe(0);
   cluster_->Start(0);
-  ExpectWaiting(0, learner.peer_url() + " is not, but no leader");
+  ExpectWaiting(0, "node 2 has data and is not listed");
 }
 
 TEST(OwnAddressTest, ThePeerUrlSelectsTheId) {
