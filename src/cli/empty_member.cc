@@ -1,7 +1,8 @@
-// REPLACING := learner:(0|1) " " term " " index "\n"
+// REPLACING := learner:(0|1) " " term " " index [" " former] "\n"
 //
 // The file exists from the first request until the log has taken over. The position is that of the
-// committed addition, and zero before.
+// committed addition, and zero before. `former` says that the files of the former member must go,
+// and is the commit point for that: it is the time of the folder to move them to, or -1 to delete.
 #include "cli/empty_member.h"
 
 #include <algorithm>
@@ -19,6 +20,7 @@
 #include "cli/own_address.h"
 #include "disk/file.h"
 #include "disk/layout.h"
+#include "disk/repair_record.h"
 #include "net/peer/peer_transport.h"
 #include "replica/peer.pb.h"
 #include "replica/peers/known_peers.h"
@@ -33,11 +35,13 @@ constexpr int kPollMs = 130;
 // Members dial twice a second, so one that `cluster` does not list has called by then.
 constexpr int64_t kListenNs = 1'000'000'000;
 constexpr size_t kMaxContacts = 256;
-constexpr size_t kMaxProgressBytes = 64;
+constexpr size_t kMaxProgressBytes = 80;
+constexpr int64_t kDeletesFormer = -1;
 
 struct Progress {
   bool learner = false;
   raft::Position added = {};
+  int64_t former = 0;
 };
 
 Result<Progress> ReadProgress(const std::string& data_dir) {
@@ -48,14 +52,17 @@ Result<Progress> ReadProgress(const std::string& data_dir) {
   if (text.code() == Code::kNotFound) return progress;
   if (!text.ok()) return text.status();
   std::istringstream in(*text);
-  if (in >> progress.learner >> progress.added.term >> progress.added.index) return progress;
-  return Status::Corruption(path + " is damaged; empty the data directory");
+  if (!(in >> progress.learner >> progress.added.term >> progress.added.index)) {
+    return Status::Corruption(path + " is damaged; empty the data directory");
+  }
+  in >> progress.former;
+  return progress;
 }
 
 Status WriteProgress(const std::string& data_dir, const Progress& progress) {
-  return WriteOwn(
-      data_dir, engine::Part::kReplacing,
-      fmt::format("{:d} {} {}\n", progress.learner, progress.added.term, progress.added.index));
+  return WriteOwn(data_dir, engine::Part::kReplacing,
+                  fmt::format("{:d} {} {} {}\n", progress.learner, progress.added.term,
+                              progress.added.index, progress.former));
 }
 
 // Tells other empty nodes that this one is empty. The calls come from the responder's thread.
@@ -230,14 +237,35 @@ Status FoundOrReplace(const server::Settings& settings, const net::JoinCredentia
   return EmptyMember(settings, credentials, wait, founding).Run(answers);
 }
 
-// After a crash between these steps, the node starts as a founder again, and is superseded again.
 Status BeginReplacement(const std::string& data_dir) {
-  // The size record goes first, because without its log it would report a loss.
-  for (const engine::Part part : {engine::Part::kPeerSecrets, engine::Part::kLogSize}) {
-    if (HasOwn(data_dir, part)) RETURN_IF_ERROR(RemoveOwn(data_dir, part));
+  return WriteProgress(data_dir, {.former = kDeletesFormer});
+}
+
+Status SetFormerMemberAside(const std::string& data_dir) {
+  Result<Progress> progress = ReadProgress(data_dir);
+  RETURN_IF_ERROR(progress.status());
+  progress->former = SystemClock()->WallMs();
+  RETURN_IF_ERROR(WriteProgress(data_dir, *progress));
+  return ClearFormerMember(data_dir);
+}
+
+Status ClearFormerMember(const std::string& data_dir) {
+  Result<Progress> progress = ReadProgress(data_dir);
+  if (!progress.ok() || progress->former == 0) return progress.status();
+  const int64_t former = std::exchange(progress->former, 0);
+  if (former == kDeletesFormer) {
+    if (HasOwn(data_dir, engine::Part::kPeerSecrets))
+      RETURN_IF_ERROR(RemoveOwn(data_dir, engine::Part::kPeerSecrets));
+    RETURN_IF_ERROR(RemoveParts(data_dir, engine::kUnused));
+  } else {
+    engine::RepairRecord repairs(data_dir);
+    const Status counted = repairs.Has(former / 1000) ? Status::Ok() : repairs.Add(former / 1000);
+    if (counted.code() != Code::kAlreadyExists) RETURN_IF_ERROR(counted);
+    const Result<std::string> aside = engine::SetAside(data_dir, former);
+    RETURN_IF_ERROR(aside.status());
+    log::warn("the former files of this node are in {}; delete them once it is ready", *aside);
   }
-  RETURN_IF_ERROR(RemoveParts(data_dir, engine::kUnused));
-  return WriteProgress(data_dir, {});
+  return WriteProgress(data_dir, *progress);
 }
 
 Status FinishReplacement(const std::string& data_dir, engine::LogStore* log) {

@@ -18,9 +18,13 @@ namespace metastore {
 Status FoundOrReplace(const server::Settings& settings, const net::JoinCredentials& credentials,
                       StartupWait* wait, Founding* founding);
 
-// Empties the directory of a founder that has never voted, so that its next start calls
-// FoundOrReplace. The log and the state must be closed.
+// Has the next start empty the directory of a founder that has never voted, and call
+// FoundOrReplace.
 Status BeginReplacement(const std::string& data_dir);
+// After FoundOrReplace for a damaged member: moves its files aside, and counts that as a repair.
+Status SetFormerMemberAside(const std::string& data_dir);
+// Finishes what these two have begun. Call it at every start, before the directory is read.
+Status ClearFormerMember(const std::string& data_dir);
 
 // Records a completed replacement, if there is one, in the new log. Call it at every start: after a
 // crash, an identity beside an empty log would pass for a founder's.

@@ -8,6 +8,7 @@
 
 #include "base/last_words.h"
 #include "base/log.h"
+#include "base/parse.h"
 #include "cli/empty_member.h"
 #include "cli/restore_at_start.h"
 #include "cli/unused_directory.h"
@@ -95,12 +96,10 @@ Status RestoreOrJoin(const server::Settings& settings, const net::JoinCredential
     RETURN_IF_ERROR(FoundOrReplace(settings, credentials, wait, founding));
     if (wait->interrupted()) return Status::Ok();
   }
-  if (!founding->joins) {
-    RETURN_IF_ERROR(RestoreFirstMember(settings, wait));
-    if (wait->interrupted()) return Status::Ok();
-    founding->cluster.clear();
-  }
-  return MarkRestored(settings);
+  RETURN_IF_ERROR(MarkRestored(settings));
+  if (founding->joins) return Status::Ok();
+  founding->cluster.clear();
+  return RestoreFirstMember(settings, wait);
 }
 
 // Whether the cluster has yet to add the configured id. Fails if it is at odds with a member.
@@ -154,6 +153,7 @@ Status FindCluster(const server::Settings& settings, const net::JoinCredentials&
   if (!settings.joins()) founding->cluster = ClusterName(list);
   if (!AwaitOwnNames(settings, founding->url, wait)) return Status::Ok();
   if (!settings.restore_from.empty()) return RestoreOrJoin(settings, credentials, wait, founding);
+  RETURN_IF_ERROR(ForgetRestore(settings));
   const bool was_member = !settings.joins() && mark.Read(&founding->seeds);
   if (was_member) {
     log::warn(
@@ -237,6 +237,13 @@ void AskForSecrets(const server::Settings& settings, const net::JoinCredentials&
 Status EnterCluster(const server::Settings& settings, const Founding& founding,
                     const engine::Engine& engine, engine::LogStore* log) {
   RETURN_IF_ERROR(FinishReplacement(settings.data_dir, log));
+  // new-cluster writes this record first, and the entry that it names last.
+  if (uint64_t index = 0;
+      ParseUint64(log->GetRecord(replica::kSeparatedRecord).value_or(""), &index) &&
+      index > log->last_index()) {
+    return Status::InvalidArgument("metaStore new-cluster was interrupted in " + settings.data_dir +
+                                   "; run it again");
+  }
   if (founding.joins) return log->PutRecord(replica::kJoinedRecord, "1");
   raft::Membership known = replica::KnownMembership(engine, *log);
   if (known.voters.empty() && log->last_index() == 0 && !log->GetRecord(replica::kJoinedRecord)) {

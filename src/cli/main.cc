@@ -50,6 +50,7 @@
 #include "disk/file.h"
 #include "disk/private_parts.h"
 #include "disk/storage.h"
+#include "disk/volumes.h"
 #include "engine/engine.h"
 #include "engine/live_state.h"
 #include "machine/feature_spec.h"
@@ -275,11 +276,14 @@ Status OpenDirectory(Node* node) {
   node->directory = std::move(*directory);
   engine::storage::Pin(settings.data_dir);
   engine::TidyDirectory(settings.data_dir);
+  if (const Status noted = engine::RecordVolumes(settings.data_dir); !noted.ok())
+    log::warn("{}", noted.message());
   // After the directory's lock, so that a second start cannot take the file from a running node.
   node->pid_file.emplace(settings.pidfile);
   engine::MakePartsPrivate(settings.data_dir, settings.unixsocket);
   log::info("node {} of cluster {}", id, node->directory->identity().cluster_id);
-  node->sector_bytes = os::HasLargeSectors(settings.data_dir) ? 4096 : 512;
+  node->sector_bytes =
+      os::HasLargeSectors(VolumeOf(settings.data_dir, engine::Part::kLog)) ? 4096 : 512;
   auto log_store = replica::OpenLog(
       {.directory = settings.data_dir, .physical_sector_bytes = node->sector_bytes});
   RETURN_IF_ERROR(log_store.status());
@@ -291,6 +295,8 @@ Status OpenDirectory(Node* node) {
 
 // Ends with the identity and the log of a member, unless it is interrupted.
 Status OpenMember(Node* node, StartupWait* wait) {
+  RETURN_IF_ERROR(engine::CheckVolumes(node->settings->data_dir));
+  RETURN_IF_ERROR(ClearFormerMember(node->settings->data_dir));
   node->guard->Open();
   Status status = FindCluster(*node->settings, node->credentials(),
                               node->founded_mark.emplace(*node->config), wait, &node->founding);
@@ -329,10 +335,6 @@ Status OpenStorage(Node* node) {
   log::info("Starting with RocksDB persistent storage");
   engine::LogStore* const log = node->log_store.get();
   SelfRepair& repair = *node->repair;
-  // An operator may have given the log or the state a volume of its own.
-  for (const engine::Part part : {engine::Part::kLog, engine::Part::kState}) {
-    engine::storage::PinIfElsewhere(node->settings->data_dir, part);
-  }
   repair.Start(*log, node->founding.id);
   Status opened = OpenEngine(node);
   if (!opened.ok() && opened.code() != Code::kNoSpace && log->hard_state().term > 0) {
@@ -556,9 +558,6 @@ Status YieldToEarlierCluster(Node* node) {
     ExitIfSuperseded(*node->log_store, data_dir);
   }
   log::warn("node {} has data and this node is empty, so it asks to be added", peer);
-  node->replica.reset();
-  node->engine.reset();
-  node->log_store.reset();
   RETURN_IF_ERROR(BeginReplacement(data_dir));
   RestartProcess();
 }

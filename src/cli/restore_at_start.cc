@@ -1,9 +1,7 @@
 // RESTORED := ("--from\n" path "\n" | "--shard\n" id "\n")+ ["--until\n" point "\n"]
 #include "cli/restore_at_start.h"
 
-#include <fcntl.h>
 #include <spawn.h>
-#include <sys/file.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -16,6 +14,8 @@
 #include "base/os/process.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
+#include "disk/restore_mark.h"
+#include "disk/stream_files.h"
 
 namespace metastore {
 namespace {
@@ -47,17 +47,6 @@ std::string MarkText(const server::Settings& settings) {
   return text;
 }
 
-// The restoring process inherits the descriptor, and with it the lock.
-Result<int> LockProgressMark(const server::Settings& settings) {
-  RETURN_IF_ERROR(CheckOwn(settings.data_dir, Part::kRestoring));
-  const std::string path = PathOf(settings.data_dir, Part::kRestoring);
-  const int fd = ::open(path.c_str(), O_RDWR | O_CREAT, 0600);  // NOLINT(android-cloexec-open)
-  if (fd < 0) return engine::ErrnoStatus("create", path, errno);
-  if (::flock(fd, LOCK_EX | LOCK_NB) == 0) return fd;
-  ::close(fd);
-  return Status::InvalidArgument("another process is restoring into " + settings.data_dir);
-}
-
 // Runs this binary with the stop signals unblocked.
 Result<pid_t> Spawn(std::vector<std::string> arguments) {
   std::vector<char*> argv(arguments.size() + 1);
@@ -79,17 +68,10 @@ Result<pid_t> Spawn(std::vector<std::string> arguments) {
 }  // namespace
 
 Status UndoInterruptedRestore(const server::Settings& settings) {
-  if (!HasOwn(settings.data_dir, Part::kRestoring)) return Status::Ok();
-  if (settings.restore_from.empty()) {
-    return Status::InvalidArgument(
-        "a restore into " + settings.data_dir +
-        " was interrupted; set restore-from to begin it again, or empty the directory");
-  }
-  const Result<int> mark = LockProgressMark(settings);
-  RETURN_IF_ERROR(mark.status());
-  ::close(*mark);
+  if (settings.restore_from.empty() || !HasOwn(settings.data_dir, Part::kRestoring))
+    return Status::Ok();
   log::info("discarding what an interrupted restore has written");
-  return RemoveParts(settings.data_dir, engine::kRestore);
+  return engine::RestoreUnderMark(settings.data_dir, Status::Ok);
 }
 
 Status CheckWasRestored(const server::Settings& settings) {
@@ -109,18 +91,7 @@ Status RestoreFirstMember(const server::Settings& settings, StartupWait* wait) {
   arguments.insert(arguments.begin(), {"metaStore", "restore", "--data-dir", settings.data_dir,
                                        "--id", "1", "--peer-url", settings.cluster.front()});
   log::info("restoring {}", settings.restore_from.front());
-  RETURN_IF_ERROR(engine::CreateDirectories(settings.data_dir));
-  // The mark allows the next start to delete, so it must never stand beside older data.
-  for (const Part part : {Part::kLog, Part::kState}) {
-    if (::access(PathOf(settings.data_dir, part).c_str(), F_OK) != 0) continue;
-    log::warn("{} already exists", PathOf(settings.data_dir, part));
-    return CheckWasRestored(settings);
-  }
-  const Result<int> mark = LockProgressMark(settings);
-  RETURN_IF_ERROR(mark.status());
-  RETURN_IF_ERROR(engine::SyncDirectory(settings.data_dir));
   const Result<pid_t> child = Spawn(arguments);
-  ::close(*mark);
   if (!child.ok()) return child.status();
   int outcome = 0;
   pid_t ended = 0;
@@ -129,8 +100,9 @@ Status RestoreFirstMember(const server::Settings& settings, StartupWait* wait) {
   }
   if (ended < 0) return engine::ErrnoStatus("wait for", "the restore", errno);
   if (outcome == 0) return Status::Ok();
-  // Unless it was killed, it has removed what it wrote.
-  if (WIFEXITED(outcome)) RETURN_IF_ERROR(RemoveOwn(settings.data_dir, Part::kRestoring));
+  // It may have failed after its commit point.
+  if (!Exists(PathOf(settings.data_dir, Part::kIdentity)) && errno == ENOENT)
+    (void)ForgetRestore(settings);
   if (wait->interrupted()) {
     log::info("the restore was interrupted, and begins again at the next start");
     return Status::Ok();
@@ -141,9 +113,13 @@ Status RestoreFirstMember(const server::Settings& settings, StartupWait* wait) {
 }
 
 Status MarkRestored(const server::Settings& settings) {
-  RETURN_IF_ERROR(WriteOwn(settings.data_dir, Part::kRestored, MarkText(settings)));
-  RETURN_IF_ERROR(RemoveOwn(settings.data_dir, Part::kRestoring));
-  return engine::SyncDirectory(settings.data_dir);
+  RETURN_IF_ERROR(engine::CreateDirectories(settings.data_dir));
+  return WriteOwn(settings.data_dir, Part::kRestored, MarkText(settings));
+}
+
+Status ForgetRestore(const server::Settings& settings) {
+  return HasOwn(settings.data_dir, Part::kRestored) ? RemoveOwn(settings.data_dir, Part::kRestored)
+                                                    : Status::Ok();
 }
 
 }  // namespace metastore

@@ -16,10 +16,13 @@ Status CheckWasRestored(const server::Settings& settings);
 // Restores the backup into the data directory as member 1. Stops early if `wait` is interrupted.
 Status RestoreFirstMember(const server::Settings& settings, StartupWait* wait);
 
-// Records the restore in the data directory, so that the same command restarts the node.
+// Records the restore in the data directory, so that the same command restarts the node. It
+// precedes the data, and counts only beside an identity.
 Status MarkRestored(const server::Settings& settings);
+// Removes that record from a directory without an identity, which is filled in another way.
+Status ForgetRestore(const server::Settings& settings);
 
-// Empties a data directory into which a restore was killed, so that it begins again.
+// Empties a data directory into which a restore was interrupted, so that it begins again.
 Status UndoInterruptedRestore(const server::Settings& settings);
 
 }  // namespace metastore

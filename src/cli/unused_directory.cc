@@ -19,9 +19,14 @@ using engine::Part;
 
 constexpr int kPeerAnswerTimeoutMs = 2000;
 
-bool IsAbsentOrEmpty(const std::string& path) {
+bool IsAbsentOrEmpty(const std::string& directory, Part part) {
+  if (part != Part::kLogSize) {
+    const Result<bool> is_vacant = IsVacant(directory, part);
+    return is_vacant.ok() && *is_vacant;
+  }
   std::error_code error;
-  return std::filesystem::is_empty(path, error) || error == std::errc::no_such_file_or_directory;
+  return std::filesystem::is_empty(PathOf(directory, part), error) ||
+         error == std::errc::no_such_file_or_directory;
 }
 
 // The founders' URLs, if the node has promised nothing. Only a founder's own log proves that: one
@@ -32,10 +37,10 @@ std::optional<std::vector<std::string>> FoundersOfUnused(const std::string& path
     return std::nullopt;
   }
   std::vector<std::string> urls;
-  if (IsAbsentOrEmpty(PathOf(path, Part::kLog))) {
+  if (IsAbsentOrEmpty(path, Part::kLog)) {
     // A crash in the first start or in the deletion below leaves only the identity.
-    const bool is_bare = IsAbsentOrEmpty(PathOf(path, Part::kState)) &&
-                         IsAbsentOrEmpty(PathOf(path, Part::kLogSize));
+    const bool is_bare =
+        IsAbsentOrEmpty(path, Part::kState) && IsAbsentOrEmpty(path, Part::kLogSize);
     return is_bare ? std::optional(urls) : std::nullopt;
   }
   if (engine::CheckLiveStateReaches(path, 1).ok()) return std::nullopt;

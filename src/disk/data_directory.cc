@@ -21,6 +21,7 @@
 #include "base/check.h"
 #include "base/os/process.h"
 #include "disk/file.h"
+#include "disk/restore_mark.h"
 
 namespace metastore::engine {
 namespace {
@@ -142,7 +143,9 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::Open(const std::string& pa
   } else if (read.code() == Code::kNotFound) {
     // Without our log it may be another program's directory, which a repair must not move.
     for (const Part part : {Part::kState, Part::kLog}) {
-      if (struct stat about = {}; ::lstat(PathOf(path, part).c_str(), &about) != 0) continue;
+      const Result<bool> is_vacant = IsVacant(path, part);
+      RETURN_IF_ERROR(is_vacant.status());
+      if (*is_vacant) continue;
       return Status::InvalidArgument(
           LacksIdentity(path) + ". Nothing has been deleted. If " + PathOf(path, part) +
           " belongs to another program, choose another "
@@ -164,6 +167,7 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::OpenStopped(const std::str
     Result<std::string> text = ReadIdentity(path);
     return text.code() == Code::kNotFound ? ReadIdentity(path, Part::kBackupMark) : text;
   };
+  RETURN_IF_ERROR(CheckNotRestoring(path));
   // Before a LOCK is put beside what is no node's.
   if (Result<std::string> text = read(); !text.ok()) return text.status();
   if (HasBackupMark(path) && ReadIdentity(path + "/..").ok()) {
@@ -206,6 +210,7 @@ Status DataDirectory::MarkBackup(const std::string& path, const std::string& bac
 }
 
 Result<Identity> DataDirectory::Peek(const std::string& path) {
+  RETURN_IF_ERROR(CheckNotRestoring(path));
   // Also one that is half-way to a node's directory.
   if (HasBackupMark(path)) {
     return Status::InvalidArgument(

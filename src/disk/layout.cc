@@ -4,12 +4,15 @@
 
 #include <algorithm>
 #include <cstdio>
+#include <filesystem>
+#include <functional>
 
 #include "base/log.h"
 #include "base/text/encodings.h"
 #include "disk/damage.h"
 #include "disk/file.h"
 #include "disk/storage.h"
+#include "disk/stream_files.h"
 
 namespace metastore::engine {
 namespace {
@@ -24,8 +27,7 @@ struct Row {
 
 using enum Part;
 // tests/project/data_directory_test.py compares this table with the manual's. The order matters
-// after a crash between two removals or moves: the next start must still find the damage that
-// caused a replacement, and the marks of an unfinished restore.
+// after a crash between two removals: the next start must still find the identity.
 constexpr Row kRows[] = {
     {kState, "db", Shape::kGenerations, "engine", kSetAside | kUnused | kRestore | kCopied},
     {kDamaged, "DAMAGED", Shape::kFinding, "repair", kSetAside},
@@ -34,10 +36,11 @@ constexpr Row kRows[] = {
     {kIdentity, "IDENTITY", Shape::kIdentity, "start", kSetAside | kUnused | kRestore | kCopied},
     {kBackupMark, "BACKUP", Shape::kIdentity, "restore", kRestore},
     {kNewCluster, "NEW_CLUSTER", Shape::kEmpty, "restore", kRestore},
-    {kRestored, "RESTORED", Shape::kArguments, "restore", kRestore},
+    {kRestored, "RESTORED", Shape::kArguments, "restore", 0},
     {kLock, "LOCK", Shape::kEmpty, "start", kRestore},
-    {kRestoring, "RESTORING", Shape::kEmpty, "restore", kRestore},
+    {kRestoring, "RESTORING", Shape::kEmpty, "restore", 0},
     {kReplacing, "REPLACING", Shape::kNumbers, "start", 0},
+    {kVolumes, "VOLUMES", Shape::kNumbers, "start", 0},
     {kDefaults, "defaults", Shape::kNumbers, "start", 0},
     {kDeclaredUsers, "DECLARED_USERS", Shape::kDigests, "users", 0},
     {kRevoked, "REVOKED", Shape::kDigests, "users", 0},
@@ -49,11 +52,11 @@ constexpr Row kRows[] = {
     {kSave, "backup", Shape::kSave, "SAVE", kDisposable},
     {kNewSave, "backup.new", Shape::kSave, "SAVE", 0},
     {kOldSave, "backup.old", Shape::kSave, "SAVE", 0},
-    {kStaging, "backup.tmp", Shape::kStages, "backup", kScratch},
-    {kScrubScratch, "scrub.tmp", Shape::kStage, "scrub", kScratch},
-    {kImportScratch, "import.tmp", Shape::kImports, "import", kScratch},
-    {kSnapshotIn, "snapshot/in", Shape::kDatabase, "snapshot", 0},
-    {kSnapshotOut, "snapshot/out", Shape::kGenerations, "snapshot", kScratch},
+    {kStaging, "backup.tmp", Shape::kStages, "backup", kScratch | kWithState},
+    {kScrubScratch, "scrub.tmp", Shape::kStage, "scrub", kScratch | kWithState},
+    {kImportScratch, "import.tmp", Shape::kImports, "import", kScratch | kWithState},
+    {kSnapshotIn, "snapshot/in", Shape::kDatabase, "snapshot", kWithState},
+    {kSnapshotOut, "snapshot/out", Shape::kGenerations, "snapshot", kScratch | kWithState},
     {kRepairScratch, "repair", Shape::kSave, "repair", kScratch},
     {kFormerFiles, "damaged-", Shape::kSave, "repair", kDisposable},
 };
@@ -81,6 +84,10 @@ constexpr struct {
     {Shape::kStages, "metastore-??????", Shape::kStage},
     {Shape::kImports, "metastore-??????", Shape::kSave},
 };
+
+// These may be inside `db` or `raft` without being a part of them.
+constexpr std::string_view kGuests =
+    "lost+found snapshot backup.tmp scrub.tmp import.tmp damaged-#";
 
 const Row& RowOf(Part part) { return kRows[static_cast<size_t>(part)]; }
 
@@ -147,18 +154,27 @@ Status Examine(const std::string& path, Shape shape) {
   return BeginsAs(shape, *head) ? Status::Ok() : Foreign(path);
 }
 
-// Visits all that is ours, and returns the first failure.
+// Visits all that is ours, and returns the first failure. A path that ends with a dot stands for
+// the contents of a folder that stays. CURRENT goes before what it names.
 Status Walk(const std::string& path, std::optional<Shape> shape, bool removes) {
   Status result = shape ? Examine(path, *shape) : Foreign(path);
+  bool stays = path.ends_with("/.");
   if (result.ok() && shape >= Shape::kDatabase) {
     const Result<std::vector<std::string>> names = ListDirectory(path);
     result = names.status();
-    for (const std::string& name : names.ok() ? *names : std::vector<std::string>()) {
+    const bool has_guests =
+        shape == Shape::kGenerations || shape == Shape::kSegments || shape == Shape::kCheckpoints;
+    for (size_t i = names.ok() ? names->size() : 0; i-- > 0;) {
+      const std::string& name = (*names)[i];
+      if (has_guests && MatchesName(kGuests, name)) {
+        stays = true;
+        continue;
+      }
       const Status entry = Walk(path + "/" + name, ShapeOfEntry(*shape, name), removes);
       if (result.ok()) result = entry;
     }
   }
-  if (result.ok() && removes && std::remove(path.c_str()) != 0 && errno != ENOENT) {
+  if (result.ok() && removes && !stays && std::remove(path.c_str()) != 0 && errno != ENOENT) {
     return ErrnoStatus("remove", path, errno);
   }
   return result.code() == Code::kNotFound ? Status::Ok() : result;
@@ -168,12 +184,56 @@ Status UnlessForeign(Status status) {
   return status.code() == Code::kAlreadyExists ? Status::Ok() : std::move(status);
 }
 
+// The path with which to walk the part.
+std::string ContentsOf(const std::string& directory, const Row& row) {
+  const std::string path = PathOf(directory, row.part);
+  const bool may_be_elsewhere = row.part == kState || row.part == kLog;
+  return may_be_elsewhere && IsElsewhere(path) && IsDirectory(path) ? path + "/." : path;
+}
+
+// Moves the entries of a folder that stays into `aside`, and links `link` to that.
+Status MoveEntries(const std::string& folder, Shape shape, const std::string& aside,
+                   const std::string& link) {
+  const Result<std::vector<std::string>> names = ListDirectory(folder);
+  RETURN_IF_ERROR(names.status());
+  RETURN_IF_ERROR(CreateDirectories(aside));
+  for (const std::string& name : *names) {
+    if (ShapeOfEntry(shape, name)) RETURN_IF_ERROR(Rename(folder + "/" + name, aside + "/" + name));
+  }
+  std::error_code error;  // the link is a convenience, and may exist
+  std::filesystem::create_symlink(std::filesystem::absolute(aside, error), link, error);
+  RETURN_IF_ERROR(SyncDirectory(aside));
+  return SyncDirectory(folder);
+}
+
 }  // namespace
 
 std::string_view NameOf(Part part) { return RowOf(part).name; }
 
 std::string PathOf(const std::string& directory, Part part) {
-  return directory + "/" + std::string(NameOf(part));
+  const std::string name = "/" + std::string(NameOf(part));
+  if ((RowOf(part).flags & kWithState) == 0) return directory + name;
+  const std::string state = PathOf(directory, kState);
+  const bool is_in_snapshot = part == kSnapshotIn || part == kSnapshotOut;
+  const bool is_apart =
+      IsElsewhere(state) || (is_in_snapshot && IsElsewhere(ParentOf(directory + name)));
+  return (is_apart ? state : directory) + name;
+}
+
+bool IsElsewhere(const std::string& path) {
+  struct stat own = {}, parent = {};
+  if (::lstat(path.c_str(), &own) != 0 || ::stat(ParentOf(path).c_str(), &parent) != 0)
+    return false;
+  return S_ISLNK(own.st_mode) || own.st_dev != parent.st_dev || os::IsMountPoint(path);
+}
+
+Result<bool> IsVacant(const std::string& directory, Part part) {
+  const std::string path = PathOf(directory, part);
+  if (Examine(path + "/.", Shape::kGenerations).code() == Code::kNotFound) return true;
+  const Result<std::vector<std::string>> names = ListDirectory(path);
+  if (!names.ok())
+    return storage::MayPass(names.status().message()) ? Result<bool>(names.status()) : false;
+  return std::ranges::all_of(*names, std::bind_front(MatchesName, kGuests));
 }
 
 bool MatchesName(std::string_view patterns, std::string_view name) {
@@ -205,7 +265,7 @@ bool HasOwn(const std::string& directory, Part part) {
 Status CheckOwn(const std::string& path, Shape shape) { return Walk(path, shape, false); }
 
 Status CheckOwn(const std::string& directory, Part part) {
-  return CheckOwn(PathOf(directory, part), RowOf(part).shape);
+  return CheckOwn(ContentsOf(directory, RowOf(part)), RowOf(part).shape);
 }
 
 Status RemoveOwn(const std::string& path, Shape shape) {
@@ -232,27 +292,38 @@ Status WriteOwn(const std::string& directory, Part part, std::string_view bytes)
 Status RemoveParts(const std::string& directory, PartFlag flag) {
   for (const Row& row : kRows) {
     if ((row.flags & flag) == 0) continue;
-    RETURN_IF_ERROR(UnlessForeign(RemoveOwn(directory, row.part)));
-    RETURN_IF_ERROR(SyncDirectory(directory));
+    const std::string path = ContentsOf(directory, row);
+    RETURN_IF_ERROR(UnlessForeign(RemoveOwn(path, row.shape)));
+    if (row.shape < Shape::kDatabase)
+      RETURN_IF_ERROR(UnlessForeign(RemoveOwn(path + ".tmp", row.shape)));
+    RETURN_IF_ERROR(SyncDirectory(path.ends_with("/.") ? path : directory));
   }
   return Status::Ok();
 }
 
-Result<std::string> SetAside(const std::string& directory, int64_t now_ms) {
-  std::string aside = PathOf(directory, kFormerFiles) + std::to_string(now_ms);
-  if (::mkdir(aside.c_str(), 0777) != 0) return ErrnoStatus("create directory", aside, errno);
+Result<std::string> SetAside(const std::string& directory, int64_t time_ms) {
+  const std::string name = fmt::format("/{}{}", NameOf(kFormerFiles), time_ms);
+  const std::string aside = directory + name;
+  std::string folders = aside;
+  RETURN_IF_ERROR(CreateDirectories(aside));
   for (const Row& row : kRows) {
+    if ((row.flags & kSetAside) == 0) continue;
     const std::string path = PathOf(directory, row.part);
-    // An operator may have linked the state or the log to another disk. The link then moves.
     // Beside our log, an identity counts as ours however garbled it is.
-    const bool is_in_use = row.shape >= Shape::kDatabase
-                               ? ListDirectory(path).ok()
-                               : HasOwn(path, row.part == kIdentity ? Shape::kAnyFile : row.shape);
-    if ((row.flags & kSetAside) == 0 || !is_in_use) continue;
-    RETURN_IF_ERROR(Rename(path, PathOf(aside, row.part)));
-    RETURN_IF_ERROR(SyncDirectory(directory));
+    const Status own =
+        Examine(ContentsOf(directory, row), row.part == kIdentity ? Shape::kAnyFile : row.shape);
+    if (own.code() == Code::kNotFound || own.code() == Code::kAlreadyExists) continue;
+    RETURN_IF_ERROR(own);
+    if (row.shape >= Shape::kDatabase && IsElsewhere(path)) {
+      RETURN_IF_ERROR(MoveEntries(path, row.shape, path + name, PathOf(aside, row.part)));
+      folders += fmt::format(" and {}{}", path, name);
+    } else {
+      RETURN_IF_ERROR(Rename(path, PathOf(aside, row.part)));
+    }
   }
-  return aside;
+  RETURN_IF_ERROR(SyncDirectory(aside));
+  RETURN_IF_ERROR(SyncDirectory(directory));
+  return folders;
 }
 
 void TidyDirectory(const std::string& directory) {
@@ -262,8 +333,7 @@ void TidyDirectory(const std::string& directory) {
     const Result<std::vector<std::string>> names = ListDirectory(path);
     const bool removes =
         (row.flags & kScratch) != 0 && names.ok() && !names->empty() && !HasOwn(path, kBackupMark);
-    const bool may_be_link = (row.flags & kSetAside) != 0 && names.ok();
-    const Status tidied = Walk(may_be_link ? path + "/." : path, row.shape, removes);
+    const Status tidied = Walk(ContentsOf(directory, row), row.shape, removes);
     if (!tidied.ok()) log::warn("{}: {}", row.writer, tidied.message());
   }
 }

@@ -5,6 +5,10 @@
 // A folder is checked entry by entry against the exact names that metaStore creates in it. A small
 // file must also begin as its format does. A link is never ours. Everything else is *foreign*: it
 // stays as it is, and an operation that needs its path fails with kAlreadyExists and names it.
+//
+// `db` and `raft` may be *elsewhere*: a link or a mount point, which is never renamed or removed.
+// Files can be renamed or hard-linked only within a volume, so the parts that do that with files of
+// the state are then stored inside `db`.
 #pragma once
 
 #include <cstdint>
@@ -29,6 +33,7 @@ enum class Part : uint8_t {
   kLock,
   kRestoring,
   kReplacing,
+  kVolumes,
   kDefaults,
   kDeclaredUsers,
   kRevoked,
@@ -57,6 +62,7 @@ enum PartFlag : uint8_t {
   kRestore = 8,     // it is deleted when a restore has failed
   kSetAside = 16,   // it is moved to kFormerFiles when the member is replaced
   kCopied = 32,     // a backup contains it
+  kWithState = 64,  // it must be on the volume of kState
 };
 
 // What metaStore writes at a path. layout.cc defines each.
@@ -83,6 +89,11 @@ enum class Shape : uint8_t {
 
 std::string_view NameOf(Part part);
 std::string PathOf(const std::string& directory, Part part);
+// Whether the path is a link, or the root of another volume than its parent's.
+bool IsElsewhere(const std::string& path);
+// Whether kState or kLog is absent, or a folder that holds nothing of a node. Fails if it is
+// unknown.
+Result<bool> IsVacant(const std::string& directory, Part part);
 // `patterns` are separated by spaces. `#` is a run of digits, `%` one digit, and `?` any character.
 bool MatchesName(std::string_view patterns, std::string_view name);
 
@@ -107,8 +118,9 @@ Status WriteOwn(const std::string& directory, Part part, std::string_view bytes)
 
 // Removes the parts with that flag, each durably and in the table's order. Foreign files stay.
 Status RemoveParts(const std::string& directory, PartFlag flag);
-// Moves the parts with kSetAside to a new folder, and returns its path.
-Result<std::string> SetAside(const std::string& directory, int64_t now_ms);
+// Moves the parts with kSetAside to the folder for that time, and can be repeated after a crash. A
+// part that is elsewhere gets such a folder on its own volume. Returns the paths of the folders.
+Result<std::string> SetAside(const std::string& directory, int64_t time_ms);
 // For a start: removes the parts with kScratch, and logs each part that has a foreign file.
 void TidyDirectory(const std::string& directory);
 

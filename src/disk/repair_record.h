@@ -1,6 +1,7 @@
 // The file REPAIRS, which holds the times of a node's recent repairs in Unix seconds.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <vector>
@@ -15,6 +16,7 @@ class RepairRecord {
   explicit RepairRecord(std::string data_directory);
 
   int64_t CountLastDay(int64_t now_s) const;
+  bool Has(int64_t time_s) const { return std::ranges::count(times_s_, time_s) > 0; }
   // Adds a repair to the file, and drops those that no longer count.
   Status Add(int64_t now_s);
 

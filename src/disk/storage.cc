@@ -4,15 +4,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <atomic>
 #include <csignal>
 #include <cstring>
+#include <vector>
 
 #include "base/last_words.h"
 #include "base/log.h"
 #include "base/os/files.h"
 #include "disk/damage.h"
 #include "disk/file.h"
+#include "disk/layout.h"
 
 namespace metastore::engine::storage {
 namespace {
@@ -24,6 +27,7 @@ constexpr size_t kProbeBytes = 4096;
 struct Place {
   const std::string path;
   const int fd;
+  const bool is_part;
   const Place* const next;
 };
 
@@ -56,6 +60,29 @@ bool FailsToRead(const std::string& path) {
   return (fd < 0 ? errno : ReadAndClose(fd)) == EIO;
 }
 
+// Tries up to `count` files, and is true if all of them fail.
+bool FailsToReadOldFiles(const Place& place, size_t count) {
+  Result<std::vector<std::string>> names =
+      std::vector{std::string(NameOf(Part::kIdentity)), std::string(NameOf(Part::kLogSize))};
+  if (place.is_part) {
+    names = ListDirectory(place.path);
+    if (!names.ok()) return MayPass(names.status().message());
+    std::erase_if(*names,
+                  [](const std::string& name) { return !MatchesName("CURRENT #.log", name); });
+  }
+  names->resize(std::min(names->size(), count));
+  return !names->empty() && std::ranges::all_of(*names, [&place](const std::string& name) {
+    return FailsToRead(place.path + "/" + name);
+  });
+}
+
+void PinPath(const std::string& path, bool is_part, bool opens = true) {
+  for (const Place* place = places; place != nullptr; place = place->next) {
+    if (place->path == path && place->fd >= 0) return;
+  }
+  places = new Place{path, opens ? os::OpenHandle(path) : -1, is_part, places};
+}
+
 // During the start, no thread may be there to take the signal.
 bool IsAskedToStop() {
   sigset_t pending;
@@ -66,16 +93,13 @@ bool IsAskedToStop() {
 }  // namespace
 
 void Pin(const std::string& directory) {
-  if (const Place* last = places; last != nullptr && last->path == directory && last->fd >= 0)
-    return;
-  places = new Place{directory, os::OpenHandle(directory), places};
-}
-
-void PinIfElsewhere(const std::string& data_directory, Part part) {
-  const std::string path = PathOf(data_directory, part);
-  struct stat own = {}, parent = {};
-  if (::lstat(path.c_str(), &own) != 0 || ::stat(data_directory.c_str(), &parent) != 0) return;
-  if (S_ISLNK(own.st_mode) || own.st_dev != parent.st_dev) Pin(path);
+  PinPath(directory, /*is_part=*/false);
+  for (const Part part : {Part::kState, Part::kLog}) {
+    const std::string path = PathOf(directory, part);
+    // It may be a volume that is away. That is probed, but not tied to an inode.
+    const bool is_unknown = ::access(path.c_str(), F_OK) != 0 && errno == EIO;
+    if (is_unknown || IsElsewhere(path)) PinPath(path, /*is_part=*/true, /*opens=*/!is_unknown);
+  }
 }
 
 void ExitIfMoved() {
@@ -97,17 +121,17 @@ bool IsUnavailable() {
   for (const Place* place = places; place != nullptr; place = place->next) {
     const int error = TryNewFile(place->path);
     // A full or read-only disk takes no new file, so two old ones decide.
-    if (error == EIO || (error != 0 && FailsToRead(PathOf(place->path, Part::kIdentity)) &&
-                         FailsToRead(PathOf(place->path, Part::kLogSize)))) {
-      return true;
-    }
+    if (error == EIO || (error != 0 && FailsToReadOldFiles(*place, 2))) return true;
   }
   return false;
 }
 
-bool SeemsUnavailable(const std::string& data_directory) {
+bool SeemsUnavailable() {
   ExitIfMoved();
-  return FailsToRead(PathOf(data_directory, Part::kIdentity)) && IsUnavailable();
+  for (const Place* place = places; place != nullptr; place = place->next) {
+    if (FailsToReadOldFiles(*place, 1)) return IsUnavailable();
+  }
+  return false;
 }
 
 bool AwaitIfUnavailable() {

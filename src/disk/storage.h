@@ -9,22 +9,19 @@
 #include <string>
 #include <string_view>
 
-#include "disk/layout.h"
-
 namespace metastore::engine::storage {
 
-// Ties this process to the directory that the path names now. Main thread.
+// Ties this process to the data directory that the path names now, and to its `db` and `raft` if
+// they are elsewhere. Any other part that is missing is mere damage. Main thread.
 void Pin(const std::string& directory);
-// Pins that folder if it is a link or a mount point. Any other that is missing is mere damage.
-void PinIfElsewhere(const std::string& data_directory, Part part);
 // Exits with kExitBadDisk if a pinned path names another directory, or none. A supervisor must not
 // restart the node, because it would begin a second history in an empty mount point.
 void ExitIfMoved();
 
-// Tries a new file, which takes a sync.
+// Tries a new file on each volume, which takes a sync.
 bool IsUnavailable();
-// The same, but it first reads an old file, and tries nothing more if that works.
-bool SeemsUnavailable(const std::string& data_directory);
+// The same, but it first reads an old file of each, and tries nothing more if that works.
+bool SeemsUnavailable();
 // Blocks while IsUnavailable, and returns whether it had to. A request to stop ends the process.
 bool AwaitIfUnavailable();
 // Whether a thread is blocked there. It does not touch the disk.

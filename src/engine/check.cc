@@ -12,6 +12,7 @@
 
 #include "disk/file.h"
 #include "disk/layout.h"
+#include "disk/restore_mark.h"
 #include "engine/blob_files.h"
 #include "engine/flush/stamps.h"
 #include "engine/generation.h"
@@ -170,6 +171,7 @@ class StoppedNodeImpl final : public StoppedNode {
 
   Status Lock() {
     if (!IsDirectory(path_)) return Status(Code::kNotFound, "there is no directory " + path_);
+    RETURN_IF_ERROR(CheckNotRestoring(path_));
     bool any = false;
     for (const Part part : {Part::kIdentity, Part::kLog, Part::kState}) {
       any |= ::access(PathOf(path_, part).c_str(), F_OK) == 0;

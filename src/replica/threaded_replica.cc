@@ -10,6 +10,7 @@
 #include "base/strand.h"
 #include "disk/damage.h"
 #include "disk/layout.h"
+#include "disk/volumes.h"
 #include "engine/reads/hung_reads.h"
 #include "machine/cluster_topology.h"
 #include "machine/presence/status.h"
@@ -68,7 +69,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
         transport_(transport),
         raft_([transport] { transport->Wake(); }),
         log_role_(
-            {.directory = options.directory,
+            {.directory = VolumeOf(options.directory, engine::Part::kLog),
              .disk_reserve_bytes = options.disk_reserve_bytes,
              .on_persisted = [this](uint64_t number) { raft_.Add(PersistedEvent{number}); },
              .on_compacted =
@@ -460,8 +461,9 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   bool OwnDiskNearlyFull() const override { return worker_.disk_nearly_full(); }
   // On the worker's thread.
   void WatchDisk() {
-    intake().disk_is_near_floor = role_.reports().ReportNearFloor(
-        FreeDiskBytes(options_.directory) < NearFloorBytes(options_.disk_reserve_bytes));
+    intake().disk_is_near_floor =
+        role_.reports().ReportNearFloor(FreeDiskBytes(engine::FullestVolume(options_.directory)) <
+                                        NearFloorBytes(options_.disk_reserve_bytes));
     std::ranges::for_each(parts_, &Part::WatchDisk);
   }
   bool StateIsDamaged() const override {

@@ -18,7 +18,8 @@ ROWS = {name.rstrip("/").removesuffix("TIME"): (writer, set(re.findall(r"\w[\w ]
         for name in re.findall("`(.*?)`", names)}
 PATTERNS = [name.split("/")[0] + "*" * name.endswith("-") for name in ROWS]
 WORDS = {"kDisposable": "disposable", "kScratch": "scratch", "kUnused": "reset",
-         "kRestore": "undone", "kSetAside": "set aside", "kCopied": "copied"}
+         "kRestore": "undone", "kSetAside": "set aside", "kCopied": "copied",
+         "kWithState": "with the state"}
 # These remove, replace or truncate a path without the layout, and why that is safe.
 OTHER_WRITERS = {
     "base/os/files.cc": "a temporary file that it has just created",

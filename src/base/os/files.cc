@@ -85,6 +85,12 @@ int OpenNameless(const std::string& directory) {
 
 int OpenHandle(const std::string& path) { return ::open(path.c_str(), O_PATH | O_CLOEXEC); }
 
+bool IsMountPoint(const std::string& path) {
+  struct statx about = {};
+  return ::statx(AT_FDCWD, path.c_str(), AT_SYMLINK_NOFOLLOW, 0, &about) == 0 &&
+         (about.stx_attributes & STATX_ATTR_MOUNT_ROOT) != 0;
+}
+
 bool HasLargeSectors(const std::string& path) {
   struct stat about = {};
   if (::stat(path.c_str(), &about) != 0) return false;
@@ -116,6 +122,7 @@ void ReadAhead(int /*fd*/, uint64_t /*offset*/, uint64_t /*bytes*/) {}
 void StartWriteBack(int /*fd*/, uint64_t /*offset*/, uint64_t /*bytes*/) {}
 int OpenNameless(const std::string& directory) { return OpenAndUnlink(directory); }
 int OpenHandle(const std::string& path) { return ::open(path.c_str(), O_RDONLY | O_CLOEXEC); }
+bool IsMountPoint(const std::string& /*path*/) { return false; }
 bool HasLargeSectors(const std::string& /*path*/) { return false; }
 
 #endif

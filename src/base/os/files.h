@@ -41,6 +41,8 @@ void PunchHole(int fd, uint64_t offset, uint64_t bytes);
 int OpenNameless(const std::string& directory);
 // A descriptor that is good for fstat. Negative on failure.
 int OpenHandle(const std::string& path);
+// Whether another file system, or another folder of the same one, is mounted at the path.
+bool IsMountPoint(const std::string& path);
 // Whether the disk under the path is known to write 4 KB at a time.
 bool HasLargeSectors(const std::string& path);
 

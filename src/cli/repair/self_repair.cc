@@ -16,6 +16,7 @@
 #include "disk/file.h"
 #include "disk/repair_record.h"
 #include "disk/storage.h"
+#include "disk/volumes.h"
 #include "engine/checkpoint_record.h"
 #include "engine/core/released_versions.h"
 #include "engine/live_state.h"
@@ -74,7 +75,7 @@ std::string DescribeWait(const replica::ReplicaInfo& info) {
 // The damaged files stay until the snapshot has arrived, which is about as large as they are.
 bool HasRoomForSnapshot(const server::Settings& settings, const engine::Engine& state) {
   const engine::EngineStats stats = state.Stats();
-  return replica::FreeDiskBytes(settings.data_dir) >=
+  return replica::FreeDiskBytes(VolumeOf(settings.data_dir, Part::kState)) >=
          settings.disk_reserve_bytes + stats.sst_bytes + stats.blob_bytes;
 }
 
@@ -133,11 +134,7 @@ Status SelfRepair::ReplaceMember(const Status& failure, const net::JoinCredentia
   RETURN_IF_ERROR(FoundOrReplace(*settings_, credentials, wait, founding));
   if (wait->interrupted()) return Status::Ok();
   is_log_unreadable_ = false;
-  const Result<std::string> aside = engine::SetAside(settings_->data_dir, SystemClock()->WallMs());
-  RETURN_IF_ERROR(aside.status());
-  log::warn("the former files of this node are in {}; delete them once it is ready", *aside);
-  RecordRepair();
-  return Status::Ok();
+  return SetFormerMemberAside(settings_->data_dir);
 }
 
 void SelfRepair::Start(const engine::LogStore& log, raft::NodeId id) {
@@ -206,7 +203,7 @@ Status SelfRepair::VerifyState(const std::string& suspicion) const {
 
 void SelfRepair::Recheck() {
   const std::string& directory = settings_->data_dir;
-  if (storage::SeemsUnavailable(directory)) {
+  if (storage::SeemsUnavailable()) {
     // The next start answers probes while it waits.
     if (!has_http_port_) RestartProcess();
     storage::AwaitIfUnavailable();
@@ -249,9 +246,11 @@ Status SelfRepair::FetchState(replica::OwnedReplica* replica, StartupWait* wait)
   replica->Stop();
   if (wait->interrupted()) return Status::Ok();
   const std::string& directory = settings_->data_dir;
-  RETURN_IF_ERROR(engine::ReplaceLiveState(directory, PathOf(directory, Part::kSnapshotIn)));
+  const Status replaced = engine::ReplaceLiveState(directory, PathOf(directory, Part::kSnapshotIn));
+  // A failed attempt counts too, or every start would fetch another snapshot.
+  if (!storage::MayPass(replaced.message())) RecordRepair();
+  RETURN_IF_ERROR(replaced);
   Damage::OfProcess().Clear(Damage::kState);
-  RecordRepair();
   log::warn("replaced the damaged state with the leader's snapshot");
   RestartProcess();
 }

@@ -6,6 +6,7 @@
 #include "cli/tools/detaching_entry.h"
 #include "disk/data_directory.h"
 #include "disk/file.h"
+#include "disk/volumes.h"
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
 #include "machine/state_machine.h"
@@ -41,7 +42,8 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
                                    " is neither a node's directory nor a backup");
   }
   if (!directory.ok()) return directory.status();
-  if (const uint64_t free = FreeDiskBytes(options.data_dir); free < kMinLogFloorBytes) {
+  if (const uint64_t free = FreeDiskBytes(engine::FullestVolume(options.data_dir));
+      free < kMinLogFloorBytes) {
     return Status(Code::kNoSpace, "the disk of " + options.data_dir + " is full (" +
                                       std::to_string(free) + " bytes free): free at least " +
                                       std::to_string(kMinLogFloorBytes) + " bytes");
@@ -78,11 +80,12 @@ Result<std::string> MakeNewCluster(const NewClusterOptions& options) {
   alone.voters = {identity.node_id};
   alone.peers = {peer};
 
+  // From here until the entry is in the log, the node refuses to start.
+  RETURN_IF_ERROR((*log)->PutRecord(kSeparatedRecord, std::to_string(at.index)));
   RETURN_IF_ERROR(engine::WriteOwn(options.data_dir, engine::Part::kNewCluster, ""));
   // Before it can lead: the members that it had must not follow it.
   RETURN_IF_ERROR((*directory)->EnterNewCluster());
   RETURN_IF_ERROR(RecordAddition(at, /*has_entered=*/true, log->get()));
-  RETURN_IF_ERROR((*log)->PutRecord(kSeparatedRecord, std::to_string(at.index)));
   engine::LogWrite write;
   write.hard_state = raft::HardState{.term = at.term,
                                      .voted_for = identity.node_id,

@@ -16,7 +16,7 @@ struct NewClusterOptions {
 // The directory then belongs to a cluster whose name no other one has, and whose log ends with the
 // entry that makes this node the only member. What was in the log and not known to be committed
 // stays in it: it may have been acknowledged. What only the lost nodes had is gone. Errors are
-// sentences for an operator; a call that failed half-way leaves a node that does not lead, and can
+// sentences for an operator; a call that failed half-way leaves a node that does not start, and can
 // be repeated. Returns what to tell.
 Result<std::string> MakeNewCluster(const NewClusterOptions& options);
 

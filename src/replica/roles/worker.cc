@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "disk/volumes.h"
 #include "engine/core/system_keys.h"
 #include "machine/state_machine.h"
 #include "replica/roles/disk_room.h"
@@ -77,18 +78,20 @@ void Worker::Maintain(int64_t now_ns) {
 }
 
 bool Worker::HasRoomFor(uint64_t bytes) const {
-  const uint64_t free = FreeDiskBytes(options_.directory);
+  const uint64_t free = FreeDiskBytes(VolumeOf(options_.directory, engine::Part::kState));
   return free >= options_.disk_reserve_bytes && free - options_.disk_reserve_bytes >= bytes;
 }
 
 void Worker::LookAtDisk() {
-  uint64_t free = FreeDiskBytes(options_.directory);
+  const std::string volume = engine::FullestVolume(options_.directory);
+  uint64_t free = FreeDiskBytes(volume);
   bool nearly_full = free < options_.disk_reserve_bytes;
   if (nearly_full != disk_nearly_full_.load()) {
     if (nearly_full) {
       log::warn(
-          "the disk is nearly full ({} bytes free, reserve {}): refusing writes that add data",
-          free, options_.disk_reserve_bytes);
+          "the disk is nearly full ({} bytes free, reserve {}): refusing writes that add data "
+          "until {} has more",
+          free, options_.disk_reserve_bytes, volume);
     } else {
       log::info("the disk has free space again ({} bytes free)", free);
     }

@@ -29,7 +29,7 @@ inline constexpr int64_t kMaxUnflushedWhenFullNs = 3'000'000'000;
 inline constexpr int64_t kIdleNs = 30'000'000'000;
 
 struct WorkerOptions {
-  std::string directory;  // on the disk that is looked at
+  std::string directory;  // the data directory
   uint64_t disk_reserve_bytes = 0;
   uint64_t log_flush_bytes = 0;  // the log may grow so much between two flushes
   std::function<uint64_t()> log_bytes_written;

@@ -7,6 +7,7 @@
 
 #include "base/text/encodings.h"
 #include "config/config.h"
+#include "disk/volumes.h"
 #include "replica/catch_up.h"
 #include "server/node/declared_users.h"
 #include "server/report/probe_alarms.h"
@@ -188,7 +189,8 @@ Overview CollectOverview(Server& server) {
   for (int db = 0; db < engine::kDatabases; ++db) {
     overview.databases.push_back(types::DatabaseCounts(*view, db));
   }
-  if (struct statvfs disk = {}; ::statvfs(settings->data_dir.c_str(), &disk) == 0) {
+  if (struct statvfs disk = {};
+      ::statvfs(engine::FullestVolume(settings->data_dir).c_str(), &disk) == 0) {
     overview.disk_size_bytes = uint64_t{disk.f_blocks} * disk.f_frsize;
     overview.disk_free_bytes = uint64_t{disk.f_bavail} * disk.f_frsize;
   }

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/os/thread.h"
+#include "disk/volumes.h"
 #include "features/backup/cli/archive_referee.h"
 #include "features/backup/node/log_cursor.h"
 #include "machine/proposal.h"
@@ -55,7 +56,8 @@ class Replayer {
     unchecked_bytes_ += machine_.uncommitted_bytes();
     if (unchecked_bytes_ < kBytesPerSpaceCheck) return Status::Ok();
     unchecked_bytes_ = 0;
-    if (replica::FreeDiskBytes(directory_) < kMinFreeBytes) {
+    if (replica::FreeDiskBytes(engine::VolumeOf(directory_, engine::Part::kState)) <
+        kMinFreeBytes) {
       return {Code::kNoSpace, "the disk of " + directory_ + " is too full to replay the log"};
     }
     return Status::Ok();

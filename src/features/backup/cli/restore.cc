@@ -1,10 +1,6 @@
 #include "features/backup/cli/restore.h"
 
 #include <fmt/core.h>
-#include <sys/stat.h>
-#include <unistd.h>
-
-#include <cerrno>
 
 #include "base/coding.h"
 #include "disk/data_directory.h"
@@ -21,7 +17,6 @@ namespace {
 
 constexpr int kMaxOpenTables = 256;
 constexpr size_t kCacheBytes = 64 << 20;
-constexpr std::string_view kLostAndFound = "lost+found";
 
 Result<std::unique_ptr<engine::Engine>> OpenEngine(const std::string& directory) {
   return engine::Engine::Open({.directory = directory,
@@ -49,35 +44,6 @@ engine::Identity CatchUpWithSession(const engine::Engine& state, engine::Identit
     identity.run += incarnation - engine::SessionOf(identity);
   }
   return identity;
-}
-
-Status ClaimTarget(const std::string& directory) {
-  RETURN_IF_ERROR(engine::CreateDirectories(directory));
-  Result<std::vector<std::string>> names = engine::ListDirectory(directory);
-  if (!names.ok()) return names.status();
-  std::erase(*names, kLostAndFound);
-  std::erase(*names, NameOf(engine::Part::kRestoring));
-  if (!names->empty()) {
-    return Status::InvalidArgument(directory + " is not empty (it has " + directory + "/" +
-                                   names->front() +
-                                   "); restore never overwrites data, so "
-                                   "choose a new --data-dir");
-  }
-  // This fails for a concurrent restore, and no node starts on data without an identity.
-  const std::string db = PathOf(directory, engine::Part::kState);
-  return ::mkdir(db.c_str(), 0777) == 0 ? Status::Ok() : engine::ErrnoStatus("create", db, errno);
-}
-
-Result<std::string> RestoreClaimed(const Catalog& catalog, const RestoreSource& source,
-                                   replica::NewClusterOptions target,
-                                   std::optional<shards::ShardMap>* restored_map) {
-  const Result<Rebuilt> rebuilt = Rebuild(catalog, source, target.data_dir);
-  if (!rebuilt.ok()) return rebuilt.status();
-  if (restored_map != nullptr) *restored_map = rebuilt->map;
-  if (target.peer_url.empty()) target.peer_url = rebuilt->peer_url;
-  const Result<std::string> made = replica::MakeNewCluster(target);
-  if (!made.ok()) return made.status();
-  return rebuilt->summary + "\n" + *made;
 }
 
 }  // namespace
@@ -132,17 +98,13 @@ Result<std::string> Restore(const RestoreSource& source, replica::NewClusterOpti
                             std::optional<shards::ShardMap>* restored_map) {
   const Result<Catalog> catalog = Catalog::Open(source.from, source.until);
   if (!catalog.ok()) return catalog.status();
-  const std::string directory = target.data_dir;
-  const bool existed = Exists(directory);
-  RETURN_IF_ERROR(ClaimTarget(directory));
-  Result<std::string> report = RestoreClaimed(*catalog, source, std::move(target), restored_map);
-  if (report.ok()) return report;
-  if (!RemoveParts(directory, engine::kRestore).ok()) {
-    return Status(report.code(),
-                  report.status().message() + "; remove what is left in " + directory);
-  }
-  if (!existed) ::rmdir(directory.c_str());
-  return report;
+  const Result<Rebuilt> rebuilt = Rebuild(*catalog, source, target.data_dir);
+  if (!rebuilt.ok()) return rebuilt.status();
+  if (restored_map != nullptr) *restored_map = rebuilt->map;
+  if (target.peer_url.empty()) target.peer_url = rebuilt->peer_url;
+  const Result<std::string> made = replica::MakeNewCluster(target);
+  if (!made.ok()) return made.status();
+  return rebuilt->summary + "\n" + *made;
 }
 
 Result<std::unique_ptr<OpenedBackup>> OpenedBackup::Open(const RestoreSource& source,

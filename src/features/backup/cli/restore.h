@@ -35,12 +35,11 @@ struct Rebuilt {
   std::optional<shards::ShardMap> map = {};
 };
 
-// Writes the state into an empty `directory`, in the form that SAVE writes. The identity comes
-// last, so no node starts on an incomplete result.
+// Writes the state into an empty `directory`, in the form that SAVE writes.
 Result<Rebuilt> Rebuild(const Catalog& catalog, const RestoreSource& source,
                         const std::string& directory);
 
-// The target must be empty or absent, and is left so after a failure. Returns a report.
+// Call it within engine::RestoreUnderMark. Returns a report.
 Result<std::string> Restore(const RestoreSource& source, replica::NewClusterOptions target,
                             std::optional<shards::ShardMap>* restored_map = nullptr);
 

@@ -1,7 +1,6 @@
 #include "features/backup/cli/restore_shards.h"
 
 #include <fmt/core.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <iterator>
@@ -10,7 +9,6 @@
 #include <set>
 
 #include "disk/file.h"
-#include "disk/layout.h"
 #include "features/backup/state/plan.h"
 
 namespace metastore::backup {
@@ -31,8 +29,8 @@ Status CheckFlagsForShards(const ShardSources& sources, const RestoreSource& sou
 
 Result<std::string> RestoreNeeded(const ShardSources& sources, RestoreSource source,
                                   const std::string& directory,
-                                  const std::vector<std::string>& peer_urls,
-                                  std::map<ShardId, std::string>* restored) {
+                                  const std::vector<std::string>& peer_urls) {
+  size_t restored = 0;
   std::string report;
   std::optional<shards::ShardMap> map;
   const auto restore = [&](const RestoreSource& one) -> Result<std::optional<shards::ShardMap>> {
@@ -42,7 +40,7 @@ Result<std::string> RestoreNeeded(const ShardSources& sources, RestoreSource sou
     if (!peer_urls.empty()) target.peer_url = peer_urls[static_cast<size_t>(place)];
     const Result<std::string> made = Restore(one, target, &map);
     RETURN_IF_ERROR(made.status());
-    (*restored)[id] = target.data_dir;
+    ++restored;
     report += fmt::format("Shard {}: {}\n\n", id, *made);
     return map;
   };
@@ -51,7 +49,7 @@ Result<std::string> RestoreNeeded(const ShardSources& sources, RestoreSource sou
   return report + fmt::format(
                       "Restored {} shards. Start them, and give the client address of each to "
                       "metaStore shard attach.",
-                      restored->size());
+                      restored);
 }
 
 Status CheckOwnersInSet(const ShardSet& set) {
@@ -103,17 +101,7 @@ Result<std::string> RestoreShards(const ShardSources& sources, RestoreSource sou
                                   const std::string& directory,
                                   const std::vector<std::string>& peer_urls) {
   RETURN_IF_ERROR(CheckFlagsForShards(sources, source, peer_urls));
-  const bool existed = Exists(directory);
-  std::map<ShardId, std::string> restored;
-  Result<std::string> report =
-      RestoreNeeded(sources, std::move(source), directory, peer_urls, &restored);
-  if (report.ok()) return report;
-  for (const auto& [id, path] : restored) {
-    if (RemoveParts(path, engine::kRestore).ok() && ::rmdir(path.c_str()) == 0) continue;
-    return Status(report.code(), report.status().message() + "; remove what is left in " + path);
-  }
-  if (!existed) ::rmdir(directory.c_str());
-  return report;
+  return RestoreNeeded(sources, std::move(source), directory, peer_urls);
 }
 
 int CheckBackupsOfShards(CheckBackupOptions options, const replica::PrintLine& print,

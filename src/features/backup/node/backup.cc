@@ -14,6 +14,7 @@
 #include "engine/checkpoint_record.h"
 #include "engine/generation.h"
 #include "features/backup/node/checkpoint.h"
+#include "replica/roles/disk_room.h"
 #include "resp/refusal.h"
 
 namespace metastore::replica {
@@ -148,6 +149,13 @@ Status Backups::WriteFiles() {
   const std::string db = PathOf(fresh_, engine::Part::kState);
   RETURN_IF_ERROR(CheckFolders());
   RETURN_IF_ERROR(RemoveSave(fresh_));
+  // Between volumes the files are copied instead of linked.
+  const engine::EngineStats stats = engine_->Stats();
+  if (engine::IsElsewhere(PathOf(data_directory_, engine::Part::kState)) &&
+      FreeDiskBytes(data_directory_) < stats.sst_bytes + stats.blob_bytes + kMaxLogFloorBytes) {
+    return {Code::kNoSpace,
+            "the volume of " + data_directory_ + " has no space for a copy of the state"};
+  }
   RETURN_IF_ERROR(engine::CreateDirectories(db));
   const std::string checkpoint = db + "/" + engine::GenerationName(kGeneration);
   RETURN_IF_ERROR(engine::Damage::OfProcess().VerifyState([&] {

@@ -10,6 +10,7 @@
 #include "base/os/files.h"
 #include "disk/damage.h"
 #include "disk/file.h"
+#include "disk/restore_mark.h"
 #include "engine/checkpoint_record.h"
 #include "engine/core/system_keys.h"
 #include "engine/generation.h"
@@ -117,6 +118,7 @@ Result<Backup> TakeCheckpoint(engine::Engine* engine, const std::string& data_di
 }
 
 Result<Backup> OpenSavedBackup(const std::string& directory) {
+  RETURN_IF_ERROR(engine::CheckNotRestoring(directory));
   const std::string mark = PathOf(directory, engine::Part::kBackupMark);
   const Result<std::string> text = engine::ReadSmallFile(mark, kMaxMarkBytes);
   if (!text.ok()) return text.status();

@@ -10,6 +10,7 @@
 #include "base/clock.h"
 #include "base/status.h"
 #include "disk/layout.h"
+#include "disk/volumes.h"
 #include "engine/engine.h"
 #include "wal/log_store.h"
 
@@ -43,7 +44,7 @@ struct Node {
   }
   // Whether writing that much more would leave the data disk with less than the headroom.
   bool IsShortOfSpace(uint64_t bytes = 0) const {
-    return free_bytes(data_directory) < Headroom() + bytes;
+    return free_bytes(engine::FullestVolume(data_directory)) < Headroom() + bytes;
   }
   // The free space that backup-dir must have for a write of that size, which may take only
   // `borrowed_bytes` of the data disk's headroom. Device numbers do not show which file systems

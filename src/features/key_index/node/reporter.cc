@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "config/config.h"
+#include "disk/volumes.h"
 #include "engine/core/released_versions.h"
 #include "engine/pages/page_read_meter.h"
 #include "features/key_index/balance.h"
@@ -64,7 +65,7 @@ int64_t Reporter::TakeGain(bool exists, bool is_ready) {
 bool Reporter::HasRoom(uint64_t index_bytes) const {
   const auto settings = server_.config().settings();
   const auto reserve = static_cast<uint64_t>(settings->disk_reserve_bytes);
-  return replica::FreeDiskBytes(settings->data_dir) >=
+  return replica::FreeDiskBytes(VolumeOf(settings->data_dir, engine::Part::kState)) >=
          reserve + std::max(reserve, kMinMarginBytes) + index_bytes;
 }
 

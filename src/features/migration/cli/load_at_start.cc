@@ -134,7 +134,8 @@ Status Load(const ImportOptions& options, const NewNode& node, StartupWait* wait
 Status RefuseRedisFilesWithPeers(const server::Config& config) {
   const server::Settings& settings = *config.settings();
   // A member that is being repaired has had data, and so has one that has lost only its identity.
-  for (const auto part : {engine::Part::kIdentity, engine::Part::kLog, engine::Part::kReplacing}) {
+  for (const auto part :
+       {engine::Part::kIdentity, engine::Part::kLogSize, engine::Part::kReplacing}) {
     if (MayExist(PathOf(settings.data_dir, part))) return Status::Ok();
   }
   const bool has_peers = settings.joins() || settings.cluster.size() > 1;

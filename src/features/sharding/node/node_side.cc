@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "config/config.h"
+#include "disk/volumes.h"
 #include "features/backup/node/options.h"
 #include "features/sharding/node/claim.h"
 #include "features/sharding/node/commands/forwarding.h"
@@ -24,7 +25,7 @@ Service::Options OptionsOf(const server::NodeParts& parts) {
     for (const replica::PeerInfo& peer : server->replica().Info().peers) {
       commands_per_s += peer.commands_per_s.value_or(0);
     }
-    const uint64_t free = replica::FreeDiskBytes(settings->data_dir);
+    const uint64_t free = replica::FreeDiskBytes(engine::FullestVolume(settings->data_dir));
     const auto reserve = static_cast<uint64_t>(settings->disk_reserve_bytes);
     return NodeFacts{.move_batch_bytes =
                          static_cast<uint64_t>(settings->Of<OptionValues>().shard_move_batch_bytes),

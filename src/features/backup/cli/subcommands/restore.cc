@@ -6,6 +6,8 @@
 #include "cli/subcommands/server_flags.h"
 #include "commands/core/command_table.h"
 #include "config/settings.h"
+#include "disk/restore_mark.h"
+#include "disk/volumes.h"
 #include "features/backup/cli/backup_listing.h"
 #include "features/backup/cli/restore_shards.h"
 #include "features/backup/cli/subcommands/stored_data.h"
@@ -82,11 +84,16 @@ int RunRestore(cli::CommandLine* line) {
   PrepareForReplay();
   source.from = sources->paths;
   if (!peer_urls.empty()) target.peer_url = peer_urls.back();
-  const Result<std::string> report =
-      sources->has_several() ? RestoreShards(*sources, source, target.data_dir, peer_urls)
-                             : Restore(source, target);
-  if (report.ok()) cli::PrintLine(*report);
-  return line->Finish(report.status());
+  Result<std::string> report = Status::NotFound();
+  Status restored = engine::CheckVolumes(target.data_dir);
+  if (!restored.ok()) return line->Finish(restored);
+  restored = engine::RestoreUnderMark(target.data_dir, [&] {
+    report = sources->has_several() ? RestoreShards(*sources, source, target.data_dir, peer_urls)
+                                    : Restore(source, target);
+    return report.status();
+  });
+  if (restored.ok()) cli::PrintLine(*report);
+  return line->Finish(restored);
 }
 
 }  // namespace

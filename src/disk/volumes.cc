@@ -1,0 +1,89 @@
+// VOLUMES := state:(0|1) log:(0|1) "\n"      1: the part has a volume of its own
+#include "disk/volumes.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+
+#include "disk/file.h"
+#include "disk/stream_files.h"
+
+namespace metastore::engine {
+namespace {
+
+constexpr std::array kVolumeParts = {Part::kState, Part::kLog};
+
+bool HasOwnVolume(const std::string& directory, Part part) {
+  const std::string path = PathOf(directory, part);
+  struct stat own = {}, parent = {};
+  return os::IsMountPoint(path) ||
+         (::stat(path.c_str(), &own) == 0 && ::stat(directory.c_str(), &parent) == 0 &&
+          own.st_dev != parent.st_dev);
+}
+
+std::string ReadVolumes(const std::string& directory) {
+  const Result<std::string> text =
+      ReadFileHead(PathOf(directory, Part::kVolumes), kVolumeParts.size());
+  return text.ok() && text->size() == kVolumeParts.size() ? *text : "00";
+}
+
+}  // namespace
+
+std::string VolumeOf(const std::string& directory, Part part) {
+  const std::string path = PathOf(directory, part);
+  return IsElsewhere(path) ? path : directory;
+}
+
+std::string FullestVolume(const std::string& directory) {
+  return std::ranges::min(
+      {directory, VolumeOf(directory, Part::kState), VolumeOf(directory, Part::kLog)}, {},
+      [](const std::string& path) {
+        std::error_code error;  // the result is then the highest number
+        return std::filesystem::space(path, error).available;
+      });
+}
+
+Status CheckVolumes(const std::string& directory) {
+  const std::string recorded = ReadVolumes(directory);
+  for (size_t i = 0; i < kVolumeParts.size(); ++i) {
+    const std::string path = PathOf(directory, kVolumeParts[i]);
+    const Result<bool> is_vacant = IsVacant(directory, kVolumeParts[i]);
+    RETURN_IF_ERROR(is_vacant.status());
+    if (!*is_vacant) continue;
+    if (IsDirectory(path) ? recorded[i] == '1' && !HasOwnVolume(directory, kVolumeParts[i])
+                          : IsElsewhere(path)) {
+      return Status::IoError(fmt::format(
+          "the volume of {0} is not mounted; mount it and start the node again. If it is lost for "
+          "good, put an empty one there, or remove {0}",
+          path));
+    }
+  }
+  if (Exists(PathOf(directory, Part::kIdentity))) return Status::Ok();
+  std::error_code error;
+  if (std::filesystem::equivalent(PathOf(directory, Part::kState), PathOf(directory, Part::kLog),
+                                  error)) {
+    return Status::InvalidArgument("db and raft in " + directory +
+                                   " are the same folder; give each its own");
+  }
+  for (Part part = Part::kDamaged; part < Part::kFormerFiles;
+       part = Part(static_cast<uint8_t>(part) + 1)) {
+    // SAVE refuses its folder by itself, and a backup-dir may be mounted there.
+    const bool may_be_mounted = part == Part::kLog || part == Part::kSearch || part == Part::kSave;
+    if (may_be_mounted || !os::IsMountPoint(PathOf(directory, part))) continue;
+    return Status::InvalidArgument(PathOf(directory, part) +
+                                   " is a mount point, but the node must be able to replace it; "
+                                   "only db, raft and search can have volumes of their own");
+  }
+  return Status::Ok();
+}
+
+Status RecordVolumes(const std::string& directory) {
+  std::string text;
+  for (const Part part : kVolumeParts) text += HasOwnVolume(directory, part) ? '1' : '0';
+  return text == ReadVolumes(directory) ? Status::Ok()
+                                        : WriteOwn(directory, Part::kVolumes, text + "\n");
+}
+
+}  // namespace metastore::engine
