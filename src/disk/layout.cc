@@ -283,7 +283,7 @@ Status RemoveOwnEntry(const std::string& folder, Shape shape, const std::string&
 }
 
 Status WriteOwn(const std::string& directory, Part part, std::string_view bytes) {
-  RETURN_IF_ERROR(CheckOwn(directory, part));
+  RETURN_IF_ERROR(CheckOwn(PathOf(directory, part), RowOf(part).shape));
   // A crash may have left it. If it is foreign, the write uses another name.
   (void)RemoveOwn(PathOf(directory, part) + ".tmp", RowOf(part).shape);
   return WriteFileAtomically(PathOf(directory, part), bytes);

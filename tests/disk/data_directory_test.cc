@@ -108,7 +108,7 @@ TEST_F(DataDirectoryTest, ADamagedOrMissingIdentityIsFound) {
   WriteWhole(file, good.substr(0, good.size() - 1));
   EXPECT_EQ(Open("c1", 1).code(), Code::kCorruption);
   std::filesystem::remove(file);
-  std::filesystem::create_directory(path_ + "/raft");
+  std::filesystem::create_directories(path_ + "/raft/snapshots");
   EXPECT_EQ(Open("c1", 1).code(), Code::kInvalidArgument) << "it may be another program's folder";
   WriteWhole(path_ + "/raft.size", "");
   EXPECT_EQ(Open("c1", 1).code(), Code::kCorruption);

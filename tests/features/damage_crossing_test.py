@@ -63,9 +63,10 @@ KINDS = {
     "search": Kind("search/.*"),
     "save": Kind("backup/.*"),
 }
-# These exist only during a write, a transfer, a repair or a restore, or are never read again.
+# These exist only during a write, a transfer, a repair or a restore, or with several volumes, or
+# are never read again.
 PASSING = (r".*\.(db)?tmp(/.*)?|(snapshot|repair|damaged-.*)/.*|DAMAGED|REPLACING|NEW_CLUSTER|"
-           r"defaults")
+           r"RESTORING|VOLUMES|defaults")
 DAMAGES = {
     "bit": lambda servers, path, at: flip(path, at),
     "cached-bit": lambda servers, path, at: servers.spoil(path, at),

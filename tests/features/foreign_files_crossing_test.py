@@ -81,7 +81,7 @@ ACTIONS = {
     "replacement": Action(("LOCK", "REPLACING", "REPAIRS")),
     "discard": Action(START),
     "failed-restore": Action(in_use=("db",)),
-    "failed-restore-from": Action((*START, "RESTORING"), in_use=()),
+    "failed-restore-from": Action((*START, "RESTORING", "RESTORED"), in_use=()),
     "interrupted-restore-from": Action(START, in_use=("db", "RESTORING")),
     "new-cluster": Action(("LOCK", "NEW_CLUSTER")),
 }

@@ -568,8 +568,8 @@ class LogAndIdentityTest(DamageCase):
     def test_another_programs_directory_is_not_moved_aside(self):
         self.start_three("--replace-empty-member", "yes")
         self.servers.stop([self.first])
-        (foreign := self.servers.directory / "other" / "raft").mkdir(parents=True)
-        node = self.relaunch(self.first, "--data-dir", str(foreign.parent))
+        (foreign := self.servers.directory / "other/raft/snapshots").mkdir(parents=True)
+        node = self.relaunch(self.first, "--data-dir", str(foreign.parent.parent))
         self.assert_exit(node, 1, "no IDENTITY file")
         self.assertTrue(foreign.exists())
 
