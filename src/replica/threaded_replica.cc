@@ -10,6 +10,7 @@
 #include "base/strand.h"
 #include "disk/damage.h"
 #include "disk/layout.h"
+#include "disk/storage.h"
 #include "disk/volumes.h"
 #include "engine/reads/hung_reads.h"
 #include "machine/cluster_topology.h"
@@ -466,6 +467,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
                                         NearFloorBytes(options_.disk_reserve_bytes));
     std::ranges::for_each(parts_, &Part::WatchDisk);
   }
+  bool LacksStorage() const override { return engine::storage::IsAwaited(); }
   bool StateIsDamaged() const override {
     return engine::Damage::OfProcess().Has(engine::Damage::kState);
   }

@@ -145,6 +145,10 @@ Diagnosis Diagnose(const raft::Membership& membership, const Links& links, const
   if (!reaches_majority) {
     result.condition = Condition::kUnable;
     result.cause = "its links to a majority do not work";
+  } else if (vitals.lacks_storage) {
+    // As the leader it therefore resigns, which needs neither a read of its log nor a write.
+    result.condition = Condition::kUnable;
+    result.cause = "its storage is unavailable";
   } else if (vitals.is_damaged) {
     // It is not unable, because it may have the only log that can win an election.
     result.condition = Condition::kDiskFull;

@@ -23,6 +23,7 @@ struct Vitals {
   int64_t apply_lag_ns = 0;
   bool is_disk_full = false;
   bool is_damaged = false;
+  bool lacks_storage = false;
   int64_t round_ns = 0;  // is assumed for the delays of a member that does not report them
 };
 

@@ -13,7 +13,7 @@ namespace metastore::replica {
 
 // From worst to best. The numbers are sent to peers.
 enum class Condition : uint8_t {
-  kUnable = 0,    // its links to a majority do not work, or its disk hangs
+  kUnable = 0,    // its links to a majority do not work, or its disk hangs or is away
   kDiskFull = 1,  // or its state is damaged
   kSick = 2,      // so much slower than a majority of the voters that it fails its probes
   kSlow = 3,      // clearly slower than they are

@@ -69,6 +69,7 @@ void FitnessWatch::Assess(RaftDriver* driver, int64_t step_ns) {
                                         .apply_lag_ns = MeasureApplyLagNs(status),
                                         .is_disk_full = options_.is_disk_full(status.id),
                                         .is_damaged = report_.state_health != StateHealth::kSound,
+                                        .lacks_storage = options_.lacks_storage(),
                                         .round_ns = pace.round_ns()});
   link_alarm_.Update(diagnosis.link_alarm, step_ns, slack_ns);
   slow_alarm_.Update(diagnosis.slow_alarm, step_ns, slack_ns);

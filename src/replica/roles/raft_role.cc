@@ -69,6 +69,7 @@ RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport
                  return id == options_.driver.raft.id ? host_->OwnDiskNearlyFull()
                                                       : reports_.disks().IsNearlyFull(id, now_ns_);
                },
+           .lacks_storage = [this] { return host_->LacksStorage(); },
            .on_links = [this](const Links& links,
                               int64_t stall_ns) { absences_->Assess(links, stall_ns, now_ns_); }},
           options.driver, transport),

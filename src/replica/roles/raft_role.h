@@ -65,6 +65,7 @@ class RaftHost : public WorkOutputs {
   virtual bool LogWaitsForRoom() const = 0;
   virtual bool OwnDiskNearlyFull() const = 0;
   virtual bool StateIsDamaged() const { return false; }
+  virtual bool LacksStorage() const { return false; }
   virtual int64_t ApplyCpuNs() = 0;
   // Apply is inside a long script, and cannot leave it before a later entry is committed.
   virtual bool AwaitsVerdict() const { return false; }
