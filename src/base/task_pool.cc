@@ -24,7 +24,7 @@ bool HasAddressesForAWorker() {
 }  // namespace
 
 void TaskPool::Stop() {
-  std::deque<std::function<void()>> dropped;
+  std::deque<Task> dropped;
   {
     const MutexLock lock(mutex_);
     refuses_ = true;
@@ -50,11 +50,15 @@ void TaskPool::Join() {
   if (last.joinable()) last.Join();
 }
 
-bool TaskPool::Add(std::function<void()> task, size_t max_queued) {
+bool TaskPool::Add(Task task, size_t max_queued) {
   std::shared_ptr<CondVar> called;
   {
     const MutexLock lock(mutex_);
     if (refuses_ || tasks_.size() >= max_queued) return false;
+    if (tasks_.size() >= purge_at_) {
+      std::erase_if(tasks_, [](const Task& old) { return old.owner && old.owner->expired(); });
+      purge_at_ = tasks_.size() + kMaxQueuedTasks;
+    }
     tasks_.push_back(std::move(task));
     if (idle_.empty()) {
       StartWorker();
@@ -99,7 +103,7 @@ void TaskPool::Main(std::list<Worker>::iterator self) {
   if (niceness_ != 0) os::SetThreadNiceness(niceness_);
   mutex_.Lock();
   while (AwaitTask(&*self)) {
-    std::function<void()> task = std::move(tasks_.front());
+    std::function<void()> task = std::move(tasks_.front().run);
     tasks_.pop_front();
     ++running_;
     mutex_.Unlock();

@@ -9,6 +9,7 @@
 #include <functional>
 #include <list>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "base/mutex.h"
@@ -30,15 +31,24 @@ class TaskPool {
   TaskPool& operator=(const TaskPool&) = delete;
 
   // While all threads are busy, tasks wait in order. The caller limits their number.
-  void Run(std::function<void()> task) { Add(std::move(task), SIZE_MAX); }
+  void Run(std::function<void()> task) { Add({std::move(task), {}}, SIZE_MAX); }
+  // The same, but a task that still waits when `owner` has expired may be dropped. That bounds the
+  // queue by the live owners, however long the threads are stuck.
+  void Run(std::function<void()> task, std::weak_ptr<void> owner) {
+    Add({std::move(task), std::move(owner)}, SIZE_MAX);
+  }
   // False: kMaxQueuedTasks are waiting, no thread can be started, or the pool has stopped.
-  bool Post(std::function<void()> task) { return Add(std::move(task), kMaxQueuedTasks); }
+  bool Post(std::function<void()> task) { return Add({std::move(task), {}}, kMaxQueuedTasks); }
   // Waits for the running tasks. Queued and later ones never run.
   void Stop();
   // Whether tasks wait because all threads are busy.
   bool IsFull();
 
  private:
+  struct Task {
+    std::function<void()> run;
+    std::optional<std::weak_ptr<void>> owner;
+  };
   struct Worker {
     os::Thread thread;
     // Shared, because it is notified after the mutex is released, when the worker may be gone.
@@ -46,7 +56,7 @@ class TaskPool {
     bool is_called = false;
   };
 
-  bool Add(std::function<void()> task, size_t max_queued);
+  bool Add(Task task, size_t max_queued);
   void Join();
   void StartWorker() REQUIRES(mutex_);
   void Main(std::list<Worker>::iterator self);
@@ -57,7 +67,8 @@ class TaskPool {
   const size_t max_threads_;
   const int niceness_;
   Mutex mutex_;
-  std::deque<std::function<void()>> tasks_ GUARDED_BY(mutex_);
+  std::deque<Task> tasks_ GUARDED_BY(mutex_);
+  size_t purge_at_ GUARDED_BY(mutex_) = kMaxQueuedTasks;  // a size of `tasks_`
   std::list<Worker> workers_ GUARDED_BY(mutex_);
   // The last one is called first, so that surplus workers stay idle and exit.
   std::vector<Worker*> idle_ GUARDED_BY(mutex_);

@@ -11,8 +11,10 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/os/sockets.h"
 #include "base/queue_bytes.h"
 #include "commands/core/errors.h"
+#include "disk/storage.h"
 #include "net/io_loop.h"
 #include "resp/refusal.h"
 #include "server/node/disk_readers.h"
@@ -32,6 +34,8 @@ constexpr size_t kMinSpillBytes = 16 << 10;
 // Closing with unread input resets the connection, and the client might lose its last replies. So
 // input is discarded for this long first.
 constexpr int64_t kLingerMs = 2000;
+// During an outage, a command that has taken this long is held up by it.
+constexpr int64_t kStorageWaitMs = 500;
 constexpr size_t kLargeCommandBytes = 1 << 20;
 // The rest of a failed pipeline may still be in the client's send buffer, which can be this large.
 constexpr uint64_t kRefusedAheadBytes = 4 << 20;
@@ -389,7 +393,7 @@ bool Connection::MustReadAhead() const {
   // Most first tries succeed at once, so little is read behind one.
   if (session_->waiter != nullptr && backlog_.bytes() < kSmallBacklogBytes) return true;
   return session_->usage.blocked || session_->pipeline.waits_for() == server::WaitsFor::kPause ||
-         RunsScript(*session_) || WaitsForReader();
+         RunsScript(*session_) || WaitsForReader() || WaitsForStorage();
 }
 
 // Of requests and replies, whichever takes less room grows first.
@@ -397,6 +401,13 @@ bool Connection::ShouldSetRepliesAside() const {
   return session_->login.authenticated && WaitsForReader() && !session_->replies.output().empty() &&
          std::cmp_less(unread_bytes(), loop_->dispatcher().settings().output_memory_bytes) &&
          (unread_bytes() < backlog_.bytes() || IsBacklogFull());
+}
+
+// An outage has no time limit, so a client that stops sending during one is taken to have left.
+bool Connection::WaitsForStorage() const {
+  if (!session_->replies.has_slots() || !engine::storage::IsAwaited()) return false;
+  return session_->in_flight.job != nullptr ||
+         loop_->dispatcher().now_ms() - session_->usage.last_command_ms >= kStorageWaitMs;
 }
 
 // As in Redis, a blocked client that stops sending stops waiting. Earlier replies are sent first.
@@ -620,6 +631,7 @@ bool Connection::OverOutputLimits(int64_t now_ms) {
 void Connection::CloseIfDone() {
   if (session_->is_dismissed()) ReviewDismissal();
   if (!input_ended_ && !session_->close_after_reply) return;
+  if (input_ended_ && WaitsForStorage()) return Close();
   if (input_ended_ && session_->waiter != nullptr) {
     // The client may be gone, so it must not be given what others wait for. It may also still read,
     // so a try that is in flight gets its reply.
@@ -691,6 +703,10 @@ void Connection::Sweep(int64_t now_ms) {
     if (closed()) return;
   }
   if (session_->cues.must_reconnect && IsIdle()) return Dismiss("a member has failed");
+  if (WaitsForStorage()) {
+    if (input_ended_ || os::HasHungUp(fd_)) return Close();
+    WatchInput();
+  }
   if (RunsScript(*session_)) {
     // A client that has stopped sending may still read, so its script runs until others need the
     // thread.

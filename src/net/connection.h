@@ -115,6 +115,7 @@ class Connection {
   bool WaitsForReader() const;
   bool MustReadAhead() const;
   bool ShouldSetRepliesAside() const;
+  bool WaitsForStorage() const;
   bool IsAbandoned() const;
   bool IsBacklogFull() const;
   void CloseForInput(std::string_view reason);

@@ -10,7 +10,9 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "base/os/sockets.h"
 #include "base/queue_bytes.h"
+#include "disk/storage.h"
 #include "net/http_key.h"
 #include "net/io_loop.h"
 
@@ -25,6 +27,9 @@ bool IsEventSource(const HttpRequest& request) {
 constexpr size_t kWaitingRequestBytes = 4 << 10;
 
 bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
+
+// A client that has stopped sending may still read, but an outage has no time limit.
+bool HasLeftDuringOutage(int fd) { return engine::storage::IsAwaited() && os::HasHungUp(fd); }
 
 std::string WrongPortError(const server::Server& server, bool uses_tls) {
   std::string place = "the Unix socket";
@@ -103,6 +108,7 @@ void HttpConnection::Receive() {
   }
   if (state_ == State::kSending && !input_ended_) return ReadAhead();
   if (serving()) {
+    if (HasLeftDuringOutage(fd_)) return Close();
     SetReading(false);
     exchange_->OnInput();
     return FollowExchange();
@@ -426,6 +432,7 @@ void HttpConnection::EndResponse() {
 }
 
 void HttpConnection::CheckTimeouts() {
+  if (!reading_ && (serving() || paused()) && HasLeftDuringOutage(fd_)) return Close();
   if (serving()) {
     exchange_->CheckDeadline();
     return FollowExchange();

@@ -33,6 +33,24 @@ TEST(TaskPoolTest, TasksThatWaitForEachOtherAllRunAtOnce) {
   EXPECT_EQ(finished, kTasks);
 }
 
+TEST(TaskPoolTest, AStuckPoolDropsTheTasksOfOwnersThatAreGoneAndRunsTheOthers) {
+  std::latch stuck(1);
+  const auto held = std::make_shared<int>(), owner = std::make_shared<int>();
+  int finished = 0;
+  {
+    TaskPool pool("test", 1);
+    pool.Run([&] { stuck.wait(); });
+    pool.Run([&] { ++finished; });
+    pool.Run([&] { ++finished; }, owner);
+    for (size_t i = 0; i < 10 * TaskPool::kMaxQueuedTasks; ++i) {
+      pool.Run([held] {}, std::make_shared<int>());
+    }
+    EXPECT_LE(static_cast<size_t>(held.use_count()), 2 * TaskPool::kMaxQueuedTasks);
+    stuck.count_down();
+  }
+  EXPECT_EQ(finished, 2);
+}
+
 TEST(TaskPoolTest, AFullPoolRunsFurtherTasksInOrderOnTheThreadsThatItHas) {
   std::vector<int> order;
   std::set<std::thread::id> threads;

@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include <utility>
 
 #include "base/task_pool.h"
@@ -21,13 +22,10 @@ inline constexpr size_t kMaxLargeReaders = 8;
 
 class DiskReaders {
  public:
-  void Run(std::function<void()> read, bool is_large = false) {
-    ++pending_;
-    ++total_;
-    (is_large ? large_ : pool_).Run([this, read = std::move(read)] {
-      read();
-      if (--pending_ == 0) pending_.notify_all();
-    });
+  void Run(std::function<void()> read) { pool_.Run(Counted(std::move(read))); }
+  // See TaskPool::Run for `owner`.
+  void Run(std::function<void()> read, std::weak_ptr<void> owner, bool is_large) {
+    (is_large ? large_ : pool_).Run(Counted(std::move(read)), std::move(owner));
   }
   // Call it when no more reads can start, and before destroying what they report to.
   void AwaitIdle() const {
@@ -46,6 +44,16 @@ class DiskReaders {
   uint64_t total() const { return total_; }
 
  private:
+  // A read is pending until its task is destroyed, whether that has run or was dropped.
+  std::function<void()> Counted(std::function<void()> read) {
+    ++pending_;
+    ++total_;
+    const std::shared_ptr<void> count(nullptr, [this](void*) {
+      if (--pending_ == 0) pending_.notify_all();
+    });
+    return [count, read = std::move(read)] { read(); };
+  }
+
   std::atomic<uint64_t> pending_ = 0;
   std::atomic<uint64_t> total_ = 0;
   engine::DryRunner dry_runner_;

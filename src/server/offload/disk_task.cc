@@ -19,8 +19,8 @@ void DiskTask::Start(const DiskThreads& threads, std::function<void()> work, Poo
     running->notify_one();
     bell->Ring();
   };
-  if (pool == Pool::kScripts) return threads.readers->scripts().Run(std::move(task));
-  threads.readers->Run(std::move(task), pool == Pool::kLargeReads);
+  if (pool == Pool::kScripts) return threads.readers->scripts().Run(std::move(task), running_);
+  threads.readers->Run(std::move(task), running_, pool == Pool::kLargeReads);
 }
 
 void DiskTask::Load(const DiskThreads& threads, std::function<void(const engine::View&)> load) {

@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "base/parse.h"
+#include "disk/storage.h"
 #include "machine/feature_spec.h"
+#include "server/offload/disk_task.h"
 #include "server/report/sections.h"
 
 namespace metastore::server {
@@ -66,8 +68,7 @@ std::string InfoText(Server& server, std::span<const std::string_view> sections,
   source.by_tls = by_tls;
   source.port = port;
   std::string text;
-  const auto add = [&](const Section& section) {
-    if (!Wanted(section, sections)) return;
+  const auto write = [&](const Section& section) {
     Report report(section.name, by_tls), of_features = report;
     of_features.AskFeatures(server);
     // A feature through which the cluster follows another server replaces that section.
@@ -76,6 +77,13 @@ std::string InfoText(Server& server, std::span<const std::string_view> sections,
     if (section.write != nullptr && !is_replaced) section.write(source, &report);
     text += fmt::format("{}# {}\r\n{}{}", text.empty() ? "" : "\r\n", section.title, report.text,
                         of_features.text);
+  };
+  const auto add = [&](const Section& section) {
+    if (!Wanted(section, sections)) return;
+    if (!engine::storage::IsAwaited()) return write(section);
+    // An operator needs the other sections now, so one that needs the disk is left out.
+    const size_t size = text.size();
+    if (!FromMemory([&] { write(section); })) text.resize(size);
   };
   using Sections = std::span<const Section>;
   std::ranges::for_each(by_sentinel_port ? Sections(kSentinelSections) : kSections, add);
