@@ -172,12 +172,15 @@ Status Init(const std::string& level, const std::string& file, Format format) {
   if (!file.empty()) {
     // No other thread runs yet, so none creates a file under this umask.
     const mode_t mask = umask(os::UsersMask());
-    std::error_code ignored;  // open() says what is wrong
-    std::filesystem::create_directories(std::filesystem::path(file).parent_path(), ignored);
+    std::error_code error;
+    const std::filesystem::path directory = std::filesystem::path(file).parent_path();
+    if (!directory.empty()) std::filesystem::create_directories(directory, error);
     umask(mask);
     fd = OpenLog(file);
     if (fd < 0) {
-      return Status::IoError("cannot open the log file " + file + ": " + std::strerror(errno));
+      const int cause = errno == ENOENT && error ? error.value() : errno;
+      return {cause == ENOSPC || cause == EDQUOT ? Code::kNoSpace : Code::kIoError,
+              "cannot open the log file " + file + ": " + std::strerror(cause)};
     }
   }
   // spdlog's own interface asks for shared ownership.

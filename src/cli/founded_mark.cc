@@ -3,15 +3,18 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstring>
 #include <filesystem>
-#include <fstream>
+#include <sstream>
 #include <utility>
 
 #include "base/log.h"
 #include "cli/founding.h"
 #include "config/loader.h"
 #include "config/options.h"
+#include "config/text_file.h"
 #include "disk/file.h"
+#include "disk/storage.h"
 
 namespace metastore {
 
@@ -32,9 +35,11 @@ FoundedMark::FoundedMark(const server::Config& config) {
 }
 
 bool FoundedMark::Read(std::map<raft::NodeId, std::string>* members) const {
-  // After EIO, it may exist.
-  if (path_.empty() || (::access(path_.c_str(), F_OK) != 0 && errno != EIO)) return false;
-  std::ifstream file(path_);
+  if (path_.empty()) return false;
+  // After an error that may pass, it may exist.
+  if (::access(path_.c_str(), F_OK) != 0) return engine::storage::MayPass(std::strerror(errno));
+  const Result<std::string> text = server::ReadWholeFile(path_);
+  std::istringstream file(text.ok() ? *text : "");
   std::string url;
   for (raft::NodeId id = 0; file >> id >> url;) members->try_emplace(id, url);
   return true;

@@ -678,7 +678,9 @@ int Main(const std::vector<std::string>& flags) {
                 node.settings->log_format == "json" ? log::Format::kJson : log::Format::kText);
   if (!status.ok()) {
     std::fprintf(stderr, "metaStore: %s\n", status.message().c_str());
-    return engine::storage::MayPass(status.message()) ? 1 : cli::kExitBadFlags;
+    const bool may_pass =
+        status.code() == Code::kNoSpace || engine::storage::MayPass(status.message());
+    return may_pass ? 1 : cli::kExitBadFlags;
   }
   CertificateWatch certificates(*node.settings);
   status = node.tls.Load(*node.settings);

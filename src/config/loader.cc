@@ -1,10 +1,13 @@
 #include "config/loader.h"
 
+#include <dirent.h>
 #include <fmt/ranges.h>
 #include <glob.h>
 #include <spdlog/fmt/fmt.h>
+#include <sys/stat.h>
 
 #include <algorithm>
+#include <cstring>
 #include <filesystem>
 #include <sstream>
 #include <system_error>
@@ -13,6 +16,7 @@
 #include "base/parse.h"
 #include "config/option_values.h"
 #include "config/text_file.h"
+#include "disk/storage.h"
 
 namespace metastore::server {
 namespace {
@@ -57,15 +61,34 @@ Status UnknownOption(const std::string& name) {
   return Bad("unknown option '" + Visible(name) + "'");
 }
 
+// glob takes a failed readdir or stat for the absence of a file, so its calls go through Noting.
+thread_local int passing_error = 0;
+
+template <auto kCall, class... Args>
+auto Noting(Args... args) {
+  errno = 0;
+  const auto result = kCall(args...);
+  if (errno != 0 && engine::storage::MayPass(std::strerror(errno))) passing_error = errno;
+  return result;
+}
+
 // Sorted. A directory that cannot be read is an error, since it may hold the passwords.
 Result<std::vector<std::string>> Matches(const std::string& pattern) {
   glob_t found = {};
+  found.gl_opendir = [](const char* path) -> void* { return Noting<::opendir>(path); };
+  found.gl_readdir = [](void* open) { return Noting<::readdir>(static_cast<DIR*>(open)); };
+  found.gl_closedir = [](void* open) { ::closedir(static_cast<DIR*>(open)); };
+  found.gl_stat = [](const char* path, struct stat* out) { return Noting<::stat>(path, out); };
+  found.gl_lstat = [](const char* path, struct stat* out) { return Noting<::lstat>(path, out); };
   const auto is_fatal = [](const char*, int error) {
     return error == ENOENT || error == ENOTDIR ? 0 : 1;
   };
-  const int result = ::glob(pattern.c_str(), 0, is_fatal, &found);
+  const int result = ::glob(pattern.c_str(), GLOB_ALTDIRFUNC, is_fatal, &found);
   std::vector<std::string> paths(found.gl_pathv, found.gl_pathv + found.gl_pathc);
   ::globfree(&found);
+  if (const int error = std::exchange(passing_error, 0); error != 0) {
+    return Bad("cannot list " + pattern + ": " + std::strerror(error));
+  }
   if (result != 0 && result != GLOB_NOMATCH) {
     return Bad("cannot list " + pattern + "; check the permissions of its directory");
   }
@@ -272,6 +295,7 @@ Status Loader::Include(const std::string& pattern) {
   if (paths.ok() && paths->empty() && in_file()) {
     std::error_code error;
     paths = Matches(fs::canonical(open_files_.back(), error).parent_path() / pattern);
+    if (engine::storage::MayPass(error.message())) return Bad(pattern + ": " + error.message());
   }
   if (!paths.ok()) return paths.status();
   if (paths->empty() && pattern.find_first_of("*?[") == std::string::npos)

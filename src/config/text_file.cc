@@ -1,12 +1,13 @@
 #include "config/text_file.h"
 
+#include <fcntl.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <cstdint>
 #include <cstring>
-#include <fstream>
 #include <optional>
 
 #include "base/text/encodings.h"
@@ -16,6 +17,8 @@ namespace {
 
 constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 constexpr size_t kMaxVisibleBytes = 100;
+// A CA bundle may include large revocation lists.
+constexpr size_t kMaxWholeFileBytes = 64 << 20;
 
 // Not iconv, whose UTF-16 module is missing from minimal images.
 std::optional<std::string> FromUtf16(std::string_view bytes, bool big_endian) {
@@ -68,6 +71,21 @@ Result<std::string> DecodeText(std::string_view bytes) {
   return NormalizeLines(*text);
 }
 
+Result<std::string> ReadWholeFile(const std::string& path) {
+  const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC);
+  int error = fd < 0 ? errno : 0;
+  std::string bytes;
+  char part[4096];
+  for (ssize_t n = 0; error == 0 && (n = ::read(fd, part, sizeof part)) != 0;) {
+    if (n > 0) bytes.append(part, static_cast<size_t>(n));
+    if (n < 0 && errno != EINTR) error = errno;
+    if (bytes.size() > kMaxWholeFileBytes) error = EFBIG;
+  }
+  if (fd >= 0) ::close(fd);
+  if (error != 0) return Status::InvalidArgument(std::strerror(error));
+  return bytes;
+}
+
 Result<std::string> ReadTextFile(const std::string& path) {
   const auto fail = [&path](const std::string& cause) {
     return Status::InvalidArgument("cannot read " + path + ": " + cause);
@@ -76,10 +94,8 @@ Result<std::string> ReadTextFile(const std::string& path) {
   if (::stat(path.c_str(), &found) != 0) return fail(std::strerror(errno));
   if (!S_ISREG(found.st_mode)) return fail("not a regular file");
   if (static_cast<size_t>(found.st_size) > kMaxTextFileBytes) return fail("it is longer than 4mb");
-  std::ifstream in(path, std::ios::binary);
-  std::string bytes(static_cast<size_t>(found.st_size), '\0');
-  if (!in || !in.read(bytes.data(), found.st_size)) return fail(std::strerror(errno));
-  Result<std::string> text = DecodeText(bytes);
+  Result<std::string> text = ReadWholeFile(path);
+  if (text.ok()) text = DecodeText(*text);
   if (!text.ok()) return fail(text.status().message());
   return text;
 }

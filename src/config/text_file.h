@@ -17,6 +17,10 @@ inline constexpr size_t kMaxReportedLines = 200;
 // Returns the text with LF line ends and without a byte order mark.
 Result<std::string> DecodeText(std::string_view bytes);
 
+// All bytes of a file or a pipe outside the data directory, or else only the system's error text,
+// which decides the exit code of a start. Streams and OpenSSL take a failed read for the end.
+Result<std::string> ReadWholeFile(const std::string& path);
+
 // Reads and decodes a regular file. An error names the path.
 Result<std::string> ReadTextFile(const std::string& path);
 

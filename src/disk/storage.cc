@@ -151,6 +151,12 @@ bool IsAwaited() { return waiting_threads > 0; }
 
 void StopWaiting() { is_stopping = true; }
 
-bool MayPass(std::string_view failure) { return failure.find(std::strerror(EIO)) != failure.npos; }
+bool MayPass(std::string_view failure) {
+  constexpr int kErrors[] = {EIO,        ESTALE,      ETIMEDOUT, ENOTCONN,  ECONNABORTED,
+                             ECONNRESET, ESHUTDOWN,   ENOLINK,   EHOSTDOWN, EHOSTUNREACH,
+                             ENETDOWN,   ENETUNREACH, ENOMEM,    ENFILE};
+  return std::ranges::any_of(
+      kErrors, [failure](int error) { return failure.find(std::strerror(error)) != failure.npos; });
+}
 
 }  // namespace metastore::engine::storage

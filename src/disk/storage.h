@@ -29,7 +29,8 @@ bool IsAwaited();
 // The node has taken its stop signal.
 void StopWaiting();
 
-// Whether a failure rests on EIO, and so may not recur. RocksDB reports the error only as text.
+// Whether a failure rests on EIO, on an error of a network volume or on a shortage in the kernel,
+// and so may not recur. RocksDB reports the error only as text.
 bool MayPass(std::string_view failure);
 
 // Runs `fails` until it returns false, or has failed again after the storage was seen to work.

@@ -2,6 +2,7 @@
 
 #include <openssl/bio.h>
 #include <openssl/err.h>
+#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
@@ -19,6 +20,7 @@
 #include "base/log.h"
 #include "base/os/sockets.h"
 #include "config/settings.h"
+#include "config/text_file.h"
 #include "machine/membership_change.h"
 
 namespace metastore::net {
@@ -318,17 +320,9 @@ Status SetCiphers(const server::Settings& settings, SSL_CTX* context) {
 // Answers OpenSSL, which would else ask for the password of a file on the terminal.
 class KeyPassword {
  public:
-  KeyPassword(const std::string& text, SSL_CTX* context) : text_(text), context_(context) {
-    SSL_CTX_set_default_passwd_cb(context_, &Give);
-    SSL_CTX_set_default_passwd_cb_userdata(context_, this);
-  }
-  ~KeyPassword() {
-    SSL_CTX_set_default_passwd_cb(context_, nullptr);
-    SSL_CTX_set_default_passwd_cb_userdata(context_, nullptr);
-  }
+  explicit KeyPassword(const std::string& text) : text_(text) {}
   bool was_asked() const { return was_asked_; }
 
- private:
   static int Give(char* to, int size, int, void* self) {
     auto* password = static_cast<KeyPassword*>(self);
     password->was_asked_ = true;
@@ -338,21 +332,69 @@ class KeyPassword {
     return static_cast<int>(text.size());
   }
 
+ private:
   const std::string& text_;
-  SSL_CTX* const context_;
   bool was_asked_ = false;
 };
+
+template <class T>
+using Owned = std::unique_ptr<T, void (*)(T*)>;
+
+// OpenSSL's own functions for files would use the part before a failed read.
+Result<Owned<BIO>> ReadPemFile(const std::string& option, const std::string& path) {
+  const Result<std::string> bytes = server::ReadWholeFile(path);
+  if (!bytes.ok())
+    return Bad("cannot load " + option + " " + path + ": " + bytes.status().message());
+  Owned<BIO> bio(BIO_new(BIO_s_mem()), BIO_vfree);
+  CHECK(bio != nullptr);
+  BIO_set_mem_eof_return(bio.get(), 0);
+  CHECK_EQ(BIO_write(bio.get(), bytes->data(), static_cast<int>(bytes->size())),
+           std::ssize(*bytes));
+  return bio;
+}
+
+bool UseChain(BIO* pem, KeyPassword* password, SSL_CTX* context) {
+  Owned<X509> link(PEM_read_bio_X509_AUX(pem, nullptr, KeyPassword::Give, password), X509_free);
+  if (link == nullptr || SSL_CTX_use_certificate(context, link.get()) != 1) return false;
+  while (link.reset(PEM_read_bio_X509(pem, nullptr, KeyPassword::Give, password)),
+         link != nullptr) {
+    if (SSL_CTX_add1_chain_cert(context, link.get()) != 1) return false;
+  }
+  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) return false;
+  ERR_clear_error();
+  return true;
+}
+
+bool Trust(BIO* pem, X509_STORE* store) {
+  STACK_OF(X509_INFO)* const items =
+      PEM_X509_INFO_read_bio(pem, nullptr, nullptr, const_cast<char*>(""));
+  int added = 0;
+  for (int i = 0; i < sk_X509_INFO_num(items); ++i) {
+    const X509_INFO* const item = sk_X509_INFO_value(items, i);
+    if (item->x509 != nullptr) added += X509_STORE_add_cert(store, item->x509);
+    if (item->crl != nullptr) added += X509_STORE_add_crl(store, item->crl);
+  }
+  sk_X509_INFO_pop_free(items, X509_INFO_free);
+  if (added == 0) ERR_raise(ERR_LIB_X509, X509_R_NO_CERTIFICATE_OR_CRL_FOUND);
+  return added > 0;
+}
 
 Status LoadCertificate(const server::Settings& settings, SSL_CTX* context) {
   const std::string& certificate = settings.tls_cert_file;
   const std::string& key = settings.tls_key_file;
   if (certificate.empty()) return Bad("TLS needs a certificate: set tls-cert-file");
   if (key.empty()) return Bad("TLS needs the key of its certificate: set tls-key-file");
-  const KeyPassword password(settings.tls_key_file_pass, context);
-  if (SSL_CTX_use_certificate_chain_file(context, certificate.c_str()) != 1) {
+  KeyPassword password(settings.tls_key_file_pass);
+  Result<Owned<BIO>> pem = ReadPemFile("tls-cert-file", certificate);
+  RETURN_IF_ERROR(pem.status());
+  if (!UseChain(pem->get(), &password, context)) {
     return Bad("cannot load tls-cert-file " + certificate + ": " + TakeReason());
   }
-  const bool loaded = SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) == 1;
+  pem = ReadPemFile("tls-key-file", key);
+  RETURN_IF_ERROR(pem.status());
+  const Owned<EVP_PKEY> parsed(
+      PEM_read_bio_PrivateKey(pem->get(), nullptr, KeyPassword::Give, &password), EVP_PKEY_free);
+  const bool loaded = parsed != nullptr && SSL_CTX_use_PrivateKey(context, parsed.get()) == 1;
   // Loading compares the key only with a certificate of the same algorithm.
   if (loaded && SSL_CTX_check_private_key(context) == 1) return Status::Ok();
   if (loaded || ERR_GET_REASON(ERR_peek_error()) == X509_R_KEY_VALUES_MISMATCH) {
@@ -375,8 +417,12 @@ Status LoadAuthorities(const server::Settings& settings, SSL_CTX* context) {
         "peer and client certificates can only be verified with a CA: set tls-ca-cert-file or "
         "tls-ca-cert-dir, or tls-auth-clients no and tls-cluster no");
   }
-  if (!file.empty() && SSL_CTX_load_verify_file(context, file.c_str()) != 1) {
-    return Bad("cannot load tls-ca-cert-file " + file + ": " + TakeReason());
+  if (!file.empty()) {
+    const Result<Owned<BIO>> pem = ReadPemFile("tls-ca-cert-file", file);
+    RETURN_IF_ERROR(pem.status());
+    if (!Trust(pem->get(), SSL_CTX_get_cert_store(context))) {
+      return Bad("cannot load tls-ca-cert-file " + file + ": " + TakeReason());
+    }
   }
   std::error_code error;
   // OpenSSL looks into it when a certificate comes.

@@ -6,6 +6,7 @@
 //   reads     Reads fail if they use O_DIRECT, or need a page that the page cache does not hold.
 //   syncs     Those reads fail, and so does every sync.
 //   sectors   Every read fails, also of a cached page.
+//   tail      Every read fails that needs more than the first page of a file.
 //   all       Every call fails, except close.
 #include <dirent.h>
 #include <dlfcn.h>
@@ -40,7 +41,7 @@
 
 namespace {
 
-enum class Outage { kNone, kReads, kSyncs, kSectors, kAll };
+enum class Outage { kNone, kReads, kSyncs, kSectors, kTail, kAll };
 
 // Empty if there is no such link.
 std::string LinkText(const char* link) {
@@ -69,6 +70,7 @@ Outage OutageOf(int fd, const char* name = "") {
   const std::string_view kind(text.data(), space);
   if (kind == "reads") return Outage::kReads;
   if (kind == "syncs") return Outage::kSyncs;
+  if (kind == "tail") return Outage::kTail;
   return kind == "sectors" ? Outage::kSectors : Outage::kAll;
 }
 
@@ -101,6 +103,7 @@ bool ReadFails(int fd, size_t size, off_t from) {
   if (from == kAtFilePosition) from = lseek(fd, 0, SEEK_CUR);
   const off_t to = std::min(from + static_cast<off_t>(size), file.st_size);
   if (!S_ISREG(file.st_mode) || from >= to) return false;
+  if (outage == Outage::kTail) return to > 4096;
   return outage == Outage::kSectors || (fcntl(fd, F_GETFL) & O_DIRECT) != 0 ||
          !IsCached(fd, from, to);
 }
