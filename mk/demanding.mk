@@ -25,11 +25,12 @@ crowds-test: test-deps
 
 .PHONY: storage-crossing-test
 ## storage-crossing-test: Crosses foreign files with all that removes files, and outages of the
-##   storage with what happens during them.
+##   storage with what happens during them, and layouts with a fault at a step of each procedure.
 storage-crossing-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore preloads
 	CELLS=all $(PYTHON_TEST) tests/features/foreign_files_crossing_test.py
 	CELLS=all WORKERS=16 $(PYTHON_TEST) tests/features/outage_crossing_test.py
+	CELLS=all STEPS=$(or $(STEPS),5) WORKERS=8 $(PYTHON_TEST) tests/features/step_crossing_test.py
 
 .PHONY: port-crossing-test
 ## port-crossing-test: Crosses every port and HTTP route with the guards and the states of a node.

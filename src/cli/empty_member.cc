@@ -21,6 +21,7 @@
 #include "disk/file.h"
 #include "disk/layout.h"
 #include "disk/repair_record.h"
+#include "engine/live_state.h"
 #include "net/peer/peer_transport.h"
 #include "replica/peer.pb.h"
 #include "replica/peers/known_peers.h"
@@ -53,7 +54,7 @@ Result<Progress> ReadProgress(const std::string& data_dir) {
   if (!text.ok()) return text.status();
   std::istringstream in(*text);
   if (!(in >> progress.learner >> progress.added.term >> progress.added.index)) {
-    return Status::Corruption(path + " is damaged; empty the data directory");
+    return Status::Corruption(path + " is damaged; move the data directory away");
   }
   in >> progress.former;
   return progress;
@@ -253,11 +254,12 @@ Status ClearFormerMember(const std::string& data_dir) {
   Result<Progress> progress = ReadProgress(data_dir);
   if (!progress.ok() || progress->former == 0) return progress.status();
   const int64_t former = std::exchange(progress->former, 0);
-  if (former == kDeletesFormer) {
+  // Only a founder that has applied nothing is deleted, whatever was put there since.
+  if (former == kDeletesFormer && !engine::CheckLiveStateReaches(data_dir, 1).ok()) {
     if (HasOwn(data_dir, engine::Part::kPeerSecrets))
       RETURN_IF_ERROR(RemoveOwn(data_dir, engine::Part::kPeerSecrets));
     RETURN_IF_ERROR(RemoveParts(data_dir, engine::kUnused));
-  } else {
+  } else if (former != kDeletesFormer) {
     engine::RepairRecord repairs(data_dir);
     const Status counted = repairs.Has(former / 1000) ? Status::Ok() : repairs.Add(former / 1000);
     if (counted.code() != Code::kAlreadyExists) RETURN_IF_ERROR(counted);

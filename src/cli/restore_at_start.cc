@@ -15,6 +15,7 @@
 #include "disk/data_directory.h"
 #include "disk/file.h"
 #include "disk/restore_mark.h"
+#include "disk/storage.h"
 #include "disk/stream_files.h"
 
 namespace metastore {
@@ -79,6 +80,7 @@ Status CheckWasRestored(const server::Settings& settings) {
   const Result<std::string> mark =
       engine::ReadSmallFile(PathOf(settings.data_dir, Part::kRestored), expected.size());
   if (mark.ok() && *mark == expected) return Status::Ok();
+  if (engine::storage::MayPass(mark.status().message())) return mark.status();
   return Status::InvalidArgument(
       "data directory " + settings.data_dir +
       " holds other data, which restore-from never overwrites; move it away to restore, or remove "

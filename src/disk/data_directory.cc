@@ -22,6 +22,7 @@
 #include "base/os/process.h"
 #include "disk/file.h"
 #include "disk/restore_mark.h"
+#include "disk/volumes.h"
 
 namespace metastore::engine {
 namespace {
@@ -168,6 +169,7 @@ Result<std::unique_ptr<DataDirectory>> DataDirectory::OpenStopped(const std::str
     return text.code() == Code::kNotFound ? ReadIdentity(path, Part::kBackupMark) : text;
   };
   RETURN_IF_ERROR(CheckNotRestoring(path));
+  RETURN_IF_ERROR(CheckVolumes(path));
   // Before a LOCK is put beside what is no node's.
   if (Result<std::string> text = read(); !text.ok()) return text.status();
   if (HasBackupMark(path) && ReadIdentity(path + "/..").ok()) {

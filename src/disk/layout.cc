@@ -236,6 +236,12 @@ Result<bool> IsVacant(const std::string& directory, Part part) {
   return std::ranges::all_of(*names, std::bind_front(MatchesName, kGuests));
 }
 
+bool IsPartWith(std::string_view name, PartFlag flag) {
+  if (name.ends_with(".tmp")) name.remove_suffix(4);
+  return std::ranges::any_of(
+      kRows, [&](const Row& row) { return row.name == name && (row.flags & flag) != 0; });
+}
+
 bool MatchesName(std::string_view patterns, std::string_view name) {
   const size_t space = patterns.find(' ');
   return Matches(patterns.substr(0, space), name) ||

@@ -94,6 +94,8 @@ bool IsElsewhere(const std::string& path);
 // Whether kState or kLog is absent, or a folder that holds nothing of a node. Fails if it is
 // unknown.
 Result<bool> IsVacant(const std::string& directory, Part part);
+// Whether an entry of a data directory is a part with that flag, or its draft.
+bool IsPartWith(std::string_view name, PartFlag flag);
 // `patterns` are separated by spaces. `#` is a run of digits, `%` one digit, and `?` any character.
 bool MatchesName(std::string_view patterns, std::string_view name);
 

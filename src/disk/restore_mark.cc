@@ -12,6 +12,7 @@
 #include "disk/file.h"
 #include "disk/layout.h"
 #include "disk/stream_files.h"
+#include "disk/volumes.h"
 
 namespace metastore::engine {
 namespace {
@@ -20,8 +21,11 @@ constexpr std::string_view kShardFolders = "shard-#";
 
 std::atomic<bool> holds_mark = false;
 
-// With `discards`, it first removes what a restore writes.
-Status CheckEmpty(const std::string& directory, bool discards) {
+// What to do about the parts that a restore writes.
+enum class Written { kRefuse, kAllow, kDiscard };
+
+Status CheckEmpty(const std::string& directory, Written written) {
+  const bool discards = written == Written::kDiscard;
   if (discards) RETURN_IF_ERROR(RemoveParts(directory, kRestore));
   const Result<std::vector<std::string>> names = ListDirectory(directory);
   RETURN_IF_ERROR(names.status());
@@ -29,14 +33,17 @@ Status CheckEmpty(const std::string& directory, bool discards) {
   for (const std::string& name : *names) {
     const std::string path = directory + "/" + name;
     Result<bool> is_harmless =
-        MatchesName("lost+found RESTORING RESTORED RESTORED.tmp VOLUMES", name) ||
+        MatchesName("lost+found RESTORING RESTORED RESTORED.tmp VOLUMES VOLUMES.tmp", name) ||
         (MatchesName("search snapshot", name) && IsElsewhere(path));
     for (const Part part : {Part::kState, Part::kLog}) {
       if (name == NameOf(part)) is_harmless = IsVacant(directory, part);
     }
+    if (written == Written::kAllow && IsPartWith(name, kRestore)) is_harmless = true;
     Status checked = is_harmless.status();
-    if (MatchesName(kShardFolders, name) && IsDirectory(path)) {
-      checked = CheckEmpty(path, discards);
+    // Behind a link, a node would not find the mark.
+    if (std::error_code error; MatchesName(kShardFolders, name) && IsDirectory(path) &&
+                               !std::filesystem::is_symlink(path, error)) {
+      checked = CheckEmpty(path, written);
       if (discards) ::rmdir(path.c_str());
     } else if (checked.ok() && !*is_harmless) {
       checked = Status::InvalidArgument(fmt::format(
@@ -51,15 +58,25 @@ Status CheckEmpty(const std::string& directory, bool discards) {
 
 Status RunLocked(const std::string& directory, bool was_marked,
                  const std::function<Status()>& restore) {
+  // Every node that has run leaves files that no restore writes.
+  Status status = was_marked ? CheckEmpty(directory, Written::kAllow) : Status::Ok();
+  if (status.code() == Code::kInvalidArgument || (was_marked && HasNewVolume(directory))) {
+    return Status::InvalidArgument(fmt::format(
+        "{} has got other files or volumes since a restore into it was interrupted, so nothing is "
+        "deleted. If you have put a node's whole data there, delete {}; otherwise choose a new "
+        "--data-dir",
+        directory, PathOf(directory, Part::kRestoring)));
+  }
   // Another restore may have run since the first check.
-  Status status = CheckEmpty(directory, /*discards=*/was_marked);
-  bool is_clean = status.code() == Code::kInvalidArgument || !was_marked;
+  if (status.ok())
+    status = CheckEmpty(directory, was_marked ? Written::kDiscard : Written::kRefuse);
+  bool is_clean = !was_marked;
   if (status.ok()) status = SyncDirectory(directory);
   if (status.ok()) {
     holds_mark = true;
     status = restore();
     holds_mark = false;
-    const Code left = status.ok() ? Code::kOk : CheckEmpty(directory, /*discards=*/true).code();
+    const Code left = status.ok() ? Code::kOk : CheckEmpty(directory, Written::kDiscard).code();
     is_clean = left == Code::kOk || left == Code::kInvalidArgument;
   }
   if (!is_clean) return {status.code(), status.message() + "; repeat the restore"};
@@ -71,6 +88,7 @@ Status RunLocked(const std::string& directory, bool was_marked,
 }  // namespace
 
 Status RestoreUnderMark(const std::string& directory, const std::function<Status()>& restore) {
+  RETURN_IF_ERROR(CheckVolumes(directory));
   const bool existed = Exists(directory);
   RETURN_IF_ERROR(CreateDirectories(directory));
   RETURN_IF_ERROR(CheckOwn(directory, Part::kRestoring));
@@ -79,7 +97,8 @@ Status RestoreUnderMark(const std::string& directory, const std::function<Status
   const bool was_marked = fd >= 0;
   if (!was_marked && errno == ENOENT) {
     // The mark allows deleting, so it must never stand beside older data.
-    RETURN_IF_ERROR(CheckEmpty(directory, /*discards=*/false));
+    RETURN_IF_ERROR(CheckEmpty(directory, Written::kRefuse));
+    RETURN_IF_ERROR(RecordVolumes(directory));
     fd = ::open(path.c_str(), O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
   }
   if (fd < 0) return ErrnoStatus("open", path, errno);

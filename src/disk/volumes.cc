@@ -29,6 +29,15 @@ std::string ReadVolumes(const std::string& directory) {
   return text.ok() && text->size() == kVolumeParts.size() ? *text : "00";
 }
 
+// No volume is dropped, because one that is away looks like none.
+std::string WithNewVolumes(const std::string& directory) {
+  std::string text = ReadVolumes(directory);
+  for (size_t i = 0; i < kVolumeParts.size(); ++i) {
+    if (HasOwnVolume(directory, kVolumeParts[i])) text[i] = '1';
+  }
+  return text;
+}
+
 }  // namespace
 
 std::string VolumeOf(const std::string& directory, Part part) {
@@ -49,16 +58,15 @@ Status CheckVolumes(const std::string& directory) {
   const std::string recorded = ReadVolumes(directory);
   for (size_t i = 0; i < kVolumeParts.size(); ++i) {
     const std::string path = PathOf(directory, kVolumeParts[i]);
+    const bool is_dangling = IsElsewhere(path) && !IsDirectory(path);
+    if (!is_dangling && (recorded[i] != '1' || HasOwnVolume(directory, kVolumeParts[i]))) continue;
     const Result<bool> is_vacant = IsVacant(directory, kVolumeParts[i]);
-    RETURN_IF_ERROR(is_vacant.status());
-    if (!*is_vacant) continue;
-    if (IsDirectory(path) ? recorded[i] == '1' && !HasOwnVolume(directory, kVolumeParts[i])
-                          : IsElsewhere(path)) {
-      return Status::IoError(fmt::format(
-          "the volume of {0} is not mounted; mount it and start the node again. If it is lost for "
-          "good, put an empty one there, or remove {0}",
-          path));
-    }
+    RETURN_IF_ERROR(is_vacant.status());  // an outage
+    if (is_dangling && !*is_vacant) continue;
+    return Status::IoError(fmt::format(
+        "the volume of {} is not mounted; mount it and try again. If you have moved its files on "
+        "purpose, or it is lost for good, delete {}",
+        path, is_dangling ? "that link" : PathOf(directory, Part::kVolumes)));
   }
   if (Exists(PathOf(directory, Part::kIdentity))) return Status::Ok();
   std::error_code error;
@@ -79,11 +87,13 @@ Status CheckVolumes(const std::string& directory) {
   return Status::Ok();
 }
 
+bool HasNewVolume(const std::string& directory) {
+  return WithNewVolumes(directory) != ReadVolumes(directory);
+}
+
 Status RecordVolumes(const std::string& directory) {
-  std::string text;
-  for (const Part part : kVolumeParts) text += HasOwnVolume(directory, part) ? '1' : '0';
-  return text == ReadVolumes(directory) ? Status::Ok()
-                                        : WriteOwn(directory, Part::kVolumes, text + "\n");
+  if (!HasNewVolume(directory)) return Status::Ok();
+  return WriteOwn(directory, Part::kVolumes, WithNewVolumes(directory) + "\n");
 }
 
 }  // namespace metastore::engine

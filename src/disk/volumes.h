@@ -13,10 +13,12 @@ std::string VolumeOf(const std::string& directory, Part part);
 // A path on the one with the least free space.
 std::string FullestVolume(const std::string& directory);
 
-// For a start. It refuses a layout that cannot work, and a part whose volume is not mounted, which
-// would pass for a lost part and be rebuilt on the wrong volume.
+// Refuses a layout that cannot work, and a part whose volume is not mounted. That would pass for a
+// lost part and be rebuilt on the wrong volume, or old files below the mount point would be used.
 Status CheckVolumes(const std::string& directory);
 // Notes for CheckVolumes which parts have a volume of their own.
 Status RecordVolumes(const std::string& directory);
+// Whether a part has got one since then.
+bool HasNewVolume(const std::string& directory);
 
 }  // namespace metastore::engine

@@ -13,6 +13,7 @@
 #include "disk/file.h"
 #include "disk/layout.h"
 #include "disk/restore_mark.h"
+#include "disk/volumes.h"
 #include "engine/blob_files.h"
 #include "engine/flush/stamps.h"
 #include "engine/generation.h"
@@ -172,6 +173,7 @@ class StoppedNodeImpl final : public StoppedNode {
   Status Lock() {
     if (!IsDirectory(path_)) return Status(Code::kNotFound, "there is no directory " + path_);
     RETURN_IF_ERROR(CheckNotRestoring(path_));
+    RETURN_IF_ERROR(CheckVolumes(path_));
     bool any = false;
     for (const Part part : {Part::kIdentity, Part::kLog, Part::kState}) {
       any |= ::access(PathOf(path_, part).c_str(), F_OK) == 0;

@@ -70,7 +70,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
         transport_(transport),
         raft_([transport] { transport->Wake(); }),
         log_role_(
-            {.directory = VolumeOf(options.directory, engine::Part::kLog),
+            {.directory = options.directory,
              .disk_reserve_bytes = options.disk_reserve_bytes,
              .on_persisted = [this](uint64_t number) { raft_.Add(PersistedEvent{number}); },
              .on_compacted =

@@ -87,7 +87,13 @@ TEST_F(VolumesTest, AMissingVolumeIsNotTakenForLostData) {
   Put("data/VOLUMES", "01\n");
   EXPECT_EQ(CheckVolumes(data_).code(), Code::kIoError);
 
-  fs::remove(data_ + "/raft");
+  // Old files below it would be served as if they were current.
+  Put("data/raft/000001.log");
+  ASSERT_TRUE(RecordVolumes(data_).ok());
+  EXPECT_THAT(CheckVolumes(data_).message(), HasSubstr("delete " + data_ + "/VOLUMES"));
+  EXPECT_THAT(DataDirectory::OpenStopped(data_).status().message(), HasSubstr("not mounted"));
+
+  fs::remove(data_ + "/VOLUMES");
   EXPECT_TRUE(CheckVolumes(data_).ok());
 }
 
@@ -115,6 +121,23 @@ TEST_F(VolumesTest, AnInterruptedRestoreIsNoDataAndTheNextOneDiscardsIt) {
 
   EXPECT_TRUE(restored.ok()) << restored.message();
   EXPECT_THAT(Names("data"), ElementsAre("db"));
+}
+
+TEST_F(VolumesTest, DataThatWasPutBesideAnOldMarkIsKept) {
+  Put("data/RESTORING");
+  Put("data/db/CURRENT");
+  for (const std::string node : {"data/", "data/shard-1/"}) {
+    Put(node + "SCRUB");
+    const std::string before = Listing(scratch_.path());
+    EXPECT_THAT(RestoreUnderMark(data_, Status::Ok).message(), HasSubstr("nothing is deleted"));
+    EXPECT_EQ(Listing(scratch_.path()), before);
+    fs::remove(scratch_ / node + "SCRUB");
+  }
+}
+
+TEST_F(VolumesTest, AShardIsNotRestoredBehindALink) {
+  Link("shard-0", "elsewhere");
+  EXPECT_THAT(RestoreUnderMark(data_, Status::Ok).message(), HasSubstr("is not empty"));
 }
 
 TEST_F(VolumesTest, ARestoreNeitherMarksNorChangesOlderData) {

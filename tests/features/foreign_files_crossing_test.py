@@ -438,7 +438,7 @@ class Run:
         self.require("the restore failed" in self.output(), "the restore was not attempted")
 
     def interrupted_restore_from(self):
-        """The next start discards the unpacked files. Like any restore, it may then refuse."""
+        """The next start may refuse, because the foreign things could be a node's data."""
         archive, source = self.make_archive(), self.servers.directory / "source"
         os.mkfifo(source)
         self.launch("--restore-from", source)
@@ -454,9 +454,8 @@ class Run:
         try:
             self.await_data()
         except Failed:
-            if f"{data} is not empty" not in self.output():
+            if not re.search(f"{data} (is not empty|has got other files)", self.output()):
                 raise
-            self.require_no_leftovers(data)
 
     def new_cluster(self):
         self.start()

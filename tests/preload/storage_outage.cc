@@ -8,6 +8,12 @@
 //   sectors   Every read fails, also of a cached page.
 //   tail      Every read fails that needs more than the first page of a file.
 //   all       Every call fails, except close.
+//
+// The link that STORAGE_STEP names has the text "FAULT N PATTERN". The calls on matching paths are
+// counted in the size of a file with the suffix ".count", and the Nth one meets the fault:
+//
+//   outage    An outage of the kind `all` begins on these paths.
+//   kill      The process group is killed. Only calls that change a name or sync are counted.
 #include <dirent.h>
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -17,12 +23,14 @@
 #include <sys/stat.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
+#include <sys/syscall.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
 #include <climits>
+#include <csignal>
 #include <cstdarg>
 #include <cstdio>
 #include <cstdlib>
@@ -60,13 +68,39 @@ std::string AbsolutePath(int fd, const std::string& name) {
   return LinkText(link.c_str()) + (name.empty() ? "" : "/" + name);
 }
 
+bool Matches(const char* pattern, int fd, const char* name) {
+  constexpr int kFlags = FNM_EXTMATCH | FNM_PATHNAME | FNM_LEADING_DIR;
+  return fnmatch(pattern, AbsolutePath(fd, name).c_str(), kFlags) == 0;
+}
+
+void CountStep(std::string_view fault, int fd, const char* name) {
+  const char* const link = std::getenv("STORAGE_STEP");
+  const char* const outage = std::getenv("STORAGE_OUTAGE");
+  const std::string text = link == nullptr ? "" : LinkText(link);
+  if (link == nullptr || outage == nullptr || !text.starts_with(fault)) return;
+  char* rest = nullptr;
+  const off_t wanted = std::strtol(&text[fault.size()], &rest, 10);
+  if (!Matches(rest + 1, fd, name)) return;
+  const int saved_errno = errno;
+  const std::string counter = std::string(link) + ".count";
+  const auto file = static_cast<int>(
+      syscall(SYS_openat, AT_FDCWD, counter.c_str(), O_WRONLY | O_CREAT | O_APPEND, 0600));
+  syscall(SYS_write, file, ".", 1);
+  if (lseek(file, 0, SEEK_CUR) == wanted) {
+    if (fault == "kill") kill(0, SIGKILL);
+    if (symlink((std::string("all") + rest).c_str(), outage) != 0) std::abort();
+  }
+  close(file);
+  errno = saved_errno;
+}
+
 Outage OutageOf(int fd, const char* name = "") {
+  CountStep("outage", fd, name);
   const char* const link = std::getenv("STORAGE_OUTAGE");
   const std::string text = link == nullptr ? "" : LinkText(link);
   const size_t space = text.find(' ');
   if (space == std::string::npos) return Outage::kNone;
-  constexpr int kFlags = FNM_EXTMATCH | FNM_PATHNAME | FNM_LEADING_DIR;
-  if (fnmatch(&text[space + 1], AbsolutePath(fd, name).c_str(), kFlags) != 0) return Outage::kNone;
+  if (!Matches(&text[space + 1], fd, name)) return Outage::kNone;
   const std::string_view kind(text.data(), space);
   if (kind == "reads") return Outage::kReads;
   if (kind == "syncs") return Outage::kSyncs;
@@ -77,7 +111,14 @@ Outage OutageOf(int fd, const char* name = "") {
 bool IsGone(int fd, const char* name = "") { return OutageOf(fd, name) == Outage::kAll; }
 bool IsGone(const char* path) { return IsGone(AT_FDCWD, path); }
 
+bool ChangeFails(int fd, const char* name) {
+  CountStep("kill", fd, name);
+  return IsGone(fd, name);
+}
+bool ChangeFails(const char* path) { return ChangeFails(AT_FDCWD, path); }
+
 bool SyncFails(int fd) {
+  CountStep("kill", fd, "");
   const Outage outage = OutageOf(fd);
   return outage == Outage::kSyncs || outage == Outage::kAll;
 }
@@ -218,20 +259,21 @@ FAILS_IF(IsGone(path), int, lstat, (const char* path, struct stat* out) noexcept
 FAILS_IF(IsGone(path), int, statvfs, (const char* path, struct statvfs* out) noexcept, path, out)
 FAILS_IF(IsGone(path), int, chmod, (const char* path, mode_t mode) noexcept, path, mode)
 FAILS_IF(IsGone(path), int, truncate, (const char* path, off_t size) noexcept, path, size)
-FAILS_IF(IsGone(path), int, mkdir, (const char* path, mode_t mode) noexcept, path, mode)
-FAILS_IF(IsGone(path), char*, mkdtemp, (char* path) noexcept, path)
-FAILS_IF(IsGone(path), int, mkostemp, (char* path, int flags), path, flags)
-FAILS_IF(IsGone(path), int, mkostemps, (char* path, int suffix, int flags), path, suffix, flags)
-FAILS_IF(IsGone(path), int, rmdir, (const char* path) noexcept, path)
-FAILS_IF(IsGone(path), int, remove, (const char* path) noexcept, path)
-FAILS_IF(IsGone(path), int, unlink, (const char* path) noexcept, path)
-FAILS_IF(IsGone(to), int, link, (const char* from, const char* to) noexcept, from, to)
-FAILS_IF(IsGone(to), int, rename, (const char* from, const char* to) noexcept, from, to)
-FAILS_IF(IsGone(fd, name), int, unlinkat, (int fd, const char* name, int flags) noexcept,
+FAILS_IF(ChangeFails(path), int, mkdir, (const char* path, mode_t mode) noexcept, path, mode)
+FAILS_IF(ChangeFails(path), char*, mkdtemp, (char* path) noexcept, path)
+FAILS_IF(ChangeFails(path), int, mkostemp, (char* path, int flags), path, flags)
+FAILS_IF(ChangeFails(path), int, mkostemps, (char* path, int suffix, int flags),
+         path, suffix, flags)
+FAILS_IF(ChangeFails(path), int, rmdir, (const char* path) noexcept, path)
+FAILS_IF(ChangeFails(path), int, remove, (const char* path) noexcept, path)
+FAILS_IF(ChangeFails(path), int, unlink, (const char* path) noexcept, path)
+FAILS_IF(ChangeFails(to), int, link, (const char* from, const char* to) noexcept, from, to)
+FAILS_IF(ChangeFails(to), int, rename, (const char* from, const char* to) noexcept, from, to)
+FAILS_IF(ChangeFails(fd, name), int, unlinkat, (int fd, const char* name, int flags) noexcept,
          fd, name, flags)
 FAILS_IF(IsGone(fd, name), int, fstatat,
          (int fd, const char* name, struct stat* out, int flags) noexcept, fd, name, out, flags)
-FAILS_IF(IsGone(to_fd, to), int, renameat,
+FAILS_IF(ChangeFails(to_fd, to), int, renameat,
          (int from_fd, const char* from, int to_fd, const char* to) noexcept,
          from_fd, from, to_fd, to)
 // clang-format on

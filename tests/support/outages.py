@@ -79,6 +79,30 @@ class OutageServers(Servers):
     def end_outage(self, node):
         self._switch(node.name).unlink()
 
+    def arm(self, name, fault, step, pattern):
+        """The process of that name meets the fault at its step-th call on the matching paths."""
+        (self.directory / f"{name}.step").symlink_to(f"{fault} {step} {pattern}")
+
+    def disarm(self, name):
+        """Returns the number of calls since `arm`."""
+        (self.directory / f"{name}.step").unlink()
+        counter = self.directory / f"{name}.step.count"
+        return counter.stat().st_size if counter.exists() else 0
+
+    def end_outage_after(self, name, length_s):
+        with contextlib.suppress(FileNotFoundError):
+            if time.time() > self._switch(name).lstat().st_mtime + length_s:
+                self._switch(name).unlink()
+
+    def has_outage(self, name):
+        return self._switch(name).is_symlink()
+
+    def fault_prefix(self, name):
+        """What to put before a command, so that the faults for that name affect it."""
+        return ["env", f"LD_PRELOAD={preload_library('storage_outage')}",
+                f"STORAGE_OUTAGE={self._switch(name)}",
+                f"STORAGE_STEP={self.directory / name}.step"]
+
     def relaunch(self, node):
         """Kills the node if it runs, and starts it in the same `Server` without waiting for it."""
         if node in self.all:
@@ -92,9 +116,7 @@ class OutageServers(Servers):
         # The library compares paths with those of /proc/self/fd, which contain no links.
         at = command.index("--data-dir") + 1
         command[at] = os.path.realpath(command[at])
-        prefix = ["env", f"LD_PRELOAD={preload_library('storage_outage')}",
-                  f"STORAGE_OUTAGE={self._switch(name)}"]
-        server = super()._start(name, prefix + command, port, http_port)
+        server = super()._start(name, self.fault_prefix(name) + command, port, http_port)
         server.command = command
         return server
 

@@ -6,6 +6,7 @@
 
 #include "base/check.h"
 #include "base/log.h"
+#include "disk/volumes.h"
 #include "replica/full_disk.h"
 #include "replica/roles/disk_room.h"
 
@@ -142,7 +143,7 @@ void LogRole::DoWhatFits() {
   const bool waits = !waiting_.empty();
   if (waits) CHECK_OK(log_->ReleaseSpares());
   if (waits_for_room_.exchange(waits) == waits) return;
-  const uint64_t free = FreeDiskBytes(options_.directory);
+  const uint64_t free = FreeDiskBytes(engine::FullestVolume(options_.directory));
   if (waits) {
     log::error("the disk is full ({} bytes free): the log waits for free space", free);
   } else {
@@ -154,7 +155,8 @@ bool LogRole::HasRoom(uint64_t bytes) {
   const uint64_t floor = LogFloorBytes(options_.disk_reserve_bytes);
   const int64_t now_ns = clock_->BootNs();
   if (now_ns - asked_disk_ns_.load(std::memory_order_acquire) >= kAskDiskNs) {
-    free_disk_bytes_.store(FreeDiskBytes(options_.directory), std::memory_order_relaxed);
+    free_disk_bytes_.store(FreeDiskBytes(engine::FullestVolume(options_.directory)),
+                           std::memory_order_relaxed);
     asked_disk_ns_.store(now_ns, std::memory_order_release);
   }
   const uint64_t free = free_disk_bytes_.load(std::memory_order_relaxed);

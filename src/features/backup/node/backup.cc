@@ -42,9 +42,10 @@ bool IsWithin(const std::string& path, const std::string& folder) {
 }  // namespace
 
 Backups::Backups(std::string data_directory, std::string backup_dir, engine::Engine* engine,
-                 const Clock* clock, std::function<uint64_t()> changes)
+                 const Clock* clock, std::function<uint64_t()> changes, uint64_t reserve_bytes)
     : data_directory_(std::move(data_directory)),
       backup_dir_(std::move(backup_dir)),
+      reserve_bytes_(reserve_bytes),
       engine_(engine),
       clock_(clock),
       changes_(std::move(changes)) {
@@ -152,7 +153,7 @@ Status Backups::WriteFiles() {
   // Between volumes the files are copied instead of linked.
   const engine::EngineStats stats = engine_->Stats();
   if (engine::IsElsewhere(PathOf(data_directory_, engine::Part::kState)) &&
-      FreeDiskBytes(data_directory_) < stats.sst_bytes + stats.blob_bytes + kMaxLogFloorBytes) {
+      FreeDiskBytes(data_directory_) < stats.sst_bytes + stats.blob_bytes + reserve_bytes_) {
     return {Code::kNoSpace,
             "the volume of " + data_directory_ + " has no space for a copy of the state"};
   }

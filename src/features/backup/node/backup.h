@@ -30,7 +30,7 @@ class Backups {
 
   // `changes` counts the writes that this run has applied.
   Backups(std::string data_directory, std::string backup_dir, engine::Engine* engine,
-          const Clock* clock, std::function<uint64_t()> changes);
+          const Clock* clock, std::function<uint64_t()> changes, uint64_t reserve_bytes);
 
   // False: one is being made, and `done` never runs. Otherwise the caller asks for a permission to
   // read: a node that has just started, or was away, has not applied all that is acknowledged.
@@ -56,6 +56,7 @@ class Backups {
 
   const std::string data_directory_;
   const std::string backup_dir_;  // the option
+  const uint64_t reserve_bytes_;
   const std::string backup_ = PathOf(data_directory_, engine::Part::kSave);
   const std::string fresh_ = PathOf(data_directory_, engine::Part::kNewSave);
   const std::string old_ = PathOf(data_directory_, engine::Part::kOldSave);

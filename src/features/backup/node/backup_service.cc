@@ -50,7 +50,7 @@ BackupService::BackupService(BackupServiceOptions options, const Clock* clock)
             .free_bytes = replica::FreeDiskBytes,
             .read_barrier = options_.host.read_barrier},
       saves_(options_.directory, options_.backup.directory, node_.engine, clock,
-             options_.host.changes) {}
+             options_.host.changes, options_.disk_reserve_bytes) {}
 
 void BackupService::Start() {
   saves_.Tidy();

@@ -7,7 +7,6 @@
 #include "commands/core/command_table.h"
 #include "config/settings.h"
 #include "disk/restore_mark.h"
-#include "disk/volumes.h"
 #include "features/backup/cli/backup_listing.h"
 #include "features/backup/cli/restore_shards.h"
 #include "features/backup/cli/subcommands/stored_data.h"
@@ -85,9 +84,7 @@ int RunRestore(cli::CommandLine* line) {
   source.from = sources->paths;
   if (!peer_urls.empty()) target.peer_url = peer_urls.back();
   Result<std::string> report = Status::NotFound();
-  Status restored = engine::CheckVolumes(target.data_dir);
-  if (!restored.ok()) return line->Finish(restored);
-  restored = engine::RestoreUnderMark(target.data_dir, [&] {
+  const Status restored = engine::RestoreUnderMark(target.data_dir, [&] {
     report = sources->has_several() ? RestoreShards(*sources, source, target.data_dir, peer_urls)
                                     : Restore(source, target);
     return report.status();
