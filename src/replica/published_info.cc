@@ -55,6 +55,7 @@ void PublishedInfo::PublishSnapshots(const RaftDriver& driver, const SnapshotSen
                                      const SnapshotReceiver& receiver) {
   const std::optional<SnapshotProgress> incoming = receiver.Progress(
       driver.node().leader(), driver.StaleSnapshotIndex(), driver.awaits_install());
+  snapshot_alarm_ = receiver.CurrentAlarm(driver.StaleSnapshotIndex());
   MutexLock lock(mutex_);
   info_.snapshots = sender.Progress();
   if (incoming) info_.snapshots.push_back(*incoming);
@@ -87,6 +88,7 @@ void PublishedInfo::Publish(const RaftDriver& driver, const raft::NodeStatus& st
   info_.has_hold = holds_version;
   info_.version_is_held = holds_version && info_.machine_version < engine::kMachineVersion;
   info_.alarms = std::move(alarms);
+  if (snapshot_alarm_) info_.alarms.push_back(*snapshot_alarm_);
   info_.expiry_offset_ms = driver.stamper().logged().expiry_offset_ms;
   info_.command_memory_bytes = driver.stamper().CommandMemoryBytes(membership);
   info_.log_first = status.first_index;

@@ -62,6 +62,7 @@ class PublishedInfo {
   uint64_t snapshots_failed_ = 0;
   uint64_t snapshots_installed_ = 0;
   int64_t warned_offset_ms_ = 0;
+  std::optional<Alarm> snapshot_alarm_;
 
   mutable Mutex mutex_;
   mutable CondVar published_;

@@ -8,6 +8,7 @@
 #include "disk/damage.h"
 #include "disk/file.h"
 #include "disk/layout.h"
+#include "disk/storage.h"
 #include "engine/checkpoint_record.h"
 #include "replica/peer.pb.h"
 #include "replica/recovery.h"
@@ -21,6 +22,10 @@ using Phase = SnapshotProgress::Phase;
 constexpr int64_t kOfferAgainNs = 2'000'000'000;
 constexpr int64_t kGiveUpNs = 60'000'000'000;
 // The loop may turn only once per tick; the rate makes up for this much lost time.
+// After so many failures, a receiver ignores offers for about a minute before each attempt. It does
+// not stop for good, because the cause may be on the leader.
+constexpr int kMaxFailures = 3;
+constexpr int kOffersPerLateAttempt = 30;
 constexpr int64_t kMaxBurstNs = 20'000'000;
 // A peer that has its snapshot asks for what follows within this time.
 constexpr int64_t kCatchUpNs = 60'000'000'000;
@@ -265,6 +270,13 @@ std::optional<SnapshotProgress> SnapshotReceiver::Progress(raft::NodeId leader,
   return is_current ? progress_ : std::nullopt;
 }
 
+std::optional<Alarm> SnapshotReceiver::CurrentAlarm(raft::Index stale_index) const {
+  if (failures_ < kMaxFailures || offered_index_ <= stale_index) return std::nullopt;
+  return Alarm{"snapshot_failing",
+               "This node has repeatedly failed to store the leader's snapshot, and now tries "
+               "once a minute. Its log names the cause."};
+}
+
 void SnapshotReceiver::Ack(const Incoming& incoming, engine::CheckpointPosition at, bool done,
                            bool refused, bool busy) {
   peer::SnapshotAck ack;
@@ -309,6 +321,8 @@ void SnapshotReceiver::OnOffer(raft::NodeId from, std::string_view body, raft::I
       incoming_->term == incoming->term) {
     return Ack(*incoming_, incoming_->wanted, false, false, /*busy=*/incoming_->unwritten > 0);
   }
+  if (std::exchange(offerer_, from) != from) failures_ = 0;
+  if (failures_ >= kMaxFailures && ++ignored_offers_ % kOffersPerLateAttempt != 0) return;
   std::shared_ptr<Incoming> previous = std::move(incoming_);
   incoming_ = incoming;
   offered_index_ = incoming->snapshot.index;
@@ -385,6 +399,7 @@ void SnapshotReceiver::Proceed(const std::shared_ptr<Incoming>& incoming, Status
     if (incoming_ != incoming) return;
     if (!status.ok()) {
       log::warn("the snapshot from node {} failed: {}", incoming->from, status.ToString());
+      if (!engine::storage::MayPass(status.message())) ++failures_;
       incoming_.reset();
       progress_.reset();
       Ack(*incoming, {}, false, true);
@@ -392,7 +407,10 @@ void SnapshotReceiver::Proceed(const std::shared_ptr<Incoming>& incoming, Status
     }
     progress_ = {complete ? Phase::kInstalling : Phase::kReceiving, incoming->from, done_bytes,
                  incoming->total_bytes};
-    if (complete) incoming_.reset();
+    if (complete) {
+      incoming_.reset();
+      failures_ = 0;
+    }
     incoming->wanted = wanted;
     Ack(*incoming, wanted, complete, false);
     if (complete && !received_(incoming->snapshot)) {

@@ -116,6 +116,8 @@ class SnapshotReceiver {
   // Nothing once the snapshot is installed or obsolete, or its sender no longer leads.
   std::optional<SnapshotProgress> Progress(raft::NodeId leader, raft::Index stale_index,
                                            bool installing) const;
+  // Raised while the needed snapshot has failed several times in a row.
+  std::optional<Alarm> CurrentAlarm(raft::Index stale_index) const;
 
  private:
   // Shared with the worker's closures; its sink is touched on the worker thread only.
@@ -148,6 +150,9 @@ class SnapshotReceiver {
   std::shared_ptr<Incoming> incoming_;
   std::optional<SnapshotProgress> progress_;
   raft::Index offered_index_ = 0;
+  raft::NodeId offerer_ = raft::kNoNode;
+  int failures_ = 0;  // in a row, of its snapshots
+  int ignored_offers_ = 0;
   bool has_room_ = true;  // as last said in the log; worker thread
 };
 

@@ -241,6 +241,23 @@ TEST_F(SnapshotTransferTest, ABitThatFlippedBeforeTheLeadersChecksumIsRefused) {
   EXPECT_TRUE(failed_);
 }
 
+TEST_F(SnapshotTransferTest, RepeatedFailuresRaiseAnAlarmAndSlowTheAttemptsDown) {
+  engine::WriteWhole(scratch_ / "in", "a file in the way");
+  peer::SnapshotOffer offer = NextOffer();
+  for (uint64_t id = 1; id <= 20; ++id) {
+    offer.set_id(id);
+    receiver_.OnOffer(1, offer.SerializeAsString(), 0);
+    follower_.Settle();
+    EXPECT_EQ(receiver_.CurrentAlarm(0).has_value(), id >= 3) << id;
+  }
+  EXPECT_EQ(std::exchange(follower_.sent, {}).size(), 3U);
+  EXPECT_FALSE(receiver_.CurrentAlarm(/*stale_index=*/1));
+
+  std::filesystem::remove(scratch_ / "in");
+  Complete(kSnapshotTestSecondNs / 4);
+  EXPECT_FALSE(receiver_.CurrentAlarm(0));
+}
+
 TEST_F(SnapshotTransferTest, LostFramesAreRepeated) {
   Complete(kSnapshotTestSecondNs / 4, /*lost_percent=*/20);
 }
