@@ -23,7 +23,7 @@ FINAL_CODES = {0, *map(int, re.search(r"^RestartPreventExitStatus=(.*)", UNIT, r
 RESTART_DELAY_S = 1
 # INFO does not show a running compaction, so files that stay the same this long stand for its end.
 QUIET_S = 0.5
-DESTRUCTIVE_ADVICE = re.compile(r"new-cluster|\brestore\b|replace its disk|replace the machine")
+DESTRUCTIVE_ADVICE = re.compile(r"new-cluster|\brestore\b(?!:)|replace (its disk|the machine)")
 
 
 def log_of(node):
