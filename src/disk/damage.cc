@@ -65,6 +65,7 @@ void Damage::Report(Part part, const std::string& finding) {
   if (directory_.empty() || Has(part)) return;
   log::error("this node is damaged: {}", finding);
   if (part == kState) WriteMarker(kFoundPrefix + finding);
+  if (part != kState) ++log_findings_;
   findings_[part] = finding;
   known_[part] = true;
 }

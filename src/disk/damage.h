@@ -50,6 +50,8 @@ class Damage {
   void Clear(Part part);
   bool Has(Part part) const { return known_[part].load(std::memory_order_relaxed); }
   std::string Finding(Part part) const;
+  // How often this process has found its log or its identity damaged.
+  int64_t log_findings() const { return log_findings_; }
 
   // For a thread that has met a bad copy and cannot continue. It leaves `failure` in the marker,
   // for the next start to verify, and then restarts or aborts the process.
@@ -64,6 +66,7 @@ class Damage {
   std::string directory_ GUARDED_BY(mutex_);
   std::array<std::string, 3> findings_ GUARDED_BY(mutex_);
   std::array<std::atomic<bool>, 3> known_ = {};
+  std::atomic<int64_t> log_findings_ = 0;
   std::atomic<void (*)()> restart_ = nullptr;
 };
 

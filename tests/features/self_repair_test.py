@@ -503,6 +503,14 @@ class LogAndIdentityTest(DamageCase):
     def test_a_damaged_entry_that_the_state_lacks_needs_the_option_and_a_majority(self):
         self.check_replacement(damage_log)
 
+    def test_damage_that_recurs_leaves_an_alarm(self):
+        self.start_filled()
+        for count in range(1, 4):
+            shutil.rmtree(self.first.data / "raft")
+            until(lambda: self.first.output.read_text().count("no damaged file any more") == count)
+            self.assertEqual("log_damage_recurs" in run(self.first, "INFO").decode(), count == 3)
+        until(lambda: readiness(self.first) == 200)
+
     def assert_healed(self, node, path):
         until(lambda: not path.exists() and readiness(node) == 200, ignoring=AWAY,
               explain=node.log_tail)

@@ -61,6 +61,13 @@ replica::ReplicaInfo InfoForProbes(Server& server) {
         {"log_damaged", "The node cannot restart until it has written IDENTITY again: " +
                             damage.Finding(engine::Damage::kIdentity)});
   }
+  // The discards go on, because a node with a damaged log may be unable to restart.
+  if (constexpr int64_t kMaxLogFindings = 2; damage.log_findings() > kMaxLogFindings) {
+    info.alarms.push_back({"log_damage_recurs",
+                           "The log or the identity has been damaged several times since this "
+                           "node started. Check its disk and memory.",
+                           /*fails_probes=*/false});
+  }
   const int64_t expiry_s = server.certificate_expiry_s();
   if (expiry_s != 0 && expiry_s <= server.clock().WallMs() / 1000) {
     info.alarms.push_back({"certificate_expiry", kCertificateExpired});
