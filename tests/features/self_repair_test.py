@@ -26,7 +26,7 @@ from support.nodes import crash, flag, launch, stopped
 from support.programs import checked_tool
 from support.shards import Sharded, tag_in
 from support.waiting import PATIENCE_S, by_role, leader_of, until, until_writable
-from support.web import http_status, readiness, request
+from support.web import http_status, page, readiness, request
 
 KEY, BLOB = "table:77", "blob:3"
 WAITING = "serves no clients until it has a snapshot"
@@ -508,7 +508,7 @@ class LogAndIdentityTest(DamageCase):
         for count in range(1, 4):
             shutil.rmtree(self.first.data / "raft")
             until(lambda: self.first.output.read_text().count("no damaged file any more") == count)
-            self.assertEqual("log_damage_recurs" in run(self.first, "INFO").decode(), count == 3)
+            self.assertEqual("log_damage_recurs" in page(self.first, "/-/metrics"), count == 3)
         until(lambda: readiness(self.first) == 200)
 
     def assert_healed(self, node, path):
