@@ -9,10 +9,10 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/text/text_file.h"
 #include "cli/founding.h"
 #include "config/loader.h"
 #include "config/options.h"
-#include "config/text_file.h"
 #include "disk/file.h"
 #include "disk/storage.h"
 
@@ -38,7 +38,7 @@ bool FoundedMark::Read(std::map<raft::NodeId, std::string>* members) const {
   if (path_.empty()) return false;
   // After an error that may pass, it may exist.
   if (::access(path_.c_str(), F_OK) != 0) return engine::storage::MayPass(std::strerror(errno));
-  const Result<std::string> text = server::ReadWholeFile(path_);
+  const Result<std::string> text = ReadDecoded(path_);
   std::istringstream file(text.ok() ? *text : "");
   std::string url;
   for (raft::NodeId id = 0; file >> id >> url;) members->try_emplace(id, url);

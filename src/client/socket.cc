@@ -18,6 +18,7 @@
 
 #include "base/clock.h"
 #include "base/os/sockets.h"
+#include "base/pem_file.h"
 #include "client/time_limit.h"
 
 namespace metastore::client {
@@ -38,13 +39,6 @@ Status CheckTimeLimit(const Endpoint& server) {
 void ClearErrors() {
   ERR_clear_error();
   errno = 0;
-}
-
-std::string OpenSslReason() {
-  const unsigned long error = ERR_peek_error();
-  if (ERR_SYSTEM_ERROR(error)) return std::strerror(ERR_GET_REASON(error));
-  const char* reason = ERR_reason_error_string(error);
-  return reason != nullptr ? reason : "unknown TLS error";
 }
 
 // OpenSSL's own socket BIO raises SIGPIPE when the server has closed the connection.
@@ -71,27 +65,22 @@ BIO* NewSendBio(int* fd) {
 }
 
 Status LoadTlsFiles(const TlsOptions& tls, SSL_CTX* context) {
-  const auto failure = [](const std::string& path) {
-    return Status::IoError(fmt::format("cannot load {} for TLS: {}", path, OpenSslReason()));
+  const auto of_file = [](const std::string& path, const Status& loaded) {
+    if (loaded.ok()) return loaded;
+    return Status::IoError(fmt::format("cannot load {} for TLS: {}", path, loaded.message()));
   };
   if (tls.ca_file.empty() && tls.ca_directory.empty()) SSL_CTX_set_default_verify_paths(context);
-  if (!tls.ca_file.empty() && SSL_CTX_load_verify_file(context, tls.ca_file.c_str()) != 1) {
-    return failure(tls.ca_file);
+  if (!tls.ca_file.empty()) {
+    RETURN_IF_ERROR(of_file(tls.ca_file, pem::TrustAuthorities(tls.ca_file, context)));
   }
   if (!tls.ca_directory.empty() &&
       SSL_CTX_load_verify_dir(context, tls.ca_directory.c_str()) != 1) {
-    return failure(tls.ca_directory);
+    return of_file(tls.ca_directory, Status::IoError(pem::TakeReason()));
   }
-  if (tls.certificate_file.empty()) return Status::Ok();
-  // Setting even an empty password keeps OpenSSL from prompting on the terminal.
-  SSL_CTX_set_default_passwd_cb_userdata(context, const_cast<char*>(tls.key_password.c_str()));
-  if (SSL_CTX_use_certificate_chain_file(context, tls.certificate_file.c_str()) != 1) {
-    return failure(tls.certificate_file);
-  }
-  if (SSL_CTX_use_PrivateKey_file(context, tls.key_file.c_str(), SSL_FILETYPE_PEM) != 1) {
-    return failure(tls.key_file);
-  }
-  return Status::Ok();
+  const std::string& certificate = tls.certificate_file;
+  if (certificate.empty()) return Status::Ok();
+  RETURN_IF_ERROR(of_file(certificate, pem::UseCertificateChain(certificate, context)));
+  return of_file(tls.key_file, pem::UseKey(tls.key_file, tls.key_password, context));
 }
 
 bool IsIpAddress(const std::string& name) {
@@ -268,7 +257,7 @@ Result<int> Socket::RetryEvents(int64_t result, int events, std::string_view act
     const int error = SSL_get_error(ssl_, static_cast<int>(result));
     if (error == SSL_ERROR_WANT_READ) return POLLIN;
     if (error == SSL_ERROR_WANT_WRITE) return POLLOUT;
-    if (error == SSL_ERROR_SSL) return Failure(action, OpenSslReason());
+    if (error == SSL_ERROR_SSL) return Failure(action, pem::TakeReason());
   } else if (system_error == EAGAIN || system_error == EINTR) {
     return events;
   }

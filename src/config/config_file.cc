@@ -9,10 +9,10 @@
 #include <filesystem>
 
 #include "base/os/files.h"
+#include "base/text/text_file.h"
 #include "config/loader.h"
 #include "config/option_values.h"
 #include "config/options.h"
-#include "config/text_file.h"
 #include "disk/file.h"
 
 namespace metastore::server {
@@ -78,8 +78,6 @@ std::string RewriteConfigText(std::string_view old_text, const Settings& setting
   };
   const Loader before = Load(old_text, target, settings);
   const bool readable = before.status().ok();
-  const Result<std::string> decoded = DecodeText(old_text);
-  if (decoded.ok()) old_text = *decoded;
   std::set<const OptionSpec*> written;
   std::string text;
   bool marked = false;

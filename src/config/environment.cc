@@ -8,7 +8,7 @@
 #include "base/glob.h"
 #include "base/os/process.h"
 #include "base/parse.h"
-#include "config/text_file.h"
+#include "base/text/text_file.h"
 
 namespace metastore::server {
 namespace {
@@ -49,25 +49,6 @@ std::string Intended(const std::string& name) {
   return "";
 }
 
-Result<std::string> ReadValueFile(const OptionSpec& option, const std::string& path) {
-  Result<std::string> text = ReadTextFile(path);
-  if (!text.ok()) return text;
-  const auto refuse = [&path](const char* why) { return Status::InvalidArgument(path + why); };
-  std::string value;
-  for (std::string_view rest = *text; !rest.empty();) {
-    std::string_view line = TakeLine(&rest);
-    while (!line.empty() && IsSpace(line.back())) line.remove_suffix(1);
-    if (line.empty()) continue;
-    if (IsSpace(line.front())) return refuse(" has spaces before the value; remove them");
-    if (!value.empty() && !option.takes_words())
-      return refuse(" has several lines; it must hold only the value");
-    value.append(value.empty() ? "" : " ").append(line);
-  }
-  // An empty password would turn authentication off.
-  if (value.empty()) return refuse(" is empty; write the value to it or unset the variable");
-  return value;
-}
-
 Status ReadVariable(const std::string& name, std::string value, Environment* environment) {
   const bool is_default = name.starts_with(kDefaultPrefix);
   std::string option_name = name.substr((is_default ? kDefaultPrefix : kPrefix).size());
@@ -98,7 +79,8 @@ Status ReadVariable(const std::string& name, std::string value, Environment* env
     return Status::InvalidArgument(other.variable + " is also set; unset one of them");
   }
   if (names_file) {
-    const Result<std::string> text = ReadValueFile(*option, value);
+    const Result<std::string> text =
+        ReadValueFile(value, /*may_be_pipe=*/false, option->takes_words());
     if (!text.ok()) return text.status();
     value = *text;
   }

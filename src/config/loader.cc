@@ -14,8 +14,8 @@
 #include <utility>
 
 #include "base/parse.h"
+#include "base/text/text_file.h"
 #include "config/option_values.h"
-#include "config/text_file.h"
 #include "disk/storage.h"
 
 namespace metastore::server {
@@ -138,12 +138,9 @@ Status Loader::ReadOneFile(const std::string& path) {
 }
 
 void Loader::ReadText(std::string_view text, const std::string& path, bool on_disk) {
-  const Result<std::string> decoded = DecodeText(text);
-  if (!decoded.ok()) return AddError(path, decoded.status().message());
   open_files_.push_back(on_disk ? path : "");
-  std::string_view rest = *decoded;
-  for (int number = 1; !rest.empty(); ++number) {
-    const Result<Directive> line = ParseLine(TakeLine(&rest));
+  for (int number = 1; !text.empty(); ++number) {
+    const Result<Directive> line = ParseLine(TakeLine(&text));
     if (line.ok() && line->name.empty()) continue;
     const std::string place = fmt::format("{}:{}", path, number);
     const Status taken = line.ok() ? Take(*line, place) : line.status();

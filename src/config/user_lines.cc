@@ -9,8 +9,8 @@
 
 #include "acl/user_store.h"
 #include "base/parse.h"
+#include "base/text/text_file.h"
 #include "commands/core/command_table.h"
-#include "config/text_file.h"
 
 namespace metastore::server {
 namespace {

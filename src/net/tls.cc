@@ -2,7 +2,6 @@
 
 #include <openssl/bio.h>
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509.h>
 #include <openssl/x509v3.h>
@@ -19,8 +18,8 @@
 #include "base/check.h"
 #include "base/log.h"
 #include "base/os/sockets.h"
+#include "base/pem_file.h"
 #include "config/settings.h"
-#include "config/text_file.h"
 #include "machine/membership_change.h"
 
 namespace metastore::net {
@@ -33,14 +32,7 @@ constexpr size_t kMaxSendBytes = 1 << 20;
 // One record, and the replies to key updates. A peer that requests more without reading is closed.
 constexpr size_t kMaxUnsentBytes = 64 << 10;
 
-// The first error in OpenSSL's queue, of which the others are consequences. It is empty afterwards.
-std::string TakeReason() {
-  const unsigned long error = ERR_peek_error();
-  ERR_clear_error();
-  if (ERR_SYSTEM_ERROR(error)) return std::strerror(ERR_GET_REASON(error));
-  const char* reason = ERR_reason_error_string(error);
-  return reason != nullptr ? reason : "OpenSSL error " + std::to_string(error);
-}
+using pem::TakeReason;
 
 }  // namespace
 
@@ -317,66 +309,8 @@ Status SetCiphers(const server::Settings& settings, SSL_CTX* context) {
   return Status::Ok();
 }
 
-// Answers OpenSSL, which would else ask for the password of a file on the terminal.
-class KeyPassword {
- public:
-  explicit KeyPassword(const std::string& text) : text_(text) {}
-  bool was_asked() const { return was_asked_; }
-
-  static int Give(char* to, int size, int, void* self) {
-    auto* password = static_cast<KeyPassword*>(self);
-    password->was_asked_ = true;
-    const std::string& text = password->text_;
-    if (text.empty() || text.size() > static_cast<size_t>(size)) return -1;
-    std::memcpy(to, text.data(), text.size());
-    return static_cast<int>(text.size());
-  }
-
- private:
-  const std::string& text_;
-  bool was_asked_ = false;
-};
-
-template <class T>
-using Owned = std::unique_ptr<T, void (*)(T*)>;
-
-// OpenSSL's own functions for files would use the part before a failed read.
-Result<Owned<BIO>> ReadPemFile(const std::string& option, const std::string& path) {
-  const Result<std::string> bytes = server::ReadWholeFile(path);
-  if (!bytes.ok())
-    return Bad("cannot load " + option + " " + path + ": " + bytes.status().message());
-  Owned<BIO> bio(BIO_new(BIO_s_mem()), BIO_vfree);
-  CHECK(bio != nullptr);
-  BIO_set_mem_eof_return(bio.get(), 0);
-  CHECK_EQ(BIO_write(bio.get(), bytes->data(), static_cast<int>(bytes->size())),
-           std::ssize(*bytes));
-  return bio;
-}
-
-bool UseChain(BIO* pem, KeyPassword* password, SSL_CTX* context) {
-  Owned<X509> link(PEM_read_bio_X509_AUX(pem, nullptr, KeyPassword::Give, password), X509_free);
-  if (link == nullptr || SSL_CTX_use_certificate(context, link.get()) != 1) return false;
-  while (link.reset(PEM_read_bio_X509(pem, nullptr, KeyPassword::Give, password)),
-         link != nullptr) {
-    if (SSL_CTX_add1_chain_cert(context, link.get()) != 1) return false;
-  }
-  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) return false;
-  ERR_clear_error();
-  return true;
-}
-
-bool Trust(BIO* pem, X509_STORE* store) {
-  STACK_OF(X509_INFO)* const items =
-      PEM_X509_INFO_read_bio(pem, nullptr, nullptr, const_cast<char*>(""));
-  int added = 0;
-  for (int i = 0; i < sk_X509_INFO_num(items); ++i) {
-    const X509_INFO* const item = sk_X509_INFO_value(items, i);
-    if (item->x509 != nullptr) added += X509_STORE_add_cert(store, item->x509);
-    if (item->crl != nullptr) added += X509_STORE_add_crl(store, item->crl);
-  }
-  sk_X509_INFO_pop_free(items, X509_INFO_free);
-  if (added == 0) ERR_raise(ERR_LIB_X509, X509_R_NO_CERTIFICATE_OR_CRL_FOUND);
-  return added > 0;
+Status OfFile(const std::string& option, const std::string& path, const Status& loaded) {
+  return loaded.ok() ? loaded : Bad("cannot load " + option + " " + path + ": " + loaded.message());
 }
 
 Status LoadCertificate(const server::Settings& settings, SSL_CTX* context) {
@@ -384,28 +318,9 @@ Status LoadCertificate(const server::Settings& settings, SSL_CTX* context) {
   const std::string& key = settings.tls_key_file;
   if (certificate.empty()) return Bad("TLS needs a certificate: set tls-cert-file");
   if (key.empty()) return Bad("TLS needs the key of its certificate: set tls-key-file");
-  KeyPassword password(settings.tls_key_file_pass);
-  Result<Owned<BIO>> pem = ReadPemFile("tls-cert-file", certificate);
-  RETURN_IF_ERROR(pem.status());
-  if (!UseChain(pem->get(), &password, context)) {
-    return Bad("cannot load tls-cert-file " + certificate + ": " + TakeReason());
-  }
-  pem = ReadPemFile("tls-key-file", key);
-  RETURN_IF_ERROR(pem.status());
-  const Owned<EVP_PKEY> parsed(
-      PEM_read_bio_PrivateKey(pem->get(), nullptr, KeyPassword::Give, &password), EVP_PKEY_free);
-  const bool loaded = parsed != nullptr && SSL_CTX_use_PrivateKey(context, parsed.get()) == 1;
-  // Loading compares the key only with a certificate of the same algorithm.
-  if (loaded && SSL_CTX_check_private_key(context) == 1) return Status::Ok();
-  if (loaded || ERR_GET_REASON(ERR_peek_error()) == X509_R_KEY_VALUES_MISMATCH) {
-    ERR_clear_error();
-    return Bad("tls-key-file " + key + " is not the key of the certificate in " + certificate);
-  }
-  const std::string reason = TakeReason();
-  if (!password.was_asked()) return Bad("cannot load tls-key-file " + key + ": " + reason);
-  return Bad(settings.tls_key_file_pass.empty()
-                 ? "tls-key-file " + key + " has a password: set tls-key-file-pass"
-                 : "tls-key-file-pass is not the password of tls-key-file " + key);
+  RETURN_IF_ERROR(
+      OfFile("tls-cert-file", certificate, pem::UseCertificateChain(certificate, context)));
+  return OfFile("tls-key-file", key, pem::UseKey(key, settings.tls_key_file_pass, context));
 }
 
 Status LoadAuthorities(const server::Settings& settings, SSL_CTX* context) {
@@ -418,11 +333,7 @@ Status LoadAuthorities(const server::Settings& settings, SSL_CTX* context) {
         "tls-ca-cert-dir, or tls-auth-clients no and tls-cluster no");
   }
   if (!file.empty()) {
-    const Result<Owned<BIO>> pem = ReadPemFile("tls-ca-cert-file", file);
-    RETURN_IF_ERROR(pem.status());
-    if (!Trust(pem->get(), SSL_CTX_get_cert_store(context))) {
-      return Bad("cannot load tls-ca-cert-file " + file + ": " + TakeReason());
-    }
+    RETURN_IF_ERROR(OfFile("tls-ca-cert-file", file, pem::TrustAuthorities(file, context)));
   }
   std::error_code error;
   // OpenSSL looks into it when a certificate comes.

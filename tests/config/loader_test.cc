@@ -188,15 +188,16 @@ TEST_F(LoaderTest, EncodingsAndLineEndsDoNotChangeAPassword) {
     little += {static_cast<char>(unit), static_cast<char>(unit >> 8)};
     big += {static_cast<char>(unit >> 8), static_cast<char>(unit)};
   }
-  for (const std::string& text :
-       Words{"\ufeffrequirepass é€𝄞", "# c\rrequirepass é€𝄞\r", "requirepass\té€𝄞 # it's new",
-             little, big, little.substr(2)}) {
+  for (const std::string& text : Words{"\ufeffrequirepass é€𝄞", "# c\rrequirepass é€𝄞\r",
+                                       "requirepass\té€𝄞 # it's new", little, big}) {
     ASSERT_EQ(Load({"--config", Write("f", text)}), "");
     SetAndRewrite("timeout", "1");
     ASSERT_EQ(Load({"--config", scratch_ / "f"}), "");
     EXPECT_EQ(Get("requirepass"), "é€𝄞");
   }
-  EXPECT_TRUE(LoadRedis(little + "x").ends_with("save it as UTF-8"));
+  for (const std::string& text : Words{little + "x", little.substr(2), big.substr(2), "# \xfc\n"}) {
+    EXPECT_TRUE(Load({"--config", Write("f", text)}).ends_with("save it as UTF-8"));
+  }
   ASSERT_EQ(LoadRedis("requirepass \"a # b\" # c"), "");
   EXPECT_EQ(Get("requirepass"), "a # b");
 }

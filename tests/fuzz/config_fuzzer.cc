@@ -4,13 +4,16 @@
 #include <string_view>
 
 #include "base/check.h"
+#include "base/text/text_file.h"
 #include "config/config.h"
 #include "config/config_file.h"
 
 using metastore::server::Config;
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  std::string_view text(reinterpret_cast<const char*>(data), size);
+  const auto decoded = metastore::DecodeText({reinterpret_cast<const char*>(data), size});
+  if (!decoded.ok()) return 0;
+  const std::string& text = *decoded;
   auto config = Config::FromText(text, "fuzz.conf");
   if (!config.ok()) {
     CHECK(!config.status().message().empty());

@@ -328,13 +328,12 @@ TEST(TlsCredentialsTest, WhatCannotBeUsedIsASentence) {
            {"tls-cert-file /none\n" + key,
             "cannot load tls-cert-file /none: No such file or directory"},
            {"tls-cert-file " + empty + "\n" + key,
-            "cannot load tls-cert-file " + empty + ": no start line"},
+            "cannot load tls-cert-file " + empty + ": it has no certificate in PEM format"},
            {certificate + "tls-key-file " + tls.client.key,
-            "tls-key-file " + tls.client.key + " is not the key of the certificate in " +
-                tls.node.certificate},
-           {certificate + "tls-key-file " + rsa, "tls-key-file " + rsa +
-                                                     " is not the key of the certificate in " +
-                                                     tls.node.certificate},
+            "cannot load tls-key-file " + tls.client.key +
+                ": it is not the key of the certificate"},
+           {certificate + "tls-key-file " + rsa,
+            "cannot load tls-key-file " + rsa + ": it is not the key of the certificate"},
            {certificate + "tls-key-file /none",
             "cannot load tls-key-file /none: No such file or directory"},
            {certificate + key,
@@ -369,12 +368,13 @@ TEST(TlsCredentialsTest, AKeyMayHaveAPassword) {
             1);
   std::fclose(out);
   EVP_PKEY_free(key);
+  const std::string refused = "cannot load tls-key-file " + file + ": ";
   for (const auto& [password, error] : std::map<std::string, std::string>{
            {"a secret", ""},
-           {"", "tls-key-file " + file + " has a password: set tls-key-file-pass"},
-           {"another", "tls-key-file-pass is not the password of tls-key-file " + file},
+           {"", refused + "it has a password: set tls-key-file-pass on a node, or decrypt it"},
+           {"another", refused + "tls-key-file-pass is not the password of this key"},
            {std::string(5000, 'x'),
-            "tls-key-file-pass is not the password of tls-key-file " + file}}) {
+            refused + "tls-key-file-pass is not the password of this key"}}) {
     const auto config = server::Config::FromText(
         "tls-port 1\ntls-auth-clients no\ntls-cert-file " + tls.node.certificate +
             "\ntls-key-file " + file + "\ntls-key-file-pass \"" + password + "\"",

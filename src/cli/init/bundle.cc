@@ -7,7 +7,6 @@
 #include <array>
 #include <cerrno>
 #include <filesystem>
-#include <fstream>
 #include <functional>
 #include <map>
 #include <sstream>
@@ -16,7 +15,9 @@
 #include "acl/user.h"
 #include "base/os/process.h"
 #include "base/parse.h"
+#include "base/pem_file.h"
 #include "base/text/encodings.h"
+#include "base/text/text_file.h"
 #include "cli/init/certificates.h"
 #include "cli/init/node_files.h"
 #include "cli/subcommands/server_flags.h"
@@ -28,7 +29,6 @@ namespace metastore::init {
 namespace {
 
 constexpr size_t kSecretBytes = 32;
-constexpr size_t kMaxBundleFileBytes = 1 << 20;
 constexpr mode_t kOwnerOnly = 0700;
 
 using Files = std::vector<std::pair<std::string, std::string>>;  // names and contents
@@ -90,7 +90,11 @@ Result<std::map<std::string, Lines>> ReadHosts(const std::string& directory) {
   RETURN_IF_ERROR(names.status());
   std::map<std::string, Lines> hosts;
   for (const std::string& name : *names) {
-    std::ifstream file(directory + "/" + name + "/metastore.conf");
+    const std::string path = fmt::format("{}/{}/metastore.conf", directory, name);
+    if (::access(path.c_str(), F_OK) != 0) continue;
+    const Result<std::string> text = ReadTextFile(path);
+    RETURN_IF_ERROR(text.status());
+    std::istringstream file(*text);
     for (std::string option, value; file >> option && std::getline(file, value);) {
       hosts[name][option] = value.substr(std::min<size_t>(1, value.size()));
     }
@@ -118,15 +122,23 @@ Result<Plan> PlanOf(Lines lines) {
 }
 
 Status ReadText(const std::string& path, std::string* text) {
-  Result<std::string> read = engine::ReadSmallFile(path, kMaxBundleFileBytes);
+  Result<std::string> read = ReadTextFile(path);
   if (read.ok()) *text = std::move(*read);
   return read.status();
 }
 
+Status ReadPem(const std::string& path, std::string* text,
+               pem::Content content = pem::Content::kCertificates) {
+  const Result<std::string> read = pem::Read(path, content);
+  if (!read.ok()) return Status::IoError("cannot load " + path + ": " + read.status().message());
+  *text = *read;
+  return Status::Ok();
+}
+
 Result<Credentials> ReadAuthority(const std::string& directory) {
   Credentials authority;
-  RETURN_IF_ERROR(ReadText(directory + "/ca.crt", &authority.certificate));
-  RETURN_IF_ERROR(ReadText(directory + "/ca.key", &authority.key));
+  RETURN_IF_ERROR(ReadPem(directory + "/ca.crt", &authority.certificate));
+  RETURN_IF_ERROR(ReadPem(directory + "/ca.key", &authority.key, pem::Content::kKey));
   return authority;
 }
 
@@ -255,7 +267,7 @@ Status RenameHost(const std::string& directory, const std::string& from, const s
   RETURN_IF_ERROR(authority.status());
   const std::string own = directory + "/" + from;
   std::string text;
-  RETURN_IF_ERROR(ReadText(own + "/node.crt", &text));
+  RETURN_IF_ERROR(ReadPem(own + "/node.crt", &text));
   const Result<std::string> renamed = Reissue(*authority, text, to);
   RETURN_IF_ERROR(renamed.status());
   RETURN_IF_ERROR(WritePrivateFiles(own, {{"node.crt", *renamed}}));
@@ -289,7 +301,7 @@ Result<std::vector<std::string>> RenewBundle(const std::string& directory) {
     const Result<Plan> plan = PlanOf(lines);
     RETURN_IF_ERROR(plan.status());
     std::string old;
-    RETURN_IF_ERROR(ReadText(own + "/node.crt", &old));
+    RETURN_IF_ERROR(ReadPem(own + "/node.crt", &old));
     const Result<std::string> renewed = Reissue(*authority, old);
     RETURN_IF_ERROR(renewed.status());
     // The script of an earlier release cannot install the certificates alone.

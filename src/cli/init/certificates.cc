@@ -3,12 +3,13 @@
 #include <arpa/inet.h>
 #include <openssl/bn.h>
 #include <openssl/ec.h>
-#include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include <memory>
 #include <utility>
+
+#include "base/pem_file.h"
 
 namespace metastore::init {
 namespace {
@@ -36,9 +37,7 @@ struct Profile {
 };
 
 Status CertificateFailure() {
-  const char* reason = ERR_reason_error_string(ERR_get_error());
-  return Status::IoError(std::string("OpenSSL cannot make a certificate: ") +
-                         (reason == nullptr ? "it gives no reason" : reason));
+  return Status::IoError("OpenSSL cannot make a certificate: " + pem::TakeReason());
 }
 
 Owned<BIO> ReaderOf(const std::string& text) {
@@ -123,11 +122,16 @@ Result<Credentials> MakeAuthority() {
 
 Result<Credentials> Issue(const Credentials& authority, const std::vector<std::string>& names) {
   CHECK(!names.empty());
-  const Owned<X509> issuer(
-      PEM_read_bio_X509(ReaderOf(authority.certificate).get(), nullptr, nullptr, nullptr));
   const Owned<EVP_PKEY> key(
       PEM_read_bio_PrivateKey(ReaderOf(authority.key).get(), nullptr, nullptr, nullptr));
-  if (!issuer || !key) return CertificateFailure();
+  if (!key) return CertificateFailure();
+  // While the CA is being changed, the file has both.
+  const Owned<BIO> authorities = ReaderOf(authority.certificate);
+  Owned<X509> issuer;
+  do {
+    issuer.reset(PEM_read_bio_X509(authorities.get(), nullptr, nullptr, nullptr));
+    if (!issuer) return Status::InvalidArgument("ca.key is not the key of a certificate in ca.crt");
+  } while (X509_check_private_key(issuer.get(), key.get()) != 1);
   std::string alternatives;
   for (const std::string& name : names) {
     if (!alternatives.empty()) alternatives += ',';
@@ -146,7 +150,8 @@ Result<Credentials> Issue(const Credentials& authority, const std::vector<std::s
 
 Result<std::string> Reissue(const Credentials& authority, const std::string& certificate,
                             const std::string& host) {
-  const Owned<X509> made(PEM_read_bio_X509(ReaderOf(certificate).get(), nullptr, nullptr, nullptr));
+  const Owned<BIO> chain = ReaderOf(certificate);
+  const Owned<X509> made(PEM_read_bio_X509(chain.get(), nullptr, nullptr, nullptr));
   const Owned<EVP_PKEY> key(
       PEM_read_bio_PrivateKey(ReaderOf(authority.key).get(), nullptr, nullptr, nullptr));
   const Owned<BIO> text(BIO_new(BIO_s_mem()));
@@ -157,7 +162,7 @@ Result<std::string> Reissue(const Credentials& authority, const std::string& cer
       !PEM_write_bio_X509(text.get(), made.get())) {
     return CertificateFailure();
   }
-  return TextOf(text.get());
+  return TextOf(text.get()) + TextOf(chain.get());
 }
 
 }  // namespace metastore::init

@@ -3,12 +3,12 @@
 #include <cstdio>
 #include <cstdlib>
 
+#include "base/text/text_file.h"
 #include "cli/subcommands/command_line.h"
 #include "cli/subcommands/secret_arguments.h"
 #include "cli/subcommands/table.h"
 #include "config/loader.h"
 #include "config/option_values.h"
-#include "config/text_file.h"
 #include "disk/storage.h"
 #include "net/tls.h"
 
@@ -31,7 +31,7 @@ void PrintConfiguration(const server::Loaded& loaded) {
 int RefuseConfiguration(const Status& status) {
   const std::string& message = status.message();
   for (std::string_view rest = message; !rest.empty();) {
-    std::fprintf(stderr, "metaStore: %s\n", std::string(server::TakeLine(&rest)).c_str());
+    std::fprintf(stderr, "metaStore: %s\n", std::string(TakeLine(&rest)).c_str());
   }
   // A supervisor restarts the node only after the first of these.
   return engine::storage::MayPass(message) ? EXIT_FAILURE : kExitBadFlags;

@@ -5,9 +5,9 @@
 #include <array>
 #include <cerrno>
 #include <cstdlib>
-#include <fstream>
 
 #include "base/parse.h"
+#include "base/text/text_file.h"
 #include "config/config.h"
 #include "config/environment.h"
 #include "config/settings.h"
@@ -146,19 +146,15 @@ Result<client::Endpoint> ServerFlags::ResolveOrLocal(bool accepts_expired) const
   if (node.tls_auth_clients == "yes") {
     endpoint->tls.certificate_file = node.tls_cert_file;
     endpoint->tls.key_file = node.tls_key_file;
+    endpoint->tls.key_password = node.tls_key_file_pass;
   }
   return endpoint;
 }
 
 Status ReadPassword(const std::string& path, std::string* password) {
-  constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
-  std::ifstream file(path);
-  if (!std::getline(file, *password)) {
-    return Status::InvalidArgument("the password file " + path + " is unreadable or empty");
-  }
-  if (password->starts_with(kByteOrderMark)) password->erase(0, kByteOrderMark.size());
-  password->erase(password->find_last_not_of(" \t\r") + 1);
-  return Status::Ok();
+  const Result<std::string> value = ReadValueFile(path, /*may_be_pipe=*/true);
+  if (value.ok()) *password = *value;
+  return value.status();
 }
 
 TakeValue IntoPeerUrl(std::string* url) {

@@ -37,7 +37,7 @@ class ServerFlags {
   client::TlsOptions tls_;
 };
 
-// The first line, without a byte-order mark and trailing white space.
+// By the rules of METASTORE_REQUIREPASS_FILE, but the file may be a pipe.
 Status ReadPassword(const std::string& path, std::string* password);
 
 TakeValue IntoPeerUrl(std::string* url);

@@ -12,11 +12,12 @@
 #include "acl/user_store.h"
 #include "base/algorithms/crc32c.h"
 #include "base/log.h"
+#include "base/text/encodings.h"
+#include "base/text/text_file.h"
 #include "commands/core/command_table.h"
 #include "config/config.h"
 #include "config/config_file.h"
 #include "config/loader.h"
-#include "config/text_file.h"
 #include "disk/file.h"
 #include "disk/layout.h"
 #include "engine/core/machine_version.h"
@@ -378,6 +379,9 @@ Status DeclaredUsers::Save(const std::string& path, const engine::View& view) {
       users[0].name().empty()) {
     return Status::InvalidArgument(
         "the file holds at most 1000 users and 4 MB, and no user without a name");
+  }
+  if (!IsUtf8(text)) {
+    return Status::InvalidArgument("the file holds only names and patterns that are UTF-8");
   }
   std::error_code error;
   const std::string target = std::filesystem::canonical(path, error);

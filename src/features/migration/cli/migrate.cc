@@ -5,7 +5,6 @@
 
 #include <csignal>
 #include <cstdio>
-#include <fstream>
 #include <iostream>
 
 #include "cli/subcommands/command_line.h"
@@ -39,17 +38,6 @@ bool AskToCutOver() {
   std::string answer;
   std::getline(std::cin, answer);
   return answer == "y" || answer == "Y" || answer == "yes";
-}
-
-cli::TakeValue IntoFirstLineOfFile(std::string* text) {
-  return [text](const std::string& path) {
-    std::ifstream file(path);
-    if (!std::getline(file, *text)) {
-      return Status::InvalidArgument("the password file " + path + " is unreadable or empty");
-    }
-    if (text->ends_with('\r')) text->pop_back();
-    return Status::Ok();
-  };
 }
 
 // Without a colon, all that precedes the @ is the password.
@@ -132,8 +120,12 @@ int RunMigrate(cli::CommandLine* line) {
             "the master, if the Sentinel monitors several");
   line->Add("--sentinel-user NAME", cli::Into(&options.source.sentinel_user), "Sentinel's ACL user")
       .needs = "--sentinel-password-file";
-  line->Add("--sentinel-password-file FILE", IntoFirstLineOfFile(&options.source.sentinel_password),
-            "Sentinel's password (that of the source, or none)");
+  line->Add(
+      "--sentinel-password-file FILE",
+      [&](const std::string& path) {
+        return cli::ReadPassword(path, &options.source.sentinel_password);
+      },
+      "Sentinel's password (that of the source, or none)");
   cli::ServerFlags source(line, client::Protocol::kResp, "source");
   cli::ServerFlags target(line, client::Protocol::kResp, "target");
   line->AddOperand(&source.url);
