@@ -23,6 +23,8 @@ inline constexpr uint8_t kOneConfiguration = 16;
 // An import and the end of `read-only` raise the revision counter
 // (machine/new_history.h), and a standby takes over its source's locks and ONCE tokens.
 inline constexpr uint8_t kNewHistories = kOneConfiguration;
+// The error about a JSON text names a byte order mark or UTF-16.
+inline constexpr uint8_t kJsonEncodingErrors = kOneConfiguration;
 
 inline constexpr uint8_t kNewestVersion = kOneConfiguration;
 

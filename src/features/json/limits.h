@@ -81,6 +81,7 @@ class Work {
   Work(const Work&) = delete;
   Work& operator=(const Work&) = delete;
 
+  const engine::View* view() const { return view_; }
   uint64_t steps() const { return steps_; }
   // For a read, the first call reads records, so ask only where the rules differ.
   const Rules& rules();

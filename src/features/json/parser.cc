@@ -15,6 +15,9 @@
 
 #include "base/memory_budget.h"
 #include "base/text/encodings.h"
+#include "base/text/text_file.h"
+#include "engine/core/machine_version.h"
+#include "engine/core/view.h"
 #include "features/json/number.h"
 #include "features/json/text.h"
 
@@ -372,6 +375,13 @@ Status Canonicalizer::Failure() const {
   const auto error = [&at](std::string_view cause) {
     return Error("ERR invalid JSON at byte " + std::to_string(at) + ": " + std::string(cause));
   };
+  if (work_->view() != nullptr && work_->view()->machine_version() >= engine::kJsonEncodingErrors) {
+    const std::string_view rest = text_.substr(at);
+    if (rest.starts_with(kByteOrderMark)) return error("remove the UTF-8 byte order mark");
+    // The first character of a JSON text is ASCII, so in UTF-16 and UTF-32 it has a zero byte.
+    if (text_.substr(0, 4).find('\0') != text_.npos)
+      return error("expected UTF-8, not UTF-16 or binary data");
+  }
   const char last = size_ == 0 ? '[' : out_[size_ - 1];
   if (depth_ == 0 && last == ',') return error("expected the end of the text");
   const bool in_object = depth_ > 0 && open_[depth_ - 1] == '{';

@@ -1,4 +1,5 @@
 // The replies and errors of the JSON commands.
+#include "engine/core/machine_version.h"
 #include "tests/features/json/json_fixture.h"
 
 namespace metastore::test {
@@ -242,6 +243,15 @@ TEST_F(JsonTest, ScriptsPayForPathWork) {
   const uint64_t before = txn_.script_steps();
   EXPECT_EQ(Get("$[?(@>1)]"), "[]");
   EXPECT_GT(txn_.script_steps() - before, 30'000u);
+}
+
+TEST_F(JsonTest, AnErrorNamesTheEncodingExceptInOlderEntries) {
+  const Words marked = {"JSON.SET", "k", "$", "\ufeff{}"};
+  EXPECT_EQ(Ask(marked), "-ERR invalid JSON at byte 0: remove the UTF-8 byte order mark");
+  EXPECT_EQ(Ask({"JSON.SET", "k", "$", std::string("\xff\xfe{\0}\0", 6)}),
+            "-ERR invalid JSON at byte 0: expected UTF-8, not UTF-16 or binary data");
+  txn_.set_machine_version(engine::kJsonEncodingErrors - 1);
+  EXPECT_EQ(Ask(marked), "-ERR invalid JSON at byte 0: expected a value");
 }
 
 TEST_F(JsonTest, ScriptsPayForTextThatIsRefused) {
