@@ -118,6 +118,7 @@ HttpResponse HttpResponse::Json(std::string json) {
 }
 
 void HttpResponse::ConvertErrorToJson(bool with_code) {
+  if (content_type == "application/json") return;
   std::string code(error_code.empty() || error_code == "ERR" ? ReasonOf(status) : error_code);
   for (char& c : code) c = c == ' ' ? '_' : ToLowerAscii(c);
   if (body.ends_with('\n')) body.pop_back();

@@ -67,7 +67,6 @@ class FormatTest(CommandsCase):
         text = '\0"\\\n\u00e9\U0001f600'
         self.assertEqual(post(node, ["ECHO", text]), one(text))
         self.client.set("bytes", b"\xff\0")
-        self.assertEqual(post(node, ["MGET", "bytes", "none"]), one(["\ufffd\0", None]))
         self.assertEqual(
             post(node, [["SET", "k", "OK"], ["MGET", "k", "bytes"]], PIPELINE,
                  Upstash_Encoding="base64"),
@@ -94,13 +93,43 @@ class FormatTest(CommandsCase):
         self.assertEqual((status, [each.get("result") for each in results]),
                          (200, [None, None, "1.5e308", None, "[1e400"]))
 
-    def test_half_of_a_surrogate_pair_is_stored_as_valid_text(self):
+    def test_half_of_a_surrogate_pair_fails_its_command(self):
         self.start()
-        for sent, stored in (("\ud83d", "\ufffd"), ("a\ude00b", "a\ufffdb"), ("\\ud83d", "\\ud83d"),
-                             ("\ud83d\ud83d\ude00\ude00", "\ufffd\U0001f600\ufffd")):
-            self.assertEqual(post(self.node, [["SET", "k", sent], ["PING"]], PIPELINE),
-                             ok("OK", "PONG"))
-            self.assertEqual(self.client.get("k"), stored.encode())
+        for half in "\ud83d", 'a"\ude00b', "\ud83d\ud83d\ude00\ude00":
+            write = ["SET", "k", half]
+            status, (bad, good) = post(self.node, [write, ["ECHO", "\\ud83d\U0001f600"]], PIPELINE)
+            self.assertEqual((status, good), one("\\ud83d\U0001f600"))
+            self.assertIn("surrogate", bad["error"])
+            self.assert_refused(post(self.node, write), 400, "surrogate")
+            self.assert_refused(post(self.node, [["INCR", "n"], write], TRANSACTION), 400,
+                                "surrogate")
+        self.assertEqual(self.client.keys(), [])
+
+    def test_a_binary_result_fails_only_its_command_and_is_not_lost(self):
+        self.start()
+        self.client.rpush("jobs", *[b"\xff\0", b"text"] * 3)
+        response = post(self.node, ["LPOP", "jobs", 2])
+        self.assert_refused(response, 400, "Upstash-Encoding: base64")
+        failed = response[1]
+        self.assertRegex(failed["error"], "^NOTUTF8 the command ran")
+        self.assertEqual(failed["result_base64"], ["/wA=", "dGV4dA=="])
+        for route, left in (PIPELINE, 2), (TRANSACTION, 0):
+            commands = [["PING"], ["LPOP", "jobs", 2], ["LLEN", "jobs"]]
+            self.assertEqual(post(self.node, commands, route),
+                             (200, [{"result": "PONG"}, failed, {"result": left}]))
+        self.assert_refused(post(self.node, ["EVAL", r"return {ok='\255'}", 0]), 400, "NOTUTF8")
+        self.assert_refused(post(self.node, ["EVAL", r"return {err='E \255'}", 0]), 400, r"E \xff")
+
+    def test_a_body_must_be_utf_8(self):
+        self.start()
+        body = '[["INCR", "n"], ["SET", "city", "Z\u00fcrich"]]'
+        for route in PIPELINE, TRANSACTION:
+            for encoding in "cp1252", "utf-16", "utf-16-le", "utf-16-be":
+                self.assert_refused(post(self.node, body.encode(encoding), route), 400, "UTF-8")
+        self.assert_refused(post(self.node, b'["SET", "k", "\xed\xa0\xbd"]'), 400, "UTF-8")
+        self.assertEqual(self.client.keys(), [])
+        self.assertEqual(post(self.node, body.encode("utf-8-sig"), PIPELINE), ok(1, "OK"))
+        self.assertEqual(self.client.get("city").decode(), "Z\u00fcrich")
 
     def test_base64_covers_a_status_within_an_array(self):
         self.start()

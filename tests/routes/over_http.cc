@@ -1,6 +1,7 @@
 // The route of /-/commands, which differs from RESP2 only in how commands and replies are encoded.
 #include <algorithm>
 
+#include "base/text/encodings.h"
 #include "features/http_commands/wire.h"
 #include "tests/routes/routes.h"
 #include "tests/support/http_json.h"
@@ -17,6 +18,7 @@ void CheckCommands(const PlainRun& plain, const Request& request) {
     body.append(body.empty() ? "[" : ",").append(testing_support::JsonOfCommand(call.words));
   }
   const auto list = http_commands::CommandList::Parse(body + "]", /*is_list=*/true);
+  if (!IsUtf8(body)) return plain.Expect(!list.ok(), "a body that is not UTF-8 is refused", body);
   plain.Expect(list.ok() && list->size() == request.calls.size(), "the JSON is accepted", body);
   for (size_t i = 0; i < request.calls.size(); ++i) {
     std::vector<std::string_view> args;

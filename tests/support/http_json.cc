@@ -18,7 +18,7 @@ resp::Value ValueOf(const rapidjson::Value& json) {
   if (json.IsNull()) return resp::Value::Null();
   if (json.IsInt64()) return resp::Value::Integer(json.GetInt64());
   if (json.IsObject()) {
-    CHECK(json.MemberCount() == 1);
+    CHECK(json.MemberCount() == (json.HasMember("result_base64") ? 2 : 1));
     const auto& [name, value] = *json.GetObject().begin();
     return TextOf(name) == "error" ? resp::Value::Error(TextOf(value)) : ValueOf(value);
   }
@@ -58,8 +58,8 @@ std::vector<resp::Value> ResultsOfJson(std::string_view json) {
 resp::Value AsOverHttp(resp::Value value) {
   if (value.IsNull()) value.type = resp::Type::kNull;
   if (value.type == resp::Type::kSimpleString && value.text != "OK") value.type = resp::Type::kBulk;
-  // An error is text, in which other bytes are replaced.
-  if (value.IsError()) std::erase_if(value.text, [](char byte) { return (byte & 0x80) != 0; });
+  // An error is text, in which other bytes are escaped.
+  if (value.IsError()) value.text = PrintableAscii(value.text);
   for (resp::Value& child : value.children) {
     // Within an array, OK is encoded like any other text.
     if (child.type == resp::Type::kSimpleString) child.type = resp::Type::kBulk;

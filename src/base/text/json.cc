@@ -32,7 +32,6 @@ std::string TakeJsonCharacter(std::string_view* text, JsonStyle style) {
   text->remove_prefix(character.size());
   if (length == 1) return EscapeByte(character[0], style);
   if (style == JsonStyle::kText) {
-    if (length == 0) return "\\ufffd";
     // Many line readers also split at these three.
     if (character == "\xc2\x85") return "\\u0085";
     if (character == "\xe2\x80\xa8") return "\\u2028";

@@ -11,7 +11,7 @@ namespace metastore {
 // How a string's bytes outside printable ASCII are written. Programs read each of these forms, and
 // that of cjson is part of the replicated state, so none may change.
 enum class JsonStyle : uint8_t {
-  kText,   // UTF-8 is kept, except for line separators; other bytes become U+FFFD
+  kText,   // UTF-8 is kept, except for line separators; other bytes become the text \xNN
   kLog,    // UTF-8 is kept; other bytes become the text \xNN
   kAscii,  // each byte becomes the escaped code point with its value
   kCjson,  // bytes above 127 are kept; "/" is escaped too

@@ -13,6 +13,7 @@
 #include "base/parse.h"
 #include "base/text/encodings.h"
 #include "base/text/json.h"
+#include "base/text/text_file.h"
 
 namespace metastore::http_commands {
 
@@ -36,22 +37,30 @@ bool IsRefusedNumber(std::string_view number) {
          rapidjson::kParseErrorNumberTooBig;
 }
 
-// Overwrites what is valid JSON, but is refused or stored as invalid UTF-8: half of a surrogate
-// pair, and with `drops_values` refused numbers and all beyond kMaxDepth. Offsets do not change.
+// Overwrites what is valid JSON, but is refused or stored as invalid UTF-8: a string with half of a
+// surrogate pair, and with `drops_values` refused numbers and all beyond kMaxDepth. Offsets do not
+// change.
 std::string Sanitized(std::string_view json, bool drops_values) {
   std::string text(json);
   bool is_in_string = false;
+  bool has_half = false;
+  size_t string_begin = 0;
   int64_t depth = 0;
   size_t deep_begin = 0;
+  const auto make_null = [&text](size_t at, size_t size) {
+    text.replace(at, size, fmt::format("{:{}}", "null", size));
+  };
   for (size_t at = 0; at < text.size(); ++at) {
     if (text[at] == '"') {
       is_in_string = !is_in_string;
+      if (is_in_string) string_begin = at;
+      if (std::exchange(has_half, false)) make_null(string_begin, at + 1 - string_begin);
     } else if (text[at] == '\\') {
       const unsigned half = EscapedUnit(json.substr(at)) & 0xfc00;
       if (half == 0xd800 && (EscapedUnit(json.substr(at + 6)) & 0xfc00) == 0xdc00) {
         at += 6;
       } else if (half == 0xd800 || half == 0xdc00) {
-        text.replace(at + 2, 4, "fffd");
+        has_half = is_in_string;
       }
       ++at;
     } else if (is_in_string || !drops_values) {
@@ -64,13 +73,25 @@ std::string Sanitized(std::string_view json, bool drops_values) {
       char* end = nullptr;
       std::ignore = std::strtod(&text[at], &end);
       const size_t size = std::max<size_t>(end - &text[at], 1);
-      if (size >= 4 && IsRefusedNumber(json.substr(at, size))) {
-        text.replace(at, size, fmt::format("{:{}}", "null", size));
-      }
+      if (size >= 4 && IsRefusedNumber(json.substr(at, size))) make_null(at, size);
       at += size - 1;
     }
   }
   return text;
+}
+
+// The offset of the first byte that is zero or not UTF-8, or else the size.
+size_t EndOfText(std::string_view bytes) {
+  size_t at = 0;
+  for (size_t size = 1; size != 0 && at < bytes.size(); at += size) {
+    size = (bytes[at] & 0x80) != 0 ? Utf8CharacterBytes(bytes.substr(at)) : bytes[at] != 0;
+  }
+  return at;
+}
+
+Status Malformed(std::string_view problem, size_t offset) {
+  return Status::InvalidArgument(
+      fmt::format("ERR {}, at byte {}; nothing was run", problem, offset));
 }
 
 }  // namespace
@@ -144,18 +165,27 @@ class CommandList::Reader : public rapidjson::BaseReaderHandler<rapidjson::UTF8<
 };
 
 Result<CommandList> CommandList::Parse(std::string_view json, bool is_list, bool is_pipeline) {
+  if (const size_t end = EndOfText(json); end != json.size()) {
+    return Malformed(
+        "the body is not valid JSON, which must be UTF-8 (send binary values as base64 text)", end);
+  }
   CommandList list;
   std::string sanitized;
   if (json.find("\\ud") != json.npos || json.find("\\uD") != json.npos) {
-    json = sanitized = Sanitized(json, /*drops_values=*/false);
+    sanitized = Sanitized(json, /*drops_values=*/false);
+    if (!is_pipeline && sanitized != json) {
+      return Malformed("a string has half of a surrogate pair, which UTF-8 cannot store",
+                       std::ranges::mismatch(json, sanitized).in1 - json.begin());
+    }
+    json = sanitized;
   }
   rapidjson::MemoryStream stream(json.data(), json.size());
+  if (json.starts_with(kByteOrderMark)) stream.src_ += kByteOrderMark.size();
   Reader handler(&list, &stream, is_list, is_pipeline);
   // A number keeps its digits, so that nothing is rounded.
   const rapidjson::ParseResult result =
       rapidjson::Reader().Parse<rapidjson::kParseNumbersAsStringsFlag>(stream, handler);
-  // The library takes a zero byte for the end.
-  if (!result.IsError() && stream.Tell() == json.size()) return list;
+  if (!result.IsError()) return list;
   const bool is_too_big = result.Code() == rapidjson::kParseErrorNumberTooBig;
   if (is_pipeline && (is_too_big || handler.is_too_deep())) {
     if (const std::string dropped = Sanitized(json, /*drops_values=*/true); dropped != json) {
@@ -163,8 +193,7 @@ Result<CommandList> CommandList::Parse(std::string_view json, bool is_list, bool
     }
   }
   if (is_too_big) handler.problem = "a number above 1e308 must be sent as a string";
-  return Status::InvalidArgument(fmt::format("ERR {}, at byte {}; nothing was run", handler.problem,
-                                             result.IsError() ? result.Offset() : stream.Tell()));
+  return Malformed(handler.problem, result.Offset());
 }
 
 void CommandList::AppendArgs(size_t command, std::vector<std::string_view>* args) const {
@@ -198,12 +227,10 @@ bool AppendText(std::string_view text, bool base64, size_t max_bytes, std::strin
   return json->size() <= max_bytes;
 }
 
-}  // namespace
+enum class Appended : uint8_t { kWhole, kTooLarge, kNotUtf8 };
 
 // A script decides how deeply its reply is nested, so this does not recurse.
-bool AppendResult(std::string_view reply, bool base64, size_t max_bytes, std::string* json) {
-  const bool is_error = reply.starts_with('-');
-  if (!is_error) *json += "{\"result\":";
+Appended AppendReply(std::string_view reply, bool base64, size_t max_bytes, std::string* json) {
   std::vector<int64_t> left;  // the elements that each open array still lacks
   do {
     const char type = reply.front();
@@ -221,21 +248,39 @@ bool AppendResult(std::string_view reply, bool base64, size_t max_bytes, std::st
       *json += type == '*' ? "[]" : line;
     } else if (type == '-') {
       *json += "{\"error\":";
-      if (!AppendText(line, /*base64=*/false, max_bytes, json)) return false;
+      if (!AppendText(line, /*base64=*/false, max_bytes, json)) return Appended::kTooLarge;
       *json += '}';
-    } else if (type == '+') {
-      // Upstash's JavaScript library decodes every string within an array.
-      const bool is_plain = line == "OK" && left.empty();
-      if (!AppendText(line, base64 && !is_plain, max_bytes, json)) return false;
     } else {
-      if (!AppendText(reply.substr(0, size), base64, max_bytes, json)) return false;
-      reply.remove_prefix(size + 2);
+      const std::string_view text = type == '+' ? line : reply.substr(0, size);
+      if (type != '+') reply.remove_prefix(size + 2);
+      if (!base64 && !IsUtf8(text)) return Appended::kNotUtf8;
+      // Upstash's JavaScript library decodes every string within an array.
+      const bool is_plain = type == '+' && line == "OK" && left.empty();
+      if (!AppendText(text, base64 && !is_plain, max_bytes, json)) return Appended::kTooLarge;
     }
     for (; !left.empty() && --left.back() == 0; left.pop_back()) *json += ']';
     if (!left.empty()) *json += ',';
   } while (!left.empty() && json->size() <= max_bytes);
+  return left.empty() ? Appended::kWhole : Appended::kTooLarge;
+}
+
+}  // namespace
+
+bool AppendResult(std::string_view reply, bool base64, size_t max_bytes, std::string* json) {
+  const size_t begin = json->size();
+  const bool is_error = reply.starts_with('-');
+  if (!is_error) *json += R"({"result":)";
+  Appended appended = AppendReply(reply, base64, max_bytes, json);
+  if (appended == Appended::kNotUtf8) {
+    // The command may have removed the value, so this is the only chance to get it.
+    json->resize(begin);
+    *json += R"({"error":"NOTUTF8 the command ran and any write of it was applied, but JSON )"
+             R"(cannot carry its binary result; read result_base64, or send the header )"
+             R"(Upstash-Encoding: base64","result_base64":)";
+    appended = AppendReply(reply, /*base64=*/true, max_bytes, json);
+  }
   if (!is_error) *json += '}';
-  return json->size() <= max_bytes;
+  return appended == Appended::kWhole && json->size() <= max_bytes;
 }
 
 }  // namespace metastore::http_commands

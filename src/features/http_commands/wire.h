@@ -15,15 +15,15 @@ inline constexpr size_t kMaxCommands = 10'000;
 inline constexpr size_t kMaxArguments = 1 << 20;  // of all commands together
 
 inline constexpr std::string_view kBadArgumentError =
-    "ERR a command needs a name, and an argument must be a string, a boolean or a number below "
-    "1e308 with an exponent of at most 308";
+    "ERR a command needs a name, and an argument must be a string without half of a surrogate "
+    "pair, a boolean or a number below 1e308 with an exponent of at most 308";
 
 // The commands of a request. They take little more memory than their text.
 class CommandList {
  public:
   // `json` is one command, or with `is_list` an array of commands. It has less than 4 GB. The
-  // message of an error quotes nothing from it. Half of a surrogate pair becomes U+FFFD. With
-  // `is_pipeline`, an empty command or an argument of the wrong type makes only that one invalid.
+  // message of an error quotes nothing from it. It must be UTF-8. With `is_pipeline`, an empty
+  // command, an argument of the wrong type or half of a surrogate pair makes only that one invalid.
   static Result<CommandList> Parse(std::string_view json, bool is_list, bool is_pipeline = false);
   // An invalid command has one empty word.
   bool IsValid(size_t command) const { return commands_[command].is_valid; }
@@ -48,8 +48,9 @@ class CommandList {
   std::vector<Command> commands_;
 };
 
-// Appends {"result": …} or {"error": …} for a whole RESP2 reply. Returns false, with a part of that
-// appended, if *json would grow beyond `max_bytes`.
+// Appends {"result": …} or {"error": …} for a whole RESP2 reply. Without `base64`, a string that is
+// not UTF-8 gives {"error": …, "result_base64": …}. Returns false, with a part appended, if *json
+// would grow beyond `max_bytes`.
 bool AppendResult(std::string_view reply, bool base64, size_t max_bytes, std::string* json);
 
 }  // namespace metastore::http_commands

@@ -15,9 +15,9 @@ std::string InStyle(JsonStyle style) {
   return json;
 }
 
-TEST(JsonTest, EachStyleKeepsItsReleasedBytes) {
+TEST(JsonTest, EachStyleKeepsItsBytes) {
   EXPECT_EQ(InStyle(JsonStyle::kText),
-            "\"a\\\"\\\\/\\n\\u0009\\u0008\\u000c\\u000d\\u0001\x7f\xc3\xa9\\u2028\\ufffd\"");
+            "\"a\\\"\\\\/\\n\\u0009\\u0008\\u000c\\u000d\\u0001\x7f\xc3\xa9\\u2028\\\\xff\"");
   EXPECT_EQ(InStyle(JsonStyle::kLog),
             "\"a\\\"\\\\/\\u000a\\u0009\\u0008\\u000c\\u000d\\u0001"
             "\x7f\xc3\xa9\xe2\x80\xa8\\\\xff\"");

@@ -448,7 +448,9 @@ void CommandRequest::Respond() {
     if (!AppendResult(result, base64, MaxBytes(), &json)) return FinishTooLarge();
   }
   if (form_ != Form::kCommand) json += ']';
-  exchange_.Finish(HttpResponse::Json(std::move(json)));
+  HttpResponse response = HttpResponse::Json(std::move(json));
+  if (response.body.starts_with(R"({"error")")) response.status = 400;
+  exchange_.Finish(std::move(response));
 }
 
 // Unread input would hide the end of the connection, so it ends the wait as a timeout does.
