@@ -8,7 +8,7 @@ import redis
 
 import servers
 from support.cases import ServersCase
-from support.clients import unconverted
+from support.clients import Client, unconverted
 from support.nodes import stopped
 from support.waiting import leader_of, until
 
@@ -156,6 +156,16 @@ class OneNodeTest(IdleWrites):
 
 class ClusterTest(IdleWrites):
     NODES = 3
+
+    def test_a_subscriber_of_another_node_gets_every_event(self):
+        self.pipeline("CONFIG SET notify-keyspace-events EA", "XGROUP CREATE s g 0 MKSTREAM")
+        with Client(self.leader) as listener:
+            listener.send("SUBSCRIBE __keyevent@0__:xgroup-setid end")
+            listener.read(), listener.read()
+            for _ in range(POLLS):
+                self.client.execute_command("XGROUP", "SETID", "s", "g", 0)
+            self.client.execute_command("PUBLISH", "end", "")
+            self.assertEqual(sum(1 for _ in iter(lambda: listener.read()[1], b"end")), POLLS)
 
     def test_a_poll_sees_each_push_that_another_node_has_acknowledged(self):
         producer = self.connect(self.leader)

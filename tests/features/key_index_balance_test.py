@@ -115,6 +115,19 @@ class BalanceTest(backup_support.BackupCase):
         until(lambda: state(client) == "ready")
         self.assertEqual(client.execute_command("DELPREFIX", "p:"), 1)
 
+    def test_a_transaction_that_outgrows_the_index_is_not_told_to_wait_for_it(self):
+        (node,) = self.servers.metastore(extra=["--key-index", "yes", "--node-memory", "512mb"])
+        client = connect(node, timeout_s=300)
+        fill_pages(client, "page")
+        fill(client, [f"{'long/' * 40}{n}" for n in range(150_000)])
+        until(lambda: state(client) == "ready")
+        both = client.pipeline()
+        for prefix in ("long/", "page:7"):
+            both.execute_command("DELPREFIX", prefix)
+        with self.assertRaisesRegex(redis.ResponseError, "Send each DELPREFIX separately"):
+            both.execute()
+        self.assertEqual(client.dbsize(), 165_000)
+
     def test_large_values_in_one_slot_also_end_the_walk(self):
         (node,) = self.servers.metastore()
         client = connect(node)

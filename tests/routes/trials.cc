@@ -116,9 +116,13 @@ bool IsComparable(const Request& request, std::string_view reply) {
 
 void CheckTrials(PlainRun& plain) {
   Node node(plain.storage());
+  // It has the subscribers and the tracking clients, of which the trials' node knows nothing.
+  Node other(plain.storage());
+  other.interest().AddMessages(1);
+  other.interest().AddKeys(1);
+  if (plain.random().OneIn(2)) node.interest().AddMessages(1);
   if (plain.random().OneIn(2)) {
-    node.interest().AddMessages(1);
-    node.interest().SetNotifyClasses(~0U);
+    for (Node* each : {&node, &other}) each->interest().SetNotifyClasses(~0U);
   }
   UseLog logged;
   types::UseRecorder recorder(&logged);
@@ -140,11 +144,13 @@ void CheckTrials(PlainRun& plain) {
     logged.uses.clear();
     const std::vector<replica::BatchReply> replies = node.Apply(step.entry);
     recorder.Flush();
+    other.Apply(step.entry);
     if (!reply || !is_comparable || requests.size() > 1) continue;
     const std::string what = request->ToString();
     plain.ExpectReply(*request, step.replies[0], *reply);
     plain.Expect(!replies[0].ends[0].changed, "a trial answers only what changes nothing", what);
     plain.Expect(node.events() == nullptr, "a trial answers only what has no events", what);
+    plain.Expect(other.events() == nullptr, "nor any for the clients of another node", what);
     plain.Expect(IdsKnownToPeers(trials.uses.uses) == IdsOf(logged.uses),
                  "all nodes learn which keys a trial has used", what);
     plain.Expect(Describe(trials.calls) == Describe(replies[0].script_calls),

@@ -20,6 +20,9 @@ enum class Trait : uint8_t {
   kReachesPeers,     // a subcommand that peers may ask this node to run for their clients
   kSetsOptions,      // takes pairs of option and value
   kAwaitsReplicas,   // waits for the connection's earlier writes
+  kSteersCommands,   // a local command that changes how the connection's later commands run
+  kSteersListeners,  // a local command that changes who hears of later writes
+  kChoosesCaching,   // decides whether the keys of the next command are tracked
 
   // Permissions.
   kNeedsUsers,      // on a node that has just started, waits until the users are known

@@ -223,6 +223,9 @@ class Events {
   // Without an Interest nothing is gathered.
   void set_interest(const Interest* interest) { interest_ = interest; }
 
+  // For a command that other nodes will not run: gathers what their subscribers would hear too.
+  void AssumeSubscribers() { assumes_subscribers_ = true; }
+
   const Interest* listeners() const { return interest_; }
   KeyObservers& observers() { return observers_; }
   // Replicated state; null without a state machine.
@@ -288,8 +291,8 @@ class Events {
     if (Notifies(notify_class)) NotifyClients(interest_->notify_classes(), event, db, key);
   }
   bool Notifies(NotifyClass notify_class) const {
-    return interest_ != nullptr && interest_->messages() &&
-           (interest_->notify_classes() & notify_class) != 0;
+    return interest_ != nullptr && (interest_->notify_classes() & notify_class) != 0 &&
+           (interest_->messages() || assumes_subscribers_);
   }
   // The same for fields of a hash. Each name in `fields` is followed by `width` - 1 other strings.
   void NotifyFields(std::string_view event, int db, std::string_view key,
@@ -405,6 +408,7 @@ class Events {
   int vacated_db_ = 0;
   std::string vacated_key_;
   bool muted_ = false;
+  bool assumes_subscribers_ = false;
   bool untold_ = false;      // keys were written, and nobody listened
   bool everything_ = false;  // too much was written to name it
   bool lost_ = false;        // messages were dropped

@@ -25,6 +25,8 @@ inline constexpr uint8_t kOneConfiguration = 16;
 inline constexpr uint8_t kNewHistories = kOneConfiguration;
 // The error about a JSON text names a byte order mark or UTF-16.
 inline constexpr uint8_t kJsonEncodingErrors = kOneConfiguration;
+// BF.RESERVE refuses unknown words, and DELPREFIX says when its own entry has dropped the index.
+inline constexpr uint8_t kNamedCauses = kOneConfiguration;
 
 inline constexpr uint8_t kNewestVersion = kOneConfiguration;
 

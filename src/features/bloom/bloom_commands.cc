@@ -10,6 +10,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/rows.h"
 #include "commands/core/rule_set.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/save_point.h"
 #include "features/bloom/filter.h"
 #include "features/bloom/module.h"
@@ -31,7 +32,7 @@ constexpr uint64_t kMaxProbesPerCommand = 1 << 24;
 constexpr uint64_t kDumpChunkBytes = 1 << 20;
 
 // Every later rule set has Redis's lenient rules: BF.INSERT accepts CAP, BF.RESERVE ignores unknown
-// words, and a key of another type contains no item.
+// words before state machine 16, and a key of another type contains no item.
 bool IsLenient(commands::RuleSet set) { return set != commands::RuleSet::kVersion10; }
 
 bool HasNoItems(const Status& found, const engine::View& view) {
@@ -149,8 +150,8 @@ Status CreateFilter(Result<Shape> shape, WritableFilter& filter) {
 }
 
 Status Reserve(WriteContext& ctx, Args args, resp::Writer& reply) {
-  const Result<Parameters> parameters =
-      ParseReserve(args, IsLenient(commands::RuleSetOf(ctx.txn())));
+  const Result<Parameters> parameters = ParseReserve(
+      args, IsLenient(commands::RuleSetOf(ctx.txn())) && !ctx.Has(engine::kNamedCauses));
   if (!parameters.ok()) return parameters.status();
   Result<WritableFilter> filter = WritableFilter::Open(ctx.txn(), ctx.db(), args[1]);
   if (!filter.ok()) return filter.status();

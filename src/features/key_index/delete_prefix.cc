@@ -10,7 +10,7 @@
 #include "commands/core/glob_meter.h"
 #include "commands/core/notify.h"
 #include "commands/core/rows.h"
-#include "engine/core/released_versions.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/slot_states.h"
 #include "engine/core/uncharged.h"
 #include "features/key_index/balance.h"
@@ -65,6 +65,14 @@ void DemandIndex(const commands::WriteContext& ctx, std::string_view prefix) {
 
 Status NeedsIndex(commands::WriteContext& ctx, std::string_view prefix) {
   if (ctx.own()) DemandIndex(ctx, prefix);
+  // The refusal undoes the transaction, and so the drop. Waiting for the index would not help.
+  if (ctx.Has(engine::kNamedCauses) && types::HasOutgrownNameIndex(ctx.txn())) {
+    return resp::Refusal{resp::Cause::kOtherMemory,
+                         "nothing was deleted, because earlier writes of this transaction, script "
+                         "or log entry were too large for the key index. Send each DELPREFIX "
+                         "separately"}
+        .ToStatus(Code::kLimit);
+  }
   const bool is_off = IsForbidden(ctx.txn());
   std::string text =
       "nothing was deleted, because a database of this size needs the key index. Use SCAN "

@@ -3,6 +3,8 @@
 #include <spdlog/fmt/fmt.h>
 
 #include <algorithm>
+#include <future>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -45,11 +47,12 @@ void AddClientLines(raft::NodeId node, std::string_view bulk, std::string* text)
   }
 }
 
-// OK from any node wins, and then any error. Otherwise counts add up and lines are joined.
+// An incomplete pause wins, then OK from any node, and then any error. Otherwise counts add up and
+// lines are joined.
 std::string MergeClientReplies(const PeerCalls::Answers& answers, int protocol) {
-  for (const char type : {'+', '-'}) {
+  for (const std::string_view start : {"-TRYAGAIN", "+", "-"}) {
     for (const auto& [node, answer] : answers) {
-      if (answer.starts_with(type)) return fmt::format("{}{}\r\n", type, HeadOfReply(answer));
+      if (answer.starts_with(start)) return fmt::format("{}{}\r\n", start[0], HeadOfReply(answer));
     }
   }
   int64_t total = 0;
@@ -80,16 +83,39 @@ const Command* FindPeerCommand(const CommandTable& table, commands::Args args) {
   return allowed ? command : nullptr;
 }
 
+void AfterWrites(Server& server, std::function<void()> done) {
+  const replica::Intake& intake = server.replica().intake();
+  server.write_drain.Request(intake.loops.size(), std::move(done));
+  intake.WakeLoops();
+}
+
+// A node that answers too late is left out, so this ends before the caller gives up.
+Status AwaitWritesForPeer(Server& server) {
+  const auto drained = std::make_shared<std::promise<void>>();
+  const std::future<void> future = drained->get_future();
+  AfterWrites(server, [drained] { drained->set_value(); });
+  const std::chrono::nanoseconds patience(PeerCalls::kTimeoutNs * 4 / 5);
+  if (future.wait_for(patience) == std::future_status::ready) return Status::Ok();
+  return resp::Refusal{resp::Cause::kTryAgain,
+                       "the pause has begun, but earlier writes on another node are still in "
+                       "flight; repeat the command to wait for them"}
+      .ToStatus();
+}
+
 }  // namespace
 
-Status RunInClientScope(commands::LocalHandler handler, LocalContext& ctx, commands::Args args,
-                        resp::Writer& reply) {
-  PeerCalls* const calls = ctx.replica().peer_calls();
-  // A node that does not know the users yet may have let in a client that the others would refuse.
-  if (calls == nullptr || ctx.session().id() == kPeerSessionId || ctx.in_transaction() ||
-      !ctx.server().knows_users || ctx.config().settings()->client_scope != "cluster") {
-    return handler(ctx, args, reply);
+Status RunInClientScope(commands::LocalHandler handler, bool pauses, LocalContext& ctx,
+                        commands::Args args, resp::Writer& reply) {
+  pauses = pauses && !ctx.replica().intake().loops.empty();
+  if (ctx.session().id() == kPeerSessionId) {
+    RETURN_IF_ERROR(handler(ctx, args, reply));
+    return pauses ? AwaitWritesForPeer(ctx.server()) : Status::Ok();
   }
+  // A node that does not know the users yet may have let in a client that the others would refuse.
+  const bool is_alone = (ctx.in_transaction() && !pauses) || !ctx.server().knows_users ||
+                        ctx.config().settings()->client_scope != "cluster";
+  PeerCalls* const calls = is_alone ? nullptr : ctx.replica().peer_calls();
+  if (calls == nullptr && !pauses) return handler(ctx, args, reply);
   std::string request;
   for (const std::string_view arg : args) {
     PutBytes(&request, arg.substr(0, PeerCalls::kMaxRequestBytes));
@@ -105,13 +131,18 @@ Status RunInClientScope(commands::LocalHandler handler, LocalContext& ctx, comma
     own = EncodedError(status);
   }
   // One connection cannot use up the calls with a pipeline.
-  ctx.AnswerBeforeNext([calls, request = std::move(request), own = std::move(own),
-                        self = ctx.replica().Info().id, protocol = reply.protocol()](
-                           replica::Replica& replica, replica::Lane lane, uint64_t ticket) {
-    const auto done = [&replica, lane, ticket, own, self, protocol](PeerCalls::Answers answers) {
+  ctx.AnswerBeforeNext([calls, request = std::move(request), own = std::move(own), pauses,
+                        server = &ctx.server(), self = ctx.replica().Info().id,
+                        protocol = reply.protocol()](replica::Replica& replica, replica::Lane lane,
+                                                     uint64_t ticket) {
+    const auto done = [=, &replica](PeerCalls::Answers answers) {
       answers[self] = own;
-      replica.Reply(lane, ticket, MergeClientReplies(answers, protocol));
+      const auto answer = [=, &replica, merged = MergeClientReplies(answers, protocol)] {
+        replica.Reply(lane, ticket, merged);
+      };
+      pauses ? AfterWrites(*server, answer) : answer();
     };
+    if (calls == nullptr) return done({});
     if (calls->Call(request, done)) return;
     replica.Reply(lane, ticket,
                   resp::Refusal{resp::Cause::kTryAgain,

@@ -15,13 +15,14 @@ namespace metastore::server {
 inline constexpr std::string_view kNoSuchClientError = "ERR No such client";
 
 // Runs `handler` here and, if the scope is the cluster, the same command on the peers. The handler
-// replies with OK, a count or lines of text, and its row has Trait::kReachesPeers.
-Status RunInClientScope(commands::LocalHandler handler, LocalContext& ctx, commands::Args args,
-                        resp::Writer& reply);
+// replies with OK, a count or lines of text, and its row has Trait::kReachesPeers. If it `pauses`,
+// each node then waits for the writes that it has taken before.
+Status RunInClientScope(commands::LocalHandler handler, bool pauses, LocalContext& ctx,
+                        commands::Args args, resp::Writer& reply);
 
-template <commands::LocalHandler kHandler>
+template <commands::LocalHandler kHandler, bool kPauses = false>
 Status InClientScope(LocalContext& ctx, commands::Args args, resp::Writer& reply) {
-  return RunInClientScope(kHandler, ctx, args, reply);
+  return RunInClientScope(kHandler, kPauses, ctx, args, reply);
 }
 
 // The peer's side. The node that the client is connected to has checked its permissions.

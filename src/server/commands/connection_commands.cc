@@ -426,7 +426,8 @@ Status ClientCaching(LocalContext& ctx, Args args, Writer& reply) {
   if (!yes && !options->optout) {
     return Error("ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.");
   }
-  ctx.tracking().SetCaching(&ctx.session());
+  // In a transaction it has taken effect when it was queued, and ends with EXEC.
+  if (!ctx.in_transaction()) ctx.tracking().SetCaching(&ctx.session());
   reply.Ok();
   return Status::Ok();
 }
@@ -495,13 +496,15 @@ bool IsHelloSecret(Args args, size_t i) {
 constexpr CommandSpec kClientSubcommands[] = {
     LocalSpec(
         "caching mode(YES|NO)", 3, kOwn, kAclConnection, ClientCaching, kGroup, "6.0.0", "O(1)",
-        "Sets whether the keys read by the next command are tracked, in OPTIN or OPTOUT mode."),
+        "Sets whether the keys read by the next command are tracked, in OPTIN or OPTOUT mode.")
+        .With(Trait::kChoosesCaching, Trait::kSteersCommands),
     LocalSpec("capa capability...", -3, kOwn | kAllowBusy, kAclConnection, ClientCapa, kGroup,
               "8.0.0", "O(1)", "Declares what the client supports.")
         .Since(engine::kCurrentRedis),
     LocalSpec("consistency [mode(LINEARIZABLE|DEFAULT|bounded(LOCAL [MAXSTALENESS milliseconds]))]",
               -2, kOwn | kAfterReplies, kAclConnection, ClientConsistency, kGroup, "0.1.0", "O(1)",
               "Sets or returns whether this connection reads the node's own, possibly stale state.")
+        .With(Trait::kSteersCommands)
         .Since(engine::kBoundedWork),
     LocalSpec("getname", 2, kOwn, kAclConnection, ClientGetName, kGroup, "2.6.9", "O(1)",
               "Returns the name that CLIENT SETNAME assigned, or null.")
@@ -532,7 +535,7 @@ constexpr CommandSpec kClientSubcommands[] = {
         "not-addr]|[NOT-LADDR not-laddr])...)",
         -3, kOthers, kAclConnection, InClientScope<ClientKill>, kGroup, "2.4.0", kPerClient,
         "Disconnects the clients that match all given filters. The prefix NOT- negates a filter.")
-        .With(Trait::kReachesPeers),
+        .With(Trait::kReachesPeers, Trait::kSteersListeners),
     LocalSpec(
         "list [TYPE client-type(NORMAL|MASTER|REPLICA|PUBSUB)@5.0.0] [ID client-id...@6.2.0] [USER "
         "username] [ADDR addr] [LADDR laddr] [SKIPME skipme(YES|NO)] [MAXAGE maxage:integer] [IDLE "
@@ -551,9 +554,10 @@ constexpr CommandSpec kClientSubcommands[] = {
               "Exempts the connection from maxmemory-clients."),
     LocalSpec("no-touch enabled(ON|OFF)", 3, kOwn | kAfterReplies, kAclConnection,
               ClientSwitch<&Session::no_touch>, kGroup, "7.2.0", "O(1)",
-              "Sets whether this connection's reads update the access times and counters of keys."),
+              "Sets whether this connection's reads update the access times and counters of keys.")
+        .With(Trait::kSteersCommands),
     LocalSpec("pause timeout:integer [mode(WRITE|ALL)@6.2.0]", -3, kOthers, kAclConnection,
-              InClientScope<ClientPause>, kGroup, "3.0.0", "O(1)",
+              InClientScope<ClientPause, /*kPauses=*/true>, kGroup, "3.0.0", "O(1)",
               "Delays all commands, or only writes, from clients in client-scope for a number of "
               "milliseconds.")
         .With(Trait::kReachesPeers),
@@ -572,13 +576,14 @@ constexpr CommandSpec kClientSubcommands[] = {
               "[OPTOUT] [NOLOOP]",
               -3, kOwn | kAfterReplies, kAclConnection, ClientTracking, kGroup, "6.0.0",
               "O(1); O(N) in the prefixes given.",
-              "Enables or disables invalidation messages for keys that the connection has read."),
+              "Enables or disables invalidation messages for keys that the connection has read.")
+        .With(Trait::kSteersCommands),
     LocalSpec("trackinginfo", 2, kOwn, kAclConnection, ClientTrackingInfo, kGroup, "6.2.0", "O(1)",
               "Returns the connection's tracking settings."),
     LocalSpec("unblock client-id [unblock-type(TIMEOUT|ERROR)]", -3, kOthers, kAclConnection,
               InClientScope<ClientUnblock>, kGroup, "5.0.0", "O(1)",
               "Ends another client's blocking command, with a timeout reply or an error.")
-        .With(Trait::kReachesPeers),
+        .With(Trait::kReachesPeers, Trait::kSteersListeners),
     LocalSpec("unpause", 2, kOthers, kAclConnection, InClientScope<ClientUnpause>, kGroup, "6.2.0",
               "O(N) in the clients that resume.", "Cancels CLIENT PAUSE.")
         .With(Trait::kReachesPeers),
@@ -598,12 +603,12 @@ constexpr CommandSpec kTable[] = {
     LocalSpec("hello [arguments(protover [AUTH auth(username password)] [SETNAME clientname])]", -1,
               kAlways | kAfterReplies, kAclConnection, Hello, kGroup, "6.0.0", "O(1)",
               "Selects the RESP version, optionally logs in, and returns the server's properties.")
-        .With(Trait::kNeedsUsers)
+        .With(Trait::kNeedsUsers, Trait::kSteersCommands)
         .Redacts(IsHelloSecret),
     LocalSpec("auth [username@6.0.0] password", -2, kAlways | kAfterReplies, kAclConnection, Auth,
               kGroup, "1.0.0", "O(1)",
               "Logs the connection in with a password and an optional user name.")
-        .With(Trait::kNeedsUsers)
+        .With(Trait::kNeedsUsers, Trait::kSteersCommands)
         .Redacts(IsAuthSecret),
     LocalSpec("quit", -1, kAlways | kNeverQueued, kAclConnection, Quit, kGroup, "1.0.0", "O(1)",
               "Replies OK and then disconnects the client.")

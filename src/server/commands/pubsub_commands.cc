@@ -133,7 +133,7 @@ constexpr CommandSpec Row(Signature signature, int arity, LocalHandler handler,
                           std::string_view since, std::string_view summary) {
   return LocalSpec(signature, arity, kSubscribe, 0, handler, kGroup, since,
                    "O(N log(C)) in the N names given and all C of the node.", summary)
-      .With(Trait::kWhileSubscribed);
+      .With(Trait::kWhileSubscribed, Trait::kSteersListeners);
 }
 
 constexpr CommandSpec ShardRow(Signature signature, int arity, LocalHandler handler,

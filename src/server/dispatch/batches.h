@@ -7,6 +7,7 @@
 // loop only.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -121,6 +122,16 @@ class Batches {
   bool IsOutdated(const Session& session) const { return session.pipeline.Predates(absences_); }
   // Whether no write is open or unanswered.
   bool is_idle() const { return builder_.count() == 0 && write_batches_ == 0; }
+  // Submits the open batch, and returns a ticket above those of all batches so far.
+  uint64_t Mark() {
+    Close();
+    return next_ticket_;
+  }
+  bool HasWritesBefore(uint64_t mark) const {
+    return std::ranges::any_of(batches_, [mark](const Batch& batch) {
+      return batch.is_write && !batch.answered && batch.ticket < mark;
+    });
+  }
   bool has_round() const { return round_ != 0; }
   bool has_writes_in_flight() const { return write_batches_ > 0; }
   // Submits items of kPresence at once, ahead of the open batch.

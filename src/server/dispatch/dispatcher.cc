@@ -116,6 +116,7 @@ void Dispatcher::EndOfTurn() {
   const size_t commands_in_log = batches_.commands();
   reads_.EndOfTurn();
   if (batches_.commands() > commands_in_log) batches_.EndOfTurn();  // trials have failed
+  if (server_->write_drain.last_request() != drain_.answered) DrainForPause();
   tracking_.EndOfTurn();
   presence_.EndOfTurn();
   waits_.AnswerCopies();
@@ -127,6 +128,20 @@ void Dispatcher::EndOfTurn() {
   bytes_in_log_.Set(batches_.counted_bytes());
   bytes_of_reads_.Set(reads_.counted_bytes());
   turn_.End();
+}
+
+// The pause admits no new write, but trials and held commands may still enter the log.
+void Dispatcher::DrainForPause() {
+  const uint64_t request = server_->write_drain.last_request();
+  if (server_->pause_mode() != PauseMode::kNone) {
+    if (reads_.has_trials() || router_.holds_commands()) {
+      drain_.marked = 0;
+      return;
+    }
+    if (std::exchange(drain_.marked, request) != request) drain_.mark = batches_.Mark();
+    if (batches_.HasWritesBefore(drain_.mark)) return;
+  }
+  server_->write_drain.Drained(std::exchange(drain_.answered, request), request);
 }
 
 // During an upgrade this has to wait for the last member.

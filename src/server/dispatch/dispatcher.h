@@ -210,6 +210,7 @@ class Dispatcher {
   }
   // The command is not taken while CLIENT PAUSE holds.
   bool HoldBack(Session* session);
+  void DrainForPause();
   bool AwaitsSpace() { return write_gate_.HoldsWrites(batches_.counted_bytes(), turn_.boot_ns()); }
   // For a command that SlotRouter does not let through. False: it has to wait.
   bool Reroute(Session* session, const Command& command, const Status& routed);
@@ -285,6 +286,12 @@ class Dispatcher {
   SharedTotal bytes_of_reads_;
   bool reads_avoid_log_ = false;
   int64_t next_http_warning_ns_ = 0;
+  // The last requests of WriteDrain that this loop has answered, and has set the mark for.
+  struct {
+    uint64_t answered = 0;
+    uint64_t marked = 0;
+    uint64_t mark = 0;  // of Batches
+  } drain_;
   TurnClock turn_;
   DiskTask settings_loader_;
 

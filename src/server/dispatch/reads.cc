@@ -51,6 +51,7 @@ void Reads::Add(QueuedRead&& read, commands::Args args) {
   if (read.trial == 0) {
     read.max_staleness = AcceptedStaleness(*read.session, *read.command->spec, *settings_);
   }
+  if (read.trial != 0 && !std::exchange(read.session->in_flight.has_trial, true)) ++trials_;
   read.seed = seeds_.Next();
   read.time_ticket = time_requested_ + 1;
   may_have_local_ |= read.max_staleness != kLinearizable;
@@ -474,7 +475,7 @@ void Reads::RefuseWith(QueuedRead& read, const Status& why, replica::BatchOutcom
 void Reads::Ended(Session* session) {
   --reads_;
   --session->in_flight.reads_queued;
-  session->in_flight.has_trial = false;
+  if (std::exchange(session->in_flight.has_trial, false)) --trials_;
 }
 
 void Reads::Recycle(ReadGroup group) {

@@ -65,6 +65,7 @@ class Reads {
   bool HasRunnable() const { return streams_.MayResume() || parked_.HasRunnable(); }
 
   // Reads that are not answered, and what they count for.
+  bool has_trials() const { return trials_ > 0; }
   size_t commands() const { return reads_ + streams_.size(); }
   uint64_t counted_bytes() const {
     return next_.counted_bytes() + deferred_.counted_bytes() + waiting_bytes_ +
@@ -137,8 +138,9 @@ class Reads {
   ParkedReads parked_;
   DiskTask overtake_load_;
   uint32_t postponed_ = 0;  // see QueuedRead::postponed
-  size_t reads_ = 0;        // in all of these but streams_
-  Random seeds_;            // one for each read
+  size_t trials_ = 0;
+  size_t reads_ = 0;  // in all of these but streams_
+  Random seeds_;      // one for each read
 
   std::vector<ReadGroup> spare_groups_;
   std::vector<std::string_view> args_;

@@ -380,6 +380,7 @@ bool Dispatcher::IsWorthATrial(const Session& session, IdleWrites::Signature sig
   }
   if (!shortcuts::kTrials) return false;
   if (late_writes_.IsCatchingUp()) return false;  // it would wait for apply, and then run late
+  if (server_->pause_mode() != PauseMode::kNone) return false;  // DrainForPause waits for trials
   // A View knows neither maxmemory, nor the disk, nor the rules of an older state machine.
   return !session.listening.tracking && !server_->key_profile().active() &&
          !write_gate_.out_of_memory() && !server_->DiskNearlyFull() &&
@@ -396,7 +397,6 @@ bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args, 
                         session->db, session->protocol,          false};
     trial.trial = signature;
     reads_.Add(std::move(trial), args);
-    session->in_flight.has_trial = true;
     session->pipeline.OnWriteWaits(/*had_replies=*/session->usage.bytes_out > 0);
     session->pipeline.WaitFor(WaitsFor::kReads);
     return true;

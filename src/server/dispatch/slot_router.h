@@ -39,6 +39,7 @@ class SlotRouter : public EventListener {
   void CountViolation(const Session& session, const Command& command, commands::Args args);
   // For a command that apply has held. `item` is its reply.
   void Hold(Batches::Target&& target, std::string_view item, int64_t since_ns);
+  bool holds_commands() const { return !held_.empty(); }
   void Close(const Session& session);
 
   void Refresh();

@@ -1,4 +1,6 @@
 // The part of Dispatcher that queues commands after MULTI and submits them at EXEC.
+#include <fmt/core.h>
+
 #include <string>
 #include <utility>
 
@@ -81,8 +83,21 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
     refusal = GuardRefusal(*session->transaction, *command, args);
   }
   if (!refusal.empty()) return refuse(errors::Custom(refusal));
+  if (const Command* earlier = session->transaction->WouldOvertake(*command, args)) {
+    return refuse(errors::Custom(fmt::format(
+        "ERR in a transaction, '{0}' cannot precede '{1}', because it would run after it; send "
+        "'{0}' before MULTI or last",
+        earlier->full_name, command->full_name)));
+  }
   const SealedArgs sealed(*command->spec, args);
   if (!sealed.status().ok()) return refuse(sealed.status());
+  if (session->transaction->ChoosesCaching(*command)) {
+    // The choice ends with the transaction, so an abort leaves no trace. EXEC gives the reply.
+    LocalContext context = executor_.NewContext(session);
+    std::string unused;
+    resp::Writer reply(&unused, session->protocol);
+    (void)command->spec->handler.local(context, args, reply);
+  }
   Taken(session, command, args);
   session->transaction->Queue(command, sealed.args(),
                               settings_.cluster_enabled ? 1 : engine::kDatabases);

@@ -29,6 +29,7 @@
 #include "server/node/stats.h"
 #include "server/node/subscriptions.h"
 #include "server/node/users.h"
+#include "server/node/write_drain.h"
 #include "server/polling/idle_writes.h"
 
 namespace metastore::server {
@@ -180,6 +181,7 @@ class Server {
 
   QueuedWaitIds queued_wait_ids;
   IdleWrites idle_writes;
+  WriteDrain write_drain;
   TrackingTotals tracking_totals;
   std::atomic<int64_t> blocked_clients{0};
   // Of clients that are gone, while their last input is discarded. They count toward maxclients.

@@ -20,6 +20,7 @@ TrialTxn::TrialTxn(const engine::View& view, const engine::Interest& interest, u
   BeginEntry(kEntryAfterAll, view.now_ms(), seed);
   // Events such as a key miss or a denied call must come from the log, so they are gathered.
   events().set_interest(&interest);
+  events().AssumeSubscribers();
   events().set_origin({.lane = 0});
   commands::RulesOf(*this).recorder = this;
 }

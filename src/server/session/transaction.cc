@@ -34,11 +34,20 @@ void Transaction::Queue(const Command* command, Args args, int databases) {
     bytes_ += sizeof(size_t) + arg.size();
   }
   bytes_ += kOverheadBytes;
+  if (command->spec->Has(commands::Trait::kSteersCommands) && !ChoosesCaching(*command))
+    steers_commands_ = command;
+  if (command->spec->Has(commands::Trait::kSteersListeners)) steers_listeners_ = command;
   writes_ += kind == Kind::kWrite;
   reads_ += kind == Kind::kRead;
   may_grow_data_ = may_grow_data_ || commands::NeedsDiskSpace(*command->spec);
   changes_users_ = changes_users_ || (command->spec->flags & commands::kChangesUsers) != 0;
   has_script_ = has_script_ || (command->spec->categories & commands::kAclScripting) != 0;
+}
+
+const Command* Transaction::WouldOvertake(const Command& command, Args args) const {
+  const Kind kind = KindOf(command.spec->handler, args);
+  if (kind == Kind::kLocal) return nullptr;
+  return kind == Kind::kRead || steers_commands_ != nullptr ? steers_commands_ : steers_listeners_;
 }
 
 void Transaction::Refuse(size_t i, const commands::Verdict& verdict) {

@@ -40,6 +40,13 @@ class Transaction {
   bool broken() const { return broken_; }
   // SELECT may choose among so many databases: in cluster mode there is one.
   void Queue(const Command* command, commands::Args args, int databases);
+  // Local commands run after the others. Returns a queued one that would therefore fail to affect
+  // this command, or null.
+  const Command* WouldOvertake(const Command& command, commands::Args args) const;
+  // Whether the command is a CLIENT CACHING that covers all commands on data.
+  bool ChoosesCaching(const Command& command) const {
+    return command.spec->Has(commands::Trait::kChoosesCaching) && writes_ + reads_ == 0;
+  }
 
   // It was allowed when it was queued, and is no more at EXEC: an error takes its place.
   void Refuse(size_t i, const commands::Verdict& verdict);
@@ -101,6 +108,8 @@ class Transaction {
   bool may_grow_data_ = false;
   bool changes_users_ = false;
   bool has_script_ = false;
+  const Command* steers_commands_ = nullptr;
+  const Command* steers_listeners_ = nullptr;
   std::optional<uint64_t> exec_slot_;
   int db_ = 0;
   std::vector<Place> queue_;

@@ -80,7 +80,7 @@ class Transactions(Topic):
                 (1, lambda: [rng.choice([UNKNOWN, TOO_FEW, [b"EXEC", b"x"], [b"DISCARD", b"x"]])]),
                 (3, lambda: [rng.choice(NOT_IN_MULTI)]),
                 (2, lambda: [[b"UNWATCH"]]),
-                (1, lambda: [[b"HELLO"] + rng.choice([[], [b"4"], [b"x"]])]),
+                (1, lambda: [[b"HELLO"] + rng.choice([[], [b"4"], [b"x"]]), [b"EXEC"]]),
                 (1, lambda: [[b"RESET"]]),
                 (0.2, lambda: [[b"QUIT"]]),
                 (2, lambda: [[b"PING"], [b"ECHO", b"x"]]),
@@ -407,7 +407,7 @@ class Messages(Topic):
         name = rng.choice(free)
         queue = self.talk.states[name].queue
         if queue is not None:
-            # What the client itself subscribes to there it hears from the end of the transaction on.
+            # metaStore refuses a write after a change of subscriptions.
             kinds = {command[0] for command in queue}
             subscribes = bool(kinds & {b"SUBSCRIBE", b"PSUBSCRIBE", b"UNSUBSCRIBE", b"PUNSUBSCRIBE",
                                        b"SUNSUBSCRIBE", b"SSUBSCRIBE"})
@@ -415,7 +415,8 @@ class Messages(Topic):
             return name, [self.pick([
                 (0 if subscribes else 4, self.publish), (0 if publishes else 4, self.subscribe),
                 (0 if publishes else 3, lambda: self.unsubscribe(1)), (2, self.ask),
-                (2, self.other), (5, lambda: [b"EXEC"]), (1, lambda: [b"DISCARD"]), (0.3, self.wrong),
+                (0 if subscribes else 2, self.other),
+                (5, lambda: [b"EXEC"]), (1, lambda: [b"DISCARD"]), (0.3, self.wrong),
                 (0.3, lambda: [b"RESET"])])]
         return name, self.pick([
             (12, lambda: [self.publish()]),

@@ -120,6 +120,10 @@ TEST_F(BloomTest, GrowthStopsAtTheLimits) {
   EXPECT_EQ(Damage("f"), "");
 }
 
+TEST_F(BloomTest, AMisspeltOptionIsRefused) {
+  EXPECT_EQ(Run({"BF.RESERVE", "f", "0.1", "10", "NOSCALING"}), Error("ERR syntax error"));
+}
+
 TEST_F(BloomTest, RedisLenienceBeginsWithTheRuleSets) {
   Run({"SET", "s", "v"});
   txn_.set_machine_version(engine::kBoundedWork);

@@ -1,0 +1,41 @@
+// WriteDrain: lets CLIENT PAUSE wait for the writes that the I/O loops have taken before it.
+// Any thread.
+#pragma once
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <utility>
+
+#include "base/mutex.h"
+
+namespace metastore::server {
+
+class WriteDrain {
+ public:
+  // Calls `done` when so many loops have called Drained for this request. The caller wakes them.
+  void Request(size_t loops, std::function<void()> done) {
+    const MutexLock lock(mutex_);
+    open_.emplace(++last_request_, std::pair(loops, std::move(done)));
+  }
+  // A loop that reads this number also sees the pause that came before that request.
+  uint64_t last_request() const { return last_request_.load(std::memory_order_acquire); }
+  // A loop has dealt with the requests after `previous`, up to `last`.
+  void Drained(uint64_t previous, uint64_t last) {
+    const MutexLock lock(mutex_);
+    for (uint64_t request = previous + 1; request <= last; ++request) {
+      auto& [loops, done] = open_.at(request);
+      if (--loops > 0) continue;
+      done();
+      open_.erase(request);
+    }
+  }
+
+ private:
+  Mutex mutex_;
+  std::atomic<uint64_t> last_request_ = 0;
+  std::map<uint64_t, std::pair<size_t, std::function<void()>>> open_ GUARDED_BY(mutex_);
+};
+
+}  // namespace metastore::server
