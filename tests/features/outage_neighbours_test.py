@@ -10,7 +10,7 @@ from pathlib import Path
 
 from backup_support import has_alarm
 from servers import HOST, metastore_binary
-from storage_outage_test import PATIENCE_S, OutageTestCase, await_service, filled, until
+from outage_support import PATIENCE_S, OutageTestCase, await_service, filled, until
 from support import outages
 from support.certificates import self_signed
 from support.clients import Client, info, run

@@ -4,21 +4,19 @@ outage_crossing_test.py crosses outages with the events during them. PATIENCE is
 seconds.
 """
 
-import concurrent.futures
-import os
 import shutil
 import unittest
 
 from backup_support import has_alarm
+from outage_support import PATIENCE_S, OutageTestCase, await_service, filled, until
 from support import outages, waiting
 from support.background import repeating
 from support.clients import Client, run
-from support.damage import REFUSALS, VALUES, has_all_values
+from support.damage import REFUSALS, VALUES
 from support.nodes import stopped
 from support.outages import KINDS, NO_ANSWER, OutageServers, log_of
 from support.web import http_status, readiness, request
 
-PATIENCE_S = float(os.environ.get("PATIENCE", waiting.PATIENCE_S))
 UNAVAILABLE = "the storage is unavailable"
 AWAITS_SNAPSHOT = "serves no clients until it has a snapshot"
 AWAITS_REPLACEMENT = "asks the leader to replace it"
@@ -30,36 +28,14 @@ SUBSTITUTES = {
 }
 
 
-def until(node, condition, what):
-    """Fails at once if the node exits."""
-    def check():
-        assert node.process.poll() is None, (
-            f"{node.name} has exited with {node.process.poll()}:\n{node.log_tail()}")
-        return condition()
-
-    return waiting.until(check, what, ignoring=NO_ANSWER, explain=node.log_tail,
-                         patience_s=PATIENCE_S, poll_s=0.05)
-
-
 def await_message(node, text):
     until(node, lambda: text in log_of(node), f"the message {text!r}")
-
-
-def await_service(node):
-    until(node, lambda: readiness(node) == 200 and run(node, "SET after 1") == b"OK"
-          and has_all_values(node), f"{node.name} to serve")
 
 
 def exit_code(node):
     waiting.until(lambda: node.process.poll() is not None, "the exit", explain=node.log_tail,
                   patience_s=PATIENCE_S)
     return node.process.returncode
-
-
-def filled(servers, count=1):
-    nodes = servers.metastore(count, extra=["--scrub-rate", "0", "--replace-empty-member", "yes"])
-    outages.fill_and_settle(nodes)
-    return nodes
 
 
 def start_during_outage(servers, node, kind, pattern=None):
@@ -80,24 +56,6 @@ def snapshot_of(path):
     """A directory's modification time also shows a file that was created and deleted again."""
     paths = [path, *path.rglob("*")] if path.exists() else []
     return {str(each): (each.stat().st_size, each.stat().st_mtime_ns) for each in paths}
-
-
-class OutageTestCase(unittest.TestCase):
-    def for_each(self, variants, check):
-        """Calls `check` with new servers for each variant. They mostly wait, so all run at once."""
-        def call(variant):
-            with OutageServers() as servers:
-                check(servers, variant)
-
-        with concurrent.futures.ThreadPoolExecutor(len(variants)) as pool:
-            for variant, future in [(variant, pool.submit(call, variant)) for variant in variants]:
-                with self.subTest(variant):
-                    future.result()
-
-    def assert_unharmed(self, node):
-        outages.check_nothing_was_repaired(node)
-        outages.check_no_destructive_advice(node)
-        self.assertNotIn("restarting", log_of(node))
 
 
 class UnavailableStorageTest(OutageTestCase):
