@@ -1,6 +1,7 @@
 // VOLUMES := state:(0|1) log:(0|1) "\n"      1: the part has a volume of its own
 #include "disk/volumes.h"
 
+#include <fmt/core.h>
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -46,12 +47,12 @@ std::string VolumeOf(const std::string& directory, Part part) {
 }
 
 std::string FullestVolume(const std::string& directory) {
-  return std::ranges::min(
-      {directory, VolumeOf(directory, Part::kState), VolumeOf(directory, Part::kLog)}, {},
-      [](const std::string& path) {
-        std::error_code error;  // the result is then the highest number
-        return std::filesystem::space(path, error).available;
-      });
+  const std::array paths = {directory, VolumeOf(directory, Part::kState),
+                            VolumeOf(directory, Part::kLog)};
+  return *std::ranges::min_element(paths, {}, [](const std::string& path) {
+    std::error_code error;  // the result is then the highest number
+    return std::filesystem::space(path, error).available;
+  });
 }
 
 Status CheckVolumes(const std::string& directory) {
