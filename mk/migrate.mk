@@ -18,3 +18,11 @@ RUNS ?= 200
 procedures-test: all test-deps
 	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey
 	$(PYTHON_TEST) tests/features/migrate_procedures.py --runs $(RUNS) --first $(FIRST)
+
+STANDBY_COMMANDS ?= 100000
+.PHONY: standby-test
+## standby-test: Compares real Redis and Valkey standbys with a node during STANDBY_COMMANDS
+##   (100000) random commands each.
+standby-test: all test-deps
+	+@$(AGAIN) -j1 build/peers/redis build/peers/valkey
+	STANDBY_COMMANDS=$(STANDBY_COMMANDS) $(PYTHON_TEST) tests/features/standby_effects_test.py -v

@@ -2,18 +2,22 @@
 
 #include <algorithm>
 
+#include "acl/foreign_names.h"
 #include "base/parse.h"
 #include "commands/core/categories.h"
-#include "engine/core/released_versions.h"
+#include "engine/core/machine_version.h"
 
 namespace metastore::commands {
 namespace {
 
 // "@read", "get" or "client|list".
-uint8_t MachineVersionOfName(std::string_view name, CommandFinder find) {
-  if (name.starts_with('@')) return MachineVersionOfCategory(CategoryByName(name.substr(1)));
+uint8_t MachineVersionOfName(std::string_view name, bool allows, CommandFinder find) {
   const size_t bar = name.find('|');
   const CommandSpec* command = find(name.substr(0, bar));
+  const bool allows_first_arg = allows && command != nullptr && command->subcommands.empty();
+  if (!allows_first_arg && (IsForeignName(name) || IsForeignName(name.substr(0, bar))))
+    return engine::kRedisNames;
+  if (name.starts_with('@')) return MachineVersionOfCategory(CategoryByName(name.substr(1)));
   if (command == nullptr) return 0;
   if (command->predecessor != nullptr) command = command->predecessor;
   uint8_t version = command->machine_version;
@@ -37,7 +41,7 @@ uint8_t MachineVersionOfRule(std::string_view rule, CommandFinder find) {
     rule.remove_prefix(std::min(word.size() + 1, rule.size()));
     if (EqualsIgnoreCase(word, "alldbs")) version = std::max(version, engine::kMigration);
     if (word.starts_with('+') || word.starts_with('-')) {
-      version = std::max(version, MachineVersionOfName(word.substr(1), find));
+      version = std::max(version, MachineVersionOfName(word.substr(1), word[0] == '+', find));
     }
   }
   return version;

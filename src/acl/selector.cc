@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "acl/foreign_names.h"
 #include "base/glob.h"
 #include "base/parse.h"
 #include "commands/core/categories.h"
@@ -159,15 +160,20 @@ Result<Selector::CommandRule> Selector::ParseCommandRule(std::string_view rule,
   parsed.text = Lower(name);
   if (name.starts_with('@')) {
     parsed.category = CategoryByName(name.substr(1));
-    if (parsed.category == 0) return Unknown();
+    if (parsed.category == 0 && !IsForeignName(name)) return Unknown();
     return parsed;
   }
   parsed.command = FindByFullName(find, name).spec;
   const size_t bar = name.rfind('|');
   if (parsed.command != nullptr) return parsed;
-  if (!parsed.allows || bar == name.npos) return Unknown();
-  // "+select|0": the command with that first argument alone.
   const NamedCommand command = FindByFullName(find, name.substr(0, bar));
+  if (IsForeignName(name) || (parsed.allows && IsForeignName(name.substr(0, bar)))) {
+    // It matches nothing, unless Redis's subcommand is a first argument here: "ft.config|set".
+    if (command.spec == nullptr || !command.spec->subcommands.empty()) return parsed;
+  } else if (!parsed.allows || bar == name.npos) {
+    return Unknown();
+  }
+  // "+select|0": the command with that first argument alone.
   if (command.spec == nullptr) return Unknown();
   if (command.container != nullptr) {
     return Bad("Allowing first-arg of a subcommand is not supported");
@@ -249,7 +255,7 @@ bool Selector::AllowsEverything() const {
 
 bool Selector::AllowsCommand(const NamedCommand& command, Args args) const {
   if ((command.spec->flags & kNoAuth) != 0) return true;
-  uint32_t categories = CategoriesOf(*command.spec);
+  uint32_t categories = CategoriesOf(*command.spec) & ~command.later_categories;
   if (command.container != nullptr) categories |= CategoriesOf(*command.container);
   for (auto rule = commands_.rbegin(); rule != commands_.rend(); ++rule) {
     if (rule->category != 0) {
@@ -257,7 +263,7 @@ bool Selector::AllowsCommand(const NamedCommand& command, Args args) const {
     } else if (rule->has_first_arg) {
       if (rule->command == command.spec && args.size() > 1 &&
           EqualsIgnoreCase(args[1], rule->first_arg)) {
-        return true;
+        return rule->allows;
       }
     } else if (rule->command != nullptr &&
                (rule->command == command.spec || rule->command == command.container)) {

@@ -19,7 +19,8 @@ namespace metastore::commands {
 struct NamedCommand {
   const CommandSpec* spec = nullptr;
   const CommandSpec* container = nullptr;
-  std::string FullName() const;  // "get", "client|list"
+  uint32_t later_categories = 0;  // those that it lacked in the version of a script's log entry
+  std::string FullName() const;   // "get", "client|list"
 };
 enum class Denial : uint8_t { kNone, kCommand, kKey, kChannel, kSortBy, kSortGet };
 struct Verdict {

@@ -476,7 +476,7 @@ constexpr CommandSpec kTable[] = {
     Row("geoadd key [condition(NX|XX)@6.2.0] [CH:change@6.2.0] data(longitude latitude member)...",
         -5, kWrite | kDenyOom, GeoAdd, kUpdates, "3.2.0", "O(log(N)) for each place.",
         "Adds members with coordinates to a sorted set, or updates their coordinates.")
-        .Sends(StandbyForm::kUnchanged),
+        .Sends(StandbyForm::kElements),
     Row("geodist key member1 member2 [unit(M|KM|FT|MI)]", -4, kReadonly, GeoDist, kReads, "3.2.0",
         "O(1)", "Computes how far apart two members are.")
         .With(Trait::kBrief),

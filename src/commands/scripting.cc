@@ -22,8 +22,8 @@
 #include "commands/script_locals.h"
 #include "commands/slots/script_slots.h"
 #include "engine/core/cluster_settings.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/metered_view.h"
-#include "engine/core/released_versions.h"
 #include "engine/core/save_point.h"
 #include "engine/core/uncharged.h"
 #include "engine/reads/disk_wait.h"
@@ -94,6 +94,7 @@ Status StopError(std::string_view reply, std::string_view name) {
 }
 
 script::Dialect DialectOf(uint8_t version) {
+  if (version >= engine::kRedisNames) return script::Dialect::kRedis88;
   if (version >= engine::kBacklogs) return script::Dialect::kValkey9;
   if (version >= engine::kBoundedWork) return script::Dialect::kRedis8Uncollected;
   return version >= engine::kCurrentRedis ? script::Dialect::kRedis8 : script::Dialect::kRedis7;
@@ -340,7 +341,9 @@ class Scripting::Caller final : public Host {
     if (command == nullptr) return {};
     const CommandSpec* found = FindSubcommand(command, args);
     if (found->machine_version > view_.machine_version()) found = command;
-    return {found, found == command ? nullptr : command};
+    const bool is_old_wait =
+        found->Has(Trait::kAwaitsReplicas) && view_.machine_version() < engine::kRedisNames;
+    return {found, found == command ? nullptr : command, is_old_wait ? uint32_t{kAclBlocking} : 0};
   }
 
   // What the user may not. Only the client's own node records it.
@@ -686,7 +689,7 @@ Result<types::Library> Scripting::LoadLibrary(std::string_view code, uint64_t me
   std::optional<std::string_view> name;
   for (std::string_view word : std::span(shebang->words).subspan(1)) {
     constexpr std::string_view kName = "name=";
-    if (!word.starts_with(kName)) {
+    if (!script::IsLibraryWord(dialect_, word.substr(0, kName.size()), kName)) {
       return Error("ERR Invalid metadata value given: " + std::string(word));
     }
     if (name) return Error("ERR Invalid metadata value, name argument was given multiple times");

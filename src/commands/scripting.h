@@ -121,7 +121,7 @@ class Scripting {
 
   const Finder find_command_;
   script::Limits limits_;
-  script::Dialect dialect_ = script::Dialect::kValkey9;
+  script::Dialect dialect_ = script::Dialect::kRedis88;
   bool limits_weight_ = true;
   bool takes_locking_flag_ = true;
   const engine::SubscriberCounts* subscribers_ = nullptr;

@@ -379,10 +379,10 @@ constexpr CommandSpec kTable[] = {
         "[INCR:increment@3.0.2] data(score member)...",
         -4, kWrite | kDenyOom | kFast, ZAdd, kUpdates, "1.2.0", kPerMember,
         "Sets the scores of sorted-set members, adding those that are new.")
-        .Sends(StandbyForm::kUnchanged),
+        .Sends(StandbyForm::kElements),
     Row("zincrby key increment member", 4, kWrite | kDenyOom | kFast, ZIncrBy, kChanges, "1.2.0",
         kLogarithmic, "Adds a number to a member's score; a missing member counts as 0.")
-        .Sends(StandbyForm::kUnchanged),
+        .Sends(StandbyForm::kElements),
     Row("zrem key member...", -3, kWrite | kFast, ZRem, kDeletes, "1.2.0", kPerMember,
         "Deletes sorted-set members; deleting the last member deletes the key.")
         .Sends(StandbyForm::kUnchanged),
@@ -432,11 +432,11 @@ constexpr CommandSpec kTable[] = {
     Row("zremrangebyscore key min:double max:double", 4, kWrite,
         Bind<RemoveRange, By::kScore, Name("zremrangebyscore")>(), kDeletes, "1.2.0", kRemovals,
         "Deletes the sorted-set members between two scores.")
-        .Sends(StandbyForm::kUnchanged),
+        .Sends(StandbyForm::kElements),
     Row("zremrangebylex key min max", 4, kWrite,
         Bind<RemoveRange, By::kLex, Name("zremrangebylex")>(), kDeletes, "2.8.9", kRemovals,
         "Deletes the sorted-set members between two strings, in byte order.")
-        .Sends(StandbyForm::kUnchanged),
+        .Sends(StandbyForm::kElements),
     Row("zpopmin key [count]", -2, kWrite | kFast, Bind<Pop, Direction::kForward>(), kPops, "5.0.0",
         kRemovals, "Pops a sorted set's lowest-scored members.")
         .With(Trait::kTakesCount)

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <lua5.1/lua.hpp>
 
+#include "base/parse.h"
 #include "script/interface.h"
 #include "script/values.h"
 
@@ -24,10 +25,11 @@ void TakeFlags(lua_State* lua, Function* function) {
     if (lua_isnil(lua, -1)) break;
     const std::string_view flag =
         lua_type(lua, -1) == LUA_TSTRING ? TextAt(lua, -1) : std::string_view();
-    if (std::find(std::begin(kFlags), std::end(kFlags), flag) == std::end(kFlags)) {
-      Raise(lua, "ERR unknown flag given");
-    }
-    function->flags.emplace_back(flag);
+    const auto* const known = std::ranges::find_if(kFlags, [&](std::string_view each) {
+      return IsLibraryWord(Interface::DialectOf(lua), flag, each);
+    });
+    if (known == std::end(kFlags)) Raise(lua, "ERR unknown flag given");
+    function->flags.emplace_back(*known);
   }
   lua_pop(lua, 1);
 }
@@ -47,25 +49,27 @@ void TakeNamed(lua_State* lua, Function* function) {
     if (lua_type(lua, -2) != LUA_TSTRING) {
       Raise(lua, "ERR named argument key given to redis.register_function is not a string");
     }
-    const std::string_view key = TextAt(lua, -2);
-    if (key == "function_name") {
+    const auto is = [lua](std::string_view name) {
+      return IsLibraryWord(Interface::DialectOf(lua), TextAt(lua, -2), name);
+    };
+    if (is("function_name")) {
       if (lua_isstring(lua, -1) == 0) {
         Raise(lua, "ERR function_name argument given to redis.register_function must be a string");
       }
       function->name = TextAt(lua, -1);
-    } else if (key == "description") {
+    } else if (is("description")) {
       if (lua_isstring(lua, -1) == 0) {
         Raise(lua, "ERR description argument given to redis.register_function must be a string");
       }
       function->description = TextAt(lua, -1);
       function->has_description = true;
-    } else if (key == "callback") {
+    } else if (is("callback")) {
       if (!lua_isfunction(lua, -1)) {
         Raise(lua, "ERR callback argument given to redis.register_function must be a function");
       }
       lua_pushvalue(lua, -1);
       lua_replace(lua, callback);
-    } else if (key == "flags") {
+    } else if (is("flags")) {
       if (!lua_istable(lua, -1)) {
         Raise(lua,
               "ERR flags argument to redis.register_function must be a table representing function "
@@ -85,6 +89,10 @@ void TakeNamed(lua_State* lua, Function* function) {
 }
 
 }  // namespace
+
+bool IsLibraryWord(Dialect dialect, std::string_view text, std::string_view keyword) {
+  return dialect >= Dialect::kRedis88 ? EqualsIgnoreCase(text, keyword) : text == keyword;
+}
 
 int Interface::RegisterFunction(lua_State* lua) {
   Vm& vm = Of(lua);

@@ -12,6 +12,7 @@ namespace metastore::script {
 
 struct Interface {
   static Vm& Of(lua_State* lua);
+  static Dialect DialectOf(lua_State* lua) { return Of(lua).dialect_; }
 
   // Lua's basic functions as scripts may have them: nothing of files, and nothing by which a script
   // could tell one replica from another.

@@ -111,8 +111,16 @@ int DecodeInvalidNumbers(lua_State* lua) {
   ChoiceSetting(lua, 1, &SettingsOf(lua).decode_invalid, false);
   return 1;
 }
+int DecodeArrayWithArrayMt(lua_State* lua) {
+  CheckCount(lua, 1);
+  SwitchSetting(lua, 1, &SettingsOf(lua).marks_decoded_arrays);
+  return 1;
+}
 
-int New(lua_State* lua) {
+int PushLibrary(lua_State* lua, bool knows_array_mark);
+int New(lua_State* lua) { return PushLibrary(lua, SettingsOf(lua).knows_array_mark); }
+
+int PushLibrary(lua_State* lua, bool knows_array_mark) {
   static const luaL_Reg kFunctions[] = {
       {"encode", Encode},
       {"decode", Decode},
@@ -124,10 +132,13 @@ int New(lua_State* lua) {
       {"encode_invalid_numbers", EncodeInvalidNumbers},
       {"decode_invalid_numbers", DecodeInvalidNumbers},
       {"new", New},
+      {"decode_array_with_array_mt", DecodeArrayWithArrayMt},
   };
   lua_newtable(lua);
-  *static_cast<JsonSettings*>(lua_newuserdata(lua, sizeof(JsonSettings))) = JsonSettings();
+  auto* const settings = static_cast<JsonSettings*>(lua_newuserdata(lua, sizeof(JsonSettings)));
+  *settings = {.knows_array_mark = knows_array_mark};
   for (const luaL_Reg& function : kFunctions) {
+    if (function.func == DecodeArrayWithArrayMt && !knows_array_mark) continue;
     lua_pushvalue(lua, -1);
     lua_pushcclosure(lua, function.func, 1);
     lua_setfield(lua, -3, function.name);
@@ -144,8 +155,8 @@ int New(lua_State* lua) {
 
 }  // namespace
 
-void OpenJson(lua_State* lua) {
-  New(lua);
+void OpenJson(lua_State* lua, bool knows_array_mark) {
+  PushLibrary(lua, knows_array_mark);
   lua_setglobal(lua, "cjson");
 }
 

@@ -11,6 +11,10 @@ namespace metastore::script {
 
 enum class InvalidNumbers { kRefuse, kAllow, kNull };
 
+// A table whose metatable has this field is encoded as an array, even if it is empty.
+inline constexpr const char* kArrayMark = "__is_cjson_array";
+
+// Its size is part of the memory layout of every Dialect, and must not change.
 struct JsonSettings {
   bool convert_sparse_arrays = false;
   int sparse_ratio = 2;
@@ -19,6 +23,8 @@ struct JsonSettings {
   int decode_max_depth = 1000;
   int precision = 14;
   bool keep_buffer = true;
+  bool knows_array_mark = false;
+  bool marks_decoded_arrays = false;
   InvalidNumbers encode_invalid = InvalidNumbers::kRefuse;
   InvalidNumbers decode_invalid = InvalidNumbers::kAllow;
 };

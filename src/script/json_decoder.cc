@@ -117,11 +117,17 @@ class Decoder {
   void Open(bool array) {
     open_.push_back({array, 0});
     const int depth = static_cast<int>(open_.size());
-    if (depth > settings_.decode_max_depth || !CheckStack(lua_, 2)) {
+    if (depth > settings_.decode_max_depth ||
+        !CheckStack(lua_, settings_.marks_decoded_arrays ? 3 : 2)) {
       luaL_error(lua_, "Found too many nested data structures (%d) at character %d", depth,
                  static_cast<int>(at_));
     }
     lua_newtable(lua_);
+    if (!array || !settings_.marks_decoded_arrays) return;
+    lua_createtable(lua_, 0, 1);
+    lua_pushboolean(lua_, 1);
+    lua_setfield(lua_, -2, kArrayMark);
+    lua_setmetatable(lua_, -2);
   }
 
   // The text ends with a NUL, as Lua's strings do; one inside of it ends it too.

@@ -1,3 +1,4 @@
+#include <algorithm>
 #include <cmath>
 #include <cstdint>
 #include <cstdio>
@@ -70,10 +71,21 @@ class Encoder {
     if (depth > settings_.encode_max_depth || !CheckStack(lua_, 3)) {
       luaL_error(lua_, "Cannot serialise, excessive nesting (%d)", depth);
     }
-    const int length = ArrayLength();
-    out_.push_back(length > 0 ? '[' : '{');
-    if (length <= 0) lua_pushnil(lua_);
-    open_.push_back({length > 0 ? length : -1, 0});
+    const bool is_marked = IsMarkedAsArray();
+    const int length = is_marked
+                           ? static_cast<int>(std::min<size_t>(lua_objlen(lua_, -1), INT32_MAX))
+                           : ArrayLength();
+    const bool is_array = is_marked || length > 0;
+    out_.push_back(is_array ? '[' : '{');
+    if (!is_array) lua_pushnil(lua_);
+    open_.push_back({is_array ? length : -1, 0});
+  }
+
+  bool IsMarkedAsArray() {
+    if (!settings_.knows_array_mark || luaL_getmetafield(lua_, -1, kArrayMark) == 0) return false;
+    const bool is_marked = lua_toboolean(lua_, -1) != 0;
+    lua_pop(lua_, 1);
+    return is_marked;
   }
 
   // Puts the next value on the stack; false: there is none, and the table is closed.

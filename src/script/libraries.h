@@ -8,13 +8,13 @@ struct lua_State;
 
 namespace metastore::script {
 
-void OpenJson(lua_State* lua);     // cjson
-void OpenMsgpack(lua_State* lua);  // cmsgpack
-void OpenStruct(lua_State* lua);   // struct
-void OpenBit(lua_State* lua);      // bit
-void OpenString(lua_State* lua);   // string
-void OpenTable(lua_State* lua);    // table
-void OpenMath(lua_State* lua);     // math
+void OpenJson(lua_State* lua, bool knows_array_mark);  // cjson
+void OpenMsgpack(lua_State* lua);                      // cmsgpack
+void OpenStruct(lua_State* lua);                       // struct
+void OpenBit(lua_State* lua);                          // bit
+void OpenString(lua_State* lua);                       // string
+void OpenTable(lua_State* lua);                        // table
+void OpenMath(lua_State* lua);                         // math
 
 // As math.randomseed does, whatever scripts have made of that.
 void SeedRandom(lua_State* lua, int32_t seed);

@@ -173,7 +173,7 @@ void Vm::Prepare() {
       OpenMath(lua);
       OpenBit(lua);
       OpenStruct(lua);
-      OpenJson(lua);
+      OpenJson(lua, Interface::DialectOf(lua) >= Dialect::kRedis88);
       OpenMsgpack(lua);
       Interface::OpenRedis(lua, lua_toboolean(lua, 1) != 0);
       Interface::OpenOs(lua);

@@ -50,7 +50,7 @@ struct Function {
   std::string name;
   std::string description;
   bool has_description = false;
-  std::vector<std::string> flags;  // as they were written, checked
+  std::vector<std::string> flags;  // checked, in lower case
 };
 
 // Letters, digits and underscores: what libraries and functions may be called.
@@ -83,7 +83,12 @@ enum class Dialect : uint8_t {
   kRedis8Uncollected,
   // Adds the global `server`, and hashes all bytes of a long string.
   kValkey9,
+  // Adds cjson.decode_array_with_array_mt, and ignores case in the keywords of a library.
+  kRedis88,
 };
+
+// Whether `text` is that keyword of a library's first line or of redis.register_function.
+bool IsLibraryWord(Dialect dialect, std::string_view text, std::string_view keyword);
 
 // os.clock counts steps, since replicas have no common clock.
 inline constexpr uint64_t kStepsPerClockSecond = 200'000'000;

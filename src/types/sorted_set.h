@@ -166,8 +166,9 @@ class WritableSortedSet {
   void SaveUnpaged();
 
   WritableElements elements_;
-  std::forward_list<std::array<char, 8>> scores_;  // bytes of packed values until Save
-  Fences fences_;                                  // of an unpaged set
+  std::forward_list<std::array<char, 8>> scores_;              // bytes of packed values until Save
+  std::vector<std::pair<std::string_view, double>> observed_;  // changes for an ElementObserver
+  Fences fences_;                                              // of an unpaged set
 };
 
 // Instead of whatever the key holds, an expiry included; no members leave no key. They come in any

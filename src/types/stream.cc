@@ -390,12 +390,13 @@ void WritableStream::Repack(const std::function<bool(StreamId id)>& keep) {
   }
 }
 
-bool WritableStream::Erase(StreamId id) {
+bool WritableStream::Erase(StreamId id, bool is_trim) {
   if (!Contains(id)) return false;
-  if (ElementObserver* observer = ElementObserver::Of(txn())) [[unlikely]] {
-    observer->BeforeErase(collection_.place(), *this, id, 1);
+  if (!is_trim) {
+    const KeyPlace place = collection_.place();
+    ElementObserver::Edit(txn(), place.db, {"XDEL", place.key, id.ToString()});
+    info_.max_deleted_id = std::max(info_.max_deleted_id, id);
   }
-  info_.max_deleted_id = std::max(info_.max_deleted_id, id);
   if (!header_.spread()) {
     Repack([id](StreamId other) { return other != id; });
     return true;
@@ -456,14 +457,13 @@ uint64_t WritableStream::TrimBelow(StreamId id, uint64_t limit) {
 
 uint64_t WritableStream::TrimRange(StreamId first, StreamId last, uint64_t limit) {
   if (header_.count == 0 || first > last || limit == 0) return 0;
+  ElementObserver* const observer = ElementObserver::Of(txn());
   if (header_.paged) {
     const uint64_t begin = entries().tree().Rank(EntryKey(first));
     const uint64_t count = std::min(limit, entries().tree().Rank(EntryKey(last) + '\0') - begin);
     if (count == 0) return 0;
     if (begin == 0) return TrimPaged(count);
-    if (ElementObserver* observer = ElementObserver::Of(txn())) [[unlikely]] {
-      observer->BeforeErase(collection_.place(), *this, first, count);
-    }
+    if (observer != nullptr) observer->BeforeTrim(collection_.place(), *this, first, count);
     entries().tree().EraseRanks(begin, begin + count);
     header_.count -= count;
     return count;
@@ -474,9 +474,10 @@ uint64_t WritableStream::TrimRange(StreamId first, StreamId last, uint64_t limit
     ids.push_back(id);
     return ids.size() < limit;
   });
-  const StreamId max_deleted_id = info_.max_deleted_id;
-  for (StreamId id : ids) Erase(id);
-  info_.max_deleted_id = max_deleted_id;
+  if (observer != nullptr && !ids.empty()) {
+    observer->BeforeTrim(collection_.place(), *this, first, ids.size());
+  }
+  for (StreamId id : ids) Erase(id, /*is_trim=*/true);
   return ids.size();
 }
 
@@ -489,6 +490,10 @@ bool WritableStream::CreateGroup(std::string_view name, StreamId last_id, int64_
   group.entries_read = entries_read;
   ++info_.groups;
   groups().Put(GroupKey(name), EncodeGroup(group));
+  const KeyPlace place = collection_.place();
+  ElementObserver::Edit(txn(), place.db,
+                        {"XGROUP", "CREATE", place.key, name, last_id.ToString(), "MKSTREAM",
+                         "ENTRIESREAD", std::to_string(entries_read)});
   return true;
 }
 

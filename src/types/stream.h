@@ -219,8 +219,8 @@ class WritableStream : public Stream {
   void Append(StreamId id, StreamFields fields);
   // The same for one or more entries with consecutive ids, each in the form of EncodeFields.
   void AppendEncoded(StreamId first, std::span<const std::string_view> encoded);
-  // False when it is not there. Raises max_deleted_id.
-  bool Erase(StreamId id);
+  // False when it is not there. Raises max_deleted_id, unless it is part of a trim.
+  bool Erase(StreamId id, bool is_trim = false);
   // Remove the oldest entries until `length` are left, or none is below `id`, but not more than
   // `limit`. They return how many they removed.
   uint64_t TrimToLength(uint64_t length, uint64_t limit);

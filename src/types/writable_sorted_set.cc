@@ -3,7 +3,9 @@
 #include <cmath>
 #include <utility>
 
+#include "base/format.h"
 #include "base/memory_budget.h"
+#include "types/core/element_observer.h"
 #include "types/core/rows.h"
 #include "types/core/sorted_set_rows.h"
 #include "types/legacy/unpaged_sorted_set.h"
@@ -103,6 +105,7 @@ WritableSortedSet::Change WritableSortedSet::Set(std::string_view member, double
     grown.Grew(member.size());
   }
   if (SortedSetEncoding(grown, kRedisLimits) == "listpack") score += 0.0;
+  if (ElementObserver::Of(txn()) != nullptr) observed_.emplace_back(member, score);
   if (!header().spread()) {
     if (old) CHECK(elements_.Erase(member));
     const std::vector<Element>& packed = elements_.packed();
@@ -204,6 +207,15 @@ void WritableSortedSet::Rewrite(std::span<const ScoredMember> members) {
 }
 
 void WritableSortedSet::Save() {
+  if (!observed_.empty()) [[unlikely]] {
+    const KeyPlace place = elements_.collection().place();
+    std::forward_list<std::string> texts;
+    std::vector<std::string_view> command = {"ZADD", place.key};
+    for (const auto& [member, score] : std::exchange(observed_, {})) {
+      command.insert(command.end(), {texts.emplace_front(FormatDouble(score)), member});
+    }
+    ElementObserver::Of(txn())->OnEdit(place.db, command);
+  }
   if (header().unpaged()) return SaveUnpaged();
   elements_.Save();
 }
@@ -234,6 +246,9 @@ uint64_t RemoveRange(engine::Txn& txn, int db, std::string_view key, const Sorte
   const RankRange ranks = found->RanksOf(range, Direction::kForward);
   const uint64_t count = ranks.end - ranks.first;
   if (count == 0) return 0;
+  ElementObserver::Edit(
+      txn, db,
+      {"ZREMRANGEBYRANK", key, std::to_string(ranks.first), std::to_string(ranks.end - 1)});
   if (count == size) {
     WritableKey(txn, db, key).Delete();
     return count;

@@ -15,9 +15,9 @@ FIELDS = {1: "arity", 2: "flags", 3: "first key", 4: "last key", 5: "step", 6: "
 # What Redis 7.2 changed of many commands: not compared with an older server, nor are arguments.
 CHANGED = {"arity", "flags", "categories", "tips"}
 # Commands that Redis 8 changed in ways that would restrict existing programs (subscribing counts
-# against maxmemory, -@blocking denies WAIT), or that concern loading a file at start-up. WAITAOF
-# is refused in scripts.
-OTHER_FLAGS = [(rb"[ps]?subscribe", {b"denyoom"}), (rb"wait(aof)?", {b"blocking", b"@blocking"}),
+# against maxmemory), or that concern loading a file at start-up. WAITAOF is refused in scripts.
+# The flag `blocking` is for commands that wait for keys.
+OTHER_FLAGS = [(rb"[ps]?subscribe", {b"denyoom"}), (rb"wait(aof)?", {b"blocking"}),
                (rb"cluster\|.*", {b"loading"}), (rb"waitaof", {b"noscript"})]
 # These accept more arguments than in Redis. MIGRATE has no keys unless its options are valid.
 # CLUSTER SETSLOT is refused whatever its arguments.

@@ -360,7 +360,7 @@ class HttpTest(Case):
         self.http(204, "PUT /k?type=json", "2", **user)
         self.assertEqual(self.http(200, "GET /k", **user).body, b"2")
         with self.assertRaisesRegex(redis.ResponseError, "Unknown command or category"):
-            self.call("ACL SETUSER u +@cuckoo")
+            self.call("ACL SETUSER u +@jsons")
 
     def test_listings_and_watches_name_the_types_without_values(self):
         self.call("CONFIG SET change-stream changes change-stream-values yes")

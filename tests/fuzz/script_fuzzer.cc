@@ -60,7 +60,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     lua_pushcfunction(lua, luaopen_base);
     lua_call(lua, 0, 0);
     script::OpenString(lua);
-    script::OpenJson(lua);
+    script::OpenJson(lua, /*knows_array_mark=*/true);
     script::OpenMsgpack(lua);
     script::OpenStruct(lua);
     FUZZ_CHECK(luaL_loadstring(lua, kFunctions) == 0 && lua_pcall(lua, 0, 1, 0) == 0);

@@ -93,6 +93,7 @@ def nightly_steps(seconds: int) -> list[Step]:
         target("acceptance-test", "npm"),
         target("progress-test", "npm"),
         target("migrate-test", "micromamba", "npm"),
+        target("standby-test", "micromamba"),
         target("object-storage-test", "micromamba"),
         target("pgo-test"),
         target("full-caches-test", "root"),

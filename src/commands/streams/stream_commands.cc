@@ -432,7 +432,7 @@ constexpr CommandSpec kGroupSubcommands[] = {
         kWrite | kDenyOom, XGroupCreate, kInsertsSecond, "5.0.0",
         "O(1); the first group of a small stream costs its entries.",
         "Adds a consumer group that reads after the given ID; MKSTREAM creates a missing stream.")
-        .Sends(StandbyForm::kUnchanged),
+        .Sends(StandbyForm::kElements),
     Row("createconsumer key group consumer", 5, kWrite | kDenyOom, XGroupCreateConsumer,
         kInsertsSecond, "6.2.0", "O(1)", "Adds a named consumer to an existing group.")
         .Sends(StandbyForm::kUnchanged),
@@ -448,7 +448,7 @@ constexpr CommandSpec kGroupSubcommands[] = {
     Row("setid key group id-selector(id|$:new-id) [ENTRIESREAD entriesread]", -5, kWrite,
         XGroupSetId, kUpdateSecond, "5.0.0", "O(1)",
         "Moves a group's read position to the given ID.")
-        .Sends(StandbyForm::kUnchanged),
+        .Sends(StandbyForm::kElements),
 };
 
 constexpr std::string_view kPerIdAndGroup =
@@ -486,7 +486,7 @@ constexpr CommandSpec kTable[] = {
         .Sends(StandbyForm::kElements),
     Row("xdel key id...", -3, kWrite | kFast, XDel, kDeletes, "5.0.0", "O(1) for each id.",
         "Deletes stream entries by ID.")
-        .Sends(StandbyForm::kUnchanged),
+        .Sends(StandbyForm::kElements),
     Row("xtrim key trim(strategy(MAXLEN|MINID@6.2.0) [operator(=:equal|~:approximately)] threshold "
         "[LIMIT count@6.2.0] [condition(KEEPREF|DELREF|ACKED)])",
         -4, kWrite, XTrim, kDeletes, "5.0.0", "O(N) in the entries deleted.",
@@ -502,7 +502,7 @@ constexpr CommandSpec kTable[] = {
     Row("xack key group id...", -4, kWrite | kFast, XAck, kUpdates, "5.0.0", "O(1) for each id.",
         "Acknowledges entries, removing them from a group's pending list.")
         .With(Trait::kCountsLookups)
-        .Sends(StandbyForm::kUnchanged),
+        .Sends(StandbyForm::kElements),
     Row("xpending key group [filters([IDLE min-idle-time:integer@6.2.0] start:string end:string "
         "count [consumer])]",
         -3, kReadonly, XPending, kReads, "5.0.0",

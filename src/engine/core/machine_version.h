@@ -20,6 +20,9 @@ namespace metastore::engine {
 // The cluster has one value of each of its options, which its founders set
 // (machine/settings_item.h), and the state counts its users.
 inline constexpr uint8_t kOneConfiguration = 16;
+// ACL rules may name what only Redis or Valkey has, WAIT is in @blocking, and scripts get
+// script::Dialect::kRedis88.
+inline constexpr uint8_t kRedisNames = kOneConfiguration;
 // An import and the end of `read-only` raise the revision counter
 // (machine/new_history.h), and a standby takes over its source's locks and ONCE tokens.
 inline constexpr uint8_t kNewHistories = kOneConfiguration;

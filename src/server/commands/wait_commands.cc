@@ -49,13 +49,14 @@ Status WaitAof(LocalContext& ctx, Args args, Writer& reply) {
 }
 
 constexpr CommandSpec kTable[] = {
-    LocalSpec("wait numreplicas timeout:integer", 3, 0, kAclConnection, Wait, "generic", "3.0.0",
-              "O(1)", "Waits until a number of other nodes hold the client's acknowledged writes.")
+    LocalSpec("wait numreplicas timeout:integer", 3, 0, kAclConnection | kAclBlocking, Wait,
+              "generic", "3.0.0", "O(1)",
+              "Waits until a number of other nodes hold the client's acknowledged writes.")
         .With(commands::Trait::kAwaitsReplicas)
         .InScripts(ScriptWait, engine::kCurrentRedis)
         .Tips("request_policy:all_shards response_policy:agg_min"),
-    LocalSpec("waitaof numlocal numreplicas timeout:integer", 4, kNoscript, kAclConnection, WaitAof,
-              "generic", "7.2.0", "O(1)",
+    LocalSpec("waitaof numlocal numreplicas timeout:integer", 4, kNoscript,
+              kAclConnection | kAclBlocking, WaitAof, "generic", "7.2.0", "O(1)",
               "Waits until a number of other nodes have synced the client's writes to disk.")
         .With(commands::Trait::kAwaitsReplicas)
         .Tips("request_policy:all_shards response_policy:agg_min"),

@@ -1,9 +1,10 @@
-// ElementObserver: hears what writes do inside hashes, streams and values of modules, where their
+// ElementObserver: hears what writes do inside collections and values of modules, where their
 // arguments do not tell. Only some nodes have one, so it must leave no trace in the state. Apply
 // role.
 #pragma once
 
 #include <cstdint>
+#include <initializer_list>
 #include <optional>
 #include <string_view>
 
@@ -28,8 +29,8 @@ class ElementObserver {
 
   virtual void OnAppend(KeyPlace place, StreamId id, std::span<const std::string_view> fields) = 0;
   virtual void OnMessage(KeyPlace place, const ProducerMessage& message) = 0;
-  virtual void BeforeErase(KeyPlace place, const Stream& stream, StreamId first,
-                           uint64_t count) = 0;
+  // XTRIM or XADD removes that many entries, which need not be the oldest.
+  virtual void BeforeTrim(KeyPlace place, const Stream& stream, StreamId first, uint64_t count) = 0;
   // The oldest entries were removed.
   virtual void OnTrimmed(KeyPlace place, uint64_t length) = 0;
   virtual void OnSaved(KeyPlace place, const Stream& stream) = 0;
@@ -40,13 +41,17 @@ class ElementObserver {
   virtual void BeforeGroupSave(KeyPlace place, const Stream& stream, std::string_view name,
                                const StreamGroup& group) = 0;
 
-  // For the value of a module, after the write: a command that repeats a part of it on any server,
-  // or else that no command does.
+  // A command that repeats a part of the write on any server, or else, after the write, that no
+  // command does.
   virtual void OnEdit(int db, std::span<const std::string_view> command) = 0;
   virtual void OnReplaced(KeyPlace place) = 0;
 
   // Null unless somebody listens.
   static ElementObserver*& Of(const engine::Txn& txn) { return txn.Attached<Slot>().observer; }
+  static void Edit(const engine::Txn& txn, int db,
+                   std::initializer_list<std::string_view> command) {
+    if (ElementObserver* observer = Of(txn)) observer->OnEdit(db, command);
+  }
 
  protected:
   ~ElementObserver() = default;

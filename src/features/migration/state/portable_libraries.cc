@@ -38,7 +38,7 @@ constexpr std::pair<Loader, std::string_view> kServers[] = {
     {Loader::kValkey, "local version, number, valkey = '7.2.4', 0x070204, true"}};
 
 Loader RefusersOf(std::string_view code) {
-  script::Vm vm(script::Dialect::kValkey9);
+  script::Vm vm(script::Dialect::kRedis88);
   const std::string_view body = code.substr(std::min(code.find('\n'), code.size()));
   // Valkey reads a library only up to a zero byte.
   Loader refusers = code.find('\0') == code.npos ? Loader::kMetaStore : Loader::kValkey;

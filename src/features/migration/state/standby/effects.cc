@@ -25,6 +25,9 @@ using types::StreamId;
 
 // A larger value reaches the standby in a new snapshot, which does not hold up apply.
 constexpr uint64_t kMaxValueBytes = 64 << 20;
+// A stream within these limits is sent whole when no command can repeat a trim exactly.
+constexpr uint64_t kMaxResentEntries = 256;
+constexpr uint64_t kMaxResentBytes = 32 << 10;
 constexpr size_t kMaxWordFramingBytes = 16;
 constexpr size_t kMaxItemFramingBytes = 80;  // with SELECT, MULTI and EXEC
 
@@ -98,7 +101,7 @@ std::string Effects::WallTime(int64_t deadline_ms) const {
   return std::to_string(std::max<int64_t>(1, txn_.ToWallClock(deadline_ms)));
 }
 
-void Effects::AddKey(KeyPlace place) {
+void Effects::AddKey(KeyPlace place, std::optional<uint64_t> if_within_bytes) {
   const engine::NodeLocalWork uncharged;
   std::optional<types::Record> record = types::Peek(txn_, place.db, place.key);
   if (!record) return Add(place.db, {"DEL", place.key});
@@ -116,10 +119,11 @@ void Effects::AddKey(KeyPlace place) {
   txn_.SuspendExpiry(true);
   const Result<std::string> payload =
       types::DumpValue(txn_, place.db, place.key, *record, types::kDefaultEncodingLimits,
-                       kMaxValueBytes, abilities_.rdb_version);
+                       if_within_bytes.value_or(kMaxValueBytes), abilities_.rdb_version);
   txn_.SuspendExpiry(false);
   if (payload.code() == Code::kStringTooLong) {
-    return Fail("a command has replaced a key with more than 64 MB");
+    if (!if_within_bytes) Fail("a command has replaced a key with more than 64 MB");
+    return;
   }
   if (!payload.ok()) return Fail(payload.status().message());
   Add(place.db, {"RESTORE", place.key, deadline_ms ? WallTime(*deadline_ms) : "0", *payload,
@@ -169,27 +173,37 @@ void Effects::OnMessage(KeyPlace place, const types::ProducerMessage& message) {
   Add(place.db, {"XIDMPRECORD", place.key, message.producer, message.name, message.id.ToString()});
 }
 
-void Effects::BeforeErase(KeyPlace place, const types::Stream& stream, StreamId first,
-                          uint64_t count) {
+void Effects::BeforeTrim(KeyPlace place, const types::Stream& stream, StreamId first,
+                         uint64_t count) {
+  if (first <= stream.info().first_id) return OnTrimmed(place, stream.size() - count);
+  txn_.OnRollback([this] { has_gaps_ = false; });
+  has_gaps_ = true;
+  if (abilities_.rdb_version == rdb::kReleasedEntriesVersion) return;
   const engine::NodeLocalWork uncharged;
   const auto erase = [&](StreamId id, types::StreamFields /*fields*/) {
     Add(place.db, {"XDEL", place.key, id.ToString()});
     return --count > 0;
   };
   stream.ForEach(first, types::kMaxStreamId, erase, types::Stream::Needs::kIds);
-  has_erased_ = true;
 }
 
 void Effects::OnTrimmed(KeyPlace place, uint64_t length) {
   Add(place.db, {"XTRIM", place.key, "MAXLEN", "=", std::to_string(length)});
 }
 
-// Trimming does not count as deleting, but XDEL does.
+// Only ACKED leaves gaps. A server without it gets XDEL, which raises the stream's highest deleted
+// ID, and so hides the lag of its groups. XSETID lowers that ID again, but ignores 0-0.
 void Effects::OnSaved(KeyPlace place, const types::Stream& stream) {
-  if (!std::exchange(has_erased_, false)) return;
+  if (!std::exchange(has_gaps_, false)) return;
+  if (abilities_.rdb_version == rdb::kReleasedEntriesVersion) {
+    return Add(place.db, {"XTRIM", place.key, "MAXLEN", std::to_string(stream.size()), "ACKED"});
+  }
   const types::StreamHeader& info = stream.info();
   Add(place.db, {"XSETID", place.key, info.last_id.ToString(), "MAXDELETEDID",
-                 info.max_deleted_id.ToString()});
+                 std::max(info.max_deleted_id, StreamId{0, 1}).ToString()});
+  if (info.max_deleted_id == types::kMinStreamId && stream.size() <= kMaxResentEntries) {
+    AddKey(place, kMaxResentBytes);
+  }
 }
 
 void Effects::OnConsumer(KeyPlace place, std::string_view group, std::string_view consumer) {

@@ -28,8 +28,8 @@ class Effects final : public types::ElementObserver {
 
   // The command consists of `words` and then `more`.
   void Add(int db, Words words, commands::Args more = {});
-  // These send the present state.
-  void AddKey(types::KeyPlace place);
+  // These send the present state. With `if_within_bytes`, a larger collection is skipped.
+  void AddKey(types::KeyPlace place, std::optional<uint64_t> if_within_bytes = std::nullopt);
   void AddDeadline(types::KeyPlace place);
   void AddLibraries();
   // Fails unless the standby can hold what that version of the RDB format has added.
@@ -50,8 +50,8 @@ class Effects final : public types::ElementObserver {
   void OnFieldErased(types::KeyPlace place, std::string_view field) override;
   void OnAppend(types::KeyPlace place, types::StreamId id, commands::Args fields) override;
   void OnMessage(types::KeyPlace place, const types::ProducerMessage& message) override;
-  void BeforeErase(types::KeyPlace place, const types::Stream& stream, types::StreamId first,
-                   uint64_t count) override;
+  void BeforeTrim(types::KeyPlace place, const types::Stream& stream, types::StreamId first,
+                  uint64_t count) override;
   void OnTrimmed(types::KeyPlace place, uint64_t length) override;
   void OnSaved(types::KeyPlace place, const types::Stream& stream) override;
   void OnConsumer(types::KeyPlace place, std::string_view group,
@@ -73,7 +73,7 @@ class Effects final : public types::ElementObserver {
   size_t item_begin_ = 0;  // in entry_
   size_t item_commands_ = 0;
   std::string failure_;
-  bool has_erased_ = false;    // entries of the stream that is being written
+  bool has_gaps_ = false;      // a trim has left them in the stream that is being written
   size_t libraries_hash_ = 0;  // of those that were sent last
 };
 
