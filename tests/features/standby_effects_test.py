@@ -179,6 +179,16 @@ class EffectsTest(StandbyCase):
                     "b'x': b'max-deleted-entry-id': b'0-0' here, b'0-1' on the standby"])
             self.servers.kill(self.follower)
 
+    def test_a_trim_passes_many_pending_entries(self):
+        self.start("redis-8.8", REDIS_8)
+        highest = f"{2**64 - 1}-{2**64 - 1}"
+        pipeline(self.node, [*(f"XADD x {i} f v" for i in [*range(1, 400), highest]),
+                             "XGROUP CREATE x g 0", "XREADGROUP GROUP g c STREAMS x >"])
+        for acknowledged, length in (("150 250 350", 398), (highest, 396)):
+            pipeline(self.node, [f"XACK x g {acknowledged}", f"XTRIM x MAXLEN {length} ACKED"])
+            self.assertEqual(self.differences({b"x"}), [])
+            self.assertEqual(run(self.follower, "XLEN x"), length)
+
     def test_random_commands_on_redis_7(self):
         self.check_random_commands("redis-7.0", None)
 

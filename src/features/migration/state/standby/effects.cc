@@ -176,12 +176,12 @@ void Effects::OnMessage(KeyPlace place, const types::ProducerMessage& message) {
 void Effects::BeforeTrim(KeyPlace place, const types::Stream& stream, StreamId first,
                          uint64_t count) {
   if (first <= stream.info().first_id) return OnTrimmed(place, stream.size() - count);
-  txn_.OnRollback([this] { has_gaps_ = false; });
-  has_gaps_ = true;
-  if (abilities_.rdb_version == rdb::kReleasedEntriesVersion) return;
+  txn_.OnRollback([this] { last_trimmed_.reset(); });
+  const bool has_acked = abilities_.rdb_version == rdb::kReleasedEntriesVersion;
   const engine::NodeLocalWork uncharged;
   const auto erase = [&](StreamId id, types::StreamFields /*fields*/) {
-    Add(place.db, {"XDEL", place.key, id.ToString()});
+    if (!has_acked) Add(place.db, {"XDEL", place.key, id.ToString()});
+    last_trimmed_ = id;
     return --count > 0;
   };
   stream.ForEach(first, types::kMaxStreamId, erase, types::Stream::Needs::kIds);
@@ -194,9 +194,12 @@ void Effects::OnTrimmed(KeyPlace place, uint64_t length) {
 // Only ACKED leaves gaps. A server without it gets XDEL, which raises the stream's highest deleted
 // ID, and so hides the lag of its groups. XSETID lowers that ID again, but ignores 0-0.
 void Effects::OnSaved(KeyPlace place, const types::Stream& stream) {
-  if (!std::exchange(has_gaps_, false)) return;
+  std::optional<StreamId> last = std::exchange(last_trimmed_, std::nullopt);
+  if (!last) return;
   if (abilities_.rdb_version == rdb::kReleasedEntriesVersion) {
-    return Add(place.db, {"XTRIM", place.key, "MAXLEN", std::to_string(stream.size()), "ACKED"});
+    // With a MAXLEN above 0, Redis can stop at a node of its tree whose entries are pending.
+    if (!last->Increment()) return Add(place.db, {"XTRIM", place.key, "MAXLEN", "0", "ACKED"});
+    return Add(place.db, {"XTRIM", place.key, "MINID", last->ToString(), "ACKED"});
   }
   const types::StreamHeader& info = stream.info();
   Add(place.db, {"XSETID", place.key, info.last_id.ToString(), "MAXDELETEDID",

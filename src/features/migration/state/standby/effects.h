@@ -9,6 +9,7 @@
 #include "commands/core/context.h"
 #include "features/migration/state/portable_libraries.h"
 #include "types/core/element_observer.h"
+#include "types/stream.h"
 
 namespace metastore::migration {
 
@@ -73,7 +74,8 @@ class Effects final : public types::ElementObserver {
   size_t item_begin_ = 0;  // in entry_
   size_t item_commands_ = 0;
   std::string failure_;
-  bool has_gaps_ = false;      // a trim has left them in the stream that is being written
+  // The last entry that a trim has removed after a gap, in the stream that is being written.
+  std::optional<types::StreamId> last_trimmed_;
   size_t libraries_hash_ = 0;  // of those that were sent last
 };
 
