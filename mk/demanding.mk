@@ -44,6 +44,12 @@ strangers-crossing-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore
 	CELLS='$(or $(CELLS),all)' $(PYTHON_TEST) tests/features/strangers_crossing_test.py
 
+.PHONY: search-model-test
+## search-model-test: Compares FT.SEARCH and FT.AGGREGATE with a model, in 100,000 or QUERIES queries.
+search-model-test: test-deps
+	+@$(AGAIN) $(BUILD)/metaStore
+	QUERIES='$(or $(QUERIES),100000)' $(PYTHON_TEST) tests/features/search_model_test.py
+
 .PHONY: shortcuts-test
 ## shortcuts-test: Compares the work of a node with and without each shortcut, on good and bad loads.
 shortcuts-test: test-deps

@@ -109,6 +109,45 @@ class RepliesTest(unittest.TestCase):
             {"id": "s:1", "score": float(low), "extra_attributes": {"price": "30"}}))
         self.assertEqual(list(reply["results"][0])[:2], ["id", "score"])
 
+    def scores(self, index, query, *options):
+        reply = self.two("FT.SEARCH", index, query, "NOCONTENT", "WITHSCORES", *options)
+        return dict(zip(reply[1::2], map(float, reply[2::2])))
+
+    def test_tfidf_divides_by_the_most_frequent_word_and_by_the_distance(self):
+        self.two("FT.CREATE", "i", "PREFIX", 1, "t:", "SCHEMA", "body", "TEXT")
+        texts = ("pear plum", "pear fig fig plum", "fig", "fig")
+
+        def check():
+            # Both words have the rarity floor(log2(1 + 4 / 2)) = 1.
+            for query, expected in ("pear", {1, 1 / 2}), ("pear plum", {2, 2 / 2 / 3}):
+                scores = self.scores("i", query, "SCORER", "TFIDF", "LIMIT", 0, 1000)
+                self.assertEqual(set(scores.values()), expected)
+
+        for number, text in enumerate(texts):
+            self.two("HSET", f"t:{number}", "body", text)
+        check()
+        self.assertEqual(self.two("FT.AGGREGATE", "i", "pear", "SCORER", "TFIDF", "ADDSCORES"),
+                         [2, ["__score", "1"], ["__score", "0.5"]])
+        # So many documents get postings in memory.
+        batch = connect(self.node).pipeline()
+        for number, text in enumerate(texts * 10):
+            batch.hset(f"t:{number}", "body", text)
+        batch.execute()
+        until(lambda: dictionary(self.two("FT.INFO", "i"))["memory_lag"] == 0)
+        check()
+
+    def test_scores_obey_fractional_weights_and_nofreqs(self):
+        self.two(*"FT.CREATE weighted PREFIX 1 t: SCHEMA a TEXT WEIGHT 0.5 b TEXT".split())
+        self.two(*"FT.CREATE once PREFIX 1 t: NOFREQS SCHEMA a TEXT b TEXT".split())
+        self.two("HSET", "t:a", "a", "pear fig")
+        self.two("HSET", "t:b", "b", "pear fig")
+        self.two("HSET", "t:twice", "b", "pear pear")
+        scores = self.scores("weighted", "pear")
+        self.assertLess(scores["t:a"], scores["t:b"])
+        self.assertLess(scores["t:b"], scores["t:twice"])
+        self.assertEqual(list(self.scores("once", "pear").values()), [scores["t:b"]] * 3)
+        self.assertEqual(dictionary(self.two("FT.INFO", "once"))["index_options"], ["NOFREQS"])
+
     def test_a_distance_is_a_string_in_both_protocols(self):
         query = ("FT.SEARCH", "shop", "*=>[KNN 2 @v $p AS d]", "RETURN", 1, "d", *near(0, 2))
         self.assertEqual(self.two(*query), [2, "s:3", ["d", "0.25"], "s:1", ["d", "4"]])
@@ -193,7 +232,15 @@ class RepliesTest(unittest.TestCase):
                  r"^Error parsing vector similarity query: query vector blob size \(4\) does not "
                  r"match index's expected size \(8\)\.$"),
                 ("FT.AGGREGATE shop * APPLY matched_terms() AS k".split(), "matched_terms"),
-                ("FT.AGGREGATE shop * GROUPBY 0 REDUCE STDDEV 1 @price".split(), "STDDEV")):
+                ("FT.AGGREGATE shop * GROUPBY 0 REDUCE HLL 1 @price".split(), "HLL"),
+                ([*search, "red", "SCORER", "BM25"], "scorer 'BM25'"),
+                ([*create, "TEXT", "CASESENSITIVE"], "CASESENSITIVE"),
+                ("FT.CREATE x PREFIX 1 a PREFIX 1 b SCHEMA f TAG".split(), "PREFIX .* once"),
+                ([*search, "*", "SORTBY", "name", "SORTBY", "price"], "SORTBY .* once"),
+                ([*search, "*", "RETURN", 1, "name", "RETURN", 1, "price"], "RETURN .* once"),
+                ([*search, "*", "PARAMS", 4, "p", 1, "p", 2], "two values for 'p'"),
+                ("FT.AGGREGATE shop * GROUPBY 0 REDUCE QUANTILE 2 @price 2".split(), "0 to 1"),
+                ("FT.AGGREGATE shop * GROUPBY 0 REDUCE FIRST_VALUE 2 @price BY".split(), "BY")):
             with self.subTest(command=command):
                 self.assertRaisesRegex(redis.ResponseError, message, self.two, *command)
 

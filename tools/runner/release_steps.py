@@ -67,6 +67,7 @@ def nightly_steps(seconds: int) -> list[Step]:
         target("without-test"),
         target("guide-test"),
         target("ageing-test"),
+        target("search-model-test"),
         target("shard-test"),
         target("repair-test"),
         target("configuration-test"),

@@ -30,6 +30,8 @@ inline constexpr uint8_t kNewHistories = kOneConfiguration;
 inline constexpr uint8_t kJsonEncodingErrors = kOneConfiguration;
 // BF.RESERVE refuses unknown words, and DELPREFIX says when its own entry has dropped the index.
 inline constexpr uint8_t kNamedCauses = kOneConfiguration;
+// An index holds whole documents, and queries keep the type and the text of values.
+inline constexpr uint8_t kWholeValues = kOneConfiguration;
 
 inline constexpr uint8_t kNewestVersion = kOneConfiguration;
 

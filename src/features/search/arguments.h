@@ -73,6 +73,7 @@ class Arguments {
   }
 
   Status Unknown() const { return Refusal("ERR Unknown argument {}", Quoted(next())); }
+  Status Repeated() const { return Refusal("ERR {} may be given only once", option_); }
   // For Rules::has_all_types.
   Status NeedsAllTypes() const {
     return Refusal("ERR {} is not supported: indexes have only TAG and NUMERIC fields", option_);

@@ -8,6 +8,7 @@
 
 #include "base/dry_run.h"
 #include "base/memory_budget.h"
+#include "engine/core/machine_version.h"
 #include "features/search/index_trees.h"
 #include "features/search/indexer.h"
 #include "features/search/timeless_view.h"
@@ -156,10 +157,11 @@ void ContinueBuild(engine::Txn& txn, const Build& build) {
           VisitCoveredKeys(txn, 0, index.definition, build.cursor, StepBudget(txn), visit));
 }
 
-std::optional<Index> FirstOutdatedIndex(const engine::View& view) {
+std::optional<Index> FirstOutdatedIndex(const engine::View& view, uint8_t machine_version) {
   if (commands::RuleSetOf(view) != commands::RuleSet::kRedis88) return std::nullopt;
   for (Index& index : AllIndexes(view)) {
-    if (index.definition.rule_set == commands::RuleSet::kRedis88) continue;
+    const bool is_current = index.definition.is_strict || machine_version < engine::kWholeValues;
+    if (is_current && index.definition.rule_set == commands::RuleSet::kRedis88) continue;
     Definition renewed = index.definition;
     renewed.rule_set = commands::RuleSet::kRedis88;
     // A path that the new rules refuse keeps the index as it is.
@@ -168,9 +170,15 @@ std::optional<Index> FirstOutdatedIndex(const engine::View& view) {
   return std::nullopt;
 }
 
-void RenewIndex(engine::Txn& txn, const Index& index) {
+void RenewIndex(engine::Txn& txn, Index index) {
   Definition definition = index.definition;
-  definition.rule_set = commands::RuleSet::kRedis88;
+  definition.is_strict = txn.machine_version() >= engine::kWholeValues;
+  if (std::exchange(definition.rule_set, commands::RuleSet::kRedis88) ==
+          commands::RuleSet::kRedis88 &&
+      IndexTrees(txn, index).CountFailures() == 0) {
+    index.definition = std::move(definition);
+    return Indexer::Of(txn).Redefine(index);
+  }
   Indexer::Of(txn).Rebuild(index, std::move(definition));
 }
 

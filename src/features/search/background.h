@@ -27,8 +27,9 @@ void IndexFoundKeys(engine::Txn& txn, commands::Args args);
 void ContinueDeletion(engine::Txn& txn, Deletion deletion);
 
 // Once `module-rules` is redis-8.8, indexes with older rules are built again, one at a time.
-std::optional<Index> FirstOutdatedIndex(const engine::View& view);
-void RenewIndex(engine::Txn& txn, const Index& index);
+// From version 16 they also become strict, which needs a build only if they have failures.
+std::optional<Index> FirstOutdatedIndex(const engine::View& view, uint8_t machine_version);
+void RenewIndex(engine::Txn& txn, Index index);
 
 // How far a scan has come, from 0 to below kWholeScan. Keys are spread evenly over the cursors,
 // unless they share hash tags.

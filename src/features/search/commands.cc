@@ -4,12 +4,13 @@
 #include <utility>
 
 #include "commands/core/rows.h"
-#include "engine/core/released_versions.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/slot_states.h"
 #include "features/search/access.h"
 #include "features/search/aggregate/hybrid.h"
 #include "features/search/arguments.h"
 #include "features/search/background.h"
+#include "features/search/index_trees.h"
 #include "features/search/indexer.h"
 #include "features/search/replies.h"
 #include "features/search/temporary.h"
@@ -78,8 +79,9 @@ Status FtCreate(WriteContext& ctx, Args args, resp::Writer& reply) {
     return OverLimit("ERR the name of an index is limited to {} bytes", kMaxIndexNameBytes);
   }
   if (ResolveIndex(ctx.txn(), name)) return Refusal("Index already exists");
-  Result<Definition> definition = Definition::Parse(args.subspan(2), RuleSetForIndex(ctx.txn()),
-                                                    ctx.Has(engine::kTemporaryIndexes));
+  Result<Definition> definition =
+      Definition::Parse(args.subspan(2), RuleSetForIndex(ctx.txn()),
+                        ctx.Has(engine::kTemporaryIndexes), ctx.Has(engine::kWholeValues));
   if (!definition.ok()) return definition.status();
   {
     json::Work work(ctx.Has(engine::kFullBudget) ? &ctx.txn() : nullptr, UINT64_MAX);
@@ -109,7 +111,8 @@ Status FtAlter(WriteContext& ctx, Args args, resp::Writer& reply) {
   engine::Txn& txn = ctx.txn();
   const Result<Index> index = OpenIndex(txn, ctx.user(), args, args[1]);
   if (!index.ok()) return index.status();
-  Result<Definition> altered = index->definition.Altered(args.subspan(2), RuleSetForIndex(txn));
+  Result<Definition> altered = index->definition.Altered(args.subspan(2), RuleSetForIndex(txn),
+                                                         ctx.Has(engine::kWholeValues));
   if (!altered.ok()) return altered.status();
   {
     json::Work work(&txn, UINT64_MAX);
@@ -203,7 +206,10 @@ Result<Matches> Ask(ReadContext& ctx, const Index& index, const SearchRequest& r
   FieldSet used = request.query.UsedFields();
   if (request.sort_by && !request.sort_by->is_distance) used.set(request.sort_by->field);
   if (outgoing && (used >> outgoing->definition.fields.size()).any()) outgoing.reset();
-  return FindMatches(ctx.view(), outgoing ? *outgoing : index, request, [&reply] { reply.Step(); });
+  if (outgoing && !IndexTrees(ctx.view(), *outgoing).CheckWhole().ok()) outgoing.reset();
+  const Index& asked = outgoing ? *outgoing : index;
+  RETURN_IF_ERROR(IndexTrees(ctx.view(), asked).CheckWhole());
+  return FindMatches(ctx.view(), asked, request, [&reply] { reply.Step(); });
 }
 
 Status FtSearch(ReadContext& ctx, Args args, resp::Writer& reply) {

@@ -61,8 +61,8 @@ class ContentSearcher : public QueryRun {
       std::vector<Match> page = page_.Take(request_.offset, step_);
       if (orders_by_score_) std::ranges::for_each(page, [this](Match& each) { NameMatch(&each); });
       return Matches{total_, std::move(page)};
-    } catch (const unwind::LimitReached&) {
-      return OverLimit(cursor);
+    } catch (const unwind::LimitReached& reached) {
+      return reached.error.ok() ? OverLimit(cursor) : reached.error;
     }
   }
 
@@ -394,6 +394,23 @@ class ContentSearcher : public QueryRun {
     kept_.pop_back();
   }
 
+  // The sum of frequency times rarity, over the count of the document's most frequent word and over
+  // the distance between the query's words. Postings lack those two, so it reads the text.
+  double TfIdfOf(Subject& subject) {
+    if (subject.slot) subject.match.key = KeyOf(subject.sequence);
+    TextCounts text;
+    Read(subject, index_.definition.FieldsOf(FieldType::kText),
+         [&](const Content& content) { text = scan_.Count(content, /*for_tf_idf=*/true); });
+    double sum = 0, squares = 0;
+    for (size_t i = 0; i < hits_.size(); ++i) {
+      if (!query_.patterns[i].scores || text.frequencies[i].count == 0) continue;
+      const uint64_t share = documents_ / std::max<uint64_t>(documents_with_[i], 1);
+      sum += query_.patterns[i].weight * text.frequencies[i].count * std::logb(1 + share);
+      squares += static_cast<double>(text.gaps[i]) * text.gaps[i];
+    }
+    return sum * index_score_ / text.highest_count / std::max(std::floor(std::sqrt(squares)), 1.0);
+  }
+
   // BM25, with k1 = 1.2 and b = 0.75.
   double ScoreOf(Subject& subject) {
     const auto all = static_cast<double>(documents_);
@@ -424,19 +441,15 @@ class ContentSearcher : public QueryRun {
     if (!sort_by) return orders_by_score_ ? NumberTerm(-subject.match.score) : "";
     const Field& field = index_.definition.fields[sort_by->field];
     if (!field.is_sorted_by_content())
-      return std::string(Order(condition_, sort_by).TermOf(*subject.document));
-    std::string term;
-    Read(subject, FieldSet().set(sort_by->field), [&](const Content& content) {
-      if (!content.values[sort_by->field].empty())
-        term = TextTerm(field, content.values[sort_by->field][0]);
-    });
-    return term;
+      return WholeTerm(subject.match.key, Order(condition_, sort_by).TermOf(*subject.document));
+    Count(4 * kStepsPerCall);
+    return extractor().WholeSortTerm(view_, subject.match.key, sort_by->field);
   }
 
   void Offer(Subject& subject) {
     ++total_;
     if (request_.count == 0) return;
-    if (scores_) subject.match.score = ScoreOf(subject);
+    if (scores_) subject.match.score = query_.is_tf_idf ? TfIdfOf(subject) : ScoreOf(subject);
     const std::string term = SortTermOf(subject);
     if (orders_by_score_ && term > page_.LastTerm().value_or(term)) return;
     for (size_t i = 0; i < query_.probes.size(); ++i) {

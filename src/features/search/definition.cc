@@ -10,6 +10,8 @@
 namespace metastore::search {
 namespace {
 
+constexpr int kHasStopWords = 1, kIsStrict = 2, kCountsOnce = 4;
+
 void PutStrings(std::string* out, const std::vector<std::string>& strings) {
   PutVarint(out, strings.size());
   for (const std::string& string : strings) PutBytes(out, string);
@@ -55,10 +57,12 @@ bool TakeStoredField(std::string_view* in, Field* field) {
 }
 
 bool TakeExtension(std::string_view in, Definition* definition) {
-  uint8_t rule_set = 0, has_stop_words = 0;
-  if (!TakeByte(&in, &rule_set) || !TakeByte(&in, &has_stop_words)) return false;
+  uint8_t rule_set = 0, flags = 0;
+  if (!TakeByte(&in, &rule_set) || !TakeByte(&in, &flags)) return false;
   definition->rule_set = commands::RuleSet{rule_set};
-  definition->has_stop_words = has_stop_words != 0;
+  definition->has_stop_words = (flags & kHasStopWords) != 0;
+  definition->is_strict = (flags & kIsStrict) != 0;
+  definition->counts_once = (flags & kCountsOnce) != 0;
   if (!in.empty() && !TakeString(&in, &definition->language)) return false;
   if (!in.empty() && !TakeVarint(&in, &definition->idle_s)) return false;
   return in.empty() && definition->rule_set <= commands::RuleSet::kRedis88;
@@ -103,7 +107,8 @@ void Definition::AppendTo(std::string* out) const {
   }
   if (rule_set == commands::RuleSet::kVersion10) return;
   out->push_back(static_cast<char>(rule_set));
-  out->push_back(has_stop_words ? '\1' : '\0');
+  out->push_back(static_cast<char>((has_stop_words ? kHasStopWords : 0) |
+                                   (is_strict ? kIsStrict : 0) | (counts_once ? kCountsOnce : 0)));
   PutBytes(out, language);
   if (idle_s > 0) PutVarint(out, idle_s);
 }

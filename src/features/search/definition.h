@@ -1,8 +1,7 @@
 // Definition: what FT.CREATE declares about an index.
 //
 //   definition := source:u8 score:bytes strings strings count:varint field*    prefixes, stop words
-//                 [rule_set:u8 has_stop_words:u8 [language:bytes [idle_s:varint]]]     from version
-//                 11
+//                 [rule_set:u8 flags:u8 [language:bytes [idle_s:varint]]]     from version 11
 //   strings    := count:varint string:bytes*
 //   field      := type:u8 options:u8 identifier:bytes name:bytes separator:bytes [text | vector]
 //   text       := weight:bytes
@@ -86,9 +85,10 @@ struct Definition {
   // `args` follow the index's name in FT.CREATE. JSON paths are not validated.
   static Result<Definition> Parse(commands::Args args,
                                   commands::RuleSet rule_set = commands::RuleSet::kRedis88,
-                                  bool takes_temporary = true);
+                                  bool takes_temporary = true, bool may_be_strict = true);
   // `args` follow the index's name in FT.ALTER.
-  Result<Definition> Altered(commands::Args args, commands::RuleSet new_rule_set) const;
+  Result<Definition> Altered(commands::Args args, commands::RuleSet new_rule_set,
+                             bool may_be_strict = true) const;
   static std::optional<Definition> Decode(std::string_view bytes);
   void AppendTo(std::string* out) const;
 
@@ -105,6 +105,9 @@ struct Definition {
   bool operator==(const Definition&) const = default;
 
   commands::RuleSet rule_set = commands::RuleSet::kVersion10;
+  // No document is indexed in part, and no option is ignored. Only with the rules of Redis 8.8, and
+  // from version 16.
+  bool is_strict = false;
   Source source = Source::kHash;
   std::vector<std::string> prefixes;  // at least one, which may be empty
   std::vector<Field> fields;
@@ -115,6 +118,7 @@ struct Definition {
   // As stored. A vector would take up to 32 times the memory, for each index.
   std::string stop_words = std::string(1, '\0');
   bool has_stop_words = false;  // STOPWORDS was given
+  bool counts_once = false;     // NOFREQS was given
 };
 
 }  // namespace metastore::search

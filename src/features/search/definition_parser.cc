@@ -43,9 +43,13 @@ Status TakeIndexOption(Arguments& args, bool takes_temporary, Definition* defini
     return is_time ? Status::Ok() : Refusal("ERR TEMPORARY needs a positive number of seconds");
   }
   if (args.Skip("ON")) return TakeSource(args, &definition->source);
-  if (args.Skip("PREFIX")) return TakeWords(args, kMaxPrefixes, &definition->prefixes);
+  if (args.Skip("PREFIX")) {
+    if (definition->is_strict && !definition->prefixes.empty()) return args.Repeated();
+    return TakeWords(args, kMaxPrefixes, &definition->prefixes);
+  }
   if (args.Skip("SCORE")) return TakeScore(args, &definition->score);
   if (args.Skip("STOPWORDS")) {
+    if (definition->is_strict && definition->has_stop_words) return args.Repeated();
     commands::Args words;
     RETURN_IF_ERROR(args.TakeList(kMaxDefinitionBytes, &words));
     definition->SetStopWords(words);
@@ -57,8 +61,9 @@ Status TakeIndexOption(Arguments& args, bool takes_temporary, Definition* defini
     if (definition->rules().has_all_types) definition->language = Folded(language);
     return Status::Ok();
   }
-  // With these, Redis saves memory and can do less. They change nothing here.
+  // With these, Redis saves memory and can do less. Only the last changes a result.
   if (args.SkipAny({"MAXTEXTFIELDS", "NOOFFSETS", "NOHL", "NOFIELDS", "NOFREQS"})) {
+    definition->counts_once |= definition->is_strict && args.option() == "NOFREQS";
     return Status::Ok();
   }
   if (args.SkipAny({"FILTER", "TEMPORARY", "SKIPINITIALSCAN", "LANGUAGE_FIELD", "SCORE_FIELD",
@@ -177,6 +182,9 @@ Status TakeField(Arguments& args, Definition* definition) {
   RETURN_IF_ERROR(TakeFieldType(args, definition->rules(), &field));
   if (field.type == FieldType::kTag && definition->source == Source::kHash) field.separator = ",";
   RETURN_IF_ERROR(TakeFieldOptions(args, definition->rules(), &field));
+  if (definition->is_strict && field.type == FieldType::kText && field.Has(kCaseSensitive)) {
+    return Refusal("ERR CASESENSITIVE is not supported on a TEXT field; use a TAG field");
+  }
   definition->fields.push_back(std::move(field));
   return Status::Ok();
 }
@@ -203,10 +211,11 @@ Status CheckSize(size_t bytes, commands::Args words) {
 }  // namespace
 
 Result<Definition> Definition::Parse(commands::Args words, commands::RuleSet rule_set,
-                                     bool takes_temporary) {
+                                     bool takes_temporary, bool may_be_strict) {
   RETURN_IF_ERROR(CheckSize(0, words));
   Definition definition;
   definition.rule_set = rule_set;
+  definition.is_strict = may_be_strict && rule_set == commands::RuleSet::kRedis88;
   Arguments args(words);
   while (!args.Skip("SCHEMA")) RETURN_IF_ERROR(TakeIndexOption(args, takes_temporary, &definition));
   if (definition.prefixes.empty()) definition.prefixes.emplace_back();
@@ -214,7 +223,8 @@ Result<Definition> Definition::Parse(commands::Args words, commands::RuleSet rul
   return definition;
 }
 
-Result<Definition> Definition::Altered(commands::Args words, commands::RuleSet new_rule_set) const {
+Result<Definition> Definition::Altered(commands::Args words, commands::RuleSet new_rule_set,
+                                       bool may_be_strict) const {
   std::string stored;
   AppendTo(&stored);
   RETURN_IF_ERROR(CheckSize(stored.size(), words));
@@ -225,6 +235,7 @@ Result<Definition> Definition::Altered(commands::Args words, commands::RuleSet n
   if (!args.Skip("SCHEMA") || !args.Skip("ADD")) return Refusal("ERR FT.ALTER needs SCHEMA ADD");
   Definition altered = *this;
   altered.rule_set = std::max(rule_set, new_rule_set);
+  altered.is_strict = may_be_strict && altered.rule_set == commands::RuleSet::kRedis88;
   RETURN_IF_ERROR(TakeFields(args, &altered));
   return altered;
 }

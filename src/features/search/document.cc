@@ -114,7 +114,7 @@ Status DocumentBuilder::AddString(std::string value) {
 }
 
 Status DocumentBuilder::AddVector(std::string_view source, std::string elements) {
-  if (!first_.empty()) return Refusal("several vectors in one field are not supported");
+  if (!first_.empty()) return OverLimit("several vectors in one field are not supported");
   AddContent(source, std::move(elements));
   return Status::Ok();
 }
@@ -122,8 +122,9 @@ Status DocumentBuilder::AddVector(std::string_view source, std::string elements)
 // The field's only term says whether its first value is empty, or sorts it.
 void DocumentBuilder::AddContent(std::string_view source, std::string&& value) {
   if (first_.empty()) {
-    const bool sorts = field().type == FieldType::kText && field().Has(kSortable);
-    first_ = TextTerm(field(), sorts || source.empty() ? source : "+");
+    const bool sorts =
+        field().type == FieldType::kText && (field().Has(kSortable) || keeps_long_terms());
+    first_ = TextTerm(field(), sorts || source.empty() ? source : "+", keeps_long_terms());
   }
   content_bytes_ += source.size();
   hash_ = XXH3_64bits_withSeed(source.data(), source.size(), hash_ + field_);
@@ -156,8 +157,9 @@ Status DocumentBuilder::AddTags(std::string_view text) {
   }
   if (is_first && !first_.empty() && definition_.rules().sorts_whole_values &&
       (tags > 0 || field().Has(kUnnormalized))) {
-    std::string whole = TagTerm(text.substr(0, kMaxTagBytes),
-                                field().Has(kUnnormalized) || field().Has(kCaseSensitive));
+    std::string whole =
+        TagTerm(keeps_long_terms() ? text : text.substr(0, kMaxTagBytes),
+                field().Has(kUnnormalized) || field().Has(kCaseSensitive), keeps_long_terms());
     if (whole != first_) sorted_by_ = SortTerm(std::move(whole));
     posting_bytes_ += sorted_by_.size();
   }
@@ -169,12 +171,13 @@ Status DocumentBuilder::AddTag(std::string_view tag) {
   if (tag.size() > kMaxTagBytes && !in_part_) {
     return Refusal("a tag is longer than {} bytes", kMaxTagBytes);
   }
-  return Add(TagTerm(field(), tag));
+  return Add(TagTerm(tag, field().Has(kCaseSensitive), keeps_long_terms()));
 }
 
 Status DocumentBuilder::AddNumber(double number) { return Add(NumberTerm(number)); }
 
 Status DocumentBuilder::Add(std::string term) {
+  if (keeps_long_terms() && !first_.empty()) return Status::Ok();
   if (!in_part_ && ++values_ > kMaxDocumentValues) {
     return Refusal("the document has more than {} indexed values", kMaxDocumentValues);
   }
@@ -183,11 +186,13 @@ Status DocumentBuilder::Add(std::string term) {
   const size_t bytes = term.size() + key_bytes_ + (in_part_ ? kPostingOverheadBytes : 0);
   // Each later field keeps a share of the limit, and its first value is always indexed.
   const size_t fields = definition_.fields.size();
-  const size_t reserved = in_part_ ? (fields - 1 - field_) * (kMaxDocumentBytes / 2 / fields) : 0;
-  if (posting_bytes_ + bytes + reserved > kMaxDocumentBytes && !(in_part_ && first_.empty())) {
+  const size_t reserved = in_part_ && !definition_.is_strict
+                              ? (fields - 1 - field_) * (kMaxDocumentBytes / 2 / fields)
+                              : 0;
+  const size_t limit = definition_.is_strict ? kMaxStrictDocumentBytes : kMaxDocumentBytes;
+  if (posting_bytes_ + bytes + reserved > limit && !(in_part_ && first_.empty())) {
     if (!omission_.empty()) return Status::Ok();
-    return Omit(
-        Refusal("the indexed values, each with the key, exceed {} bytes", kMaxDocumentBytes));
+    return Omit(Refusal("the indexed values, each with the key, exceed {} bytes", limit));
   }
   posting_bytes_ += bytes;
   if (first_.empty()) {
@@ -200,6 +205,7 @@ Status DocumentBuilder::Add(std::string term) {
 
 Status DocumentBuilder::Omit(Status reason) {
   if (!in_part_) return reason;
+  if (definition_.is_strict) return OverLimit("{}", reason.message());
   if (omission_.empty()) {
     omission_ =
         fmt::format("field {} is indexed in part: {}", Quoted(field().name), reason.message());

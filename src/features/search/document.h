@@ -27,6 +27,7 @@ namespace metastore::search {
 inline constexpr size_t kMaxKeyBytes = 4096;
 // Of a document's terms, each of which is stored with the key.
 inline constexpr size_t kMaxDocumentBytes = 256 << 10;
+inline constexpr size_t kMaxStrictDocumentBytes = 4 << 20;  // with Definition::is_strict
 // With Rules::indexes_in_part: what each term counts besides, and the text of all values.
 inline constexpr size_t kPostingOverheadBytes = 48;
 inline constexpr size_t kMaxTextBytes = 4 << 20;
@@ -46,6 +47,7 @@ inline std::string_view TakePart(std::string_view* bytes) {
 struct Content {
   FieldSet fields;  // the others are not read
   std::vector<std::vector<std::string>> values = {};
+  bool keeps_long_terms = false;  // the document's first terms then sort by the whole value
 };
 
 class Document {
@@ -75,7 +77,8 @@ class Document {
   std::string omission_;
 };
 
-// Takes the values of one field after the other. An error says why the key cannot be indexed.
+// Takes the values of one field after the other. An error says why the key cannot be indexed, and
+// is kLimit if Redis would index it.
 class DocumentBuilder {
  public:
   // The definition must outlive it. `content` may be null.
@@ -109,6 +112,7 @@ class DocumentBuilder {
   Status AddPoint(std::string_view text);
   void AddContent(std::string_view source, std::string&& value);
   Status Add(std::string term);
+  bool keeps_long_terms() const { return keeps_content() && content_->keeps_long_terms; }
 
   const Definition& definition_;
   const bool in_part_;

@@ -16,7 +16,8 @@ constexpr size_t kTextBytesPerStep = 32;
 constexpr size_t kContentBytesPerStep = 128;
 
 Status InField(const Field& field, const Status& problem) {
-  return Refusal("field {}: {}", Quoted(field.name), problem.message());
+  const std::string text = fmt::format("field {}: {}", Quoted(field.name), problem.message());
+  return problem.code() == Code::kLimit ? OverLimit("{}", text) : Refusal("{}", text);
 }
 
 Status TooLong(DocumentBuilder* builder) {
@@ -142,7 +143,7 @@ Result<Document> Extractor::Extract(const engine::View& view, int db, std::strin
                                     const types::Header& header, Content* content) const {
   if (!Reads(header.type)) return Status::NotFound();
   const bool of_json = definition_.source == Source::kJson;
-  if (key.size() > kMaxKeyBytes) return Refusal("the key is longer than {} bytes", kMaxKeyBytes);
+  if (key.size() > kMaxKeyBytes) return OverLimit("the key is longer than {} bytes", kMaxKeyBytes);
   DocumentBuilder builder(definition_, key, header, content);
   const Status status =
       of_json ? FromJson(view, db, key, &builder) : FromHash(view, db, key, &builder);
@@ -150,6 +151,17 @@ Result<Document> Extractor::Extract(const engine::View& view, int db, std::strin
   view.CountSteps(text_bytes / kTextBytesPerStep + builder.content_bytes() / kContentBytesPerStep);
   if (!status.ok()) return status;
   return builder.Finish();
+}
+
+std::string Extractor::WholeSortTerm(const engine::View& view, std::string_view key,
+                                     size_t field) const {
+  const MemoryBudget::Temporaries temporaries;
+  const std::optional<types::Record> record = types::Peek(view, 0, key);
+  Content content{.fields = FieldSet().set(field), .keeps_long_terms = true};
+  const Result<Document> document =
+      record ? Extract(view, 0, key, record->header(), &content) : Status::NotFound();
+  std::string_view terms = document.ok() ? document->terms(field) : "";
+  return std::string(terms.empty() ? terms : TakePart(&terms));
 }
 
 Status Extractor::FromHash(const engine::View& view, int db, std::string_view key,

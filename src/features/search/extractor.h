@@ -1,6 +1,7 @@
 // Extractor: reads the values of an index's fields from a hash or a JSON document.
 #pragma once
 
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -33,6 +34,8 @@ class Extractor {
   // type or all its fields have expired. Any other error says why it cannot be indexed.
   Result<Document> Extract(const engine::View& view, int db, std::string_view key,
                            const types::Header& header, Content* content = nullptr) const;
+  // What SORTBY compares in a key of database 0, however long it is. Empty without a value.
+  std::string WholeSortTerm(const engine::View& view, std::string_view key, size_t field) const;
   // Whether keys of this type can be documents.
   bool Reads(types::Type type) const;
 

@@ -4,7 +4,9 @@
 #include <vector>
 
 #include "base/coding.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/system_keys.h"
+#include "features/search/arguments.h"
 #include "types/core/keyspace_rows.h"
 #include "types/tree/writable_tree.h"
 
@@ -14,6 +16,7 @@ namespace {
 constexpr std::string_view kDueNote = "d";  // sorts first
 constexpr std::string_view kFailureNote = "f";
 constexpr std::string_view kSeveralNote = "m";
+constexpr std::string_view kOversizeNote = "o";
 
 std::string DueNote(int64_t due_ms, std::string_view key) {
   std::string note(kDueNote);
@@ -31,8 +34,8 @@ std::string SequenceValue(const Document& document, std::string_view key) {
   return value.append(key);
 }
 
-std::string FailureNote(std::string_view key) {
-  std::string note = std::string(kFailureNote).append(key.substr(0, kMaxKeyBytes));
+std::string FailureNote(std::string_view key, std::string_view kind = kFailureNote) {
+  std::string note = std::string(kind).append(key.substr(0, kMaxKeyBytes));
   if (key.size() > kMaxKeyBytes) PutBig64(&note, types::KeyHash(key));
   return note;
 }
@@ -183,6 +186,39 @@ std::optional<Failure> IndexTrees::FirstFailure() const {
                  std::string(first.value())};
 }
 
+bool IndexTrees::IsOversized(std::string_view key) const {
+  return notes().Get(FailureNote(key, kOversizeNote), nullptr);
+}
+
+// Until an older index has been rebuilt, its partial documents are those with a failure note.
+Status IndexTrees::CheckWhole() const {
+  if (view_.machine_version() < engine::kWholeValues) return Status::Ok();
+  if (!definition().rules().indexes_in_part) return Status::Ok();
+  const std::string_view kind = definition().is_strict ? kOversizeNote : kFailureNote;
+  for (auto row = notes().LowerBound(kind); row.Valid() && row.key().starts_with(kind);
+       row.Next()) {
+    const std::string key(row.key().substr(kind.size()));
+    if (!definition().is_strict && !documents().Get(key, nullptr)) continue;
+    std::string reason;
+    notes().Get(std::string(kFailureNote) + key, &reason);
+    return NotWhole(index_, key, reason);
+  }
+  return Status::Ok();
+}
+
+bool ExceedsLimit(const Definition& definition, const Result<Document>& content) {
+  return content.ok() ? !content->omission().empty()
+                      : definition.is_strict && content.code() == Code::kLimit;
+}
+
+Status NotWhole(const Index& index, std::string_view key, std::string_view reason) {
+  return OverLimit("ERR the index {} cannot hold the key {} ({}). {}", Quoted(index.name),
+                   Quoted(key), reason,
+                   index.definition.is_strict
+                       ? "Split that document, or index fewer of its fields"
+                       : "It is rebuilt with higher limits once all members are upgraded");
+}
+
 std::optional<uint64_t> IndexTrees::CountRowsOf(std::string_view key,
                                                 Result<Document> content) const {
   uint64_t rows = 0;
@@ -211,6 +247,7 @@ std::optional<uint64_t> IndexTrees::CountRowsOf(std::string_view key,
     }
   } else if (content.code() != Code::kNotFound) {
     expect(notes(), FailureNote(key), content.status().message());
+    if (ExceedsLimit(definition(), content)) expect(notes(), FailureNote(key, kOversizeNote), {});
   }
   return complete ? std::optional(rows) : std::nullopt;
 }
@@ -237,12 +274,19 @@ void BuryTrees(engine::Txn& txn, uint64_t first_id, uint64_t end_id) {
 void UpdateRows(engine::Txn& txn, const Index& index, std::string_view key,
                 Result<Document> content) {
   const std::optional<Document> before = IndexTrees(txn, index).Find(key);
+  bool may_have_failed = false;
   if (!content.ok() && content.code() != Code::kNotFound) {
     Writable(txn, index.notes_id()).Put(FailureNote(key), content.status().message());
+    may_have_failed = !before;
   } else if (content.ok() && !content->omission().empty()) {
     Writable(txn, index.notes_id()).Put(FailureNote(key), content->omission());
   } else if (!before || before->Has(Document::kHasOmission, index.definition)) {
-    Writable(txn, index.notes_id()).Erase(FailureNote(key));
+    may_have_failed = Writable(txn, index.notes_id()).Erase(FailureNote(key));
+  }
+  if (!content.ok() && ExceedsLimit(index.definition, content)) {
+    Writable(txn, index.notes_id()).Put(FailureNote(key, kOversizeNote), {});
+  } else if (may_have_failed && index.definition.is_strict) {
+    Writable(txn, index.notes_id()).Erase(FailureNote(key, kOversizeNote));
   }
   if (index.definition.has_content()) {
     ChangeSequence(txn, index, key, before ? &*before : nullptr,

@@ -6,9 +6,10 @@
 //   notes      'd' due_ms:be64 key  → ['f']      it has an expiry time; 'f': a field has one
 //              'f' key              → reason     the key is not indexed, or only in part
 //              'm' field:u8 key     → empty      the document has several terms in the field
+//              'o' key              → empty      a strict index lacks the key because of a limit
 //   sequence   sequence:be64        → hash:be64 key    with TEXT or VECTOR fields (document.h)
 //
-// In an 'f' row, a key that is too long is cut off and followed by its hash.
+// In an 'f' or 'o' row, a key that is too long is cut off and followed by its hash.
 #pragma once
 
 #include <xxhash.h>
@@ -96,6 +97,9 @@ class IndexTrees {
 
   uint64_t CountFailures() const;
   std::optional<Failure> FirstFailure() const;
+  bool IsOversized(std::string_view key) const;
+  // The error for queries if a limit keeps a document, or a part of one, out of the index.
+  Status CheckWhole() const;
 
   // For the offline check. Returns how many rows the key must have, or none if one is missing.
   std::optional<uint64_t> CountRowsOf(std::string_view key, Result<Document> content) const;
@@ -107,6 +111,10 @@ class IndexTrees {
   const engine::View& view_;
   const Index& index_;
 };
+
+// Whether a result of Extractor::Extract lacks something because of a limit.
+bool ExceedsLimit(const Definition& definition, const Result<Document>& content);
+Status NotWhole(const Index& index, std::string_view key, std::string_view reason);
 
 // Gives the index new, empty trees.
 void CreateTrees(engine::Txn& txn, Index* index);

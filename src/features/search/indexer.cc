@@ -94,6 +94,11 @@ void Indexer::Rebuild(Index index, Definition definition) {
   Create({index.name, std::move(definition)});
 }
 
+void Indexer::Redefine(const Index& index) {
+  BeforeCatalogChange();
+  SaveIndex(*txn_, index);
+}
+
 void Indexer::Refresh(std::string_view key) {
   if (indexes().empty()) return;
   const std::optional<types::Record> record = types::Peek(TimelessView(*txn_), 0, key);
@@ -124,8 +129,11 @@ void Indexer::UpdateIndexesOf(std::string_view key, Update update) {
 void Indexer::OnPut(int db, std::string_view key, const types::Header& header,
                     std::string_view /*payload*/) {
   if (db != 0) return;
+  // The source of a live import has made its write already.
+  const commands::WriteRules& rules = commands::RulesOf(*txn_);
   UpdateIndexesOf(key, [&](const Cached& each) {
-    IndexKey(*txn_, each.index, each.extractor, key, header);
+    IndexKey(*txn_, each.index, each.extractor, key, header,
+             rules.limits_work && !rules.follows_source);
     if (each.extractor.Reads(header.type)) RestartIdleTime(*txn_, each.index);
   });
 }
@@ -166,11 +174,16 @@ void Indexer::OnSwap(int db, int other_db) {
 }
 
 void IndexKey(engine::Txn& txn, const Index& index, const Extractor& extractor,
-              std::string_view key, const types::Header& header) {
+              std::string_view key, const types::Header& header, bool may_refuse) {
   // Indexing is not a use of the key that should protect it from eviction.
   const types::UseRecorder::Scope unrecorded(nullptr, false);
   const MemoryBudget::Temporaries temporaries;
-  UpdateRows(txn, index, key, extractor.Extract(TimelessView(txn), 0, key, header));
+  Result<Document> content = extractor.Extract(TimelessView(txn), 0, key, header);
+  if (may_refuse && !content.ok() && ExceedsLimit(index.definition, content) &&
+      !IndexTrees(txn, index).IsOversized(key)) {
+    throw unwind::CommandStopped{NotWhole(index, key, content.status().message())};
+  }
+  UpdateRows(txn, index, key, std::move(content));
 }
 
 }  // namespace metastore::search

@@ -33,6 +33,8 @@ class Indexer final : public engine::KeyObserver {
   void Drop(const Index& index, bool keeps_documents = false);
   // Replaces the index by an empty one. If it was complete, it stays as the outgoing index.
   void Rebuild(Index index, Definition definition);
+  // For a change of the definition after which all rows stay right.
+  void Redefine(const Index& index);
   void DropOutgoing(std::string_view name);
   // For a key of database 0 that may have changed without OnPut or OnRemove.
   void Refresh(std::string_view key);
@@ -62,8 +64,9 @@ class Indexer final : public engine::KeyObserver {
   std::vector<Cached> indexes_;
 };
 
-// Makes one index agree with a key that it covers. `header` is the key's.
+// Makes one index agree with a key that it covers. `header` is the key's. With `may_refuse`, a key
+// that outgrows a strict index stops the command. Otherwise queries fail until that is corrected.
 void IndexKey(engine::Txn& txn, const Index& index, const Extractor& extractor,
-              std::string_view key, const types::Header& header);
+              std::string_view key, const types::Header& header, bool may_refuse = false);
 
 }  // namespace metastore::search

@@ -139,7 +139,8 @@ void WriteInfo(const engine::View& view, const Index& index, resp::Writer& reply
   const std::optional<uint64_t> cursor = BuildCursor(view, index.name);
   InfoMap map(reply);
   map.Entry("index_name").Bulk(index.name);
-  map.Entry("index_options").Array(0);
+  map.Entry("index_options").Array(definition.counts_once ? 1 : 0);
+  if (definition.counts_once) reply.SimpleString("NOFREQS");
   WriteDefinition(definition, map.Entry("index_definition"));
   map.Entry("attributes").Array(definition.fields.size());
   for (const Field& field : definition.fields) WriteAttribute(field, reply);

@@ -48,6 +48,7 @@ struct Query {
   std::vector<Pattern> patterns = {};  // those after '~' are in no condition
   std::vector<Probe> probes = {};
   std::optional<Knn> knn = {};  // of the last probe
+  bool is_tf_idf = false;       // otherwise scores are BM25
 };
 
 }  // namespace metastore::search

@@ -7,7 +7,8 @@
 #include <vector>
 
 #include "base/memory_budget.h"
-#include "engine/core/released_versions.h"
+#include "base/unwind.h"
+#include "engine/core/machine_version.h"
 #include "features/search/query_scanner.h"
 #include "features/search/shared_values.h"
 #include "types/geo.h"
@@ -29,10 +30,15 @@ TermSet Between(std::string low, std::string end) {
 }
 
 // The test of a tag that must end with `part`, or with `is_infix` contain it.
-Condition TagsWithPart(size_t number, const Field& field, std::string_view part, bool is_infix) {
+Condition TagsWithPart(size_t number, const Field& field, std::string_view part, bool is_infix,
+                       bool keeps_values) {
   std::string needle = TagTerm(field, part);
   if (is_infix) needle.pop_back();
-  const auto test = [needle = std::move(needle)](std::string_view term) {
+  const auto test = [needle = std::move(needle), keeps_values](std::string_view term) {
+    if (keeps_values && term.size() > kMaxTagBytes + 1) {
+      throw unwind::LimitReached{OverLimit(
+          "ERR a first '*' cannot be used on a field that has a tag above {} bytes", kMaxTagBytes)};
+    }
     return ::memmem(term.data(), term.size(), needle.data(), needle.size()) != nullptr;
   };
   return {Condition::Kind::kTested, number, TermSet::Everything(), test, /*steps_per_test=*/4};
@@ -299,7 +305,7 @@ class QueryParser : private QueryScanner {
         intervals.push_back(has_end ? Interval::OfTagsWithPrefix(field, tag)
                                     : Interval::Of(TagTerm(field, tag)));
       } else if (subject.number && HasTwoLetters(tag)) {
-        parts.push_back(TagsWithPart(*subject.number, field, tag, has_end));
+        parts.push_back(TagsWithPart(*subject.number, field, tag, has_end, options_.keeps_values));
       }
     } while (Skip("|"));
     RETURN_IF_ERROR(Expect("}"));
@@ -424,6 +430,7 @@ QueryOptions QueryOptions::For(const engine::View& view) {
           .rule_set = rule_set,
           .is_exact = is_exact,
           .is_like_redis = is_exact && view.machine_version() >= engine::kRedisAggregates,
+          .keeps_values = is_exact && view.machine_version() >= engine::kWholeValues,
           .in_apply = view.in_apply()};
 }
 

@@ -40,9 +40,15 @@ inline constexpr uint64_t kLastDialect = 4;
 // The end of the error for a vector in dialect 1.
 inline constexpr std::string_view kNeedsDialect = "a vector query needs DIALECT 2";
 
+// How many digits of a computed number a reply shows.
+enum class Digits : uint8_t { kTwelve, kAllIfWhole, kAll };
+
 struct QueryOptions {
   // The defaults of the cluster and of the state machine that the View belongs to.
   static QueryOptions For(const engine::View& view);
+  Digits digits() const {
+    return keeps_values ? Digits::kAll : is_exact ? Digits::kAllIfWhole : Digits::kTwelve;
+  }
 
   commands::Args parameters = {};  // names and values in turn
   // In dialect 1, a condition on a field that is not indexed matches nothing. Later ones refuse it.
@@ -50,6 +56,7 @@ struct QueryOptions {
   commands::RuleSet rule_set = commands::RuleSet::kRedis88;
   bool is_exact = true;       // from engine::kExactAggregates
   bool is_like_redis = true;  // from engine::kRedisAggregates
+  bool keeps_values = true;   // from engine::kWholeValues
   bool in_apply = false;
   bool is_verbatim = false;
   bool keeps_stop_words = false;

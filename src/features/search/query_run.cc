@@ -5,6 +5,9 @@
 
 #include "base/dry_run.h"
 #include "base/memory_budget.h"
+#include "base/unwind.h"
+#include "engine/core/machine_version.h"
+#include "engine/core/system_keys.h"
 #include "engine/reads/disk_wait.h"
 #include "features/search/arguments.h"
 #include "features/search/background.h"
@@ -86,8 +89,30 @@ std::optional<Document> QueryRun::MatchFromKey(std::string_view key, const types
   const Extractor& reader = extractor();
   const MemoryBudget::Temporaries temporaries;
   Result<Document> document = reader.Extract(view_, 0, key, header);
+  if (view_.machine_version() >= engine::kWholeValues &&
+      ExceedsLimit(index_.definition, document)) {
+    throw unwind::LimitReached{
+        NotWhole(index_, key, document.ok() ? document->omission() : document.status().message())};
+  }
   if (!document.ok() || !Satisfies(*document)) return std::nullopt;
   return std::move(*document);
+}
+
+std::string_view QueryRun::ShortenedStartOf(std::string_view term) const {
+  if (!request_.sort_by || view_.machine_version() < engine::kWholeValues) return {};
+  return ShortenedStart(index_.definition.fields[request_.sort_by->field], term);
+}
+
+std::string QueryRun::WholeTerm(std::string_view key, std::string_view stored) {
+  if (request_.count == 0 || ShortenedStartOf(stored).empty()) return std::string(stored);
+  return extractor().WholeSortTerm(view_, key, request_.sort_by->field);
+}
+
+bool QueryRun::IsOrderUnknown(std::string_view term) const {
+  const std::string_view start = ShortenedStartOf(term);
+  if (start.empty()) return false;
+  const types::Tree postings = trees_.postings(request_.sort_by->field);
+  return postings.Rank(engine::PrefixEnd(start)) - postings.Rank(start) > 1;
 }
 
 bool QueryRun::VisitCandidates(const Visit& visit) {

@@ -31,9 +31,13 @@ class QueryRun {
   Document Stored(std::string_view key) const;
   bool Satisfies(const Document& document) const;
   const Extractor& extractor();
-  // The key as it is now, if it satisfies the condition.
+  // The key as it is now, if it satisfies the condition. Throws LimitReached if it is too large.
   std::optional<Document> MatchFromKey(std::string_view key);
   std::optional<Document> MatchFromKey(std::string_view key, const types::Header& header);
+  // The term by which the key is sorted, if `stored` is that of its row.
+  std::string WholeTerm(std::string_view key, std::string_view stored);
+  // Whether the postings may have this term of SORTBY in the wrong place.
+  bool IsOrderUnknown(std::string_view term) const;
   std::string_view TermIn(size_t field, std::string_view posting) const {
     return LeadingTerm(index_.definition.fields[field].type, posting);
   }
@@ -55,6 +59,8 @@ class QueryRun {
 
  private:
   bool VisitPostings(std::span<const Postings> lists, const Visit& visit);
+
+  std::string_view ShortenedStartOf(std::string_view term) const;
 
   const uint64_t nodes_;
   std::optional<Extractor> extractor_;

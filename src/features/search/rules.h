@@ -28,7 +28,8 @@ struct Rules {
   bool omits_repeated_names = false;
   // Without RETURN, a result begins with the field of SORTBY if it lacks that name.
   bool returns_sort_field = false;
-  // The NUMERIC fields of a hash are returned as numbers, not as they were written.
+  // The NUMERIC fields of a hash are returned as numbers, not as they were written; up to
+  // version 15.
   bool reprints_numbers = false;
   // FT.INFO has `stopwords_list` only for an index with STOPWORDS.
   bool hides_default_stop_words = false;

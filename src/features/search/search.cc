@@ -25,7 +25,8 @@ class BuildJob final : public replica::jobs::Job {
   Backlog Measure(const Round& round) override {
     uint64_t keys = 0;
     for (const Build& build : AllBuilds(round.view)) keys += KeysLeft(round.view, build.cursor);
-    if (keys == 0 && FirstOutdatedIndex(round.view)) keys = 1;
+    const uint8_t version = engine::ReadEntrySettings(round.view).machine_version;
+    if (keys == 0 && FirstOutdatedIndex(round.view, version)) keys = 1;
     return {keys, round.node.applied, round.node.cluster_disk_nearly_full};
   }
 
@@ -60,7 +61,8 @@ void Search::Apply(const replica::Item& item, bool /*own*/, std::string* /*reply
     }
     const std::vector<Build> builds = AllBuilds(txn());
     if (!builds.empty()) return ContinueBuild(txn(), builds.front());
-    if (const std::optional<Index> index = FirstOutdatedIndex(txn())) RenewIndex(txn(), *index);
+    if (const auto index = FirstOutdatedIndex(txn(), txn().machine_version()))
+      RenewIndex(txn(), *index);
   } else if (!item.args.empty() && txn().machine_version() >= engine::kTemporaryIndexes) {
     if (!ApplyIdleItem(txn(), item.args)) return;
     // As a command, the drop reaches standbys, and is refused while the cluster is read-only.

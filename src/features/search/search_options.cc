@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <utility>
 
 #include "base/memory_budget.h"
@@ -19,6 +20,7 @@ class OptionParser {
         rules_(RulesOf(defaults.rule_set)),
         common_{defaults} {
     options_.rule_set = defaults.rule_set;
+    options_.keeps_values = defaults.keeps_values;
   }
 
   Result<SearchOptions> Run() {
@@ -104,6 +106,7 @@ class OptionParser {
   }
 
   Status TakeReturn() {
+    if (options_.keeps_values && !options_.returns_all) return args_.Repeated();
     commands::Args words;
     RETURN_IF_ERROR(args_.TakeList(kMaxReturnArguments, &words));
     if (words.empty()) options_.with_content = false;
@@ -139,6 +142,7 @@ class OptionParser {
   }
 
   Status TakeSortBy() {
+    if (options_.keeps_values && options_.request.sort_by) return args_.Repeated();
     std::string_view name;
     RETURN_IF_ERROR(args_.Take(&name));
     if (name.starts_with('@') && !definition_.FindField(name)) name.remove_prefix(1);
@@ -166,6 +170,7 @@ class OptionParser {
   }
 
   Status TakeInFields() {
+    if (options_.keeps_values && !common_.query.text_fields.all()) return args_.Repeated();
     commands::Args names;
     RETURN_IF_ERROR(args_.TakeList(kMaxFields, &names));
     if (!names.empty()) common_.query.text_fields.reset();
@@ -209,9 +214,16 @@ Result<Returned> Returned::Of(const Definition& definition, std::string_view nam
 Result<bool> CommonOptions::Take(Arguments& args) {
   std::string_view word;
   if (args.Skip("PARAMS")) {
+    if (query.keeps_values && !query.parameters.empty()) return args.Repeated();
     RETURN_IF_ERROR(args.TakeList(kMaxParameterArguments, &query.parameters));
     if (query.parameters.size() % 2 != 0)
       return Refusal("ERR PARAMS needs pairs of name and value");
+    std::map<std::string_view, std::string_view> values;
+    for (size_t i = 0; query.keeps_values && i < query.parameters.size(); i += 2) {
+      const std::string_view name = query.parameters[i], value = query.parameters[i + 1];
+      if (values.emplace(name, value).first->second != value)
+        return Refusal("ERR PARAMS has two values for {}", Quoted(name));
+    }
   } else if (args.Skip("DIALECT")) {
     if (!args.TakeNumber(kLastDialect, &query.dialect).ok() || query.dialect == 0) {
       return Refusal("ERR DIALECT needs a number from 1 to {}", kLastDialect);
@@ -233,6 +245,7 @@ Result<bool> CommonOptions::Take(Arguments& args) {
     if (!args.SkipAny({"BM25STD", "BM25", "TFIDF"})) {
       return Refusal("ERR the scorer {} is not supported; use BM25STD", Quoted(args.next()));
     }
+    scorer = args.option();
   } else {
     return false;
   }
@@ -249,6 +262,9 @@ Result<Query> CommonOptions::Parse(std::string_view text, const Definition& defi
     parsed = ParseQuery(text, definition, second);
   }
   if (!parsed.ok() || parsed->patterns.empty()) return parsed;
+  parsed->is_tf_idf = scorer == "TFIDF";
+  if (query.keeps_values && scorer == "BM25")
+    return Refusal("ERR the scorer 'BM25' is not supported; use BM25STD");
   if (limits_slop && std::ranges::count_if(parsed->patterns, &Pattern::begins_word) > 1) {
     return Refusal("ERR SLOP and INORDER are not supported; use a phrase in double quotes");
   }

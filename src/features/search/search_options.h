@@ -41,6 +41,7 @@ struct CommonOptions {
   bool has_dialect = false;
   bool limits_slop = false;
   std::optional<std::string_view> language = {};
+  std::string_view scorer = "BM25STD";
 };
 
 struct SearchOptions {
@@ -55,6 +56,7 @@ struct SearchOptions {
   std::vector<Returned> returned;
   commands::RuleSet rule_set = {};
   uint64_t dialect = 1;
+  bool keeps_values = true;  // as in QueryOptions
 };
 
 }  // namespace metastore::search

@@ -19,17 +19,19 @@
 namespace metastore::search {
 namespace {
 
-using Contents = std::vector<std::pair<std::string_view, Result<std::string>>>;
+using Contents = std::vector<std::pair<std::string_view, Result<std::optional<std::string>>>>;
 
 void WriteContents(const Contents& contents, resp::Writer& reply) {
   reply.Map(contents.size());
   for (const auto& [name, value] : contents) {
     reply.Bulk(name);
     // A part of the reply may have been sent, so an error can only take the value's place.
-    if (value.ok()) {
-      reply.Bulk(*value);
-    } else {
+    if (!value.ok()) {
       commands::WriteError(value.status(), reply);
+    } else if (const std::optional<std::string>& text = *value) {
+      reply.Bulk(*text);
+    } else {
+      reply.Null();
     }
   }
 }
@@ -41,7 +43,7 @@ void WriteHashValue(const Definition& definition, const SearchOptions& options,
   };
   double number = 0;
   // An integer keeps its digits, even those that a double would lose.
-  const bool reprints = RulesOf(options.rule_set).reprints_numbers &&
+  const bool reprints = !options.keeps_values && RulesOf(options.rule_set).reprints_numbers &&
                         std::ranges::any_of(definition.fields, is_numeric) &&
                         value.find_first_not_of("-0123456789") != std::string_view::npos &&
                         ParseDouble(value, &number);
@@ -102,13 +104,17 @@ void WriteJson(const engine::View& view, const Match& match, const SearchOptions
     const MemoryBudget::Temporaries temporaries;
     for (const Returned& returned : options.returned) {
       if (returned.probe && !std::isnan(match.distances[*returned.probe])) {
-        contents.emplace_back(returned.name, NumberText(match.distances[*returned.probe]));
+        contents.emplace_back(returned.name,
+                              std::optional(NumberText(match.distances[*returned.probe])));
       }
       if (returned.probe || !returned.path) continue;
       const Status status = json::WithinLimits([&] {
         const json::Document document(view, record->payload(), work);
-        auto text = TextAt(*returned.path, document.root(), options.dialect);
-        if (text) contents.emplace_back(returned.name, std::move(*text));
+        bool is_null = false;
+        auto text = TextAt(*returned.path, document.root(), options.dialect, &is_null);
+        if (text)
+          contents.emplace_back(returned.name,
+                                is_null && options.keeps_values ? std::nullopt : std::move(text));
         return Status::Ok();
       });
       if (!status.ok()) contents.emplace_back(returned.name, status);
@@ -119,18 +125,19 @@ void WriteJson(const engine::View& view, const Match& match, const SearchOptions
 
 }  // namespace
 
-std::string NumberText(double number, bool is_exact) {
+std::string NumberText(double number, Digits digits) {
   constexpr double kWholeLimit = 1e18, kExponentLimit = 1e30;
   const bool is_whole = std::abs(number) < kWholeLimit && number == std::trunc(number);
   if (is_whole) return FormatInt64(static_cast<int64_t>(number));
-  if (is_exact && std::abs(number) >= kWholeLimit) {
+  if (digits != Digits::kTwelve && std::abs(number) >= kWholeLimit) {
     return std::abs(number) < kExponentLimit ? fmt::format("{:.0f}", number) : FormatDouble(number);
   }
-  return std::isnan(number) ? "nan" : fmt::format("{:.12g}", number);
+  if (std::isnan(number)) return "nan";
+  return digits == Digits::kAll ? fmt::format("{}", number) : fmt::format("{:.12g}", number);
 }
 
-std::optional<std::string> TextAt(const json::Path& path, const json::Value& root,
-                                  uint64_t dialect) {
+std::optional<std::string> TextAt(const json::Path& path, const json::Value& root, uint64_t dialect,
+                                  bool* is_null) {
   const bool as_array = dialect >= kArrayDialect;
   std::optional<std::string> text;
   json::ForEachMatch(path, root, [&](const json::Value& match) {
@@ -144,6 +151,7 @@ std::optional<std::string> TextAt(const json::Path& path, const json::Value& roo
       match.AppendText(&*text);
     } else {
       text = match.kind() == json::Kind::kString && !path.IsRoot() ? match.String() : match.Text();
+      *is_null = match.kind() == json::Kind::kNull && !path.IsRoot();
     }
     return as_array;
   });

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/memory_budget.h"
+#include "base/unwind.h"
 #include "features/search/arguments.h"
 #include "features/search/posting_table.h"
 #include "features/search/query_run.h"
@@ -39,7 +40,7 @@ class Searcher : public QueryRun {
  public:
   using QueryRun::QueryRun;
 
-  Result<Matches> Run() {
+  Result<Matches> Run() try {
     const std::optional<uint64_t> cursor = BuildCursor(view_, index_);
     if (auto matches = cursor ? std::nullopt : CountAndWalk()) return std::move(*matches);
     FirstInOrder first(order_.descending(),
@@ -47,7 +48,7 @@ class Searcher : public QueryRun {
     uint64_t total = 0;
     const auto offer = [&](std::string_view key, const Document& match) {
       ++total;
-      first.Offer(order_.TermOf(match), {std::string(key)});
+      first.Offer(WholeTerm(key, order_.TermOf(match)), {std::string(key)});
     };
     const auto test = [&](std::string_view key, Document stored) {
       if (const auto match = CurrentMatch(key, std::move(stored))) offer(key, *match);
@@ -55,6 +56,8 @@ class Searcher : public QueryRun {
     if ((cursor && !VisitUnbuilt(*cursor, offer)) || !VisitCandidates(test))
       return OverLimit(cursor);
     return Matches{total, first.Take(request_.offset, step_)};
+  } catch (const unwind::LimitReached& reached) {
+    return reached.error.ok() ? OverLimit(std::nullopt) : reached.error;
   }
 
  private:
@@ -225,6 +228,7 @@ class Searcher : public QueryRun {
         const std::optional<Document> match = CurrentMatch(key, Stored(key));
         if (!match || order_.TermOf(*match) != term) continue;
       }
+      if (IsOrderUnknown(term)) return false;
       page->Take(key);
     }
     return true;

@@ -74,7 +74,7 @@ std::string NumberTerm(double number) {
   return term;
 }
 
-std::string TagTerm(std::string_view tag, bool keeps_case) {
+std::string TagTerm(std::string_view tag, bool keeps_case, bool is_whole) {
   std::string term;
   term.reserve(tag.size() + 1);
   for (const char c : tag) {
@@ -87,7 +87,7 @@ std::string TagTerm(std::string_view tag, bool keeps_case) {
     }
   }
   if (!keeps_case) FoldCase(&term);
-  if (tag.size() > kMaxTagBytes) {
+  if (tag.size() > kMaxTagBytes && !is_whole) {
     term = fmt::format("{}\xfe{:016x}", std::string_view(term).substr(0, kMaxTagBytes),
                        XXH3_64bits(term.data(), term.size()));
   }
@@ -95,8 +95,9 @@ std::string TagTerm(std::string_view tag, bool keeps_case) {
   return term;
 }
 
-std::string TextTerm(const Field& field, std::string_view text) {
-  return TagTerm(text.substr(0, kSortedTextBytes), field.Has(kUnnormalized));
+std::string TextTerm(const Field& field, std::string_view text, bool is_whole) {
+  return TagTerm(is_whole ? text : text.substr(0, kSortedTextBytes), field.Has(kUnnormalized),
+                 is_whole);
 }
 
 std::string SortTerm(std::string tag_term) {

@@ -30,12 +30,19 @@ void RaiseCase(std::string* text);
 // `number` must not be NaN.
 std::string NumberTerm(double number);
 double NumberOf(std::string_view term);
-std::string TagTerm(std::string_view tag, bool keeps_case);
+// With `is_whole`, a long value is not shortened. Such a term is never stored.
+std::string TagTerm(std::string_view tag, bool keeps_case, bool is_whole = false);
 inline std::string TagTerm(const Field& field, std::string_view tag) {
   return TagTerm(tag, field.Has(kCaseSensitive));
 }
 // What SORTBY compares of a TEXT value.
-std::string TextTerm(const Field& field, std::string_view text);
+std::string TextTerm(const Field& field, std::string_view text, bool is_whole = false);
+// If a stored term may have been shortened, the start that it shares with all terms among which its
+// order is unknown. Otherwise empty.
+inline std::string_view ShortenedStart(const Field& field, std::string_view term) {
+  const size_t limit = field.type == FieldType::kText ? kSortedTextBytes : kMaxTagBytes;
+  return term.substr(0, term.size() > limit ? limit - 1 : 0);
+}
 // A term that sorts next to the tag's own.
 std::string SortTerm(std::string tag_term);
 inline bool IsSortTerm(std::string_view term) {

@@ -2,6 +2,7 @@
 #include <fmt/core.h>
 #include <gtest/gtest.h>
 
+#include "engine/core/machine_version.h"
 #include "tests/features/search/node.h"
 
 namespace metastore::search {
@@ -31,7 +32,8 @@ class AggregateTest : public testing::Test {
   Node node_;
 };
 
-TEST_F(AggregateTest, EveryDialectComputesWithTheFirstValue) {
+TEST_F(AggregateTest, EveryDialectOfVersion15ComputesWithTheFirstValue) {
+  node_.version = engine::kWholeValues - 1;
   for (const std::string dialect : {"1", "2", "3", "4"}) {
     const auto keys = [&](const std::string& steps) {
       return Rows("LOAD 1 __key " + steps + " GROUPBY 0 REDUCE TOLIST 1 __key AS l DIALECT " +
@@ -54,7 +56,7 @@ TEST_F(AggregateTest, TheTotalIgnoresThePageIfItIsAskedFor) {
   EXPECT_EQ(Rows("LIMIT 0 0"), "[4]");
   EXPECT_EQ(Rows("WITHCOUNT SORTBY 1 @n LIMIT 0 1"), "[4 [n 9]]");
   EXPECT_EQ(Rows("WITHCOUNT SORTBY 1 @n MAX 1"), "[4 [n 9]]");
-  EXPECT_EQ(Rows("WITHCOUNT FILTER @n>9 LIMIT 1 1"), "[2 [n 200]]");
+  EXPECT_EQ(Rows("WITHCOUNT FILTER exists(@n) LIMIT 2 1"), "[3 [n 200]]");
   EXPECT_EQ(Rows("WITHCOUNT GROUPBY 1 @k LIMIT 0 1"), "[3 [k C]]");
   EXPECT_EQ(Rows("SORTBY 1 @n LIMIT 0 1"), "[1 [n 9]]");
 }
@@ -76,6 +78,7 @@ TEST_F(AggregateTest, FunctionsGiveTheirValues) {
       {"upper('é1z') == 'É1Z' && lower('ЖA') == 'жa'", "1"},
       {"strlen(substr('abcdef', 1, 3))", "3"},
       {"substr('abcdef', -2, -1)", "ef"},
+      {"substr('abcdef', 1, -2)", "bcd"},
       {"substr('abc', 9, 1e300)", ""},
       {"startswith('abc', 'ab') + contains('banana', 'an')", "3"},
       {"format('%s%% of %s', @n, @k)", "9% of b"},
@@ -102,6 +105,8 @@ TEST_F(AggregateTest, FunctionsGiveTheirValues) {
 }
 
 TEST_F(AggregateTest, GroupsAndReducersTakeEachElementOfAList) {
+  EXPECT_EQ(Rows("GROUPBY 0 REDUCE SUM 1 @n AS s"), "[1 [s 220]]");
+  node_.Do("JSON.SET j:b $.n 10");
   const std::string split = "FILTER @n>9 APPLY \"split(format('x,%s', @n))\" AS l ";
   EXPECT_EQ(Rows(split + "GROUPBY 1 @l REDUCE COUNT 0 AS c"),
             "[3 [l 10 c 1] [l 200 c 1] [l x c 2]]");
@@ -142,7 +147,7 @@ TEST_F(HybridTest, ReciprocalRanksAreAdded) {
   EXPECT_EQ(Ask("SEARCH red VSIM @v $p KNN 2 K 2 COMBINE RRF 2 CONSTANT 0"),
             "3[[__key a __score 1] [__key b __score 1] [__key c __score 1]]");
   EXPECT_EQ(Ask("SEARCH red VSIM @v $p LIMIT 0 1"),
-            fmt::format("4[[__key b __score {:.12g}]]", 2.0 / 62));
+            fmt::format("4[[__key b __score {}]]", 2.0 / 62));
   EXPECT_EQ(Ask("SEARCH red VSIM @v 0 COMBINE RRF 2 WINDOW 1 LOAD 1 @__key"),
             "2[[__key a] [__key c]]");
   node_.protocol = 3;

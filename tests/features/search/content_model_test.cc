@@ -428,7 +428,10 @@ class ContentModel {
     if (checks_scores) scores = oracle::Scores(query.terms, moment.documents);
     exact_scores_ += checks_scores ? 1 : 0;
     for (const Hit& hit : all) {
-      ASSERT_EQ(hit.distance, has_knn ? fmt::format("{:.12g}", distances_.at(hit.key)) : "");
+      ASSERT_EQ(hit.distance.empty(), !has_knn);
+      if (has_knn) {
+        ASSERT_NEAR(std::stod(hit.distance), distances_.at(hit.key), 1e-9);
+      }
       ASSERT_NEAR(checks_scores ? hit.score : 0, scores[hit.key], 1e-9) << hit.key;
     }
   }
@@ -497,13 +500,12 @@ class ContentModel {
         sum += n;
       }
       const auto count = static_cast<int>(members.size());
-      expected +=
-          fmt::format(" [t {} count {} sum {} min {} max {} avg {:.12g} distinct {} keys [{}]]",
-                      tag == "~"   ? "nil"
-                      : has_arrays ? "[\"" + tag + "\"]"
-                                   : tag,
-                      count, count + 2 * sum, *distinct.begin(), *distinct.rbegin(),
-                      1.0 * sum / count, distinct.size(), fmt::join(listed, " "));
+      expected += fmt::format(" [t {} count {} sum {} min {} max {} avg {} distinct {} keys [{}]]",
+                              tag == "~"   ? "nil"
+                              : has_arrays ? "[\"" + tag + "\"]"
+                                           : tag,
+                              count, count + 2 * sum, *distinct.begin(), *distinct.rbegin(),
+                              1.0 * sum / count, distinct.size(), fmt::join(listed, " "));
     }
     EXPECT_EQ(Show(node_.Read(*moment.view, command)), expected + "]");
   }

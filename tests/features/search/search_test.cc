@@ -8,6 +8,7 @@
 
 #include "acl/user.h"
 #include "commands/core/command_table.h"
+#include "engine/core/machine_version.h"
 #include "engine/core/metered_view.h"
 #include "features/search/access.h"
 #include "features/search/index_trees.h"
@@ -228,15 +229,67 @@ TEST_F(SearchTest, NoLongValueHidesADocument) {
   EXPECT_EQ(Keys("@many:{" + tag + "A}"), "[1 long]");
   EXPECT_EQ(Keys("@many:{ttt*} @n:[2 2]"), "[1 longer]");
   EXPECT_EQ(Keys("@many:{other|1099}", "SORTBY n"), "[2 copies members]");
-
-  node_.Apply({{"HSET", "crowd", "many", crowd, "last", "a,b"},
-               {"HSET", "huge", "many", std::string(kMaxTextBytes + 1, 'x'), "last", "b"}});
-  EXPECT_EQ(Keys("@last:{b}"), "[2 crowd huge]");
-  EXPECT_EQ(Keys("@many:{2000}"), "[1 crowd]");
-  EXPECT_TRUE(Has(Info("Index Errors"), "2 last indexing error field 'many' is indexed in part"));
+  EXPECT_EQ(Keys("@n:[1 2]", "SORTBY many"), "[2 long longer]");
+  EXPECT_EQ(Keys("@n:[1 2]", "SORTBY many DESC"), "[2 longer long]");
+  EXPECT_TRUE(Has(Keys("@many:{*ta}"), "a tag above 4096 bytes"));
+  node_.Apply({{"HSET", "crowd", "many", crowd, "last", "a,b"}});
+  EXPECT_EQ(Keys("@many:{19999} @last:{b}"), "[1 crowd]");
   EXPECT_EQ(node_.RestartAndCheck(), Lines());
-  node_.Apply({{"HDEL", "crowd", "many"}, {"DEL", "huge"}});
-  EXPECT_EQ(Info("hash_indexing_failures"), "0");
+}
+
+std::string ManyTags(int count) {
+  std::string tags;
+  for (int i = 0; i < count; ++i) tags += std::to_string(i) + ",";
+  return tags;
+}
+
+TEST_F(SearchTest, AWriteOverALimitHasNoEffect) {
+  Do("FT.CREATE i SCHEMA t TAG words TEXT");
+  Do("FT.CREATE j ON JSON SCHEMA $.v[*] VECTOR FLAT 6 TYPE UINT8 DIM 1 DISTANCE_METRIC L2");
+  Do("HSET k t old");
+  const std::vector<Command> writes = {{"HSET", "k", "t", ManyTags(100'000)},
+                                       {"HSET", "k", "t", std::string(kMaxTextBytes + 1, 'x')},
+                                       {"HSET", "k", "words", std::string(kMaxWordBytes + 1, 'x')},
+                                       {"RENAME", "k", std::string(kMaxKeyBytes + 1, 'k')},
+                                       {"JSON.SET", "d", "$", R"({"v":[[1],[2]]})"}};
+  for (const Command& write : writes) {
+    EXPECT_TRUE(Has(node_.Apply({write}).text, "cannot hold the key"));
+  }
+  EXPECT_EQ(Do("FT.SEARCH i @t:{old}"), "[1 k [t old]]");
+  EXPECT_EQ(Do("DBSIZE"), "1");
+  EXPECT_EQ(node_.RestartAndCheck(), Lines());
+}
+
+TEST_F(SearchTest, QueriesFailWhileAnOlderKeyExceedsALimit) {
+  const std::string huge(kMaxTextBytes + 1, 'x');
+  node_.Apply({{"HSET", "a", "t", huge}, {"HSET", "b", "t", huge}, {"HSET", "c", "t", huge}});
+  Do("FT.CREATE i SCHEMA t TAG n NUMERIC");
+  node_.FinishJobs();
+  EXPECT_TRUE(Has(Keys("*"), "cannot hold the key 'a' (field 't': the indexed text exceeds"));
+  EXPECT_EQ(Do("HSET a n 1"), "1");
+  EXPECT_EQ(node_.RestartAndCheck(), Lines());
+  Do("HSET a t x");
+  Do("HSET b t x n wrong");
+  EXPECT_TRUE(Has(Do("FT.AGGREGATE i *"), "cannot hold the key 'c'"));
+  Do("DEL c");
+  EXPECT_EQ(Keys("*"), "[1 a]");
+  EXPECT_EQ(node_.RestartAndCheck(), Lines());
+}
+
+TEST_F(SearchTest, AnUpgradeCompletesPartialDocuments) {
+  node_.version = engine::kWholeValues - 1;
+  Do("FT.CREATE i SCHEMA t TAG");
+  Do("FT.CREATE whole PREFIX 1 w SCHEMA t TAG");
+  node_.Apply({{"HSET", "k", "t", ManyTags(6000)}});
+  EXPECT_EQ(Keys("@t:{5999}"), "[0]");
+  EXPECT_EQ(node_.RestartAndCheck(), Lines());
+
+  node_.version = engine::kWholeValues;
+  EXPECT_TRUE(Has(Keys("@t:{5999}"), "cannot hold the key 'k'"));
+  node_.FinishJobs();
+  EXPECT_EQ(Keys("@t:{5999}"), "[1 k]");
+  node_.Apply({{"HSET", "w", "t", ManyTags(6000)}});
+  EXPECT_EQ(Do("FT.SEARCH whole @t:{5999} NOCONTENT"), "[1 w]");
   EXPECT_EQ(node_.RestartAndCheck(), Lines());
 }
 
@@ -253,8 +306,8 @@ TEST_F(SearchTest, EachRuleSetGivesItsAnswers) {
       {"FT.SEARCH i * NOCONTENT SORTBY t", "[3 a b c]", "[3 b a c]"},
       {"FT.SEARCH i * NOCONTENT SORTBY u", "[3 a b c]", "[3 b a c]"},
       {"FT.SEARCH i @t:{b,*} NOCONTENT", "[0]", "[0]"},
-      {"FT.SEARCH i @t:{z} RETURN 2 n n", "[1 a [n 1.0]]", "[1 a [n 1]]"},
-      {"FT.SEARCH i @t:{z} SORTBY u", "[1 a [t b,z n 1.0 x a]]", "[1 a [u a t b,z n 1 x a]]"},
+      {"FT.SEARCH i @t:{z} RETURN 2 n n", "[1 a [n 1.0]]", "[1 a [n 1.0]]"},
+      {"FT.SEARCH i @t:{z} SORTBY u", "[1 a [t b,z n 1.0 x a]]", "[1 a [u a t b,z n 1.0 x a]]"},
       {"FT.SEARCH j @r:{dev} SORTBY r", R"([1 d [$ {"r":["dev"]}]])",
        R"([1 d [r dev $ {"r":["dev"]}]])"}};
   Configure({{"module-rules", "0.3.0"}});

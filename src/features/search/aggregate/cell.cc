@@ -1,17 +1,43 @@
 #include "features/search/aggregate/cell.h"
 
+#include <cmath>
+
 #include "base/charged_bytes.h"
 #include "features/search/replies.h"
 
 namespace metastore::search {
 namespace {
 
+// Without the sign. `number` is the cell's, and is whole.
+std::string IntegerDigits(const Cell& cell, double number) {
+  std::string text = AsText(cell);
+  if (text.find_first_not_of("+-0123456789") != std::string::npos)
+    text = fmt::format("{:.0f}", number);
+  return text.erase(0, text.find_first_not_of("+-0"));
+}
+
+}  // namespace
+
 const Styled* StyleOf(const Cell& cell) {
   const auto* styled = std::get_if<std::shared_ptr<const Styled>>(&cell);
   return styled != nullptr ? styled->get() : nullptr;
 }
 
-}  // namespace
+Cell Spelled(double number, std::string spelling) {
+  if (NumberText(number) == spelling) return number;
+  return std::make_shared<const Styled>(Styled{number, spelling, spelling, std::move(spelling)});
+}
+
+bool IsBoolean(const Cell& cell) {
+  return StyleOf(cell) && (StyleOf(cell)->spelling == "true" || StyleOf(cell)->spelling == "false");
+}
+
+std::partial_ordering CompareNumbers(const Cell& a, const Cell& b) {
+  const double x = AsNumber(a).value_or(NAN), y = AsNumber(b).value_or(NAN);
+  if (x != y || std::abs(x) < 0x1p53 || std::isinf(x)) return x <=> y;
+  const std::string left = IntegerDigits(x < 0 ? b : a, x), right = IntegerDigits(x < 0 ? a : b, x);
+  return left.size() != right.size() ? left.size() <=> right.size() : left <=> right;
+}
 
 const Cell& ValueOf(const Cell& cell) { return StyleOf(cell) ? StyleOf(cell)->value : cell; }
 
@@ -20,7 +46,7 @@ Cell GroupOf(const Cell& cell) {
   if (styled == nullptr || styled->group_text.empty()) return ValueOf(cell);
   if (styled->group_text == styled->text) return cell;
   return std::make_shared<const Styled>(
-      Styled{styled->value, styled->group_text, styled->group_text});
+      Styled{styled->value, styled->group_text, styled->group_text, styled->spelling});
 }
 
 std::optional<double> AsNumber(const Cell& cell) {
@@ -30,14 +56,15 @@ std::optional<double> AsNumber(const Cell& cell) {
   return text != nullptr && ParseDouble(*text, &number) ? std::optional(number) : std::nullopt;
 }
 
-std::string AsText(const Cell& cell, bool is_exact) {
+std::string AsText(const Cell& cell, Digits digits) {
+  if (StyleOf(cell) && !StyleOf(cell)->spelling.empty()) return StyleOf(cell)->spelling;
   if (const auto* text = std::get_if<std::string>(&ValueOf(cell))) return *text;
   const auto* number = std::get_if<double>(&ValueOf(cell));
-  return number != nullptr ? NumberText(*number, is_exact) : "";
+  return number != nullptr ? NumberText(*number, digits) : "";
 }
 
-std::string Shown(const Cell& cell, bool is_exact) {
-  return StyleOf(cell) ? StyleOf(cell)->text : AsText(cell, is_exact);
+std::string Shown(const Cell& cell, Digits digits) {
+  return StyleOf(cell) ? StyleOf(cell)->text : AsText(cell, digits);
 }
 
 bool IsTrue(const Cell& cell) {
@@ -54,7 +81,8 @@ size_t BytesOf(const Cell& cell) {
   }
   if (const Styled* const styled = StyleOf(cell)) {
     bytes += charged_bytes::kStyledCell + BytesOf(styled->value) + styled->text.size() +
-             styled->group_text.size();
+             styled->group_text.size() + styled->spelling.size();
+    for (const Cell& each : styled->several) bytes += BytesOf(each);
   }
   return bytes;
 }

@@ -17,6 +17,7 @@ class Expression::Parser : private QueryScanner {
       : QueryScanner(text, definition, options), find_column_(find_column) {}
 
   Result<Expression> Run() {
+    expression_.digits_ = options_.digits();
     RETURN_IF_ERROR(Binary(0, 0));
     if (!AtEnd()) return Error("expected an operator");
     return std::move(expression_);
@@ -116,9 +117,13 @@ class Expression::Parser : private QueryScanner {
       const bool follows_e = ToLowerAscii(std::exchange(last, c)) == 'e';
       return IsWordByte(c) || c == '.' || (follows_e && (c == '-' || c == '+'));
     });
-    if (double number = 0; ParseDouble(word, &number)) return Emit({Op::kConstant, 0, number});
+    if (double number = 0; ParseDouble(word, &number)) {
+      const bool is_long = options_.keeps_values && number >= 0x1p53 &&
+                           word.find_first_not_of("0123456789") == std::string::npos;
+      return Emit({Op::kConstant, 0, is_long ? Spelled(number, word) : number});
+    }
     if (word.empty() || !Skip("(")) return ErrorAt(offset, "expected a number, a string or @name");
-    *called = options_.is_exact ? FindBuiltin(word, options_.is_like_redis) : nullptr;
+    *called = options_.is_exact ? FindBuiltin(word, options_) : nullptr;
     if (*called != nullptr) return Status::Ok();
     if (!EqualsIgnoreCase(word, "exists"))
       return Refusal("ERR the function {} is not supported", Quoted(word));
@@ -136,13 +141,18 @@ Result<Expression> Expression::Parse(std::string_view text, const Definition& de
   return Parser(text, definition, options, find_column).Run();
 }
 
-// Two strings are compared as strings, and a number with a string as numbers.
-Cell Expression::Compare(Op op, const Cell& a, const Cell& b) {
+// Two strings are compared as strings, and a number with a string as numbers. A boolean equals
+// both its number and its word.
+Cell Expression::Compare(Op op, const Cell& a, const Cell& b) const {
   std::partial_ordering order = std::partial_ordering::unordered;
-  if (std::holds_alternative<std::string>(a) && std::holds_alternative<std::string>(b)) {
-    order = std::get<std::string>(a) <=> std::get<std::string>(b);
+  const auto *left = std::get_if<std::string>(&ValueOf(a)),
+             *right = std::get_if<std::string>(&ValueOf(b));
+  if (left != nullptr && right != nullptr) {
+    order = *left <=> *right;
   } else if (const auto x = AsNumber(a), y = AsNumber(b); x && y) {
-    order = *x <=> *y;
+    order = digits_ == Digits::kAll ? CompareNumbers(a, b) : *x <=> *y;
+  } else if ((left != nullptr && IsBoolean(b)) || (right != nullptr && IsBoolean(a))) {
+    order = AsText(a) <=> AsText(b);
   }
   const bool holds = op == Op::kEqual     ? std::is_eq(order)
                      : op == Op::kUnequal ? !std::is_eq(order)
@@ -153,14 +163,19 @@ Cell Expression::Compare(Op op, const Cell& a, const Cell& b) {
   return holds ? 1.0 : 0.0;
 }
 
-Result<Cell> Expression::Compute(Op op, const Cell& a, const Cell& b) {
+Result<Cell> Expression::Compute(Op op, const Cell& a, const Cell& b) const {
   if (op == Op::kOr) return Cell(IsTrue(a) || IsTrue(b) ? 1.0 : 0.0);
   if (op == Op::kAnd) return Cell(IsTrue(a) && IsTrue(b) ? 1.0 : 0.0);
-  if (op < Op::kAdd) return Compare(op, ValueOf(a), ValueOf(b));
+  if (op < Op::kAdd) return Compare(op, a, b);
   if (IsMissing(a) || IsMissing(b)) return Cell();
   const std::optional<double> x = AsNumber(a), y = AsNumber(b);
   if (!x || !y)
     return Refusal("ERR an expression needs a number, not {}", Quoted(AsText(x ? b : a)));
+  // A negated integer keeps its digits.
+  if (op == Op::kSubtract && *x == 0 && *y >= 0x1p53 && digits_ == Digits::kAll) {
+    const std::string text = AsText(b);
+    if (text.find_first_not_of("0123456789") == std::string::npos) return Spelled(-*y, "-" + text);
+  }
   return Cell(op == Op::kAdd         ? *x + *y
               : op == Op::kSubtract  ? *x - *y
               : op == Op::kMultiply  ? *x * *y
@@ -177,13 +192,18 @@ Result<Cell> Expression::Evaluate(std::span<const Cell> row, const Pace& pace) c
   for (const Instruction& next : program_) {
     if (next.op == Op::kConstant || next.op == Op::kColumn) {
       const Cell& cell = next.op == Op::kColumn ? row[next.column] : next.constant;
+      if (StyleOf(cell) && !StyleOf(cell)->several.empty()) {
+        return Refusal(
+            "ERR an expression cannot use a field that has several values. GROUPBY it first, or "
+            "LOAD a path to one of them");
+      }
       pace(StepsOf(cell));
       MemoryBudget::Hold(BytesOf(cell));
       stack.push_back(cell);
     } else if (next.op == Op::kExists) {
       stack.emplace_back(IsMissing(row[next.column]) ? 0.0 : 1.0);
     } else if (next.op == Op::kCall) {
-      Result<Cell> result = next.function->Call(std::span(stack).last(next.column));
+      Result<Cell> result = next.function->Call(std::span(stack).last(next.column), digits_);
       if (!result.ok()) return result;
       pace(kStepsPerCall + StepsOf(*result));
       MemoryBudget::Hold(BytesOf(*result));

@@ -19,6 +19,7 @@ class Expression {
                                   const QueryOptions& options, const FindColumn& find_column);
 
   // Arithmetic on a missing value gives a missing value. On other strings than numbers, it fails.
+  // So does any computation with a path that has several values.
   Result<Cell> Evaluate(std::span<const Cell> row, const Pace& pace) const;
 
  private:
@@ -52,10 +53,11 @@ class Expression {
     const Builtin* function = nullptr;
   };
 
-  static Cell Compare(Op op, const Cell& a, const Cell& b);
-  static Result<Cell> Compute(Op op, const Cell& a, const Cell& b);
+  Cell Compare(Op op, const Cell& a, const Cell& b) const;
+  Result<Cell> Compute(Op op, const Cell& a, const Cell& b) const;
 
   std::vector<Instruction> program_;  // in postfix order
+  Digits digits_ = Digits::kAll;      // which it is with QueryOptions::keeps_values
 };
 
 }  // namespace metastore::search

@@ -38,15 +38,19 @@ std::string WithCase(Values values) {
   return text;
 }
 
-// A negative offset counts from the end, and a negative length takes all the rest.
+// A negative offset counts from the end, and a negative length leaves so many bytes off the end.
+// The length -1 takes all the rest, as does every negative one without `kCutsEnd`.
+template <bool kCutsEnd>
 std::string Substring(Values values) {
   const auto size = static_cast<double>(Text(values).size());
   const double offset = Number(values, 1) < 0 ? Number(values, 1) + size : Number(values, 1);
   const auto within = [size](double n) {
     return static_cast<size_t>(n > 0 ? std::min(n, size) : 0);
   };
-  return Text(values).substr(within(offset),
-                             within(Number(values, 2) < 0 ? size : Number(values, 2)));
+  double length = Number(values, 2);
+  if (length < 0)
+    length = kCutsEnd && length < -1 ? size - static_cast<double>(within(offset)) + length : size;
+  return Text(values).substr(within(offset), within(length));
 }
 
 double Occurrences(Values values) {
@@ -131,11 +135,12 @@ constexpr Builtin kBuiltins[] = {
     Fixed<[](Values v) { return static_cast<double>(Text(v).size()); }>("strlen", "s"),
     Fixed<[](Values v) { return Text(v).starts_with(Text(v, 1)) ? 1.0 : 0.0; }>("startswith", "ss"),
     Fixed<Occurrences>("contains", "ss"),
-    Fixed<Substring>("substr", "snn"),
+    Fixed<Substring<true>>("substr", "snn"),
     Fixed<[](Values v) { return v[IsTrue(v[0]) ? 1 : 2]; }>("case", "???"),
     {"format", "s", 1, 1024, Format},
     {"split", "s", 1, 3, Split},
     {"geodistance", "?", 2, 4, GeoDistance}};
+constexpr Builtin kOldSubstring = Fixed<Substring<false>>("substr", "snn");
 
 }  // namespace
 
@@ -144,7 +149,7 @@ Status Builtin::CheckCount(size_t arguments) const {
   return Refusal("ERR the function {} cannot take {} arguments", name, arguments);
 }
 
-Result<Cell> Builtin::Call(std::span<Cell> arguments) const {
+Result<Cell> Builtin::Call(std::span<Cell> arguments, Digits digits) const {
   for (size_t i = 0; i < arguments.size(); ++i) {
     Cell& argument = arguments[i];
     const char type = types[std::min(i, types.size() - 1)];
@@ -160,14 +165,15 @@ Result<Cell> Builtin::Call(std::span<Cell> arguments) const {
       return Refusal("ERR the function {} needs seconds since 1970, up to the year 9999, not {}",
                      name, AsText(*number));
     }
-    argument = number ? Cell(*number) : Cell(AsText(argument));
+    argument = number ? Cell(*number) : Cell(AsText(argument, digits));
   }
   return run(arguments);
 }
 
-const Builtin* FindBuiltin(std::string_view name, bool is_like_redis) {
+const Builtin* FindBuiltin(std::string_view name, const QueryOptions& options) {
+  if (!options.keeps_values && EqualsIgnoreCase(name, kOldSubstring.name)) return &kOldSubstring;
   for (const std::span<const Builtin> table :
-       {std::span<const Builtin>(kBuiltins), TimeBuiltins(is_like_redis)}) {
+       {std::span<const Builtin>(kBuiltins), TimeBuiltins(options.is_like_redis)}) {
     for (const Builtin& each : table) {
       if (EqualsIgnoreCase(each.name, name)) return &each;
     }

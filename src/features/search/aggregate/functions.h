@@ -15,7 +15,7 @@ struct Builtin {
 
   Status CheckCount(size_t arguments) const;
   // The result is missing if an argument of the type n, t or s is.
-  Result<Cell> Call(std::span<Cell> arguments) const;
+  Result<Cell> Call(std::span<Cell> arguments, Digits digits) const;
 
   std::string_view name;
   // One letter for each argument, of which the last may repeat: n is a number, t a Unix time in
@@ -26,8 +26,8 @@ struct Builtin {
   Result<Cell> (*run)(Values values);
 };
 
-// In any case. Null if there is none. `is_like_redis` is that of QueryOptions.
-const Builtin* FindBuiltin(std::string_view name, bool is_like_redis);
+// In any case. Null if there is none.
+const Builtin* FindBuiltin(std::string_view name, const QueryOptions& options);
 // For FindBuiltin.
 std::span<const Builtin> TimeBuiltins(bool is_like_redis);
 

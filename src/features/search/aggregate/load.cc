@@ -1,7 +1,9 @@
 #include "features/search/aggregate/load.h"
 
+#include <span>
 #include <utility>
 
+#include "base/charged_bytes.h"
 #include "base/memory_budget.h"
 #include "features/json/document.h"
 #include "features/search/extractor.h"
@@ -20,17 +22,25 @@ Cell WithText(Cell value, std::string text, std::string group_text = {}) {
       Styled{std::move(value), std::move(text), std::move(group_text)});
 }
 
-// The first match that is not null. As in an index, an array stands for its elements.
-Cell FirstValue(const Loaded& loaded, const json::Value& root, std::string* json_text) {
-  Cell value;
+// The matches that are not null, each as its group shows it. As in an index, an array stands for
+// its elements. Without QueryOptions::keeps_values, only the first counts.
+std::vector<Styled> ValuesAt(const Loaded& loaded, const json::Value& root,
+                             const QueryOptions& options) {
+  std::vector<Styled> values;
   const auto take = [&](const json::Value& match) {
     if (match.kind() == json::Kind::kNull) return true;
     MemoryBudget::Hold(2 * match.TextBytes());
-    *json_text = match.Text();
+    if (options.keeps_values) MemoryBudget::Hold(2 * charged_bytes::kStyledCell);
+    const std::string text = match.Text();
+    Styled& next = values.emplace_back();
     const bool is_string = match.kind() == json::Kind::kString && !loaded.source.path->IsRoot();
-    value = json::IsNumber(match.kind()) ? Cell(match.Number())
-                                         : Cell(is_string ? match.String() : *json_text);
-    return false;
+    next.value = json::IsNumber(match.kind()) ? Cell(match.Number())
+                                              : Cell(is_string ? match.String() : text);
+    if (options.keeps_values && match.kind() == json::Kind::kBoolean)
+      next.value = match.Boolean() ? 1.0 : 0.0;
+    if (options.keeps_values && std::holds_alternative<double>(next.value)) next.spelling = text;
+    next.group_text = options.dialect >= kArrayDialect ? "[" + text + "]" : next.spelling;
+    return options.keeps_values;
   };
   json::ForEachMatch(*loaded.source.path, root, [&](const json::Value& match) {
     if (loaded.type.value_or(FieldType::kVector) == FieldType::kVector ||
@@ -41,7 +51,22 @@ Cell FirstValue(const Loaded& loaded, const json::Value& root, std::string* json
     }
     return true;
   });
-  return value;
+  return values;
+}
+
+// The cell of a path for which a reply shows `text`.
+Cell JsonCell(std::vector<Styled> values, std::string text, bool shows_null) {
+  Styled whole = values[0];
+  whole.text = std::move(text);
+  whole.shows_null = shows_null;
+  for (Styled& each : std::span(values).first(values.size() > 1 ? values.size() : 0)) {
+    each.text = each.group_text;
+    whole.several.push_back(each.text.empty() ? std::move(each.value)
+                                              : std::make_shared<const Styled>(std::move(each)));
+  }
+  const bool is_plain =
+      values.size() == 1 && !shows_null && AsText(whole.value, Digits::kAll) == whole.text;
+  return is_plain ? std::move(whole.value) : std::make_shared<const Styled>(std::move(whole));
 }
 
 class LoadStage final : public Stage {
@@ -50,8 +75,7 @@ class LoadStage final : public Stage {
             std::vector<Loaded> loaded, bool loads_all)
       : view_(view),
         definition_(definition),
-        dialect_(options.dialect),
-        is_exact_(options.is_exact),
+        options_(options),
         loaded_(std::move(loaded)),
         loads_all_(loads_all) {}
 
@@ -78,7 +102,10 @@ class LoadStage final : public Stage {
       MemoryBudget::Hold(BytesOf(cell));
       if (!text || (is_key && is_exact_)) continue;
       std::string& loaded = std::get<std::string>(cell);
-      if (const auto number = each.type == FieldType::kNumeric ? AsNumber(cell) : std::nullopt) {
+      const auto number = each.type == FieldType::kNumeric ? AsNumber(cell) : std::nullopt;
+      if (number && options_.keeps_values && definition_.source == Source::kHash) {
+        cell = Spelled(*number, std::move(loaded));
+      } else if (number && !options_.keeps_values) {
         const bool is_long = is_exact_ && loaded.size() > kExactDigits &&
                              loaded.find_first_not_of("-0123456789") == std::string::npos;
         cell = is_long ? WithText(*number, std::move(loaded)) : *number;
@@ -123,15 +150,18 @@ class LoadStage final : public Stage {
     work.set_rules(json::RulesOf(definition_.rule_set));
     const Status status = json::WithinLimits([&] {
       const json::Document document(view_, record->payload(), &work);
+      bool is_null = false;
       const auto read = [&](const Returned& source) {
-        return source.path ? TextAt(*source.path, document.root(), dialect_) : std::nullopt;
+        return source.path ? TextAt(*source.path, document.root(), options_.dialect, &is_null)
+                           : std::nullopt;
       };
       Fill(row, read, [&](const Loaded& loaded, Cell* cell) {
-        std::string first;
-        Cell value = FirstValue(loaded, document.root(), &first);
-        const bool is_array = dialect_ >= kArrayDialect && !first.empty();
-        *cell = WithText(std::move(value), std::get<std::string>(std::move(*cell)),
-                         is_array ? "[" + first + "]" : "");
+        std::vector<Styled> values = ValuesAt(loaded, document.root(), options_);
+        std::string text = std::get<std::string>(std::move(*cell));
+        if (values.empty()) values.emplace_back();
+        *cell = options_.keeps_values ? JsonCell(std::move(values), std::move(text), is_null)
+                                      : WithText(std::move(values[0].value), std::move(text),
+                                                 std::move(values[0].group_text));
       });
       if (loads_all_) {
         MemoryBudget::Hold(document.root().TextBytes());
@@ -145,8 +175,8 @@ class LoadStage final : public Stage {
 
   const engine::View& view_;
   const Definition& definition_;
-  const uint64_t dialect_;
-  const bool is_exact_;
+  const QueryOptions options_;
+  const bool is_exact_ = options_.is_exact;
   const std::vector<Loaded> loaded_;
   const bool loads_all_;
 };
@@ -160,16 +190,16 @@ std::unique_ptr<Stage> MakeLoad(const engine::View& view, const Definition& defi
 }
 
 std::unique_ptr<Stage> MakeSortTerms(const engine::View& view, const Definition& definition,
-                                     std::vector<size_t> fields) {
+                                     std::vector<size_t> fields, bool is_whole) {
   FieldSet wanted;
   for (const size_t field : fields) wanted.set(field);
-  return MakeMap([&view, &definition, wanted, fields = std::move(fields),
+  return MakeMap([&view, &definition, wanted, is_whole, fields = std::move(fields),
                   extractor = std::make_shared<const Extractor>(definition)](
                      Row* row, const Pace& pace) -> Result<bool> {
     const MemoryBudget::Temporaries temporaries;
     const std::optional<types::Record> record = types::Peek(view, 0, row->key);
     if (!record) return Status::NotFound();
-    Content content{wanted};
+    Content content{.fields = wanted, .keeps_long_terms = is_whole};
     const Result<Document> document =
         extractor->Extract(view, 0, row->key, record->header(), &content);
     for (const size_t field : fields) {
@@ -177,7 +207,7 @@ std::unique_ptr<Stage> MakeSortTerms(const engine::View& view, const Definition&
       Cell& cell = row->cells.emplace_back();
       if (terms.empty()) continue;
       const Field& sorted = definition.fields[field];
-      cell = sorted.type == FieldType::kText ? TextTerm(sorted, content.values[field][0])
+      cell = sorted.type == FieldType::kText ? TextTerm(sorted, content.values[field][0], is_whole)
                                              : std::string(TakePart(&terms));
       for (const std::string& value : content.values[field])
         pace(value.size() / kLoadedBytesPerStep);

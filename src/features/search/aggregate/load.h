@@ -22,6 +22,6 @@ std::unique_ptr<Stage> MakeLoad(const engine::View& view, const Definition& defi
                                 bool loads_all);
 // Appends to each row the terms by which FT.SEARCH would sort these fields.
 std::unique_ptr<Stage> MakeSortTerms(const engine::View& view, const Definition& definition,
-                                     std::vector<size_t> fields);
+                                     std::vector<size_t> fields, bool is_whole);
 
 }  // namespace metastore::search

@@ -26,7 +26,7 @@ class PipelineParser {
   Result<Pipeline> Run(std::string_view own_option, const std::function<Status(Pipeline*)>& begin) {
     pipeline_.request.limits = SearchLimits::For(view_);
     pipeline_.request.count = pipeline_.request.limits.candidates;
-    pipeline_.is_exact = is_exact_;
+    pipeline_.digits = common_.query.digits();
     counts_filters_ = common_.query.is_like_redis && !own_option.empty();
     while (!args_.empty()) {
       if (own_option.empty() || !args_.Skip(own_option)) RETURN_IF_ERROR(TakeOption());
@@ -39,7 +39,7 @@ class PipelineParser {
 
  private:
   struct NamedReducer {
-    Function function;
+    Reducer reducer;
     commands::Args args = {};
     std::string_view name = {};
   };
@@ -110,14 +110,37 @@ class PipelineParser {
     });
   }
 
+  // A third argument of QUANTILE sizes the sample of Redis. Here the result is exact.
+  static Status ParseChoice(commands::Args args, Reducer* reducer) {
+    if (reducer->function == Function::kQuantile) {
+      double& share = reducer->share;
+      if ((args.size() == 2 || args.size() == 3) && ParseDouble(args[1], &share) && share >= 0 &&
+          share <= 1)
+        return Status::Ok();
+      return Refusal("ERR the reducer QUANTILE needs a field and a number from 0 to 1");
+    }
+    Arguments list(args);
+    std::string_view field;
+    if (list.Take(&field).ok() && (!list.Skip("BY") || list.Take(&field).ok())) {
+      if (args.size() == 4)
+        reducer->descending = list.SkipAny({"ASC", "DESC"}) && list.option() == "DESC";
+      if (list.empty()) return Status::Ok();
+    }
+    return Refusal("ERR the reducer FIRST_VALUE needs the arguments field [BY field [ASC|DESC]]");
+  }
+
   Status TakeReducer(NamedReducer* reducer) {
+    const std::string_view word = args_.next();
     const auto* known =
         std::ranges::find_if(kFunctionNames, [this](auto name) { return args_.Skip(name); });
-    if (known == std::end(kFunctionNames))
-      return Refusal("ERR the reducer {} is not supported", Quoted(args_.next()));
-    reducer->function = static_cast<Function>(known - kFunctionNames);
-    const size_t count = reducer->function == Function::kCount ? 0 : 1;
-    if (!args_.TakeList(count, &reducer->args).ok() || reducer->args.size() != count) {
+    const auto function = reducer->reducer.function = static_cast<Function>(known - kFunctionNames);
+    if (function > (common_.query.keeps_values ? Function::kFirstValue : Function::kToList))
+      return Refusal("ERR the reducer {} is not supported", Quoted(word));
+    const size_t count = function == Function::kCount ? 0 : 1;
+    if (function == Function::kQuantile || function == Function::kFirstValue) {
+      RETURN_IF_ERROR(args_.TakeList(kMaxColumns, &reducer->args));
+      RETURN_IF_ERROR(ParseChoice(reducer->args, &reducer->reducer));
+    } else if (!args_.TakeList(count, &reducer->args).ok() || reducer->args.size() != count) {
       return Refusal("ERR the reducer {} needs the count {} and as many fields", *known, count);
     }
     return args_.Skip("AS") ? args_.Take(&reducer->name) : Status::Ok();
@@ -144,15 +167,20 @@ class PipelineParser {
       names.emplace_back(Bare(field));
     }
     std::vector<Reducer> reducers;
-    for (const auto& [function, args, name] : named) {
-      reducers.push_back({function});
-      const std::string_view field = args.empty() ? "" : Bare(args[0]);
-      if (!args.empty()) RETURN_IF_ERROR(Find(field, &reducers.back().column));
-      const std::string_view word = kFunctionNames[static_cast<int>(function)];
+    for (const auto& [reducer, args, name] : named) {
+      reducers.push_back(reducer);
+      if (!args.empty()) RETURN_IF_ERROR(Find(Bare(args[0]), &reducers.back().column));
+      if (reducer.function == Function::kFirstValue && args.size() > 1) {
+        RETURN_IF_ERROR(Find(Bare(args[2]), &reducers.back().by.emplace()));
+      }
+      std::string field;
+      for (const std::string_view& each : args)
+        field.append(&each == args.data() ? "" : ",").append(Bare(each));
+      const std::string_view word = kFunctionNames[static_cast<int>(reducer.function)];
       names.push_back(name.empty() ? Folded(fmt::format("__generated_alias{}{}", word, field))
                                    : std::string(name));
     }
-    Add(MakeGroup(std::move(columns), std::move(reducers), is_exact_));
+    Add(MakeGroup(std::move(columns), std::move(reducers), pipeline_.digits));
     pipeline_.counted = pipeline_.stages.back().get();
     pipeline_.hidden.clear();
     field_of_.clear();
@@ -223,7 +251,8 @@ class PipelineParser {
       key.column = pipeline_.columns.size() + order.terms++;
       fields.push_back(field->second);
     }
-    if (!fields.empty()) Add(MakeSortTerms(view_, definition_, std::move(fields)));
+    if (!fields.empty())
+      Add(MakeSortTerms(view_, definition_, std::move(fields), common_.query.keeps_values));
     order.keys = std::move(keys);
     return order;
   }
@@ -418,6 +447,8 @@ Result<Pipeline> Pipeline::Parse(commands::Args args, const Definition& definiti
     Result<Query> query = common.Parse(args[0], definition);
     if (!query.ok()) return query.status();
     pipeline->request.query = std::move(*query);
+    // redis-py names this costly scorer in every aggregation.
+    pipeline->request.query.is_tf_idf &= pipeline->request.needs_scores;
     for (const Probe& probe : pipeline->request.query.probes) {
       if (!probe.name.empty()) pipeline->columns.push_back(probe.name);
     }

@@ -47,7 +47,7 @@ struct Pipeline {
   size_t default_columns = 0;        // so many are hidden by a LOAD that does not name them
   std::set<size_t> hidden;
   std::optional<uint64_t> page_size;  // of the last LIMIT or MAX
-  bool is_exact = true;               // as in QueryOptions
+  Digits digits = Digits::kAll;
   bool counts_all = false;
   bool has_cursor = false;
 };

@@ -24,15 +24,15 @@ class Collector final : public Stage {
   std::vector<Row> rows;
 };
 
-void WriteCell(const Cell& cell, bool is_exact, resp::Writer& reply) {
+void WriteCell(const Cell& cell, Digits digits, resp::Writer& reply) {
   if (const auto* list = std::get_if<std::vector<std::string>>(&cell)) {
     reply.Array(list->size());
     for (const std::string& element : *list) reply.Bulk(element);
   } else {
-    if (cell == Cell()) {
+    if (cell == Cell() || (StyleOf(cell) && StyleOf(cell)->shows_null)) {
       reply.Null();
     } else {
-      reply.Bulk(Shown(cell, is_exact));
+      reply.Bulk(Shown(cell, digits));
     }
   }
 }
@@ -70,7 +70,7 @@ void Pipeline::WriteRow(Row& row, resp::Writer& reply) const {
   reply.Map(shown.size() + row.others.size());
   for (const size_t i : shown) {
     reply.Bulk(columns[i]);
-    WriteCell(row.cells[i], is_exact, reply);
+    WriteCell(row.cells[i], digits, reply);
   }
   for (const auto& [name, value] : row.others) {
     reply.Bulk(name);

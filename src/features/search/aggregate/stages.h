@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -63,15 +64,30 @@ struct SortOrder {
 // Keeps the first `*limit` rows. Missing values come last.
 std::unique_ptr<Stage> MakeSort(SortOrder order, std::shared_ptr<const uint64_t> limit);
 
-enum class Function : uint8_t { kCount, kCountDistinct, kSum, kMin, kMax, kAverage, kToList };
+enum class Function : uint8_t {
+  kCount,
+  kCountDistinct,
+  kSum,
+  kMin,
+  kMax,
+  kAverage,
+  kToList,
+  kDeviation,
+  kQuantile,
+  kFirstValue
+};
 inline constexpr std::string_view kFunctionNames[] = {
-    "COUNT", "COUNT_DISTINCT", "SUM", "MIN", "MAX", "AVG", "TOLIST"};
+    "COUNT", "COUNT_DISTINCT", "SUM",    "MIN",      "MAX",
+    "AVG",   "TOLIST",         "STDDEV", "QUANTILE", "FIRST_VALUE"};
 struct Reducer {
-  Function function;
+  Function function = Function::kCount;
   size_t column = 0;
+  double share = 0;               // of QUANTILE
+  std::optional<size_t> by = {};  // the column that orders FIRST_VALUE
+  bool descending = false;
 };
 // Its rows have the values of `columns`, and then those of the reducers.
 std::unique_ptr<Stage> MakeGroup(std::vector<size_t> columns, std::vector<Reducer> reducers,
-                                 bool is_exact);
+                                 Digits digits);
 
 }  // namespace metastore::search

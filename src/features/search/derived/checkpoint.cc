@@ -27,7 +27,8 @@ namespace {
 // Raise it when the layout of any part changes, or the way in which text is split.
 constexpr uint64_t kCheckpointFormat = 2;
 
-std::string Preamble(uint64_t format, const Definition& definition) {
+std::string Preamble(uint64_t format, Definition definition) {
+  definition.is_strict = false;  // An index can become strict and keep its rows.
   std::string preamble;
   PutBig64(&preamble, format);
   definition.AppendTo(&preamble);

@@ -103,7 +103,7 @@ const std::vector<PatternScan::Use>& PatternScan::UsesOf(const std::string& word
   return known_.emplace(word, std::move(uses)).first->second;
 }
 
-TextCounts PatternScan::Count(const Content& content) {
+TextCounts PatternScan::Count(const Content& content, bool for_tf_idf) {
   TextCounts counts{.frequencies = std::vector<Frequency>(patterns_.size())};
   pace_(patterns_.size());
   // Bit n: the first n + 1 words of the phrase end at the position, or just before it.
@@ -121,7 +121,22 @@ TextCounts PatternScan::Count(const Content& content) {
     progress.here[use.place] = use.place == 0 || progress.before[use.place - 1];
     return progress.here[use.place] && use.place + 1U == patterns_[use.pattern].words.size();
   };
+  std::unordered_map<std::string, Frequency> words;
+  counts.gaps.resize(for_tf_idf ? patterns_.size() : 0);
+  std::vector<uint32_t> last(counts.gaps.size());  // positions, which begin at 1
+  const auto narrow_gap = [&](size_t later) {
+    if (later == 0 || later == last.size() || last[later] == 0 || last[later - 1] == 0) return;
+    const uint32_t gap =
+        std::max(last[later], last[later - 1]) - std::min(last[later], last[later - 1]);
+    if (counts.gaps[later] == 0 || gap < counts.gaps[later]) counts.gaps[later] = gap;
+  };
   const auto visit = [&](const std::string& word, size_t field, uint32_t position) {
+    if (for_tf_idf) {
+      const auto [entry, is_new] = words.try_emplace(word);
+      if (is_new) MemoryBudget::HoldElement(word.size());
+      entry->second.Add(patterns_[0], definition_, field);
+      counts.highest_count = std::max(counts.highest_count, entry->second.count);
+    }
     const std::vector<Use>& uses = UsesOf(word);
     pace_(kStepsPerWord + uses.size());
     for (const Use& use : uses) {
@@ -129,6 +144,10 @@ TextCounts PatternScan::Count(const Content& content) {
       if (use.needs_stem && definition_.fields[field].Has(kNoStem)) continue;
       if (pattern.form == Pattern::Form::kPhrase && !ends_phrase(use, position)) continue;
       counts.frequencies[use.pattern].Add(pattern, definition_, field);
+      if (!for_tf_idf) continue;
+      last[use.pattern] = position;
+      narrow_gap(use.pattern);
+      narrow_gap(use.pattern + 1);
     }
   };
   counts.length = language_.Split(content, visit);

@@ -2,6 +2,7 @@
 // text. It is the definition of what they mean, and segment.h only finds the same answers faster.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -37,7 +38,9 @@ struct Pattern {
 // How often a document has a pattern.
 struct Frequency {
   void Add(const Pattern& pattern, const Definition& definition, size_t field) {
-    count += static_cast<float>(CountOf(definition.fields[field]));
+    // A word in a field of the weight 0 still occurs.
+    const auto weight = static_cast<float>(std::max(definition.fields[field].weight, 1e-30));
+    count = definition.counts_once ? 1 : count + weight;
     matches |= pattern.fields[field];
   }
 
@@ -48,6 +51,10 @@ struct Frequency {
 struct TextCounts {
   uint64_t length = 0;
   std::vector<Frequency> frequencies = {};  // by pattern
+  // Only for TF-IDF: the weighted count of the most frequent word, and by pattern the least
+  // distance to the pattern before it, or 0.
+  float highest_count = 1;
+  std::vector<uint32_t> gaps = {};
 };
 
 // Called with the steps that were taken. It may pause or throw.
@@ -60,7 +67,7 @@ class PatternScan {
               std::span<const Pattern> patterns, const Pace& pace)
       : definition_(definition), language_(language), patterns_(patterns), pace_(pace) {}
 
-  TextCounts Count(const Content& content);
+  TextCounts Count(const Content& content, bool for_tf_idf = false);
 
  private:
   // A pattern that a word satisfies, or a place of that word in a phrase.

@@ -37,7 +37,7 @@ inline bool HasTwoLetters(std::string_view text) {
   return std::ranges::count_if(text, [](char c) { return (c & 0xc0) != 0x80; }) >= 2;
 }
 
-// What one occurrence of a word in the field counts toward a score.
+// What one occurrence of a word in the field counts toward a document's length.
 inline uint32_t CountOf(const Field& field) {
   return field.weight < 1 ? 1 : static_cast<uint32_t>(field.weight);
 }
