@@ -8,6 +8,7 @@
 #include "base/memory_budget.h"
 #include "commands/core/errors.h"
 #include "commands/core/glob_meter.h"
+#include "commands/core/in_transaction.h"
 #include "commands/core/notify.h"
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
@@ -101,6 +102,7 @@ Status StateMachine::RunQueuedCommands(std::string_view items, bool own, resp::W
   size_t reply_bytes = 0;  // including those that are not in `replies` any more
   size_t count = 0;
   const MemoryBudget::WholePages whole_pages;
+  const commands::InTransaction in_transaction(engine_->txn());
   reached_limit_ = Status::Ok();
   for (Item item; reached_limit_.ok() && TakeItem(&items, &item).ok(); ++count) {
     WorkWatch::Add(WorkWatch::kRowWeight);

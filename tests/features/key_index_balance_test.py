@@ -9,7 +9,7 @@ import redis
 import backup_support
 from key_index_support import WANTED, fill, fill_usual, state, turn
 from support import programs, small_disks
-from support.clients import connect
+from support.clients import connect, pipeline
 from support.waiting import until
 
 
@@ -127,6 +127,10 @@ class BalanceTest(backup_support.BackupCase):
         with self.assertRaisesRegex(redis.ResponseError, "Send each DELPREFIX separately"):
             both.execute()
         self.assertEqual(client.dbsize(), 165_000)
+        # Without a transaction the index is really gone, and waiting for it helps.
+        replies = pipeline(node, ["DELPREFIX long/", "DELPREFIX page:7"])
+        self.assertEqual(replies[0], 150_000)
+        self.assertNotIn("separately", str(replies[1]))
 
     def test_large_values_in_one_slot_also_end_the_walk(self):
         (node,) = self.servers.metastore()

@@ -5,10 +5,12 @@ import os
 import unittest
 from unittest import mock
 
+import redis
+
 from support.background import repeating
 from support.cases import ServersCase
 from support.clients import Client, pipeline, run, transaction
-from support.nodes import preload_library
+from support.nodes import preload_library, stopped
 from support.waiting import until
 
 
@@ -40,7 +42,7 @@ class TransactionTest(ServersCase):
 
     def test_a_transaction_is_refused_if_a_command_would_run_too_late(self):
         steer_all = ("CLIENT TRACKING ON", "CLIENT NO-TOUCH ON", "CLIENT CONSISTENCY LOCAL",
-                     "HELLO 2", "AUTH default any")
+                     "HELLO 2", "AUTH default any", "CONFIG SET notify-keyspace-events KEA")
         steer_writes = ("SUBSCRIBE news", "PUNSUBSCRIBE", "CLIENT KILL ID 999",
                         "CLIENT UNBLOCK 999")
         for local in (*steer_all, *steer_writes):
@@ -55,7 +57,8 @@ class TransactionTest(ServersCase):
 
     def test_other_orders_run(self):
         for commands in (("SET k v", "CLIENT NO-TOUCH ON"), ("CLIENT SETNAME a", "SET k v"),
-                         ("CLIENT KILL ID 999", "GET k"), ("SET k v", "CLIENT PAUSE 1 WRITE")):
+                         ("CLIENT KILL ID 999", "GET k"), ("SET k v", "CLIENT PAUSE 1 WRITE"),
+                         ("HELLO", "GET k"), ("CONFIG SET timeout 0", "SET k v")):
             self.assertEqual(len(pipeline(self.node, transaction(*commands))[-1]), 2, commands)
 
 
@@ -83,7 +86,15 @@ class PauseTest(ServersCase):
                     for each in self.nodes:
                         run(each, "SCRIPT LOAD", "return 1")
                     self.assertEqual(run(node, "GET n"), last)
-                    run(node, "CLIENT UNPAUSE")
+                    pipeline(node, transaction("CLIENT UNPAUSE"))
+
+    def test_a_write_that_has_timed_out_gives_an_error_until_it_is_decided(self):
+        self.start_three()
+        with stopped(self.first, self.second, wait=True):
+            self.assertIn("UNKNOWNOUTCOME", run(self.leader, "INCR n"))
+            self.assertIn("still in flight", run(self.leader, "CLIENT PAUSE 600000 WRITE"))
+        until(lambda: run(self.leader, "CLIENT PAUSE 600000 WRITE") == b"OK",
+              ignoring=redis.ConnectionError)
 
     def test_a_write_that_is_stuck_on_another_node_gives_an_error(self):
         hang = self.servers.directory / "hang"

@@ -8,6 +8,7 @@
 #include "commands/core/command_table.h"
 #include "commands/core/errors.h"
 #include "commands/core/glob_meter.h"
+#include "commands/core/in_transaction.h"
 #include "commands/core/notify.h"
 #include "commands/core/rows.h"
 #include "engine/core/machine_version.h"
@@ -66,11 +67,11 @@ void DemandIndex(const commands::WriteContext& ctx, std::string_view prefix) {
 Status NeedsIndex(commands::WriteContext& ctx, std::string_view prefix) {
   if (ctx.own()) DemandIndex(ctx, prefix);
   // The refusal undoes the transaction, and so the drop. Waiting for the index would not help.
-  if (ctx.Has(engine::kNamedCauses) && types::HasOutgrownNameIndex(ctx.txn())) {
+  if (ctx.Has(engine::kNamedCauses) && types::HasOutgrownNameIndex(ctx.txn()) &&
+      (ctx.in_script() || commands::InTransaction::Holds(ctx.txn()))) {
     return resp::Refusal{resp::Cause::kOtherMemory,
-                         "nothing was deleted, because earlier writes of this transaction, script "
-                         "or log entry were too large for the key index. Send each DELPREFIX "
-                         "separately"}
+                         "nothing was deleted, because the earlier writes of this transaction or "
+                         "script were too large for the key index. Send each DELPREFIX separately"}
         .ToStatus(Code::kLimit);
   }
   const bool is_off = IsForbidden(ctx.txn());

@@ -83,7 +83,13 @@ const Command* FindPeerCommand(const CommandTable& table, commands::Args args) {
   return allowed ? command : nullptr;
 }
 
-void AfterWrites(Server& server, std::function<void()> done) {
+resp::Refusal IncompletePause() {
+  return {resp::Cause::kTryAgain,
+          "the pause has begun, but earlier writes are still in flight; repeat the command to wait "
+          "for them"};
+}
+
+void AfterWrites(Server& server, WriteDrain::Done done) {
   const replica::Intake& intake = server.replica().intake();
   server.write_drain.Request(intake.loops.size(), std::move(done));
   intake.WakeLoops();
@@ -91,15 +97,12 @@ void AfterWrites(Server& server, std::function<void()> done) {
 
 // A node that answers too late is left out, so this ends before the caller gives up.
 Status AwaitWritesForPeer(Server& server) {
-  const auto drained = std::make_shared<std::promise<void>>();
-  const std::future<void> future = drained->get_future();
-  AfterWrites(server, [drained] { drained->set_value(); });
+  const auto drained = std::make_shared<std::promise<bool>>();
+  std::future<bool> future = drained->get_future();
+  AfterWrites(server, [drained](bool is_certain) { drained->set_value(is_certain); });
   const std::chrono::nanoseconds patience(PeerCalls::kTimeoutNs * 4 / 5);
-  if (future.wait_for(patience) == std::future_status::ready) return Status::Ok();
-  return resp::Refusal{resp::Cause::kTryAgain,
-                       "the pause has begun, but earlier writes on another node are still in "
-                       "flight; repeat the command to wait for them"}
-      .ToStatus();
+  const bool has_ended = future.wait_for(patience) == std::future_status::ready && future.get();
+  return has_ended ? Status::Ok() : IncompletePause().ToStatus();
 }
 
 }  // namespace
@@ -137,10 +140,11 @@ Status RunInClientScope(commands::LocalHandler handler, bool pauses, LocalContex
                                                      uint64_t ticket) {
     const auto done = [=, &replica](PeerCalls::Answers answers) {
       answers[self] = own;
-      const auto answer = [=, &replica, merged = MergeClientReplies(answers, protocol)] {
-        replica.Reply(lane, ticket, merged);
+      const auto answer = [=, &replica,
+                           merged = MergeClientReplies(answers, protocol)](bool is_certain) {
+        replica.Reply(lane, ticket, is_certain ? merged : IncompletePause().Reply());
       };
-      pauses ? AfterWrites(*server, answer) : answer();
+      pauses ? AfterWrites(*server, answer) : answer(true);
     };
     if (calls == nullptr) return done({});
     if (calls->Call(request, done)) return;

@@ -15,8 +15,9 @@ namespace metastore::server {
 inline constexpr std::string_view kNoSuchClientError = "ERR No such client";
 
 // Runs `handler` here and, if the scope is the cluster, the same command on the peers. The handler
-// replies with OK, a count or lines of text, and its row has Trait::kReachesPeers. If it `pauses`,
-// each node then waits for the writes that it has taken before.
+// replies with OK, a count or lines of text, and its row has Trait::kReachesPeers. If it `pauses`
+// or unpauses, it covers the peers in a transaction too, and a paused node awaits its earlier
+// writes.
 Status RunInClientScope(commands::LocalHandler handler, bool pauses, LocalContext& ctx,
                         commands::Args args, resp::Writer& reply);
 

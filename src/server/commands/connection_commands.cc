@@ -584,8 +584,8 @@ constexpr CommandSpec kClientSubcommands[] = {
               InClientScope<ClientUnblock>, kGroup, "5.0.0", "O(1)",
               "Ends another client's blocking command, with a timeout reply or an error.")
         .With(Trait::kReachesPeers, Trait::kSteersListeners),
-    LocalSpec("unpause", 2, kOthers, kAclConnection, InClientScope<ClientUnpause>, kGroup, "6.2.0",
-              "O(N) in the clients that resume.", "Cancels CLIENT PAUSE.")
+    LocalSpec("unpause", 2, kOthers, kAclConnection, InClientScope<ClientUnpause, /*kPauses=*/true>,
+              kGroup, "6.2.0", "O(N) in the clients that resume.", "Cancels CLIENT PAUSE.")
         .With(Trait::kReachesPeers),
 };
 

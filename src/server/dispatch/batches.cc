@@ -305,6 +305,11 @@ bool Batches::Settle(Batch* batch, replica::BatchOutcome outcome) {
       batch->ticket > last_doubtful_ticket_) {
     wait_ids_->EndVouching(std::exchange(doubtful_, 0));
   }
+  if (batch->is_write && outcome == replica::BatchOutcome::kUnknown) {
+    undecided_ticket_ = std::max(undecided_ticket_, batch->ticket);
+  } else if (applied && (batch->is_write || is_report) && batch->ticket > undecided_ticket_) {
+    undecided_ticket_ = 0;
+  }
   if (!is_report) return false;
   const std::function<void(bool)> done = std::move(batch->on_report);
   Answered(batch);

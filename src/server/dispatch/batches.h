@@ -127,11 +127,15 @@ class Batches {
     Close();
     return next_ticket_;
   }
-  bool HasWritesBefore(uint64_t mark) const {
-    return std::ranges::any_of(batches_, [mark](const Batch& batch) {
-      return batch.is_write && !batch.answered && batch.ticket < mark;
+  // Reports count only while they may settle a write.
+  bool HasUnansweredBefore(uint64_t mark) const {
+    return std::ranges::any_of(batches_, [this, mark](const Batch& batch) {
+      return (batch.is_write || (batch.on_report && has_undecided_writes())) && !batch.answered &&
+             batch.ticket < mark;
     });
   }
+  // Whether a write of unknown outcome has no applied batch after it, which would settle it.
+  bool has_undecided_writes() const { return undecided_ticket_ != 0; }
   bool has_round() const { return round_ != 0; }
   bool has_writes_in_flight() const { return write_batches_ > 0; }
   // Submits items of kPresence at once, ahead of the open batch.
@@ -218,6 +222,7 @@ class Batches {
   // Vouching batches of unknown outcome. They are settled when a later one is applied.
   size_t doubtful_ = 0;
   uint64_t last_doubtful_ticket_ = 0;
+  uint64_t undecided_ticket_ = 0;
 
   replica::BatchBuilder builder_;
   Batch open_;  // what is in builder_

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "machine/presence/items.h"
 #include "server/options/declared_settings.h"
 
 namespace metastore::server {
@@ -133,15 +134,24 @@ void Dispatcher::EndOfTurn() {
 // The pause admits no new write, but trials and held commands may still enter the log.
 void Dispatcher::DrainForPause() {
   const uint64_t request = server_->write_drain.last_request();
-  if (server_->pause_mode() != PauseMode::kNone) {
+  const bool is_paused = server_->pause_mode() != PauseMode::kNone;
+  if (is_paused) {
     if (reads_.has_trials() || router_.holds_commands()) {
       drain_.marked = 0;
       return;
     }
     if (std::exchange(drain_.marked, request) != request) drain_.mark = batches_.Mark();
-    if (batches_.HasWritesBefore(drain_.mark)) return;
+    if (batches_.HasUnansweredBefore(drain_.mark)) return;
+    if (batches_.has_undecided_writes() && std::exchange(drain_.probed, request) != request) {
+      // An empty report settles them if it is applied.
+      batches_.Report({replica::EncodeReport(replica::PresenceOp::kSubscribers)},
+                      /*vouches=*/false, [](bool /*applied*/) {});
+      drain_.mark = batches_.Mark();
+      return;
+    }
   }
-  server_->write_drain.Drained(std::exchange(drain_.answered, request), request);
+  server_->write_drain.Drained(std::exchange(drain_.answered, request), request,
+                               !is_paused || !batches_.has_undecided_writes());
 }
 
 // During an upgrade this has to wait for the last member.

@@ -286,10 +286,11 @@ class Dispatcher {
   SharedTotal bytes_of_reads_;
   bool reads_avoid_log_ = false;
   int64_t next_http_warning_ns_ = 0;
-  // The last requests of WriteDrain that this loop has answered, and has set the mark for.
+  // The last requests of WriteDrain that this loop has answered, marked and probed for.
   struct {
     uint64_t answered = 0;
     uint64_t marked = 0;
+    uint64_t probed = 0;
     uint64_t mark = 0;  // of Batches
   } drain_;
   TurnClock turn_;

@@ -13,6 +13,7 @@
 #include "server/node/key_profile.h"
 #include "server/node/shard_forwarding.h"
 #include "server/offload/disk_task.h"
+#include "server/options/declared_settings.h"
 #include "server/session/transaction.h"
 
 namespace metastore::server {
@@ -101,6 +102,7 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
   Taken(session, command, args);
   session->transaction->Queue(command, sealed.args(),
                               settings_.cluster_enabled ? 1 : engine::kDatabases);
+  if (ClusterOptionsVersion(*command, args)) session->transaction->SteersCommands(command);
   transactions_.Changed(session);
   Answer(session, "+QUEUED\r\n");
 }

@@ -34,8 +34,11 @@ void Transaction::Queue(const Command* command, Args args, int databases) {
     bytes_ += sizeof(size_t) + arg.size();
   }
   bytes_ += kOverheadBytes;
-  if (command->spec->Has(commands::Trait::kSteersCommands) && !ChoosesCaching(*command))
+  // Without arguments, those commands only report.
+  if (command->spec->Has(commands::Trait::kSteersCommands) && !ChoosesCaching(*command) &&
+      args.size() > (command->parent == nullptr ? 1 : 2)) {
     steers_commands_ = command;
+  }
   if (command->spec->Has(commands::Trait::kSteersListeners)) steers_listeners_ = command;
   writes_ += kind == Kind::kWrite;
   reads_ += kind == Kind::kRead;

@@ -43,6 +43,8 @@ class Transaction {
   // Local commands run after the others. Returns a queued one that would therefore fail to affect
   // this command, or null.
   const Command* WouldOvertake(const Command& command, commands::Args args) const;
+  // For a queued command whose arguments make it act like one with Trait::kSteersCommands.
+  void SteersCommands(const Command* command) { steers_commands_ = command; }
   // Whether the command is a CLIENT CACHING that covers all commands on data.
   bool ChoosesCaching(const Command& command) const {
     return command.spec->Has(commands::Trait::kChoosesCaching) && writes_ + reads_ == 0;
