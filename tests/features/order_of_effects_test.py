@@ -58,7 +58,7 @@ class TransactionTest(ServersCase):
     def test_other_orders_run(self):
         for commands in (("SET k v", "CLIENT NO-TOUCH ON"), ("CLIENT SETNAME a", "SET k v"),
                          ("CLIENT KILL ID 999", "GET k"), ("SET k v", "CLIENT PAUSE 1 WRITE"),
-                         ("HELLO", "GET k"), ("CONFIG SET timeout 0", "SET k v")):
+                         ("HELLO", "GET k"), ("CONFIG SET log-level info", "SET k v")):
             self.assertEqual(len(pipeline(self.node, transaction(*commands))[-1]), 2, commands)
 
 
