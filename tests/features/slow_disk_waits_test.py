@@ -105,16 +105,16 @@ class TransactionsTest(WaitsTest):
     def test_replies_and_effects_keep_their_order(self):
         for middle in ["STRLEN k1", "SETRANGE padded 199 x"]:
             with self.subTest(middle):
-                self.configure("timeout", 1000, afterwards=0)
+                self.configure("acllog-max-len", 1000, afterwards=128)
                 self.empty_caches()
-                lines = ["MULTI", middle, "INFO keyspace", "CONFIG GET timeout", middle,
-                         "MEMORY STATS", "CONFIG SET timeout 2000", middle]
+                lines = ["MULTI", middle, "INFO keyspace", "CONFIG GET acllog-max-len", middle,
+                         "MEMORY STATS", "CONFIG SET acllog-max-len 2000", middle]
                 for line in lines:
                     self.client.execute_command(*line.split())
                 replies = self.client.execute_command("EXEC")
                 self.assertIn(b"db0:keys=", replies.pop(1))
                 self.assertIn(b"keys.count", replies.pop(3))
-                self.assertEqual(replies, [200, [b"timeout", b"1000"], 200, b"OK", 200])
+                self.assertEqual(replies, [200, [b"acllog-max-len", b"1000"], 200, b"OK", 200])
                 self.assertEqual(self.disk.io_reads, 0)
 
     def test_an_invalidation_follows_the_reply_of_a_waiting_transaction(self):
