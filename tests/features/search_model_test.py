@@ -418,6 +418,16 @@ def differences(client):
 
 
 class SearchModelTest(unittest.TestCase):
+    def test_functions_that_leave_a_long_integer_alone_keep_its_digits(self):
+        (node,) = self.enterContext(servers.Servers()).metastore(1)
+        client, digits = connect(node, decode_responses=True), "1234567890123456789"
+        client.execute_command("FT.CREATE", "i", "SCHEMA", "n", "NUMERIC")
+        client.hset("k", "n", f"-{digits}")
+        for function, sign in (("to_number", "-"), ("floor", "-"), ("ceil", "-"), ("abs", "")):
+            reply = client.execute_command("FT.AGGREGATE", "i", "*", "LOAD", 1, "@n", "APPLY",
+                                           f"{function}(@n)", "AS", "r")
+            self.assertEqual(reply[1][-1], sign + digits, function)
+
     def test_replies_are_those_of_the_model(self):
         (node,) = self.enterContext(servers.Servers()).metastore(1)
         found = list(differences(connect(node, decode_responses=True)))

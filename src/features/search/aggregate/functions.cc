@@ -120,6 +120,14 @@ Result<Cell> GeoDistance(Values values) {
   return Cell(std::round(100 * types::DistanceInMetres(a, b)) / 100);
 }
 
+// The digits of an integer that a double may not hold, without the sign. Otherwise it is empty.
+std::string LongInteger(const Cell& cell) {
+  if (std::abs(AsNumber(cell).value_or(0)) < 0x1p53) return "";
+  const std::string text = AsText(cell);
+  if (text.find_first_not_of("+-0123456789") != std::string::npos) return "";
+  return text.substr(text.find_first_not_of("+-0"));
+}
+
 constexpr Builtin kBuiltins[] = {
     Fixed<[](Values v) { return std::abs(Number(v)); }>("abs", "n"),
     Fixed<[](Values v) { return std::ceil(Number(v)); }>("ceil", "n"),
@@ -150,6 +158,8 @@ Status Builtin::CheckCount(size_t arguments) const {
 }
 
 Result<Cell> Builtin::Call(std::span<Cell> arguments, Digits digits) const {
+  const std::string integer =
+      digits == Digits::kAll && types == "n" ? LongInteger(arguments[0]) : "";
   for (size_t i = 0; i < arguments.size(); ++i) {
     Cell& argument = arguments[i];
     const char type = types[std::min(i, types.size() - 1)];
@@ -167,7 +177,12 @@ Result<Cell> Builtin::Call(std::span<Cell> arguments, Digits digits) const {
     }
     argument = number ? Cell(*number) : Cell(AsText(argument, digits));
   }
-  return run(arguments);
+  Result<Cell> result = run(arguments);
+  if (integer.empty() || !result.ok()) return result;
+  // A function such as abs or floor leaves its digits as they are.
+  const double number = std::get<double>(*result);
+  if (std::abs(number) != std::abs(std::get<double>(arguments[0]))) return result;
+  return Spelled(number, (number < 0 ? "-" : "") + integer);
 }
 
 const Builtin* FindBuiltin(std::string_view name, const QueryOptions& options) {
