@@ -279,7 +279,7 @@ std::optional<Row> RowOf(Outcome outcome) {
                  }};
     case Outcome::kLater:
       return Row{"EXEC with a local command that answers later", [](Cell& cell) {
-                   cell.Alone(Transaction({{"CONFIG SET timeout 0", {}}, cell.Read()}), IsInLog);
+                   cell.Alone(Transaction({cell.Read(), {"CONFIG SET timeout 0", {}}}), IsInLog);
                  }};
     case Outcome::kNeedsLog:
       return Row{"EXEC whose reads need the log", [](Cell& cell) {

@@ -56,7 +56,7 @@ class LuaTest : public testing::Test {
     OpenBit(lua_);
     OpenStruct(lua_);
     OpenMsgpack(lua_);
-    OpenJson(lua_, /*knows_array_mark=*/true);
+    OpenJson(lua_, /*knows_array_mark=*/false);  // the pinned costs are those of the releases
   }
 
   // What the script returns, or its error. Limits count from here on.
