@@ -42,7 +42,8 @@ class TransactionTest(ServersCase):
 
     def test_a_transaction_is_refused_if_a_command_would_run_too_late(self):
         steer_all = ("CLIENT TRACKING ON", "CLIENT NO-TOUCH ON", "CLIENT CONSISTENCY LOCAL",
-                     "HELLO 2", "AUTH default any", "CONFIG SET notify-keyspace-events KEA")
+                     "HELLO 2", "AUTH default any", "CONFIG SET notify-keyspace-events KEA",
+                     "ACL SETUSER default -get")
         steer_writes = ("SUBSCRIBE news", "PUNSUBSCRIBE", "CLIENT KILL ID 999",
                         "CLIENT UNBLOCK 999")
         for local in (*steer_all, *steer_writes):
@@ -58,6 +59,7 @@ class TransactionTest(ServersCase):
     def test_other_orders_run(self):
         for commands in (("SET k v", "CLIENT NO-TOUCH ON"), ("CLIENT SETNAME a", "SET k v"),
                          ("CLIENT KILL ID 999", "GET k"), ("SET k v", "CLIENT PAUSE 1 WRITE"),
+                         ("ACL SETUSER default on", "ACL SETUSER app"), ("ACL SETUSER app", "GET k"),
                          ("HELLO", "GET k"), ("CONFIG SET log-level info", "SET k v")):
             self.assertEqual(len(pipeline(self.node, transaction(*commands))[-1]), 2, commands)
 

@@ -12,7 +12,7 @@ enum class StandbyForm : uint8_t {
   kMessage,     // unchanged, although it changes no data
   kNothing,     // it changes no key, although it wakes clients by a name
   kDeadlines,   // PEXPIREAT, PERSIST or DEL for each
-  kElements,    // one command for each change inside a hash, stream or document
+  kElements,    // one command for each change inside a hash, sorted set, stream or document
   kLibraries,   // all function libraries if they have changed, and otherwise as kKeys
   kJson,        // unchanged if the standby follows the same rules, and otherwise as kElements
   kIndex,       // unchanged, but only to a metaStore cluster

@@ -1,9 +1,11 @@
 // The part of Dispatcher that queues commands after MULTI and submits them at EXEC.
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
+#include "acl/user.h"
 #include "commands/core/errors.h"
 #include "machine/prefix.h"
 #include "resp/refusal.h"
@@ -50,6 +52,12 @@ std::string_view GuardRefusal(const Transaction& transaction, const Command& com
   return "ERR this command is not allowed in a transaction with ONCE; send it separately";
 }
 
+bool NamesOwnUser(const Session& session, const Command& command, commands::Args args) {
+  if ((command.spec->flags & commands::kChangesUsers) == 0) return false;
+  const std::string own = session.login.user != nullptr ? session.login.user->name() : "default";
+  return std::find(args.begin() + 2, args.end(), own) != args.end();
+}
+
 using commands::Args;
 namespace errors = commands::errors;
 
@@ -85,10 +93,11 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
   }
   if (!refusal.empty()) return refuse(errors::Custom(refusal));
   if (const Command* earlier = session->transaction->WouldOvertake(*command, args)) {
-    return refuse(errors::Custom(fmt::format(
-        "ERR in a transaction, '{0}' cannot precede '{1}', because it would run after it; send "
-        "'{0}' before MULTI or last",
-        earlier->full_name, command->full_name)));
+    return refuse(
+        errors::Custom(fmt::format("ERR in a transaction, '{0}' cannot precede '{1}', because it "
+                                   "would take effect after it; send "
+                                   "'{0}' before MULTI or last",
+                                   earlier->full_name, command->full_name)));
   }
   const SealedArgs sealed(*command->spec, args);
   if (!sealed.status().ok()) return refuse(sealed.status());
@@ -103,6 +112,7 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
   session->transaction->Queue(command, sealed.args(),
                               settings_.cluster_enabled ? 1 : engine::kDatabases);
   if (ClusterOptionsVersion(*command, args)) session->transaction->SteersCommands(command);
+  if (NamesOwnUser(*session, *command, args)) session->transaction->ChangesOwnUser(command);
   transactions_.Changed(session);
   Answer(session, "+QUEUED\r\n");
 }

@@ -50,6 +50,10 @@ void Transaction::Queue(const Command* command, Args args, int databases) {
 const Command* Transaction::WouldOvertake(const Command& command, Args args) const {
   const Kind kind = KindOf(command.spec->handler, args);
   if (kind == Kind::kLocal) return nullptr;
+  // An administrator may replace their own user with others in one step.
+  if (changes_own_user_ != nullptr && (command.spec->flags & commands::kAdmin) == 0) {
+    return changes_own_user_;
+  }
   return kind == Kind::kRead || steers_commands_ != nullptr ? steers_commands_ : steers_listeners_;
 }
 

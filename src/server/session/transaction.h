@@ -45,6 +45,8 @@ class Transaction {
   const Command* WouldOvertake(const Command& command, commands::Args args) const;
   // For a queued command whose arguments make it act like one with Trait::kSteersCommands.
   void SteersCommands(const Command* command) { steers_commands_ = command; }
+  // For a queued change of the session's own user, whose rights are checked before EXEC.
+  void ChangesOwnUser(const Command* command) { changes_own_user_ = command; }
   // Whether the command is a CLIENT CACHING that covers all commands on data.
   bool ChoosesCaching(const Command& command) const {
     return command.spec->Has(commands::Trait::kChoosesCaching) && writes_ + reads_ == 0;
@@ -112,6 +114,7 @@ class Transaction {
   bool has_script_ = false;
   const Command* steers_commands_ = nullptr;
   const Command* steers_listeners_ = nullptr;
+  const Command* changes_own_user_ = nullptr;
   std::optional<uint64_t> exec_slot_;
   int db_ = 0;
   std::vector<Place> queue_;
