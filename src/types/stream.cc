@@ -392,11 +392,11 @@ void WritableStream::Repack(const std::function<bool(StreamId id)>& keep) {
 
 bool WritableStream::Erase(StreamId id, bool is_trim) {
   if (!Contains(id)) return false;
-  if (!is_trim) {
+  if (!is_trim && ElementObserver::Of(txn()) != nullptr) [[unlikely]] {
     const KeyPlace place = collection_.place();
     ElementObserver::Edit(txn(), place.db, {"XDEL", place.key, id.ToString()});
-    info_.max_deleted_id = std::max(info_.max_deleted_id, id);
   }
+  if (!is_trim) info_.max_deleted_id = std::max(info_.max_deleted_id, id);
   if (!header_.spread()) {
     Repack([id](StreamId other) { return other != id; });
     return true;
@@ -490,6 +490,7 @@ bool WritableStream::CreateGroup(std::string_view name, StreamId last_id, int64_
   group.entries_read = entries_read;
   ++info_.groups;
   groups().Put(GroupKey(name), EncodeGroup(group));
+  if (ElementObserver::Of(txn()) == nullptr) return true;
   const KeyPlace place = collection_.place();
   ElementObserver::Edit(txn(), place.db,
                         {"XGROUP", "CREATE", place.key, name, last_id.ToString(), "MKSTREAM",

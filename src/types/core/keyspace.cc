@@ -264,7 +264,10 @@ WritableKey::WritableKey(Txn& txn, InlineBytes&& meta_key, int db)
   Load();
 }
 
-KeyPlace WritableKey::place() const { return {db_, UserKeyOf(meta_key_)}; }
+// A staged value has no key yet.
+KeyPlace WritableKey::place() const {
+  return {db_, db_ == kStagingDb ? std::string_view() : UserKeyOf(meta_key_)};
+}
 
 void WritableKey::Tell() { txn_.events().Touch(db_, UserKeyOf(meta_key_)); }
 
