@@ -279,7 +279,9 @@ std::optional<Row> RowOf(Outcome outcome) {
                  }};
     case Outcome::kLater:
       return Row{"EXEC with a local command that answers later", [](Cell& cell) {
-                   cell.Alone(Transaction({cell.Read(), {"CONFIG SET timeout 0", {}}}), IsInLog);
+                   std::vector<Command> commands = Transaction({cell.Read()});
+                   commands.insert(commands.end() - 1, {"CONFIG SET timeout 0", {kQueued}});
+                   cell.Alone(commands, IsInLog);
                  }};
     case Outcome::kNeedsLog:
       return Row{"EXEC whose reads need the log", [](Cell& cell) {
