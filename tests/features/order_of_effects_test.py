@@ -59,7 +59,8 @@ class TransactionTest(ServersCase):
     def test_other_orders_run(self):
         for commands in (("SET k v", "CLIENT NO-TOUCH ON"), ("CLIENT SETNAME a", "SET k v"),
                          ("CLIENT KILL ID 999", "GET k"), ("SET k v", "CLIENT PAUSE 1 WRITE"),
-                         ("ACL SETUSER default on", "ACL SETUSER app"), ("ACL SETUSER app", "GET k"),
+                         ("ACL SETUSER default on", "ACL SETUSER app"),
+                         ("ACL SETUSER app", "GET k"),
                          ("HELLO", "GET k"), ("CONFIG SET log-level info", "SET k v")):
             self.assertEqual(len(pipeline(self.node, transaction(*commands))[-1]), 2, commands)
 
