@@ -1,14 +1,17 @@
-# The server: one static library for each folder of src, and cli/main.cc.
+# The server: cli/main.cc, and one static library for each top folder, feature and cold folder of src.
 
 # The files that match the pattern $(2) in the folders $(1) and up to three levels of subfolders.
 files_in = $(filter-out $(LEFT_OUT),$(wildcard $(foreach d,$(1),$(d)/$(2) $(d)/*/$(2) $(d)/*/*/$(2) $(d)/*/*/*/$(2))))
 
 MAIN := src/cli/main.cc
-FOLDERS := $(patsubst src/%/,%,$(sort $(dir $(call files_in,src/*,*.cc))))
-LIBS := $(FOLDERS:%=$(BUILD)/lib%.a)
 PROTO_HEADERS := $(patsubst src/%.proto,$(BUILD)/%.pb.h,$(call files_in,src/*,*.proto))
 
 include mk/precompiled.mk mk/unity.mk
+
+SOURCES := $(filter-out $(MAIN),$(call files_in,src/*,*.cc) $(call files_in,src/*,*.proto))
+FOLDERS := $(foreach folder,$(sort $(COLD_FOLDERS) $(patsubst src/%/,%,$(wildcard src/*/ src/features/*/))), \
+	$(if $(filter src/$(folder)/%,$(SOURCES)),$(folder)))
+LIBS := $(FOLDERS:%=$(BUILD)/lib%.a)
 
 .PHONY: all
 all: metaStore
@@ -35,8 +38,9 @@ $(1).a: $(2) $(1).list
 	@rm -f $$@ && $$(AR) rcs $$@ $(2)
 endef
 .PHONY: FORCE
-objects_of = $(call objects,$(filter-out $(MAIN),$(wildcard src/$(1)/*.cc))) \
-	$(patsubst src/%.proto,$(BUILD)/%.pb.o,$(wildcard src/$(1)/*.proto))
+sources_of = $(filter-out $(foreach inner,$(filter $(1)/%,$(FOLDERS)),src/$(inner)/%),$(filter src/$(1)/%,$(SOURCES)))
+objects_of = $(call objects,$(filter %.cc,$(call sources_of,$(1)))) \
+	$(patsubst src/%.proto,$(BUILD)/%.pb.o,$(filter %.proto,$(call sources_of,$(1))))
 $(foreach l,$(FOLDERS),$(eval $(call library,$(BUILD)/lib$(l),$(call objects_of,$(l)))))
 
 $(BUILD)/%.o: src/%.cc $(PRECOMPILED) | $(PROTO_HEADERS)

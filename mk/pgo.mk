@@ -5,10 +5,8 @@
 PGO ?= 1
 PGO_BUILD := build/pgo
 PGO_SERVER := $(PGO_BUILD)/metaStore
-# The folders on the paths of commands. A subfolder must be listed too.
-PGO_FOLDERS ?= $(filter-out %/legacy machine/shards net/keys,$(filter $(foreach tree, \
-	base resp wal raft disk engine types commands script machine replica net,$(tree) $(tree)/%),$(FOLDERS))) \
-	acl $(addprefix server/,dispatch node offload polling pubsub routing session) \
+# The libraries (mk/build.mk) on the paths of commands.
+PGO_FOLDERS ?= base resp wal raft disk engine types acl commands script machine replica server net \
 	$(addprefix features/,bloom eviction json)
 
 ifneq ($(PREBUILT),)

@@ -15,7 +15,7 @@ UNITY_LIST := $(BUILD)/units-$(firstword $(shell echo $(UNITY_SOURCES) | cksum))
 # Not a rule, because make would restart after it and lose the flags from the environment.
 ifneq ($(shell find tools/unity.py $(UNITY_SOURCES) -newer $(UNITY_LIST) 2>&1),)
 $(shell mkdir -p $(BUILD) && rm -f $(filter-out $(UNITY_LIST),$(wildcard $(BUILD)/units-*.mk)) && \
-  python3 tools/unity.py $(UNITY_$(CONFIG)) $(BUILD) $(UNITY_SOURCES) > $(UNITY_LIST).$$$$ && mv $(UNITY_LIST).$$$$ $(UNITY_LIST))
+  python3 tools/unity.py $(UNITY_$(CONFIG)) $(COLD_FOLDERS:%=--apart src/%) $(BUILD) $(UNITY_SOURCES) > $(UNITY_LIST).$$$$ && mv $(UNITY_LIST).$$$$ $(UNITY_LIST))
 endif
 -include $(UNITY_LIST)
 endif

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Groups the C++ files of each folder into translation units, and prints make variables for them.
+"""Groups the C++ files of each top folder into translation units, and prints make variables for them.
 
 Most compile time goes into headers, which a unit parses once. Each file's private names get a
 suffix by #define. Files whose private names cannot be renamed, and would clash, go into different
@@ -98,21 +98,30 @@ def write_units(paths: list[Path], build: Path, max_files: int, edited_ns: float
     return lines
 
 
+def family(path: Path, apart: list[Path]) -> Path:
+    """The folder whose files may share a unit with this one. Each feature is a top folder."""
+    depth = 3 if path.parts[1] == "features" else 2
+    return next((folder for folder in apart if folder in path.parents),
+                Path(*path.parent.parts[:depth]))
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--files", type=int, default=24, help="the most files in a unit")
-    parser.add_argument("--depth", type=int, help="also join the folders below this depth")
+    parser.add_argument("--files", type=int, default=48, help="the most files in a unit")
+    parser.add_argument("--apart", type=Path, action="append", default=[],
+                        help="a folder that must not be joined with its parent")
     parser.add_argument("--apart-after", type=Path, help="leave out the files newer than this one")
     parser.add_argument("build", type=Path)
     parser.add_argument("sources", type=Path, nargs="*")
     options = parser.parse_args()
-    paths = sorted(options.sources, key=lambda path: (path.parent, path.name))
+    paths = sorted(options.sources, key=lambda path: (
+        family(path, options.apart), path.parent, path.name))
     stamp = options.apart_after
     edited_ns = stamp.stat().st_mtime_ns if stamp and stamp.exists() else math.inf
     # Reading every source takes seconds, so the results of unchanged folders are kept.
     cache = options.build / "units.json"
     earlier, results = json.loads(cache.read_text()) if cache.exists() else {}, {}
-    for _, members in itertools.groupby(paths, lambda path: path.parent.parts[:options.depth]):
+    for _, members in itertools.groupby(paths, lambda path: family(path, options.apart)):
         files = list(members)
         key = " ".join([str(options.files), *(
             f"{path}@{path.stat().st_mtime_ns}" for path in (Path(__file__), *files))])

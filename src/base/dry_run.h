@@ -10,6 +10,7 @@
 #include <unordered_map>
 #include <unordered_set>
 
+#include "base/running.h"
 #include "base/unwind.h"
 
 namespace metastore {
@@ -19,23 +20,22 @@ class DryRun {
   // One attempt at the work, on this thread.
   class Pass {
    public:
-    explicit Pass(DryRun* run) { (current_ = run)->in_pass_.clear(); }
-    ~Pass() { current_ = nullptr; }
+    explicit Pass(DryRun* run) { (this_run.dry_run = run)->in_pass_.clear(); }
+    ~Pass() { this_run.dry_run = nullptr; }
     Pass(const Pass&) = delete;
     Pass& operator=(const Pass&) = delete;
   };
 
-  static bool active() { return current_ != nullptr; }
+  static bool active() { return this_run.dry_run != nullptr; }
   // Grows whenever the run meets data that is not loaded.
-  static uint64_t& misses() { return current_->misses_; }
+  static uint64_t& misses() { return this_run.dry_run->misses_; }
   // Returns how many earlier passes have missed data in `region`, or 0 if this pass already has.
   static int CountMiss(uint64_t region) {
-    return current_->in_pass_.insert(region).second ? current_->passes_[region]++ : 0;
+    return this_run.dry_run->in_pass_.insert(region).second ? this_run.dry_run->passes_[region]++
+                                                            : 0;
   }
 
  private:
-  static constinit inline thread_local DryRun* current_ = nullptr;
-
   uint64_t misses_ = 0;
   std::unordered_map<uint64_t, int> passes_;
   std::unordered_set<uint64_t> in_pass_;

@@ -8,7 +8,6 @@ namespace metastore {
 namespace {
 
 constexpr uint64_t kWorkPerCall = 4;
-thread_local uint64_t thread_work = 0;
 
 // Matches the pattern's element at *p, which is not '*', against one character and moves *p behind
 // the element whatever the outcome.
@@ -97,10 +96,8 @@ bool Match(std::string_view pattern, std::string_view text, bool ignore_case, ui
 bool GlobMatch(std::string_view pattern, std::string_view text, bool ignore_case) {
   uint64_t work = kWorkPerCall;
   const bool matches = Match(pattern, text, ignore_case, &work);
-  thread_work += work;
+  this_run.glob_work += work;
   return matches;
 }
-
-uint64_t GlobWork() { return thread_work; }
 
 }  // namespace metastore

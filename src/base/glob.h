@@ -6,6 +6,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/running.h"
+
 namespace metastore {
 
 // Whether the whole text matches. As in Redis, an unterminated class ends with the pattern, and
@@ -16,7 +18,7 @@ bool GlobMatch(std::string_view pattern, std::string_view text, bool ignore_case
 // The work of this thread's GlobMatch calls so far: one for each character of a pattern that was
 // compared, and four for each call. Differences are charged to scripts, so they must stay the same
 // within a state-machine version.
-uint64_t GlobWork();
+inline uint64_t GlobWork() { return this_run.glob_work; }
 
 // While one lives, this thread's GlobMatch calls a function after every kWork units of work. The
 // function may throw, which ends a match that would take minutes.
@@ -25,23 +27,17 @@ class GlobPoll {
   // Scripts count the calls, so this is a constant of the state machine.
   static constexpr uint64_t kWork = 1 << 20;
 
-  explicit GlobPoll(std::function<void()> poll)
-      : poll_(std::move(poll)), outer_(std::exchange(current_, this)) {}
-  ~GlobPoll() { current_ = outer_; }
-  GlobPoll(const GlobPoll&) = delete;
-  GlobPoll& operator=(const GlobPoll&) = delete;
+  explicit GlobPoll(std::function<void()> poll) : poll_(std::move(poll)) {}
 
   static void Add(uint64_t work) {
-    if (current_ == nullptr || (current_->work_ += work) < kWork) return;
-    current_->work_ = 0;
-    current_->poll_();
+    if (this_run.glob_poll == nullptr || (this_run.glob_poll->work_ += work) < kWork) return;
+    this_run.glob_poll->work_ = 0;
+    this_run.glob_poll->poll_();
   }
 
  private:
-  static inline thread_local GlobPoll* current_ = nullptr;
-
   const std::function<void()> poll_;
-  GlobPoll* const outer_;
+  const RunningScope<&Running::glob_poll> scope_{this};
   uint64_t work_ = 0;
 };
 

@@ -24,7 +24,6 @@ std::atomic<uint64_t> read_pool_bytes{UINT64_MAX};
 std::atomic<uint64_t> most_read_bytes{UINT64_MAX};
 std::atomic<uint64_t> drawn_bytes{0};
 std::atomic<uint64_t> large_write_bytes{0};
-thread_local int whole_page_scopes = 0;
 
 MemoryBudget::MakeRoom& RoomMaker() {
   static MemoryBudget::MakeRoom make_room;
@@ -73,25 +72,21 @@ uint64_t MemoryBudget::Remember(uint64_t hash, uint64_t bytes) {
 }
 
 void MemoryBudget::RestoreCharges(const Charges& charges) {
-  if (current_ == nullptr) return;
-  current_->charges_ = charges;
-  current_->recent_.reset();
+  if (this_run.budget == nullptr) return;
+  this_run.budget->charges_ = charges;
+  this_run.budget->recent_.reset();
 }
 
 bool MemoryBudget::IsPageFull(uint64_t page_bytes) {
-  return !Fits(page_bytes) && !current_->PoolHas(page_bytes) && whole_page_scopes == 0;
+  return !Fits(page_bytes) && !this_run.budget->PoolHas(page_bytes) && !this_run.needs_whole_pages;
 }
 
-MemoryBudget::WholePages::WholePages() { ++whole_page_scopes; }
-
-MemoryBudget::WholePages::~WholePages() { --whole_page_scopes; }
-
 bool MemoryBudget::GivesWay() {
-  if (current_ == nullptr || !current_->pooled_ || current_->granted_bytes_ < kLargeBytes ||
-      !ReadsHoldTooMuch()) {
+  if (this_run.budget == nullptr || !this_run.budget->pooled_ ||
+      this_run.budget->granted_bytes_ < kLargeBytes || !ReadsHoldTooMuch()) {
     return false;
   }
-  current_->wanted_bytes_ = current_->granted_bytes_ + large_write_bytes;
+  this_run.budget->wanted_bytes_ = this_run.budget->granted_bytes_ + large_write_bytes;
   return true;
 }
 
@@ -100,19 +95,32 @@ bool MemoryBudget::PoolHas(uint64_t bytes) const {
   return pooled_ && bytes <= pool - std::min<uint64_t>(pool, drawn_bytes);
 }
 
+bool MemoryBudget::TryHold(uint64_t bytes) {
+  if (this_run.budget != nullptr && bytes > this_run.budget->left() &&
+      !this_run.budget->Grow(bytes, 0))
+    return false;
+  Hold(bytes);
+  return true;
+}
+
 void MemoryBudget::GrowOrThrow(uint64_t bytes, uint64_t stored_bytes) {
+  if (!Grow(bytes, stored_bytes)) throw unwind::MemoryExceeded();
+}
+
+bool MemoryBudget::Grow(uint64_t bytes, uint64_t stored_bytes) {
   const uint64_t used = charges_.held_bytes + charges_.written_bytes;
   const uint64_t wanted = std::max(used + std::min(bytes, UINT64_MAX - used),
                                    2 * (charges_.stored_bytes + stored_bytes));
   if (pooled_ ? !DrawFromPool(std::max(wanted - granted_bytes_, kReadStepBytes))
               : wanted > limit_bytes_) {
     wanted_bytes_ = wanted;
-    throw unwind::MemoryExceeded();
+    return false;
   }
-  if (pooled_) return;
+  if (pooled_) return true;
   granted_bytes_ = wanted + std::min(kLargeBytes, limit_bytes_ - wanted);
   if (granted_bytes_ > large_write_bytes) large_write_bytes = granted_bytes_;
   if (RoomMaker()) RoomMaker()(granted_bytes_ - used, wanted);
+  return true;
 }
 
 void MemoryBudget::DrawAhead(uint64_t bytes) {

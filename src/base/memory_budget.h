@@ -20,6 +20,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/running.h"
 #include "base/unwind.h"
 #include "base/work_watch.h"
 
@@ -45,7 +46,7 @@ class MemoryBudget {
   explicit MemoryBudget(uint64_t limit_bytes) : MemoryBudget(limit_bytes, {0, 0, 0}, false) {}
   // The same after `earlier` writes of the entry. `has_two_peaks` holds from state machine 12.
   MemoryBudget(uint64_t limit_bytes, const Charges& earlier, bool has_two_peaks)
-      : outer_(std::exchange(current_, this)),
+      : scope_(this),
         limit_bytes_(limit_bytes),
         granted_bytes_(std::min(limit_bytes, (PeakOf(earlier) / kLargeBytes + 1) * kLargeBytes)),
         charges_(earlier),
@@ -53,10 +54,10 @@ class MemoryBudget {
         has_two_peaks_(has_two_peaks) {}
   // The budget of a read. All running reads of the process draw on one pool, so no replicated
   // state may depend on the outcome.
-  static MemoryBudget ForRead() { return {}; }
+  struct ForRead {};
+  explicit MemoryBudget(ForRead /*tag*/) : MemoryBudget(kReadStepBytes) { pooled_ = true; }
 
   ~MemoryBudget() {
-    current_ = outer_;
     if (pooled_ && granted_bytes_ > kReadStepBytes) ReturnToPool();
   }
   MemoryBudget(const MemoryBudget&) = delete;
@@ -73,72 +74,73 @@ class MemoryBudget {
 
   // For a write that can choose a method that needs less memory.
   static bool Fits(uint64_t bytes) {
-    return current_ == nullptr || bytes <= current_->limit_bytes_ - PeakOf(current_->charges_);
+    return this_run.budget == nullptr ||
+           bytes <= this_run.budget->limit_bytes_ - PeakOf(this_run.budget->charges_);
   }
   // For a command that may return a shorter page, and has been charged `page_bytes` for it so far.
   // True once less than that is left, so that a page takes about half of the memory.
   static bool IsPageFull(uint64_t page_bytes);
   // In its scope no page is full. It is for a command whose client does not see the page before
   // the next command acts on it.
-  class WholePages {
-   public:
-    WholePages();
-    ~WholePages();
-    WholePages(const WholePages&) = delete;
-    WholePages& operator=(const WholePages&) = delete;
-  };
+  using WholePages = RunningScope<&Running::needs_whole_pages>;
   // For a read that may run long without a charge. If it holds memory that a large write now needs,
   // its budget counts as exceeded and it must stop.
   static bool GivesWay();
   // For memory that is freed before the next charge.
   static void Require(uint64_t bytes) {
-    if (current_ != nullptr && bytes > current_->left()) [[unlikely]] {
-      current_->GrowOrThrow(bytes, 0);
+    if (this_run.budget != nullptr && bytes > this_run.budget->left()) [[unlikely]] {
+      this_run.budget->GrowOrThrow(bytes, 0);
     }
   }
   // Before a stored value is loaded, so that a read can wait for the memory (base/read_turn.h). It
   // charges nothing, and does not affect writes.
   static void Expect(uint64_t value_bytes) {
-    if (value_bytes > kReadStepBytes / kReplyCopies && current_ != nullptr) [[unlikely]] {
-      current_->DrawAhead(kReplyCopies * value_bytes);
+    if (value_bytes > kReadStepBytes / kReplyCopies && this_run.budget != nullptr) [[unlikely]] {
+      this_run.budget->DrawAhead(kReplyCopies * value_bytes);
     }
   }
   // For memory that is kept until the command or the innermost Temporaries ends.
   static void Hold(uint64_t bytes) {
     Require(bytes);
-    if (current_ != nullptr) current_->charges_.held_bytes += bytes;
+    if (this_run.budget != nullptr) this_run.budget->charges_.held_bytes += bytes;
   }
+  // The same, but false instead of an exception.
+  static bool TryHold(uint64_t bytes);
   // Takes back a Hold.
   static void Release(uint64_t bytes) {
-    if (current_ != nullptr) current_->charges_.held_bytes -= bytes;
+    if (this_run.budget != nullptr) this_run.budget->charges_.held_bytes -= bytes;
   }
   static void HoldElement(uint64_t bytes) { Hold(kElementBytes + bytes); }
   // For a write that changes the weight of its entry (engine/core/entry_weight.h). With a `key`,
   // the write replaces the command's earlier ones of that key.
   static void Write(uint64_t weight_before, uint64_t weight_after, std::string_view key = {}) {
     WorkWatch::Add(WorkWatch::kRowWeight);
-    if (current_ != nullptr && weight_after > weight_before) {
-      current_->ChargeRow(weight_after - weight_before, key);
+    if (this_run.budget != nullptr && weight_after > weight_before) {
+      this_run.budget->ChargeRow(weight_after - weight_before, key);
     }
   }
   // For an edit of a page with `bytes` of data. `only_counts`: it adjusts the counts of a branch.
   static void EditPage(uint64_t weight, uint64_t page_hash, uint64_t bytes, bool only_counts) {
     WorkWatch::Add(WorkWatch::kRowWeight);
-    if (current_ != nullptr) current_->ChargeEdit(weight, page_hash, bytes, only_counts);
+    if (this_run.budget != nullptr)
+      this_run.budget->ChargeEdit(weight, page_hash, bytes, only_counts);
   }
   // Bytes that were charged as stored have moved to another page, which was charged for them too.
   static void Unstore(uint64_t bytes) {
-    if (current_ == nullptr) return;
-    current_->charges_.stored_bytes -= std::min(bytes, current_->charges_.stored_bytes);
+    if (this_run.budget == nullptr) return;
+    this_run.budget->charges_.stored_bytes -=
+        std::min(bytes, this_run.budget->charges_.stored_bytes);
   }
   // An upper bound on the charge for gathering `rows` rows of at most `row_bytes` and writing them.
   static constexpr uint64_t RewriteBytes(uint64_t rows, uint64_t row_bytes) {
     return rows * (1 + kWriteCopies) * (kElementBytes + row_bytes);
   }
-  static bool CurrentIsExceeded() { return current_ != nullptr && current_->exceeded(); }
+  static bool CurrentIsExceeded() {
+    return this_run.budget != nullptr && this_run.budget->exceeded();
+  }
 
   static Charges CurrentCharges() {
-    return current_ == nullptr ? Charges{0, 0, 0} : current_->charges_;
+    return this_run.budget == nullptr ? Charges{0, 0, 0} : this_run.budget->charges_;
   }
   static void RestoreCharges(const Charges& charges);
 
@@ -150,15 +152,15 @@ class MemoryBudget {
     Temporaries(const Temporaries&) = delete;
     Temporaries& operator=(const Temporaries&) = delete;
     void Release() const {
-      if (current_ != nullptr) current_->charges_.held_bytes = held_bytes_;
+      if (this_run.budget != nullptr) this_run.budget->charges_.held_bytes = held_bytes_;
     }
 
    private:
     const uint64_t held_bytes_;
   };
 
-  // Replaces this thread's budget, for a fiber that pauses and for engine/core/uncharged.h.
-  static MemoryBudget* Exchange(MemoryBudget* budget) { return std::exchange(current_, budget); }
+  // Replaces this thread's budget. With null, nothing is charged.
+  using Scope = RunningScope<&Running::budget>;
 
   // The rest concerns the memory of the whole process. Any thread may call it.
 
@@ -192,7 +194,6 @@ class MemoryBudget {
     uint64_t bytes = 0;
   };
 
-  MemoryBudget() : MemoryBudget(kReadStepBytes) { pooled_ = true; }
   uint64_t left() const { return granted_bytes_ - charges_.held_bytes - charges_.written_bytes; }
   bool PoolHas(uint64_t bytes) const;
   void ChargeRow(uint64_t weight, std::string_view key);
@@ -200,14 +201,13 @@ class MemoryBudget {
   void ChargeWrite(uint64_t written_bytes, uint64_t stored_bytes);
   // Returns the most that a recent write with this hash was charged, or 0.
   uint64_t Remember(uint64_t hash, uint64_t bytes);
+  bool Grow(uint64_t bytes, uint64_t stored_bytes);
   void GrowOrThrow(uint64_t bytes, uint64_t stored_bytes);
   void DrawAhead(uint64_t bytes);
   bool DrawFromPool(uint64_t bytes, bool may_pause = false);
   void ReturnToPool() const;
 
-  static constinit inline thread_local MemoryBudget* current_ = nullptr;
-
-  MemoryBudget* const outer_;
+  const Scope scope_;
   uint64_t limit_bytes_;    // of a read: what it has drawn so far
   uint64_t granted_bytes_;  // the part of the limit for which the node has made room
   Charges charges_;

@@ -14,6 +14,8 @@
 #include <functional>
 #include <utility>
 
+#include "base/running.h"
+
 namespace metastore {
 
 class ReadTurn {
@@ -28,17 +30,8 @@ class ReadTurn {
   ~ReadTurn();
 
   // Applies the object to this thread's reads until the scope ends.
-  class Scope {
-   public:
-    explicit Scope(ReadTurn* turn) : outer_(std::exchange(current_, turn)) {}
-    ~Scope() { current_ = outer_; }
-    Scope(const Scope&) = delete;
-    Scope& operator=(const Scope&) = delete;
-
-   private:
-    ReadTurn* const outer_;
-  };
-  static ReadTurn* current() { return current_; }
+  using Scope = RunningScope<&Running::turn>;
+  static ReadTurn* current() { return this_run.turn; }
 
   // Whether the read may exceed the reserve.
   bool Admit(bool may_pause);
@@ -55,7 +48,6 @@ class ReadTurn {
  private:
   bool Take(bool waits);
 
-  static constinit inline thread_local ReadTurn* current_ = nullptr;
   static constinit inline std::atomic<uint64_t> all_kept_bytes_ = 0;
 
   const OnBusy on_busy_;

@@ -7,7 +7,7 @@
 
 namespace metastore::unwind {
 
-// A charge exceeds the MemoryBudget. commands/core/budgeted.cc catches it, rolls the command back
+// A charge exceeds the MemoryBudget. RunCommand catches it, rolls the command back
 // and replies OOM.
 struct MemoryExceeded {};
 
@@ -18,7 +18,7 @@ struct LimitReached {
 };
 
 // A write must have no effect: its indexes take too many steps, its script was aborted, or a trial
-// tries to change something. EntryBudget::RunWrite or TrialTxn::Try catches it. The whole command
+// tries to change something. RunCommand catches it. The whole command
 // is rolled back, and from state machine 12 the transaction around it too.
 struct CommandStopped {
   Status error;
@@ -39,8 +39,8 @@ struct Interrupted {};
 // that the Txn holds is discarded.
 struct Abandoned {};
 
-// A reply's sink wants no more, because the reply is too large or its client has gone. The sink's
-// owner, RunBounded or ReplyStream, catches it. Only reads have sinks, so nothing is rolled back.
+// A reply's sink wants no more, because the reply is too large or its client has gone. RunCommand
+// catches it. Only reads have sinks, so nothing is rolled back.
 struct ReplyLeft {};
 
 // A View would wait for the disk under NoDiskWait. FromMemory catches it, and the read starts again

@@ -13,6 +13,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/running.h"
+
 namespace metastore {
 
 class WorkWatch {
@@ -28,49 +30,43 @@ class WorkWatch {
 
   // Never throws, so destructors may call it.
   static void Weigh(uint64_t weight) {
-    if (current_ != nullptr) current_->tally_.weight += weight;
+    if (this_run.watch != nullptr) this_run.watch->tally_.weight += weight;
   }
   // Weighs, and polls if that is due.
   static void Add(uint64_t weight) {
-    if (current_ == nullptr) return;
-    Tally& tally = current_->tally_;
+    if (this_run.watch == nullptr) return;
+    Tally& tally = this_run.watch->tally_;
     if ((tally.weight += weight) < tally.next_poll) [[likely]] {
       return;
     }
     tally.next_poll = tally.weight + kPollWeight;
-    current_->OnPoll();
+    this_run.watch->OnPoll();
   }
   // For work whose amount may differ between replicas.
   static void Poll() {
-    if (current_ != nullptr) current_->OnPoll();
+    if (this_run.watch != nullptr) this_run.watch->OnPoll();
   }
   // Makes the next Add poll. For code that has waited, and may not throw.
   static void PollSoon() {
-    if (current_ != nullptr) current_->tally_.next_poll = 0;
+    if (this_run.watch != nullptr) this_run.watch->tally_.next_poll = 0;
   }
   // `id` is a key, or the hash of a page's ID.
   template <class Id>
   static void Read(Id id) {
-    if (current_ != nullptr && ++current_->tally_.reads > kFreeReads) current_->OnRead(Hash(id));
+    if (this_run.watch != nullptr && ++this_run.watch->tally_.reads > kFreeReads)
+      this_run.watch->OnRead(Hash(id));
   }
   // The last point at which a write command can be rolled back. It may wait, and throw.
   static void BeforeKeep() {
-    if (current_ != nullptr) current_->OnKeep();
+    if (this_run.watch != nullptr) this_run.watch->OnKeep();
   }
 
-  static uint64_t CurrentWeight() { return current_ == nullptr ? 0 : current_->weight(); }
+  static uint64_t CurrentWeight() {
+    return this_run.watch == nullptr ? 0 : this_run.watch->weight();
+  }
 
   // Sets this thread's watch until it is destroyed.
-  class Scope {
-   public:
-    explicit Scope(WorkWatch* watch) : outer_(std::exchange(current_, watch)) {}
-    ~Scope() { current_ = outer_; }
-    Scope(const Scope&) = delete;
-    Scope& operator=(const Scope&) = delete;
-
-   private:
-    WorkWatch* const outer_;
-  };
+  using Scope = RunningScope<&Running::watch>;
 
  protected:
   static constexpr uint64_t kPollWeight = 500'000;
@@ -104,8 +100,6 @@ class WorkWatch {
     if (++tally_.first_reads % kFirstReadsPerPoll == 0) tally_.next_poll = 0;
     Add(tally_.first_reads <= tally_.named_reads ? kNamedReadWeight : kFirstReadWeight);
   }
-
-  static constinit inline thread_local WorkWatch* current_ = nullptr;
 
   Tally tally_;
   uint64_t serial_ = 0;

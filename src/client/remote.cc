@@ -11,7 +11,7 @@ namespace {
 constexpr int64_t kMemberProbeMs = 2000;
 
 bool LacksQuorum(const Status& status) {
-  return resp::Refusal::Of(status).row().retry == resp::Retry::kOnAnyNode;
+  return resp::Refusal::OfRemote(status).row().retry == resp::Retry::kOnAnyNode;
 }
 
 }  // namespace

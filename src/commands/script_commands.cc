@@ -18,7 +18,7 @@ Status EvalRo(ReadContext& ctx, Args args, resp::Writer& reply) {
 template <class Context>
 Status EvalSha(Context& ctx, Args args, resp::Writer& reply) {
   const std::optional<types::ScriptId> id = types::ParseScriptId(args[1]);
-  if (!id) return errors::Custom("NOSCRIPT No matching script. Please use EVAL.");
+  if (!id) return resp::kNoScript.ToStatus();
   return ctx.scripting().Eval(ctx, *id, nullptr, args.subspan(2), reply);
 }
 
@@ -44,7 +44,7 @@ Status ScriptShow(ReadContext& ctx, Args args, resp::Writer& reply) {
   const std::optional<types::ScriptId> id = types::ParseScriptId(args[2]);
   const std::optional<std::string> source =
       id ? types::ScriptSource(ctx.view(), *id) : std::nullopt;
-  if (!source) return errors::Custom("NOSCRIPT No matching script.");
+  if (!source) return errors::Refused(resp::Cause::kNoScript, "No matching script.");
   reply.Bulk(*source);
   return Status::Ok();
 }

@@ -13,12 +13,13 @@
 #include "base/unwind.h"
 #include "base/work_watch.h"
 #include "commands/blocking.h"
-#include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "commands/core/notify.h"
 #include "commands/core/reply_samples.h"
 #include "commands/core/write_rules.h"
+#include "commands/run/bounded_read.h"
+#include "commands/run/run_command.h"
 #include "commands/script_locals.h"
 #include "commands/slots/script_slots.h"
 #include "engine/core/cluster_settings.h"
@@ -148,7 +149,7 @@ struct Scripting::Compiled {
 };
 
 // redis.call: runs commands on the transaction of an entry, or on the view of a read.
-class Scripting::Caller final : public Host {
+class Scripting::Caller final : public Host, private EnclosingScript {
  public:
   Caller(Scripting* scripting, WriteContext* ctx, Flags flags)
       : scripting_(scripting),
@@ -157,8 +158,9 @@ class Scripting::Caller final : public Host {
         slots_(view_, &ctx->txn(), scripting->trace_.node()),
         user_(ctx->user()),
         db_(ctx->db()),
-        read_only_(flags.no_writes),
-        may_add_data_(flags.declared) {}
+        read_only_(flags.no_writes) {
+    may_add_data = flags.declared;
+  }
   Caller(Scripting* scripting, const ReadContext& ctx)
       : scripting_(scripting),
         view_(ctx.view()),
@@ -184,11 +186,11 @@ class Scripting::Caller final : public Host {
   Answer CallOrStop(Args args, int protocol, std::string* out) noexcept {
     const MemoryBudget::Temporaries temporaries;
     try {
-      const Answer answer = Run(args, protocol, out);
+      Run(args, protocol, out);
       if (reached_limit_) return Answer::kStop;
       // A reply lacks the parts that a dry run has skipped.
       if (std::string_view rest = *out; DryRun::active()) resp::TakeEncoded(&rest);
-      return answer;
+      return Answer::kReplied;
     } catch (const unwind::MemoryExceeded&) {
       *out = resp::Refusal{resp::Cause::kOtherMemory, "the script exceeds command-memory"}.Reply();
       return Answer::kStop;
@@ -214,83 +216,25 @@ class Scripting::Caller final : public Host {
     }
   }
 
-  Answer Run(Args args, int protocol, std::string* out) {
+  void Run(Args args, int protocol, std::string* out) {
     work_ = 0;
-    resp::Writer reply(out, protocol);
-    const NamedCommand command = Find(args);
-    const bool local = command.spec != nullptr && RunsAsScriptLocal(*command.spec, args, view_);
-    std::string refusal = Refusal(command.spec, local, args);
-    if (refusal.empty() && command.spec->handler.write != nullptr && write_ != nullptr &&
-        IsAdministrative(*command.spec) && RulesOf(write_->txn()).is_over_http) {
-      refusal = kAdminOverHttpError;
-      if (write_->own())
-        write_->events().Deny(ObjectOf({commands::Denial::kCommand}, command, args), "command");
-    }
-    if (refusal.empty() && user_ != nullptr) refusal = Denial(command, args);
-    if (refusal.empty()) refusal = slots_.Check(command, args).message();
+    has_begun_ = false;
+    command = Find(args);
+    is_local_ = command.spec != nullptr && RunsAsScriptLocal(*command.spec, args, view_);
     ScriptTrace& trace = scripting_->trace_;
-    if (!refusal.empty()) {
+    if (const Status form = CheckForm(command.spec, args); !form.ok()) {
       trace.Rejected(command);
-      reply.Error(refusal);
-      return Answer::kReplied;
+      return resp::Writer(out, protocol).Error(form.message());
     }
-    call_weight_ += WeightOf(*command.spec, args);
-    trace.Begin(command, db_, args);
-    const Answer answer =
-        local ? RunLocal(command, args, reply) : RunHandler(command.spec, args, protocol, out);
+    const Status status = is_local_                                ? CallLocal(args, protocol, out)
+                          : command.spec->handler.write != nullptr ? CallWrite(args, protocol, out)
+                                                                   : CallRead(args, protocol, out);
+    if (!has_begun_) return trace.Rejected(command);
+    // A script that only reads has nothing to undo, so it may catch such an error.
+    reached_limit_ |=
+        status.code() == Code::kLimit && write_ != nullptr && write_->Has(engine::kBacklogs);
     trace.End(command, db_, args, *out);
     call_weight_ += work_ * kWeightPerCommandStep;
-    return answer;
-  }
-
-  Answer RunLocal(const NamedCommand& command, Args args, resp::Writer& reply) {
-    needs_log_ |= IsTrial();  // TIME, above all, is that of an entry
-    const engine::MeteredView view(view_);
-    Finish(command.spec->in_script({view, scripting_->subscribers_, &db_}, args, reply),
-           reply.out(), reply);
-    work_ = view.script_steps();
-    return Answer::kReplied;
-  }
-
-  Answer RunHandler(const CommandSpec* spec, Args args, int protocol, std::string* out) {
-    resp::Writer reply(out, protocol);
-    const Handler& handler = spec->handler;
-    if (handler.write != nullptr) {
-      if (!std::exchange(has_effects_, true)) RulesOf(write_->txn()).refused_script = false;
-      may_add_data_ |= (spec->flags & kWrite) != 0;
-      if (write_->txn().weight().bytes() >= engine::kMaxEntryWeight && scripting_->limits_weight_) {
-        reply.Error("ERR the script was stopped: it has written 1 GB, the limit for one script");
-        return Answer::kStop;
-      }
-      write_->txn().observers().Notify(&engine::KeyObserver::BeginCommand);
-      WriteContext ctx(write_->txn(), db_);
-      ctx.set_own(write_->own());
-      ctx.set_in_script();
-      ctx.set_user(user_);
-      const uint64_t before = write_->txn().script_steps();
-      Finish(RunWriteHandler(*spec, ctx, args, reply), out, reply);
-      work_ = write_->txn().script_steps() - before;
-    } else {
-      // Draws differ from call to call, and those of a script in the log are the same on every
-      // replica.
-      bool polls = true;
-      const auto poll = [this, &polls] {
-        if (polls) PollInCommand();
-      };
-      const engine::MeteredView view(view_, poll);
-      const GlobPoll glob_poll(poll);
-      ReadContext ctx(view, db_, write_ != nullptr ? write_->txn().random().Next() : seeds_.Next());
-      ctx.set_in_script();
-      ctx.set_user(user_);
-      NoteLimit(RunWhole(*spec, ctx, args, protocol, /*earlier_bytes=*/0, out));
-      // Before what only the client's own node reads.
-      polls = false;
-      work_ = view.script_steps();
-      const engine::NodeLocalWork uncharged(view_);
-      if (spec->Has(Trait::kComparesStrings)) work_ += Size(args[1]) * Size(args[2]) / 4;
-      if (write_ != nullptr && write_->own()) NotifyMisses(ctx, *spec, args, &write_->events());
-    }
-    return Answer::kReplied;
   }
 
   uint64_t work() const override { return work_; }
@@ -308,9 +252,9 @@ class Scripting::Caller final : public Host {
 
   Result<bool> MayCall(Args args) override {
     const engine::UnpaidWork unpaid(view_);  // no poll may throw through Lua
-    const NamedCommand command = Find(args);
-    if (command.spec == nullptr) return Status::NotFound();
-    return user_ == nullptr || user_->Check(command, args).ok();
+    const NamedCommand asked = Find(args);
+    if (asked.spec == nullptr) return Status::NotFound();
+    return user_ == nullptr || user_->Check(asked, args).ok();
   }
 
   void Log(int level, std::string_view line) override {
@@ -327,86 +271,117 @@ class Scripting::Caller final : public Host {
   // See server/polling/trial_txn.h.
   bool IsTrial() const { return write_ != nullptr && !view_.in_apply(); }
 
+  Route RouteOn(const engine::View* view) {
+    return {
+        .kind = Route::kScript,
+        .view = view,
+        .txn = write_ != nullptr ? &write_->txn() : nullptr,
+        .sender = {.user = user_, .is_own = write_ != nullptr && write_->own(), .in_script = true},
+        // Draws differ from call to call, and in the log they are the same on every replica.
+        .seeds = write_ != nullptr ? &write_->txn().random() : &seeds_,
+        .script = this};
+  }
+
+  Status BeginCall(Args args) override {
+    RETURN_IF_ERROR(slots_.Check(command, args));
+    has_begun_ = true;
+    call_weight_ += WeightOf(*command.spec, args);
+    scripting_->trace_.Begin(command, db_, args);
+    if (is_local_) needs_log_ |= IsTrial();  // TIME, above all, is that of an entry
+    if (is_local_ || command.spec->handler.write == nullptr) return Status::Ok();
+    engine::Txn& txn = write_->txn();
+    if (!std::exchange(has_effects, true)) RulesOf(txn).refused_script = false;
+    may_add_data |= (command.spec->flags & kWrite) != 0;
+    reached_limit_ = txn.weight().bytes() >= engine::kMaxEntryWeight && scripting_->limits_weight_;
+    if (!reached_limit_) txn.observers().Notify(&engine::KeyObserver::BeginCommand);
+    steps_before_write_ = txn.script_steps();
+    if (!reached_limit_) return Status::Ok();
+    return Error("ERR the script was stopped: it has written 1 GB, the limit for one script");
+  }
+
+  Status CallLocal(Args args, int protocol, std::string* out) {
+    const engine::MeteredView view(view_);
+    const ScriptLocals locals = {view, scripting_->subscribers_, &db_};
+    Route route = RouteOn(&view);
+    route.locals = &locals;
+    resp::Writer reply(out, protocol);
+    Status status = RunCommand(route, *command.spec, db_, args, reply).status;
+    work_ = view.script_steps();
+    return status;
+  }
+
+  Status CallWrite(Args args, int protocol, std::string* out) {
+    resp::Writer reply(out, protocol);
+    Status status = RunCommand(RouteOn(&view_), *command.spec, db_, args, reply).status;
+    if (has_begun_) work_ = write_->txn().script_steps() - steps_before_write_;
+    return status;
+  }
+
+  Status CallRead(Args args, int protocol, std::string* out) {
+    const CommandSpec& spec = *command.spec;
+    bool polls = true;
+    const engine::MeteredView view(view_, [this, &polls] {
+      if (polls) Poll();
+    });
+    Status status = RunWhole(RouteOn(&view), spec, db_, args, protocol, out);
+    if (!has_begun_) return status;
+    // Before what only the client's own node reads.
+    polls = false;
+    work_ = view.script_steps();
+    const engine::NodeLocalWork uncharged(view_);
+    if (spec.Has(Trait::kComparesStrings)) work_ += Size(args[1]) * Size(args[2]) / 4;
+    if (write_ != nullptr && write_->own()) NotifyMisses(view, db_, spec, args, &write_->events());
+    return status;
+  }
+
   // Lets a read of many rows make its script long, and be ended in the middle.
-  void PollInCommand() {
+  void Poll() override {
     call_weight_ += kWeightPerReadPoll;
     if (!MayContinue(steps_)) throw unwind::Interrupted();
   }
 
   NamedCommand Find(Args args) const {
-    const CommandSpec* command = scripting_->find_command_(args[0]);
-    while (command != nullptr && command->machine_version > view_.machine_version()) {
-      command = command->predecessor;
+    const CommandSpec* named = scripting_->find_command_(args[0]);
+    while (named != nullptr && named->machine_version > view_.machine_version()) {
+      named = named->predecessor;
     }
-    if (command == nullptr) return {};
-    const CommandSpec* found = FindSubcommand(command, args);
-    if (found->machine_version > view_.machine_version()) found = command;
+    if (named == nullptr) return {};
+    const CommandSpec* found = FindSubcommand(named, args);
+    if (found->machine_version > view_.machine_version()) found = named;
     const bool is_old_wait =
         found->Has(Trait::kAwaitsReplicas) && view_.machine_version() < engine::kRedisNames;
-    return {found, found == command ? nullptr : command, is_old_wait ? uint32_t{kAclBlocking} : 0};
+    return {found, found == named ? nullptr : named, is_old_wait ? uint32_t{kAclBlocking} : 0};
   }
 
-  // What the user may not. Only the client's own node records it.
-  std::string Denial(const NamedCommand& command, Args args) const {
-    const Verdict verdict = user_->Check(command, args);
-    if (verdict.ok()) return {};
-    if (write_ != nullptr && write_->own()) {
-      write_->events().Deny(ObjectOf(verdict, command, args), ReasonOf(verdict));
-    }
-    return "ERR ACL failure in script: " + user_->Explain(verdict, command, args);
-  }
-
-  // "": it may run.
-  std::string Refusal(const CommandSpec* spec, bool local, Args args) const {
-    if (spec == nullptr) return "ERR Unknown Redis command called from script";
+  // Whether scripts can call the command with these arguments at all.
+  Status CheckForm(const CommandSpec* spec, Args args) const {
+    if (spec == nullptr) return Error("ERR Unknown Redis command called from script");
     const Handler& handler = spec->handler;
     const bool container = handler.write == nullptr && handler.read == nullptr &&
                            handler.local == nullptr && !spec->subcommands.empty();
-    if (container && args.size() > 1) return "ERR Unknown Redis command called from script";
+    if (container && args.size() > 1) return Error("ERR Unknown Redis command called from script");
     const bool too_many = spec->Has(Trait::kFixedArityInScripts) && std::ssize(args) > -spec->arity;
     if (container || too_many || !ArityFits(*spec, args)) {
-      return "ERR Wrong number of args calling Redis command from script";
+      return Error("ERR Wrong number of args calling Redis command from script");
     }
     const bool read =
         handler.read != nullptr && (handler.is_read == nullptr || handler.is_read(args));
-    if (!local && ((spec->flags & kNoscript) != 0 || (handler.write == nullptr && !read))) {
-      return "ERR This Redis command is not allowed from script";
+    if (!is_local_ && ((spec->flags & kNoscript) != 0 || (handler.write == nullptr && !read))) {
+      return Error("ERR This Redis command is not allowed from script");
     }
     if (read_only_ && handler.write != nullptr) {
-      return "ERR Write commands are not allowed from read-only scripts.";
-    }
-    if (write_ != nullptr && RulesOf(write_->txn()).follows_source && (spec->flags & kWrite) != 0) {
-      return errors::ReadOnly().message();
-    }
-    if (handler.write != nullptr && (spec->flags & kDenyOom) != 0 && !may_add_data_) {
-      WriteRules& rules = RulesOf(write_->txn());
-      if (rules.out_of_memory || (rules.low_disk && NeedsDiskSpace(*spec))) {
-        rules.refused_script = !has_effects_;
-        return (rules.out_of_memory ? resp::kOverMaxMemory : resp::kDiskFull).Line();
-      }
+      return Error("ERR Write commands are not allowed from read-only scripts.");
     }
     if (view_.machine_version() < engine::kCurrentRedis && HasBlockOption(*spec, args)) {
-      return "ERR " + std::string(args[0]) +
-             " command is not allowed with BLOCK option from scripts";
+      return Error("ERR " + std::string(args[0]) +
+                   " command is not allowed with BLOCK option from scripts");
     }
-    return {};
+    return Status::Ok();
   }
 
   uint64_t Size(std::string_view key) const {
     const Result<types::String> string = types::String::Find(view_, db_, key);
     return string.ok() ? string->size() : 0;
-  }
-
-  // A script that only reads has nothing to undo, so it may catch such an error.
-  void NoteLimit(const Status& status) {
-    reached_limit_ =
-        status.code() == Code::kLimit && write_ != nullptr && write_->Has(engine::kBacklogs);
-  }
-  void Finish(const Status& status, std::string* out, resp::Writer& reply) {
-    if (status.ok()) return;
-    NoteLimit(status);
-    out->clear();
-    WriteError(status, reply);
   }
 
   Scripting* const scripting_;
@@ -418,12 +393,12 @@ class Scripting::Caller final : public Host {
   const User* const user_;  // null: anything is allowed
   int db_;                  // SELECT holds until the script ends
   const bool read_only_;
-  // A script is not refused halfway: it was checked at its start, or it has already written.
-  bool may_add_data_ = false;
-  bool has_effects_ = false;  // it has written or published
-  Random seeds_{0};           // of the calls where there is no entry
-  uint64_t work_ = 0;         // of the last command
-  uint64_t steps_ = 0;        // at the last MayContinue
+  bool is_local_ = false;   // the current call is of a local command
+  bool has_begun_ = false;  // and it was admitted
+  uint64_t steps_before_write_ = 0;
+  Random seeds_{0};     // of the calls where there is no entry
+  uint64_t work_ = 0;   // of the last command
+  uint64_t steps_ = 0;  // at the last MayContinue
   uint64_t call_weight_ = 0;
   ScriptWatcher* watcher_ = nullptr;
   ReplySamples samples_;
@@ -535,7 +510,7 @@ Result<Scripting::CompiledRef> Scripting::Find(const engine::View& view, const t
     const engine::NodeLocalWork uncharged(view);  // other replicas may have it cached
     stored = types::ScriptSource(view, id);
   }
-  if (!stored) return Error("NOSCRIPT No matching script. Please use EVAL.");
+  if (!stored) return resp::kNoScript.ToStatus();
   return Compile(id, *stored, cause, keeps);
 }
 
@@ -624,7 +599,7 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   if (!parameters.ok()) return parameters.status();
   // What this thread has compiled says nothing of what the state knows.
   if (source == nullptr && !types::ScriptExists(ctx.txn(), id)) {
-    return Error("NOSCRIPT No matching script. Please use EVAL.");
+    return resp::kNoScript.ToStatus();
   }
   if (source != nullptr) ChargeCompiling(ctx.txn(), *source);
   // Some clients write their arguments into the text, so a script is cached from its second run on.
@@ -659,7 +634,7 @@ Status Scripting::Eval(ReadContext& ctx, const types::ScriptId& id, const std::s
   if (source != nullptr) ChargeCompiling(ctx.view(), *source);
   // This thread may have compiled a script that SCRIPT FLUSH has since removed.
   if (source == nullptr && ReadOnlySource(id) == nullptr && !types::ScriptExists(ctx.view(), id)) {
-    return Error("NOSCRIPT No matching script. Please use EVAL.");
+    return resp::kNoScript.ToStatus();
   }
   const Result<CompiledRef> compiled = Find(ctx.view(), id, source, {.reads = read_watcher_});
   if (!compiled.ok()) return compiled.status();

@@ -12,6 +12,7 @@
 #include "commands/core/context.h"
 #include "commands/core/slow_command.h"
 #include "engine/core/events.h"
+#include "resp/refusal.h"
 #include "types/core/lookups.h"
 
 namespace metastore {
@@ -96,6 +97,7 @@ struct BatchReply {
     Routed routed = Routed::kRan;
     uint16_t slot = 0;  // unless it ran
     types::LookupCounts lookups = {};
+    resp::Cause refusal = resp::Cause::kNone;  // if its reply is one
   };
   // One that ran for OwnClientSettings::slow_ns, alone or in a transaction.
   struct Slow {

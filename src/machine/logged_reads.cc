@@ -3,12 +3,11 @@
 
 #include "base/memory_budget.h"
 #include "base/unwind.h"
-#include "commands/core/bounded_read.h"
 #include "commands/core/notify.h"
+#include "commands/run/bounded_read.h"
 #include "engine/txn_history.h"
 #include "machine/state_machine.h"
 #include "resp/refusal.h"
-#include "types/core/key_uses.h"
 
 namespace metastore::replica {
 namespace {
@@ -37,7 +36,7 @@ void StateMachine::RunOrDefer(const Item& item, const commands::CommandSpec& spe
       !is_placeholder && (!may_defer || (logged_reply_bytes_ < kMaxLoggedRepliesBytes &&
                                          read_time_.HasRoom(began_ns)));
   if (should_try && (spec.flags & commands::kLargeReply) == 0) {
-    RunCommand(item, spec, /*own=*/true, /*earlier_bytes=*/0, out);
+    ApplyCommand(item, spec, /*own=*/true, /*earlier_bytes=*/0, out);
     logged_reply_bytes_ += out->size() - start;
     return read_time_.Ran(began_ns, clock_->BootNs());
   }
@@ -59,7 +58,7 @@ void StateMachine::RunOrDefer(const Item& item, const commands::CommandSpec& spe
         resp::Cause::kUnansweredReads,
         "pipelined reads that are not answered yet hold half of command-memory",
         "send the command again"};
-    return resp::Writer(out, item.protocol).Error(kRefusal.Line());
+    return Fail(kRefusal.ToStatus(), start, out);
   }
   BatchBuilder again;
   again.Add(item.kind, item.protocol, item.db, item.args);
@@ -68,20 +67,17 @@ void StateMachine::RunOrDefer(const Item& item, const commands::CommandSpec& spe
 
 bool StateMachine::RunIfBrief(const Item& item, const commands::CommandSpec& spec,
                               std::string* out) {
-  const types::UseRecorder::Scope uses(host_.uses, (spec.flags & commands::kAdmin) == 0);
-  commands::ReadContext context =
-      commands::ReadSetup{&own_clients_.encoding_limits, nullptr, nullptr}.On(
-          engine_->txn(), item.db, read_seeds_.Next());
   {
     brief_read_.Begin(item.args.size());
     const WorkWatch::Scope watched(&brief_read_);
-    if (!commands::RunIfShort(spec, context, item.args, item.protocol, kMaxLoggedReplyBytes, out)) {
+    if (!commands::RunIfShort(OwnReadRoute(/*user=*/nullptr), spec, item.db, item.args,
+                              item.protocol, kMaxLoggedReplyBytes, out)) {
       logged_reply_bytes_ += kMaxLoggedReplyBytes;
       return false;
     }
   }
   const WorkWatch::Scope unwatched(nullptr);
-  commands::NotifyMisses(context, spec, item.args, &engine_->txn().events());
+  commands::NotifyMisses(engine_->txn(), item.db, spec, item.args, &engine_->txn().events());
   return true;
 }
 

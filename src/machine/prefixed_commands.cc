@@ -8,13 +8,10 @@
 #include <tuple>
 
 #include "acl/user_store.h"
-#include "base/memory_budget.h"
-#include "base/unwind.h"
-#include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
-#include "commands/core/glob_meter.h"
 #include "commands/core/needs_user.h"
 #include "commands/core/write_rules.h"
+#include "commands/run/bounded_read.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/released_versions.h"
 #include "machine/prefix.h"
@@ -105,7 +102,7 @@ void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool o
   inner.args.assign(args.begin(), args.end());
   if (!IsPrefix(inner_spec) && !commands::NeedsUser(inner_spec)) inner.user.reset();
   if (!IsOnce(spec)) {
-    if (ConditionHolds(item, spec, out)) RunCommand(inner, inner_spec, own, earlier_bytes, out);
+    if (ConditionHolds(item, spec, out)) ApplyCommand(inner, inner_spec, own, earlier_bytes, out);
     return;
   }
   // `earlier_bytes` depends on reads that only the client's node runs.
@@ -118,7 +115,7 @@ void StateMachine::RunPrefixed(const Item& item, const CommandSpec& spec, bool o
     }
     commands::RulesOf(engine_->txn()).refused_script = false;
     const size_t start = out->size();
-    RunCommand(inner, inner_spec, own, /*earlier_bytes=*/0, out);
+    ApplyCommand(inner, inner_spec, own, /*earlier_bytes=*/0, out);
     if (commands::RulesOf(engine_->txn()).refused_script && (*out)[start] == '-' &&
         engine_->txn().machine_version() >= engine::kLowDiskScripts) {
       return false;
@@ -158,32 +155,23 @@ void StateMachine::RunGuardedTransaction(const Item& transaction, bool own, std:
   RunOnce(once, fingerprint, out, run);
 }
 
-void StateMachine::RunStoredRead(const Item& item, const CommandSpec& spec, size_t earlier_bytes,
-                                 std::string* out) {
+void StateMachine::RunStoredRead(const Item& item, const CommandSpec& spec, bool own,
+                                 size_t earlier_bytes, std::string* out) {
   if ((spec.flags & commands::kNoscript) != 0) {
     return AppendError(commands::errors::Custom("ERR this command is not allowed under ONCE"), out);
   }
   engine::Txn& txn = engine_->txn();
-  commands::ReadContext context(txn, item.db, txn.random().Next());
-  context.set_in_script();
   std::optional<commands::User> user;
   if (item.user && commands::NeedsUser(spec)) {
     user = commands::FindUser(txn, *item.user, find_command_);
-    context.set_user(user ? &*user : &user.emplace(std::string(*item.user)));
+    if (!user) user.emplace(std::string(*item.user));
   }
-  const size_t start = out->size();
-  const GlobPoll glob_poll(commands::WeighGlobs);
-  try {
-    MemoryBudget budget(settings_.command_memory_bytes == 0 ? UINT64_MAX
-                                                            : settings_.command_memory_bytes);
-    std::ignore = commands::RunWhole(spec, context, item.args, item.protocol, earlier_bytes, out);
-  } catch (const unwind::MemoryExceeded&) {
-    out->resize(start);
-    AppendError(resp::Refusal{resp::Cause::kOtherMemory, "the read exceeds command-memory",
-                              "read less at a time"}
-                    .ToStatus(),
-                out);
-  }
+  commands::Route route = RouteOf(commands::Route::kStored, own, user ? &*user : nullptr);
+  route.seeds = &txn.random();
+  route.memory_bytes =
+      settings_.command_memory_bytes == 0 ? UINT64_MAX : settings_.command_memory_bytes;
+  route.earlier_reply_bytes = earlier_bytes;
+  std::ignore = commands::RunWhole(route, spec, item.db, item.args, item.protocol, out);
 }
 
 }  // namespace metastore::replica

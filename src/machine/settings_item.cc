@@ -5,6 +5,7 @@
 
 #include "base/coding.h"
 #include "base/parse.h"
+#include "commands/core/errors.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/machine_version.h"
 #include "engine/core/propagated_names.h"
@@ -170,8 +171,9 @@ Status ApplySettingsItem(engine::Txn& txn, commands::Args args, const raft::Memb
   SettingValues values = engine::ReadSettingValues(txn, engine::kClusterSettingsKey);
   for (const auto& [name, value] : given) {
     if (engine::ClusterSettingVersion(name) > txn.machine_version()) {
-      return {Code::kReply,
-              "ERR '" + name + "' needs a newer state machine: upgrade all members first"};
+      return commands::errors::Refused(
+          resp::Cause::kNeedsUpgrade,
+          "'" + name + "' needs a newer state machine: upgrade all members first");
     }
   }
   // Shard 0 decides the values of all shards. The others only record what their members declare.

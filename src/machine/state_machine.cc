@@ -1,7 +1,6 @@
 #include "machine/state_machine.h"
 
 #include <algorithm>
-#include <tuple>
 
 #include "acl/user_store.h"
 #include "base/algorithms/elementary.h"
@@ -11,10 +10,12 @@
 #include "base/last_words.h"
 #include "base/memory_budget.h"
 #include "base/unwind.h"
-#include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
 #include "commands/core/notify.h"
 #include "commands/core/write_rules.h"
+#include "commands/run/admission.h"
+#include "commands/run/bounded_read.h"
+#include "commands/run/run_command.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/save_point.h"
 #include "engine/core/system_keys.h"
@@ -62,7 +63,7 @@ StateMachine::StateMachine(engine::Engine* engine, raft::NodeId node, uint64_t i
             membership_,
             features_,
             [this](const Item& item, const commands::CommandSpec& spec, bool own,
-                   std::string* out) { RunCommand(item, spec, own, /*earlier_bytes=*/0, out); }} {
+                   std::string* out) { ApplyCommand(item, spec, own, /*earlier_bytes=*/0, out); }} {
   for (Feature* feature : features_) feature->Attach(&host_);
   // The engine may outlive an earlier state machine and its Interest, to which Reload publishes.
   engine_->txn().events().set_interest(nullptr);
@@ -368,11 +369,9 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
     }
     const size_t start = bytes->size();
     const uint64_t changes = totals_.changes;
-    types::Lookups lookups;
-    {
-      const types::Lookups::Scope counting(&lookups);
-      RunItem(item_, own, bytes);
-    }
+    lookups_.counts = {};
+    refusal_ = resp::Cause::kNone;
+    RunItem(item_, own, bytes);
     if (deferred_ != nullptr) [[unlikely]] {
       reply->views.push_back(std::move(deferred_));
       reply->ends.push_back({.at = bytes->size(), .routed = Routed::kDeferred});
@@ -380,7 +379,8 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
       reply_keeper_.Keep(start, item_.kind == ItemKind::kTransaction);
       reply->ends.push_back({bytes->size()});
     }
-    reply->ends.back().lookups = lookups.counts;
+    reply->ends.back().lookups = lookups_.counts;
+    reply->ends.back().refusal = refusal_;
     reply->ends.back().changed = totals_.changes != changes;
     reply->ends.back().wakes = host_.Settle();
     statistics_.timer.EndItem(reply);
@@ -404,15 +404,14 @@ void StateMachine::RunItem(const Item& item, bool own, std::string* out) {
   for (Feature* watcher : host_.item_watchers) watcher->BeforeItem(item);
   if (item.kind == ItemKind::kRead && reply_keeper_.has_lane())
     return RunOrDefer(item, **spec, out);
-  if (*spec != nullptr) return RunCommand(item, **spec, own, /*earlier_bytes=*/0, out);
+  if (*spec != nullptr) return ApplyCommand(item, **spec, own, /*earlier_bytes=*/0, out);
   if (item.kind == ItemKind::kTransaction) return RunGuardedTransaction(item, own, out);
   features_.Find(item.kind)->feature->Apply(item, own, out);
 }
 
-void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spec, bool own,
-                              size_t earlier_bytes, std::string* out) {
+void StateMachine::ApplyCommand(const Item& item, const commands::CommandSpec& spec, bool own,
+                                size_t earlier_bytes, std::string* out) {
   if (IsPrefix(spec)) return RunPrefixed(item, spec, own, earlier_bytes, out);
-  const types::UseRecorder::Scope uses(host_.uses, (spec.flags & commands::kAdmin) == 0);
   const size_t start = out->size();
   // Who is gone by now may do nothing.
   std::optional<commands::User> user;
@@ -424,7 +423,7 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
   if (item.kind == ItemKind::kRead && IsSharedRead(spec)) {
     RunSharedRead(item, spec, own, user ? &*user : nullptr, out);
   } else if (item.kind == ItemKind::kRead && storing_reply_) {
-    RunStoredRead(item, spec, earlier_bytes, out);
+    RunStoredRead(item, spec, own, earlier_bytes, out);
   } else if (item.kind == ItemKind::kRead) {
     RunRead(item, spec, user ? &*user : nullptr, earlier_bytes, out);
   } else {
@@ -439,48 +438,62 @@ void StateMachine::RunCommand(const Item& item, const commands::CommandSpec& spe
                                own_clients_);
 }
 
+commands::Route StateMachine::RouteOf(commands::Route::Kind kind, bool own,
+                                      const commands::User* user) {
+  return {.kind = kind,
+          .view = &engine_->txn(),
+          .sender = {.user = user,
+                     .scripting = &scripting_,
+                     .is_own = own,
+                     .in_script = storing_reply_},
+          .lookups = own ? &lookups_ : nullptr,
+          .uses = host_.uses,
+          .entry = kind == commands::Route::kLog ? &totals_.budget : nullptr};
+}
+
+commands::Route StateMachine::OwnReadRoute(const commands::User* user) {
+  commands::Route route = RouteOf(commands::Route::kRead, /*own=*/true, user);
+  route.sender.encoding = &own_clients_.encoding_limits;
+  route.seeds = &read_seeds_;
+  return route;
+}
+
 void StateMachine::RunRead(const Item& item, const commands::CommandSpec& spec,
                            const commands::User* user, size_t earlier_bytes, std::string* out) {
   engine::Txn& txn = engine_->txn();
-  const commands::ReadSetup setup = {&own_clients_.encoding_limits, &scripting_, user};
-  commands::ReadContext context = setup.On(txn, item.db, read_seeds_.Next());
+  commands::Route route = OwnReadRoute(user);
+  route.earlier_reply_bytes = earlier_bytes;
   const size_t start = out->size();
-  const Status status = gate_.RunRead(spec.name, [&] {
+  const Status stopped = gate_.RunRead(spec.name, [&] {
     // A read-only script has a watcher of its own.
     const bool is_script = (spec.categories & commands::kAclScripting) != 0;
     const WorkWatch::Scope watched(is_script ? nullptr : gate_.watch());
-    std::ignore = commands::RunWhole(spec, context, item.args, item.protocol, earlier_bytes, out);
-    commands::NotifyMisses(context, spec, item.args, &txn.events());
+    const Status status = commands::RunWhole(route, spec, item.db, item.args, item.protocol, out);
+    if (!status.ok()) refusal_ = resp::Refusal::Of(status).cause;
+    commands::NotifyMisses(txn, item.db, spec, item.args, &txn.events());
   });
-  if (status.ok()) return;
+  if (stopped.ok()) return;
   out->resize(start);
   resp::Writer reply(out, item.protocol);
-  commands::WriteError(status, reply);
+  commands::WriteError(stopped, reply);
 }
 
 void StateMachine::RunWrite(const Item& item, const commands::CommandSpec& spec, bool own,
                             const commands::User* user, std::string* out) {
   engine::Txn& txn = engine_->txn();
+  commands::RulesOf(txn).is_over_http = item.is_over_http;
+  commands::Route route = RouteOf(commands::Route::kLog, own, user);
+  route.txn = &txn;
+  route.sender.is_read_only = item.kind == ItemKind::kRead;
   resp::Writer reply(out, item.protocol);
   const size_t start = out->size();
-  commands::WriteRules& rules = commands::RulesOf(txn);
-  rules.is_over_http = item.is_over_http;
-  if (rules.follows_source && (spec.flags & commands::kWrite) != 0) {
-    write_status_ = commands::errors::ReadOnly();
-    return commands::WriteError(write_status_, reply);
-  }
-  commands::WriteContext context(txn, item.db);
-  context.set_own(own);
-  if (storing_reply_) context.set_in_script();
-  if (item.kind == ItemKind::kRead) context.set_read_only();
-  context.set_scripting(&scripting_);
-  context.set_user(user);
-  const bool full =
-      txn.weight().bytes() >= engine::kMaxEntryWeight && totals_.budget.limits_weight(txn);
-  const Status status = gate_.Run(RunKind::kCommand, spec.name, item.args.size(), [&] {
-    return full ? commands::errors::EntryTooLarge()
-                : totals_.budget.RunWrite(spec, context, item.args, reply);
-  });
+  const auto run = [&] {
+    return commands::RunCommand(route, spec, item.db, item.args, reply).status;
+  };
+  // Verdicts name a run by its number in the entry, and this refusal has none.
+  const Status status = commands::IsReadOnlyFor(txn, spec)
+                            ? run()
+                            : gate_.Run(RunKind::kCommand, spec.name, item.args.size(), run);
   if (!status.ok()) Fail(status, start, out);
   if (storing_reply_) write_status_ = status;
 }
@@ -489,6 +502,7 @@ void StateMachine::Fail(const Status& status, size_t start, std::string* out) {
   out->resize(start);
   resp::Writer reply(out, 2);
   commands::WriteError(status, reply);
+  refusal_ = resp::Refusal::Of(status).cause;
   if (status.code() == Code::kLimit && engine_->txn().machine_version() >= engine::kBacklogs) {
     reached_limit_ = status;
   }

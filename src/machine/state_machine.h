@@ -13,9 +13,9 @@
 #include "base/clock.h"
 #include "base/random.h"
 #include "base/unwind.h"
-#include "commands/core/budgeted.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/read_ahead.h"
+#include "commands/run/route.h"
 #include "commands/scripting.h"
 #include "engine/core/system_keys.h"
 #include "engine/engine.h"
@@ -31,6 +31,7 @@
 #include "machine/topology.h"
 #include "machine/verdicts/script_gate.h"
 #include "raft/types.h"
+#include "resp/refusal.h"
 
 namespace metastore::replica {
 
@@ -190,10 +191,13 @@ class StateMachine {
   bool IsPast(const Drop& drop) const;
   // `own`: its client is connected to this node. A read changes nothing and runs there only.
   void RunItem(const Item& item, bool own, std::string* out);
-  // `earlier_bytes`: see commands::RunWhole.
-  void RunCommand(const Item& item, const commands::CommandSpec& spec, bool own,
-                  size_t earlier_bytes, std::string* out);
-  // `user`: commands::ReadContext::user.
+  // `earlier_bytes`: the size of the replies before it in its transaction.
+  void ApplyCommand(const Item& item, const commands::CommandSpec& spec, bool own,
+                    size_t earlier_bytes, std::string* out);
+  // The route of a command of the current entry. It can only read, unless the caller adds the Txn.
+  commands::Route RouteOf(commands::Route::Kind kind, bool own, const commands::User* user);
+  // The same for a read that only this node runs.
+  commands::Route OwnReadRoute(const commands::User* user);
   void RunRead(const Item& item, const commands::CommandSpec& spec, const commands::User* user,
                size_t earlier_bytes, std::string* out);
   void RunWrite(const Item& item, const commands::CommandSpec& spec, bool own,
@@ -227,8 +231,8 @@ class StateMachine {
   // For a new token, `run` appends the reply to *out and returns whether to store it.
   template <class Run>
   void RunOnce(const Item& once, uint64_t fingerprint, std::string* out, Run run);
-  void RunStoredRead(const Item& item, const commands::CommandSpec& spec, size_t earlier_bytes,
-                     std::string* out);
+  void RunStoredRead(const Item& item, const commands::CommandSpec& spec, bool own,
+                     size_t earlier_bytes, std::string* out);
 
   engine::Engine* const engine_;
   const raft::NodeId node_;
@@ -251,10 +255,12 @@ class StateMachine {
   int64_t entry_time_ms_ = 0;
   engine::EntrySettings settings_;
   CommandTotals totals_;
-  bool storing_reply_ = false;  // the running command is under ONCE
-  Status write_status_;         // of the last write under ONCE
-  bool shares_reads_ = false;   // a transaction of state machine 12 is running
-  Status reached_limit_;        // by one of its commands
+  bool storing_reply_ = false;                // the running command is under ONCE
+  Status write_status_;                       // of the last write under ONCE
+  bool shares_reads_ = false;                 // a transaction of state machine 12 is running
+  Status reached_limit_;                      // by one of its commands
+  types::Lookups lookups_;                    // of the current item
+  resp::Cause refusal_ = resp::Cause::kNone;  // the last one of the current item
   AppliedMembership membership_;
   bool membership_dirty_ = false;
   std::map<raft::NodeId, SessionState> sessions_;

@@ -7,10 +7,10 @@
 
 #include "base/memory_budget.h"
 #include "commands/core/errors.h"
-#include "commands/core/glob_meter.h"
 #include "commands/core/in_transaction.h"
 #include "commands/core/notify.h"
 #include "commands/core/write_rules.h"
+#include "commands/run/run_command.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/save_point.h"
 #include "engine/core/uncharged.h"
@@ -53,9 +53,11 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
   // Older versions cannot undo a transaction at a limit, so they leave it half of the entry.
   if (txn.machine_version() < engine::kBacklogs &&
       (txn.weight().bytes() >= engine::kMaxEntryWeight / 2 || totals_.budget.half_spent())) {
+    refusal_ = resp::Cause::kEntryTooLarge;
     return commands::WriteError(commands::errors::EntryTooLarge(), reply);
   }
   if (commands::RulesOf(txn).follows_source && HasCommandWith(commands::kWrite, transaction)) {
+    refusal_ = resp::Cause::kReadOnlyAtExec;
     return reply.Error(std::string(kDiscarded) + commands::errors::ReadOnly().message());
   }
   if (commands::RulesOf(txn).out_of_memory && HasCommandWith(commands::kDenyOom, transaction)) {
@@ -101,7 +103,7 @@ Status StateMachine::RunQueuedCommands(std::string_view items, bool own, resp::W
   std::string replies;
   size_t reply_bytes = 0;  // including those that are not in `replies` any more
   size_t count = 0;
-  const MemoryBudget::WholePages whole_pages;
+  const MemoryBudget::WholePages whole_pages(true);
   const commands::InTransaction in_transaction(engine_->txn());
   reached_limit_ = Status::Ok();
   for (Item item; reached_limit_.ok() && TakeItem(&items, &item).ok(); ++count) {
@@ -112,7 +114,8 @@ Status StateMachine::RunQueuedCommands(std::string_view items, bool own, resp::W
     CHECK_OK(spec.status());
     if (is_for_others && !IsSharedRead(**spec)) continue;
     const size_t start = replies.size();
-    UnlessMissed([&] { RunCommand(item, **spec, own, shares_reads_ ? 0 : reply_bytes, &replies); });
+    UnlessMissed(
+        [&] { ApplyCommand(item, **spec, own, shares_reads_ ? 0 : reply_bytes, &replies); });
     reply_bytes += replies.size() - start;
     reply_keeper_.KeepElement(start, &replies);
   }
@@ -143,15 +146,13 @@ void StateMachine::RunSharedRead(const Item& item, const commands::CommandSpec& 
     txn.random() = random;
     return;
   }
-  commands::ReadContext context(txn, item.db, random.Next() + totals_.shared_reads);
-  context.set_user(user);
-  if (storing_reply_) context.set_in_script();
+  commands::Route route = RouteOf(commands::Route::kLog, own, user);
+  route.seed = random.Next() + totals_.shared_reads;
   const size_t start = out->size();
   const Status status = gate_.Run(RunKind::kCommand, spec.name, item.args.size(), [&] {
-    const GlobPoll glob_poll(commands::WeighGlobs);
     const uint64_t long_replies = reply_keeper_.long_replies();
     ReplyKeeper::Stream stream(&reply_keeper_, out, item.protocol, spec);
-    RETURN_IF_ERROR(totals_.budget.RunRead(spec, context, item.args, stream.writer()));
+    RETURN_IF_ERROR(commands::RunCommand(route, spec, item.db, item.args, stream.writer()).status);
     stream.Finish();
     const size_t bytes = out->size() - start;
     const bool may_spill =
@@ -163,13 +164,18 @@ void StateMachine::RunSharedRead(const Item& item, const commands::CommandSpec& 
   if (!status.ok()) Fail(status, start, out);
   if (!own || storing_reply_) return;
   const engine::NodeLocalWork uncharged;
-  commands::NotifyMisses(context, spec, item.args, &txn.events());
+  commands::NotifyMisses(txn, item.db, spec, item.args, &txn.events());
   if (!status.ok() || own_clients_.encoding_limits == types::kDefaultEncodingLimits) return;
   // All replicas had to use the default limits. Those of this node change how a value is shown.
   out->resize(start);
-  context.set_encoding_limits(&own_clients_.encoding_limits);
+  route = {.kind = commands::Route::kUnmetered,
+           .view = &txn,
+           .sender = route.sender,
+           .seed = route.seed};
+  route.sender.encoding = &own_clients_.encoding_limits;
   ReplyKeeper::Stream stream(&reply_keeper_, out, item.protocol, spec);
-  const Status again = spec.handler.read(context, item.args, stream.writer());
+  const Status again =
+      commands::RunCommand(route, spec, item.db, item.args, stream.writer()).status;
   if (again.ok()) return stream.Finish();
   out->resize(start);
   resp::Writer reply(out, item.protocol);

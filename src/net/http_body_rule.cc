@@ -69,7 +69,7 @@ BodyRule RuleForBody(IoLoop* loop, HttpServer* http, const HttpPeer& peer,
   const uint64_t most =
       std::min<uint64_t>(loop->server().replica().intake().max_request_bytes, fitting);
   return {most, [most](uint64_t bytes) {
-            return HttpResponse::OfCommandError(commands::RequestTooLarge(bytes, most).message());
+            return HttpResponse::Of(resp::Refusal::Of(commands::RequestTooLarge(bytes, most)));
           }};
 }
 

@@ -626,7 +626,9 @@ void HttpExchange::OnWritten(std::string_view reply) {
 }
 
 void HttpExchange::FinishWithError(std::string_view reply) {
-  HttpResponse response = HttpResponse::OfCommandError(reply.substr(1, reply.find("\r\n") - 1));
+  HttpResponse response = HttpResponse::OfCommandError(
+      reply.substr(1, reply.find("\r\n") - 1),
+      session_ != nullptr ? session_->first_refusal : resp::Cause::kNone);
   // The body is the only argument of JSON.REPLACE that has not been validated.
   if (puts_document() && response.status == 500 && reply.starts_with("-ERR")) response.status = 400;
   Finish(std::move(response));

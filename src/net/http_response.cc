@@ -52,7 +52,10 @@ std::string_view ReasonOf(int status) {
   return "Internal Server Error";
 }
 
-int StatusOfError(std::string_view line) {
+int StatusOfError(std::string_view line, resp::Cause cause) {
+  const resp::RefusalRow& row = resp::Refusal{cause}.row();
+  if (cause != resp::Cause::kNone && line.starts_with(row.code())) return row.http_status;
+  // The error is a stored one, a script's or another shard's, or it is no refusal.
   // A script's error may consist of a code alone.
   const std::string whole = std::string(line) + (line.find(' ') == line.npos ? " " : "");
   const resp::Refusal refusal = resp::Refusal::Parse(whole);
@@ -80,8 +83,8 @@ HttpResponse HttpResponse::Text(int status, std::string_view line) {
   return response;
 }
 
-HttpResponse HttpResponse::OfCommandError(std::string_view line) {
-  return WithCode(StatusOfError(line), line);
+HttpResponse HttpResponse::OfCommandError(std::string_view line, resp::Cause cause) {
+  return WithCode(StatusOfError(line, cause), line);
 }
 
 HttpResponse HttpResponse::Of(const resp::Refusal& refusal) {

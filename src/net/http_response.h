@@ -19,7 +19,7 @@ struct HttpResponse {
   static HttpResponse Text(int status, std::string_view line = "");
   static HttpResponse Json(std::string json);
   // `line` is a RESP error without its leading "-".
-  static HttpResponse OfCommandError(std::string_view line);
+  static HttpResponse OfCommandError(std::string_view line, resp::Cause cause = resp::Cause::kNone);
   static HttpResponse Of(const resp::Refusal& refusal);
   static HttpResponse OfMembershipChange(const Status& result);
   static HttpResponse MethodNotAllowed(std::string_view allowed, std::string_view why = "");

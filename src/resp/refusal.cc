@@ -11,8 +11,8 @@ using enum Cause;
 using enum Retry;
 constexpr RefusalOutcome kNo = RefusalOutcome::kNotApplied;
 
-// The first row that matches a line decides. Apply classifies the errors of scripts by these
-// patterns (machine/prefixed_commands.cc), so a change to one can change replicated state.
+// The patterns recognize text that a release has stored or sent, and the first match decides. Apply
+// reads the errors of verdicts by them, so a pattern may be added but never changed.
 constexpr RefusalRow kTable[] = {
     {kNone, "", RefusalOutcome::kPerhapsApplied, 500},
     {Cause::kNoQuorum, "CLUSTERDOWN no quorum*", kNo, 503, kOnAnyNode},
@@ -34,7 +34,7 @@ constexpr RefusalRow kTable[] = {
     {kNoIndex, "NOINDEX *", kNo, 409},
     {kCrossSlot, "CROSSSLOT *", kNo, 409},
     {kNoPermission, "NOPERM *", kNo, 403},
-    {kNoScript, "NOSCRIPT *", kNo, 500},
+    {Cause::kNoScript, "NOSCRIPT *", kNo, 500},
     {kOnceFull, "ONCEFULL *", kNo, 429},
     {kOnceMismatch, "ONCEMISMATCH *", kNo, 422},
     {kOnceReply, "ONCEREPLY *", RefusalOutcome::kApplied, 500},
@@ -44,7 +44,7 @@ constexpr RefusalRow kTable[] = {
     {kEntryTooLarge,
      "ERR earlier commands in the same log entry have written too much at once; send the command "
      "again",
-     kNo, 500},
+     kNo, 503, kLater},
     {kReplyDropped, "ERR the reply was dropped*", RefusalOutcome::kApplied, 500},
     {kNeedsUpgrade, "ERR *upgrade all members first", kNo, 503},
 };
@@ -82,7 +82,18 @@ Refusal Refusal::Parse(std::string_view line) {
 
 Refusal Refusal::Of(const Status& status) {
   const auto cause = static_cast<Cause>(status.subcode());
-  return cause == kNone ? Parse(status.message()) : Split(cause, status.message());
+  return cause == kNone ? Refusal() : Split(cause, status.message());
+}
+
+Refusal Refusal::OfCode(std::string_view reply) {
+  if (!reply.starts_with('-')) return {};
+  const std::string_view line = reply.substr(1, reply.find('\r') - 1);
+  for (const RefusalRow& row : RefusalTable().subspan(1)) {
+    const std::string_view code = row.code();
+    if (row.pattern.substr(code.size()) == "*" && line.starts_with(code))
+      return Split(row.cause, line);
+  }
+  return {};
 }
 
 bool Refusal::IsMentioned(Cause cause, std::string_view text) {
@@ -93,9 +104,7 @@ std::string Refusal::Text() const {
   return std::string(reason).append(effect.empty() ? "" : "; ").append(effect);
 }
 
-std::string Refusal::Line() const {
-  return std::string(row().pattern.substr(0, row().pattern.find(' ') + 1)) + Text();
-}
+std::string Refusal::Line() const { return std::string(row().code()) + Text(); }
 
 std::string Refusal::Reply() const {
   std::string reply;

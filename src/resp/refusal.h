@@ -1,6 +1,7 @@
-// Refusal: why a command did not get its ordinary reply, and whether it took effect. The table in
-// refusal.cc derives the error code, the HTTP status and our tools' retries from the cause, and a
-// test holds the manual's table of errors to it. Programs match these texts, so they never change.
+// Refusal: why a command did not get its ordinary reply, and whether it took effect. The code that
+// refuses gives the cause, which travels beside the text. The table in refusal.cc derives the error
+// code, the HTTP status and our tools' retries from the cause, and a test holds the manual's table
+// of errors to it. Programs match these texts, so they never change.
 #pragma once
 
 #include <cstdint>
@@ -48,6 +49,9 @@ enum class RefusalOutcome : uint8_t { kNotApplied, kPerhapsApplied, kApplied };
 enum class Retry : uint8_t { kNever, kLater, kOnAnyNode };
 
 struct RefusalRow {
+  // The first word of the error line, and the space after it.
+  std::string_view code() const { return pattern.substr(0, pattern.find(' ') + 1); }
+
   Cause cause;
   std::string_view pattern;  // of the error line; its first word is the code, and * is any text
   RefusalOutcome outcome;
@@ -58,15 +62,19 @@ std::span<const RefusalRow> RefusalTable();
 
 // It borrows its texts.
 struct Refusal {
-  // For an error line that arrives as text: from a script, a stored reply, a peer or another
+  // The cause with which the status was made; kNone unless ToStatus made it.
+  static Refusal Of(const Status& status);
+  // What the error code of a RESP reply tells by itself, whatever text follows it.
+  static Refusal OfCode(std::string_view reply);
+
+  // The rest matches text. It is for errors that are stored, or come from a script or another
   // server.
   static Refusal Parse(std::string_view line);
-  // The same for a RESP reply of any type.
+  static Refusal OfRemote(const Status& status) { return Parse(status.message()); }
+  // For a RESP reply of any type.
   static Refusal OfReply(std::string_view reply) {
     return reply.starts_with('-') ? Parse(reply.substr(1, reply.find('\r') - 1)) : Refusal();
   }
-  // Parses the message only if the status was not made by ToStatus.
-  static Refusal Of(const Status& status);
   // For an error that may be quoted inside a longer text.
   static bool IsMentioned(Cause cause, std::string_view text);
 
@@ -119,6 +127,7 @@ inline constexpr Refusal kNoAnswer = {Cause::kUnknownOutcome,
 inline constexpr Refusal kLostWait = {Cause::kUnknownOutcome,
                                       "the node lost contact with the cluster",
                                       "the command may have been applied"};
+inline constexpr Refusal kNoScript = {Cause::kNoScript, "No matching script. Please use EVAL."};
 inline constexpr Refusal kOverMaxMemory = {Cause::kMaxMemory,
                                            "command not allowed when used memory > 'maxmemory'."};
 inline constexpr Refusal kDiskFull = {

@@ -10,7 +10,6 @@
 namespace metastore::script {
 
 HeapLoan::~HeapLoan() {
-  current_ = outer_;
   if (arena_ != nullptr) arena_->Shrink();
   if (covered_bytes_ > kFreeBytes) heap_gate::Return(covered_bytes_ - kFreeBytes);
 }

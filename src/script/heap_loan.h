@@ -4,7 +4,8 @@
 #pragma once
 
 #include <cstdint>
-#include <utility>
+
+#include "base/running.h"
 
 namespace metastore::script {
 
@@ -14,7 +15,7 @@ class Arena;
 // outlive it.
 class HeapLoan {
  public:
-  HeapLoan() : outer_(std::exchange(current_, this)) {}
+  HeapLoan() = default;
   ~HeapLoan();
   HeapLoan(const HeapLoan&) = delete;
   HeapLoan& operator=(const HeapLoan&) = delete;
@@ -22,13 +23,14 @@ class HeapLoan {
   // For an arena that is about to grow to `bytes`. Returns the size up to which it may grow, which
   // is less if the budget is exceeded.
   static uint64_t Cover(Arena* arena, uint64_t bytes) {
-    if (current_ == nullptr) return UINT64_MAX;
-    if (bytes > current_->covered_bytes_) current_->Grow(arena, bytes);
-    return current_->covered_bytes_;
+    if (this_run.heap_loan == nullptr) return UINT64_MAX;
+    if (bytes > this_run.heap_loan->covered_bytes_) this_run.heap_loan->Grow(arena, bytes);
+    return this_run.heap_loan->covered_bytes_;
   }
   // For an arena whose owner returns the heap itself. It need not outlive the loan.
   static void Forget(const Arena* arena) {
-    if (current_ != nullptr && current_->arena_ == arena) current_->arena_ = nullptr;
+    if (this_run.heap_loan != nullptr && this_run.heap_loan->arena_ == arena)
+      this_run.heap_loan->arena_ = nullptr;
   }
 
  private:
@@ -38,8 +40,7 @@ class HeapLoan {
 
   void Grow(Arena* arena, uint64_t bytes);
 
-  static constinit inline thread_local HeapLoan* current_ = nullptr;
-  HeapLoan* const outer_;
+  const RunningScope<&Running::heap_loan> scope_{this};
   Arena* arena_ = nullptr;
   uint64_t covered_bytes_ = kFreeBytes;
 };

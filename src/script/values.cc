@@ -161,10 +161,7 @@ class ValueWriter {
     const uint64_t heap_bytes = static_cast<uint64_t>(lua_gc(lua_, LUA_GCCOUNT, 0)) << 10;
     MemoryBudget::Hold(copy_bytes - std::min(copy_bytes, heap_bytes));
     reply_.out()->reserve(start_ + measured_bytes_);
-    const struct Uncharged {
-      MemoryBudget* budget = MemoryBudget::Exchange(nullptr);
-      ~Uncharged() { MemoryBudget::Exchange(budget); }
-    } uncharged;
+    const MemoryBudget::Scope uncharged(nullptr);
     Write();
   }
 

@@ -272,7 +272,7 @@ TEST(LayersTest, OnlyTheTableOfQuirksRecognizesALibraryByItsName) {
 // The lines that spell the code of a refusal, or search a text for the words of one.
 std::vector<std::string> RefusalTexts(const Sources& sources) {
   const std::string codes = "-?(CLUSTERDOWN|UNKNOWNOUTCOME|TRYAGAIN|LOADING|OOM|MISCONF|READONLY";
-  const std::regex spelled('"' + codes + "|NOINDEX) ");
+  const std::regex spelled('"' + codes + "|NOINDEX|NOPERM|NOSCRIPT|CROSSSLOT|ONCE[A-Z]+) ");
   const std::regex searched(R"re((_with\(|find\(|[=!]= )"()re" + codes +
                             R"re(|NOPERM|NOSCRIPT|ONCE\w+)|[^"]*(retry|quorum|applied|again)))re");
   std::vector<std::string> found;
@@ -293,6 +293,45 @@ TEST(LayersTest, OnlyTheTableOfRefusalsSpellsOrMatchesTheirCodes) {
   for (const char* line : {R"(Custom("TRYAGAIN later"))", R"(line.starts_with("-OOM"))",
                            R"(code == "CLUSTERDOWN")", R"(line.find("a retry may succeed"))"}) {
     EXPECT_EQ(RefusalTexts({{"a.cc", line}}).size(), 1u) << line;
+  }
+}
+
+TEST(LayersTest, ApplyMatchesTheTextOfErrorsOnlyInStoredVerdicts) {
+  const std::regex matcher("Refusal::(Parse|OfReply|OfRemote|IsMentioned)");
+  for (const auto& [path, text] : ReadSources()) {
+    const bool is_replicated = TopOf(path) == "machine" || path.starts_with("commands/run/") ||
+                               path.find("/state/") != std::string::npos;
+    if (!is_replicated || path == "machine/verdicts/script_gate.cc") continue;
+    EXPECT_FALSE(text.find("Refusal::") != std::string::npos && std::regex_search(text, matcher))
+        << path;
+  }
+}
+
+// The files that do more with a command's handler than set it or compare it with null.
+std::set<std::string> HandlerUsers(const Sources& sources) {
+  const std::regex use(R"((\bhandler\.(read|write|local)\b(?!\s*[=!]?= ))|[.>]in_script\([^)])");
+  std::set<std::string> paths;
+  for (const auto& [path, text] : sources) {
+    for (const char* word : {"handler.", "in_script("}) {
+      for (size_t at = 0; (at = text.find(word, at + 1)) != std::string::npos;) {
+        const auto flags = std::regex_constants::match_continuous;
+        const std::string near = text.substr(at - 1, 40);
+        if (std::regex_search(near, use, flags) ||
+            std::regex_search(near.begin() + 1, near.end(), use, flags)) {
+          paths.insert(path);
+        }
+      }
+    }
+  }
+  return paths;
+}
+
+TEST(LayersTest, OnlyRunCommandCallsHandlers) {
+  EXPECT_EQ(HandlerUsers(ReadSources()), std::set<std::string>{"commands/run/run_command.cc"});
+  for (const char* line :
+       {" spec.handler.write(context, args, reply);", " f(spec->handler.read);",
+        " auto local = handler.local;", " spec->in_script(locals, args, out);"}) {
+    EXPECT_EQ(HandlerUsers({{"a.cc", line}}).size(), 1u) << line;
   }
 }
 

@@ -10,8 +10,7 @@ using namespace metastore;
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   static commands::Scripting scripting([](std::string_view) { return nullptr; });
   test::MemoryTxn txn;
-  commands::WriteContext ctx(txn, 0);
-  ctx.set_scripting(&scripting);
+  commands::WriteContext ctx(txn, 0, {.scripting = &scripting});
   types::BeginLoad(txn, "id");
   const std::string before = txn.Dump();
   if (LoadChunk(ctx, "id", 0, fuzz::Bytes(data, size), commands::Existing::kReplace).ok()) {

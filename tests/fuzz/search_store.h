@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "base/parse.h"
-#include "commands/core/bounded_read.h"
 #include "commands/core/errors.h"
+#include "commands/run/bounded_read.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/system_keys.h"
 #include "features/search/derived/follower.h"
@@ -58,8 +58,8 @@ class SearchStore {
     if (std::ssize(args) < -spec.arity) return resp::Value::Error("ERR too few arguments");
     std::string out;
     if (spec.handler.write == nullptr) {
-      commands::ReadContext context(view_, 0, 0);
-      std::ignore = commands::RunWhole(spec, context, args, 2, /*earlier_bytes=*/0, &out);
+      std::ignore = commands::RunWhole({.kind = commands::Route::kRead, .view = &view_}, spec,
+                                       /*db=*/0, args, 2, &out);
     } else {
       txn_.NextEntry(0);
       commands::WriteContext context(txn_, 0);

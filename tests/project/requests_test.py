@@ -1,6 +1,6 @@
-"""The files, functions, threads and states in docs/internals/requests.md must exist in the source.
+"""The files, functions, threads and states in the pages that follow requests must be in the source.
 
-The page's tables are read by their column headings, so a new row is checked without a change here.
+The pages' tables are read by their column headings, so a new row is checked without a change here.
 """
 
 import functools
@@ -10,7 +10,7 @@ import unittest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SRC = ROOT / "src"
-PAGE = (ROOT / "docs/internals/requests.md").read_text()
+PAGE = (ROOT / "docs/internals/requests.md").read_text() + (SRC / "README.md").read_text()
 FENCED = re.compile(r"^```.*?^```", re.S | re.M)
 # os::NameThread names a thread, or its TaskPool, or the Ticker in a member such as `thread_`.
 THREAD_NAME = re.compile(r'(?:NameThread\(|TaskPool \w+[{(]|thread\w*\.emplace\()"([\w-]+)"')

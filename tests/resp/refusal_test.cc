@@ -53,6 +53,32 @@ TEST(RefusalTest, ACopiedStatusKeepsItsCauseWhateverItsTextQuotes) {
   EXPECT_EQ(Refusal::Of(copies[0]).cause, Cause::kOtherMemory);
 }
 
+TEST(RefusalTest, TheTextOfAStatusGivesItNoCause) {
+  const Status status(Code::kReply, kOverMaxMemory.Line());
+  EXPECT_EQ(Refusal::Of(status).cause, Cause::kNone);
+  EXPECT_EQ(Refusal::OfRemote(status).cause, Cause::kMaxMemory);
+}
+
+TEST(RefusalTest, ACodeTellsTheSameWhateverTextFollowsIt) {
+  EXPECT_EQ(Refusal::OfCode(kNoQuorum.Reply()).cause, Cause::kClusterDown);
+  EXPECT_EQ(Refusal::OfCode("-TRYAGAIN in other words\r\n").cause, Cause::kTryAgain);
+  for (const std::string_view reply :
+       {"", "+TRYAGAIN x\r\n", "-TRYAGAINX y\r\n", "-ERR the reply was dropped\r\n"}) {
+    EXPECT_EQ(Refusal::OfCode(reply).cause, Cause::kNone) << reply;
+  }
+}
+
+TEST(RefusalTest, WhateverShouldBeSentAgainHasStatus503) {
+  for (const RefusalRow& row : RefusalTable()) {
+    if (row.pattern.ends_with("send the command again")) {
+      EXPECT_NE(row.retry, Retry::kNever) << row.pattern;
+    }
+    if (row.retry != Retry::kNever) {
+      EXPECT_EQ(row.http_status, 503) << row.pattern;
+    }
+  }
+}
+
 TEST(RefusalTest, OtherRepliesAreNoRefusals) {
   for (const std::string_view reply :
        {"", "-", "+OOM x\r\n", "$5\r\nOOM x\r\n", "-OOM\r\n", "-OOMX y\r\n", "-ERR OOM x\r\n",

@@ -5,9 +5,9 @@
 #include <tuple>
 
 #include "acl/user_store.h"
-#include "commands/core/bounded_read.h"
 #include "commands/core/keys.h"
 #include "commands/core/needs_user.h"
+#include "commands/run/bounded_read.h"
 #include "machine/prefix.h"
 #include "tests/support/memory_engine.h"
 #include "tests/support/reply_parser.h"
@@ -206,17 +206,17 @@ std::string Node::Damage() {
 
 std::string RunRead(const engine::View& view, const Client& client, const Call& call,
                     commands::Scripting* scripting) {
-  commands::ReadContext context(view, client.db, /*seed=*/0);
+  commands::Route route = {
+      .kind = commands::Route::kRead, .view = &view, .sender = {.scripting = scripting}};
   scripting->set_limits(kScriptLimits);
-  context.set_scripting(scripting);
   std::optional<commands::User> user;
   if (client.user && commands::NeedsUser(*call.spec)) {
     user = commands::FindUser(view, *client.user, server::FindCommandSpec);
-    context.set_user(user ? &*user : &user.emplace(*client.user));
+    route.sender.user = user ? &*user : &user.emplace(*client.user);
   }
   std::string reply;
-  std::ignore = commands::RunWhole(*call.spec, context, call.args(), client.protocol,
-                                   /*earlier_bytes=*/0, &reply);
+  std::ignore =
+      commands::RunWhole(route, *call.spec, client.db, call.args(), client.protocol, &reply);
   return reply;
 }
 

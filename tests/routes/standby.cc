@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "commands/core/rule_set.h"
+#include "commands/run/run_command.h"
 #include "commands/source_commands.h"
 #include "features/migration/state/standby/recorder.h"
 #include "rdb/rdb_format.h"
@@ -48,11 +49,13 @@ class Standby {
     txn.SuspendExpiry(true);
     commands::RulesOf(txn).follows_source = true;
     txn.Attached<commands::SourceRules>().set = commands::RuleSet::kRedis88;
-    commands::WriteContext context(txn, db_);
-    context.set_scripting(&scripting_);
+    const commands::Route route = {.kind = commands::Route::kUnmetered,
+                                   .view = &txn,
+                                   .txn = &txn,
+                                   .sender = {.scripting = &scripting_}};
     std::string reply;
     resp::Writer writer(&reply, 2);
-    Status status = (*spec)->handler.write(context, args, writer);
+    Status status = commands::RunCommand(route, **spec, db_, args, writer).status;
     txn.removals().clear();
     engine_.Commit();
     return status;

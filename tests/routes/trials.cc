@@ -60,21 +60,19 @@ class Trials {
     uses.uses.clear();
     types::UseRecorder recorder(&uses);
     recorder.Begin(0);
-    const types::UseRecorder::Scope scope(&recorder, true);
     server::TrialTxn txn(*view, node_.interest(), /*seed=*/0);
-    commands::WriteContext context(txn, request.client.db);
-    context.set_own(true);
-    context.set_scripting(&scripting_);
+    commands::Route route = {
+        .kind = commands::Route::kTrial, .sender = {.scripting = &scripting_}, .uses = &recorder};
     scripting_.set_limits(script::Limits().Within(server::TrialTxn::kMemoryBytes));
     std::optional<commands::User> user;
     if (request.client.user && commands::NeedsUser(*call.spec)) {
       user = commands::FindUser(*view, *request.client.user, server::FindCommandSpec);
       if (!user) return std::nullopt;
-      context.set_user(&*user);
+      route.sender.user = &*user;
     }
     std::string reply;
     resp::Writer writer(&reply, request.client.protocol);
-    const bool is_idle = txn.Try(*call.spec, context, call.args(), writer);
+    const bool is_idle = txn.Try(route, *call.spec, request.client.db, call.args(), writer);
     recorder.Flush();
     calls = scripting_.trace().TakeStats();
     return is_idle && !reply.starts_with('-') ? std::optional(reply) : std::nullopt;

@@ -7,6 +7,8 @@
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
 #include "commands/core/module.h"
+#include "commands/run/run_command.h"
+#include "resp/refusal.h"
 #include "resp/writer.h"
 #include "tests/support/reply_parser.h"
 #include "tests/support/resp_text.h"
@@ -72,25 +74,23 @@ std::string CommandTest::RunRaw(const Words& words) {
   CHECK_MSG(spec != nullptr, "no command " + std::string(args[0]));
   std::string out;
   resp::Writer reply(&out, protocol_);
-  Status status;
   txn_.NextEntry(now_ms_);
   if (!commands::ArityFits(*spec, args)) {
-    status = commands::errors::WrongArity(spec->name);
-  } else if (spec->handler.write != nullptr) {
-    commands::WriteContext context(txn_, db_);
-    context.set_scripting(&scripting_);
-    status = spec->handler.write(context, args, reply);
-  } else if (spec->handler.read != nullptr) {
-    commands::ReadContext context(txn_, db_, ++reads_);
-    context.set_scripting(&scripting_);
-    status = spec->handler.read(context, args, reply);
-  } else {
-    CHECK_MSG(false, "neither a read nor a write: " + std::string(args[0]));
+    commands::WriteError(commands::errors::WrongArity(spec->name), reply);
+    return out;
   }
-  if (!status.ok()) {
-    out.clear();
-    commands::WriteError(status, reply);
-  }
+  CHECK_MSG(spec->handler.write != nullptr || spec->handler.read != nullptr,
+            "neither a read nor a write: " + std::string(args[0]));
+  const commands::Route route = {.kind = commands::Route::kUnmetered,
+                                 .view = &txn_,
+                                 .txn = &txn_,
+                                 .sender = {.scripting = &scripting_},
+                                 .seed = spec->handler.write != nullptr ? 0 : ++reads_};
+  const Status status = commands::RunCommand(route, *spec, db_, args, reply).status;
+  // Whoever reads the error as text must come to the same cause.
+  CHECK_MSG(resp::Refusal::Of(status).cause == resp::Refusal::OfRemote(status).cause ||
+                status.code() == Code::kLimit,
+            "a refusal without its cause: " + status.message());
   return out;
 }
 

@@ -6,8 +6,8 @@
 #include "base/coding.h"
 #include "base/parse.h"
 #include "cli/tools/check.h"
-#include "commands/core/bounded_read.h"
 #include "commands/core/command_table.h"
+#include "commands/run/bounded_read.h"
 #include "machine/settings_item.h"
 #include "machine/state_machine.h"
 #include "replica/prefetch/prefetcher.h"
@@ -160,11 +160,10 @@ resp::Value Node::Read(const engine::View& view, const Command& command) const {
 }
 
 std::string Node::ReadUnparsed(const engine::View& view, const Command& command) const {
-  commands::ReadContext context(view, db, /*seed=*/0);
   std::string bytes;
-  std::ignore =
-      commands::RunWhole(*server::FindCommandSpec(command[0]), context, ViewsOf(command), protocol,
-                         /*earlier_bytes=*/0, &bytes);
+  std::ignore = commands::RunWhole({.kind = commands::Route::kRead, .view = &view},
+                                   *server::FindCommandSpec(command[0]), db, ViewsOf(command),
+                                   protocol, &bytes);
   return bytes;
 }
 

@@ -66,7 +66,7 @@ bool ServesAnonymousClients(client::Endpoint endpoint) {
   auto connection = client::Client::Connect(endpoint, nullptr, kMaxSurveyReplyBytes);
   if (!connection.ok()) return false;
   const Result<resp::Value> size = (*connection)->Call({"DBSIZE"});
-  return size.ok() || resp::Refusal::Of(size.status()).is_cluster_down();
+  return size.ok() || resp::Refusal::OfRemote(size.status()).is_cluster_down();
 }
 
 Result<Node> Examine(const client::Endpoint& endpoint) {

@@ -1,9 +1,7 @@
-// Runs command handlers under a MemoryBudget, and turns an overrun into an error. As with any error
-// of a handler, the caller discards the partial reply.
+// The memory budgets of commands, and the errors for an overrun. RunCommand opens the budgets.
 #pragma once
 
 #include <cstdint>
-#include <string>
 #include <string_view>
 
 #include "base/memory_budget.h"
@@ -11,13 +9,7 @@
 
 namespace metastore::commands {
 
-// A read that a script calls stays under the script's budget, and an overrun stops the script.
-// A read in a transaction also pays for the replies before it.
-Status RunBudgetedRead(const CommandSpec& spec, ReadContext& context, Args args,
-                       resp::Writer& reply, size_t earlier_reply_bytes = 0);
-// A local command pays for its reply as a read does.
-Status RunBudgetedLocal(const CommandSpec& spec, server::LocalContext& context, Args args,
-                        resp::Writer& reply);
+Status OverReadPool(const CommandSpec& spec, Args args, const MemoryBudget& budget);
 // For a request that is refused before the log (replica::Intake::max_request_bytes).
 Status RequestTooLarge(uint64_t bytes, uint64_t max_bytes);
 bool IsOverBudget(const Status& status);
@@ -32,12 +24,20 @@ class EntryBudget {
   // 0: no limit.
   explicit EntryBudget(uint64_t limit_bytes = 0) : limit_bytes_(limit_bytes) {}
 
-  // A command that exceeds the budget is rolled back.
-  Status RunWrite(const CommandSpec& spec, WriteContext& context, Args args, resp::Writer& reply);
-  // For a read that all replicas run; from state machine 12.
-  Status RunRead(const CommandSpec& spec, ReadContext& context, Args args,
-                 resp::Writer& reply) const;
-  // For the reply of such a read, if it stays in memory until its transaction ends.
+  bool is_limited() const { return limit_bytes_ != 0; }
+  uint64_t limit() const { return is_limited() ? limit_bytes_ : UINT64_MAX; }
+  const MemoryBudget::Charges& spent() const { return spent_; }
+  // Takes the charges of a write that is kept.
+  void Spend(const MemoryBudget::Charges& charges) {
+    if (is_limited()) spent_ = {spent_.held_bytes, charges.written_bytes, charges.stored_bytes};
+  }
+  // The error for a command that has exceeded `budget`. Before state machine 12, `is_current` is
+  // false and the wording differs.
+  Status Exceeded(const CommandSpec& spec, Args args, const MemoryBudget& budget,
+                  bool is_current) const;
+
+  // For the reply of a read that all replicas run, if it stays in memory until its transaction
+  // ends.
   Status HoldReply(const CommandSpec& spec, Args args, uint64_t bytes);
   void ReleaseReplies() { spent_.held_bytes = 0; }
   bool unspent() const { return spent_.written_bytes == 0; }
@@ -48,10 +48,6 @@ class EntryBudget {
   }
 
  private:
-  uint64_t limit() const { return limit_bytes_ == 0 ? UINT64_MAX : limit_bytes_; }
-  // Older state machines have another wording.
-  Status Exceeded(const std::string& remedy, bool is_current = true) const;
-
   uint64_t limit_bytes_;
   MemoryBudget::Charges spent_;
 };

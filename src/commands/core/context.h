@@ -32,87 +32,83 @@ inline constexpr uint64_t kMaxStringBytes = uint64_t{512} << 20;
 class Scripting;  // commands/scripting.h
 class User;       // acl/user.h
 
-class ReadContext {
+// What a handler may know about the sender of its command.
+struct Sender {
+  // Whose rights a script's commands need. Null: they may do everything.
+  const User* user = nullptr;
+  // What runs scripts for this thread; null if none can run.
+  Scripting* scripting = nullptr;
+  // This node's; only what is shown may depend on it.
+  const types::EncodingLimits* encoding = &types::kDefaultEncodingLimits;
+  // Whether the client is one of this node's. No state may depend on it.
+  bool is_own = false;
+  // A script calls the command, or ONCE stores its reply.
+  bool in_script = false;
+  // The command is a read-only script in a transaction that all replicas run.
+  bool is_read_only = false;
+};
+
+// What reads and writes have in common.
+class CommandContext {
+ public:
+  int db() const { return db_; }
+  const Sender& sender() const { return sender_; }
+  const User* user() const { return sender_.user; }
+  bool in_script() const { return sender_.in_script; }
+  Scripting& scripting() const {
+    CHECK(sender_.scripting != nullptr);
+    return *sender_.scripting;
+  }
+
+ protected:
+  CommandContext(int db, const Sender& sender) : sender_(sender), db_(db) {}
+
+ private:
+  Sender sender_;
+  int db_;
+};
+
+class ReadContext : public CommandContext {
  public:
   // `seed` is for RANDOMKEY and its like: another one for each command. Replies to reads are no
   // part of the replicated state, so any number does.
-  ReadContext(const engine::View& view, int db, uint64_t seed)
-      : view_(view), db_(db), seed_(seed) {}
+  ReadContext(const engine::View& view, int db, uint64_t seed, const Sender& sender = {})
+      : CommandContext(db, sender), view_(view), seed_(seed) {}
   const engine::View& view() const { return view_; }
-  int db() const { return db_; }
   int64_t now_ms() const { return view_.now_ms(); }
   int64_t wall_ms() const { return view_.wall_ms(); }
   // Whether the behaviour of this state-machine version is in force.
   bool Has(uint8_t version) const { return view_.machine_version() >= version; }
-  // This node's; only what is shown may depend on it.
-  const types::EncodingLimits& encoding_limits() const { return *encoding_limits_; }
-  void set_encoding_limits(const types::EncodingLimits* limits) { encoding_limits_ = limits; }
-  // What runs scripts for this thread.
-  Scripting& scripting() const {
-    CHECK(scripting_ != nullptr);
-    return *scripting_;
-  }
-  void set_scripting(Scripting* scripting) { scripting_ = scripting; }
-  // Called by a script.
-  bool in_script() const { return in_script_; }
-  void set_in_script() { in_script_ = true; }
-  // Whose rights a script's commands need. Null: they may do everything.
-  const User* user() const { return user_; }
-  void set_user(const User* user) { user_ = user; }
+  const types::EncodingLimits& encoding_limits() const { return *sender().encoding; }
   // The same sequence each time it is called.
   Random random() const { return Random(seed_); }
 
  private:
   const engine::View& view_;
-  int db_;
   uint64_t seed_;
-  bool in_script_ = false;
-  const User* user_ = nullptr;
-  const types::EncodingLimits* encoding_limits_ = &types::kDefaultEncodingLimits;
-  Scripting* scripting_ = nullptr;
 };
 
-class WriteContext {
+class WriteContext : public CommandContext {
  public:
-  WriteContext(engine::Txn& txn, int db) : txn_(txn), db_(db) {}
+  WriteContext(engine::Txn& txn, int db, const Sender& sender = {})
+      : CommandContext(db, sender), txn_(txn) {}
   engine::Txn& txn() { return txn_; }
-  int db() const { return db_; }
   int64_t now_ms() const { return txn_.now_ms(); }
   int64_t wall_ms() const { return txn_.wall_ms(); }
   bool Has(uint8_t version) const { return txn_.machine_version() >= version; }
   Random& random() { return txn_.random(); }
   // What this node's clients are told beside the reply.
   engine::Events& events() { return txn_.events(); }
-  // Whether the command's client is one of this node's. No state may depend on it.
-  bool own() const { return own_; }
-  void set_own(bool own) { own_ = own; }
+  bool own() const { return sender().is_own; }
+  bool read_only() const { return sender().is_read_only; }
   // How many clients of this node a message on the channel reaches; 0 where the command's client is
   // elsewhere, and within scripts. Only for the reply.
   int64_t Receivers(bool shard, std::string_view channel) {
-    return own_ && !in_script_ ? events().Receivers(shard, channel) : 0;
+    return own() && !in_script() ? events().Receivers(shard, channel) : 0;
   }
-  bool in_script() const { return in_script_; }
-  void set_in_script() { in_script_ = true; }
-  // The command is a read-only script in a transaction that all replicas run.
-  bool read_only() const { return read_only_; }
-  void set_read_only() { read_only_ = true; }
-  // As in ReadContext.
-  const User* user() const { return user_; }
-  void set_user(const User* user) { user_ = user; }
-  Scripting& scripting() const {
-    CHECK(scripting_ != nullptr);
-    return *scripting_;
-  }
-  void set_scripting(Scripting* scripting) { scripting_ = scripting; }
 
  private:
   engine::Txn& txn_;
-  int db_;
-  bool own_ = false;
-  bool read_only_ = false;
-  bool in_script_ = false;
-  const User* user_ = nullptr;
-  Scripting* scripting_ = nullptr;
 };
 
 using ReadHandler = Status (*)(ReadContext&, Args, resp::Writer&);

@@ -2,8 +2,6 @@
 
 #include <string>
 
-#include "resp/refusal.h"
-
 namespace metastore::commands {
 namespace {
 
@@ -92,15 +90,18 @@ Status InvalidExpireTime(std::string_view command) {
 }
 
 Status NoRoomForReply() {
-  return Custom(
-      "ERR the reply was dropped: the unread replies of all clients exceed output-memory, and the "
+  return Refused(
+      resp::Cause::kReplyDropped,
+      "the reply was dropped: the unread replies of all clients exceed output-memory, and the "
       "disk has no room for them. The command took effect");
 }
 
 Status EntryTooLarge() {
-  return Limit(
-      "ERR earlier commands in the same log entry have written too much at once; send the command "
-      "again");
+  return Refused(
+      resp::Cause::kEntryTooLarge,
+      "earlier commands in the same log entry have written too much at once; send the command "
+      "again",
+      Code::kLimit);
 }
 
 Status Custom(std::string_view line) { return Status(Code::kReply, std::string(line)); }

@@ -4,6 +4,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "resp/refusal.h"
 #include "resp/writer.h"
 
 namespace metastore::commands {
@@ -28,6 +29,10 @@ Status Custom(std::string_view line);  // whole line, prefix included
 // The same for a limit that Redis does not have. From state machine 12 it undoes the command, and
 // the transaction or script around it.
 Status Limit(std::string_view line);
+// For an error in the table of refusals. The code comes from the cause, and `text` follows it.
+inline Status Refused(resp::Cause cause, std::string_view text, Code code = Code::kReply) {
+  return resp::Refusal{cause, text}.ToStatus(code);
+}
 }  // namespace errors
 
 }  // namespace metastore::commands

@@ -4,14 +4,14 @@
 
 namespace metastore::commands {
 
-void NotifyMisses(const ReadContext& ctx, const CommandSpec& spec, Args args,
+void NotifyMisses(const engine::View& view, int db, const CommandSpec& spec, Args args,
                   engine::Events* events) {
   if (!events->Notifies(engine::kNotifyKeyMiss)) return;
   if ((spec.flags & kReadonly) == 0 || spec.Has(Trait::kNoKeyMiss)) return;
   for (const KeyUse& use : FindKeys(spec, args)) {
     const std::string_view key = args[static_cast<size_t>(use.position)];
-    if (types::Exists(ctx.view(), ctx.db(), key)) continue;
-    events->Notify(engine::kNotifyKeyMiss, "keymiss", ctx.db(), key);
+    if (types::Exists(view, db, key)) continue;
+    events->Notify(engine::kNotifyKeyMiss, "keymiss", db, key);
   }
 }
 

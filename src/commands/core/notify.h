@@ -35,7 +35,7 @@ inline void NotifyRemoval(WriteContext& ctx, engine::NotifyClass notify_class,
 }
 
 // Of a read: "keymiss" for each of its keys that is not there.
-void NotifyMisses(const ReadContext& ctx, const CommandSpec& spec, Args args,
+void NotifyMisses(const engine::View& view, int db, const CommandSpec& spec, Args args,
                   engine::Events* events);
 
 // Of a command that stores a result under a key: made before it does, and told after it.

@@ -6,7 +6,6 @@
 #include "commands/core/command_spec.h"
 #include "commands/core/keys.h"
 #include "engine/core/txn.h"
-#include "types/core/lookups.h"
 
 namespace metastore::commands {
 
@@ -23,12 +22,22 @@ inline bool IsAdministrative(const CommandSpec& spec) {
          spec.Has(Trait::kReachesData);
 }
 
-// Runs each single write command in place of its caller, also within scripts and transactions.
+// A write command that RunCommand has admitted.
+struct WriteCall {
+  // Calls its handler (commands/run/run_command.cc).
+  Status Run() const;
+
+  const CommandSpec& spec;
+  WriteContext& context;
+  Args args;
+  resp::Writer& reply;
+};
+
+// Surrounds each single write command, also within scripts and transactions.
 class WriteRecorder {
  public:
   virtual ~WriteRecorder() = default;
-  virtual Status Run(const CommandSpec& spec, WriteContext& ctx, Args args,
-                     resp::Writer& reply) = 0;
+  virtual Status Record(const WriteCall& call) = 0;
   virtual void AddRecord(int slot, uint8_t tag, std::string_view record) = 0;
 };
 
@@ -55,18 +64,6 @@ struct WriteRules {
 };
 
 inline WriteRules& RulesOf(const engine::Txn& txn) { return txn.Attached<WriteRules>(); }
-
-inline Status RunWriteHandler(const CommandSpec& spec, WriteContext& ctx, Args args,
-                              resp::Writer& reply) {
-  const types::Lookups::Only counted(CountedKeys(spec, args));
-  WriteRules& rules = RulesOf(ctx.txn());
-  rules.upkeep_steps = 0;
-  WriteRecorder* const recorder = rules.recorder;
-  if (recorder != nullptr) [[unlikely]] {
-    return recorder->Run(spec, ctx, args, reply);
-  }
-  return spec.handler.write(ctx, args, reply);
-}
 
 // Has the target of a slot move pass `record` to Participant::ImportRecord of the feature with this
 // tag, after the writes that ran before this call. A rollback takes the record back. Nothing

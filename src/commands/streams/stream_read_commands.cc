@@ -331,7 +331,7 @@ Status XRead(ReadContext& ctx, Args args, resp::Writer& reply) {
 Status XReadGroup(WriteContext& ctx, Args args, resp::Writer& reply) {
   // The reply has no cursor that would tell a script that entries are left.
   std::optional<MemoryBudget::WholePages> whole_pages;
-  if (ctx.in_script()) whole_pages.emplace();
+  if (ctx.in_script()) whole_pages.emplace(true);
   Result<ReadOptions> options =
       ParseRead(ctx.txn().machine_version() >= engine::kCurrentRedis, args, true);
   if (!options.ok()) return options.status();

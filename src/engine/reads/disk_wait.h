@@ -9,6 +9,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/running.h"
 #include "base/unwind.h"
 #include "engine/reads/trail.h"
 
@@ -17,17 +18,8 @@ namespace metastore::engine {
 class DiskWait {
  public:
   // Sets this thread's DiskWait until it is destroyed. Null lets reads block.
-  class Scope {
-   public:
-    explicit Scope(DiskWait* wait) : outer_(std::exchange(current_, wait)) {}
-    ~Scope() { current_ = outer_; }
-    Scope(const Scope&) = delete;
-    Scope& operator=(const Scope&) = delete;
-
-   private:
-    DiskWait* const outer_;
-  };
-  static DiskWait* current() { return current_; }
+  using Scope = RunningScope<&Running::disk_wait>;
+  static DiskWait* current() { return this_run.disk_wait; }
 
   // Must either run `read`, which blocks, on any one thread before it returns, or throw. No lock is
   // held and no RocksDB call is in progress.
@@ -35,9 +27,6 @@ class DiskWait {
 
  protected:
   ~DiskWait() = default;
-
- private:
-  static constinit inline thread_local DiskWait* current_ = nullptr;
 };
 
 // While it exists, a read of this thread that would wait fails instead. RocksDB may ignore such a
@@ -80,23 +69,16 @@ struct SlowReads {
 class SlowReadListener {
  public:
   // Sets this thread's listener until it is destroyed.
-  class Scope {
-   public:
-    explicit Scope(SlowReadListener* listener) : outer_(std::exchange(current_, listener)) {}
-    ~Scope() { current_ = outer_; }
-    Scope(const Scope&) = delete;
-    Scope& operator=(const Scope&) = delete;
-
-   private:
-    SlowReadListener* const outer_;
-  };
+  using Scope = RunningScope<&Running::slow_reads>;
   static void TellSince(SlowReads before) {
     const SlowReads now = SlowReads::OfThread();
-    if (now.count == before.count || current_ == nullptr) return;
-    current_->OnSlowRead({now.count - before.count, now.ns - before.ns});
+    if (now.count == before.count || this_run.slow_reads == nullptr) return;
+    this_run.slow_reads->OnSlowRead({now.count - before.count, now.ns - before.ns});
   }
   // Null unless the reads of this thread are to be marked.
-  static Trail* trail() { return current_ == nullptr ? nullptr : current_->trail_.get(); }
+  static Trail* trail() {
+    return this_run.slow_reads == nullptr ? nullptr : this_run.slow_reads->trail_.get();
+  }
 
  protected:
   ~SlowReadListener() = default;
@@ -105,8 +87,6 @@ class SlowReadListener {
 
  private:
   virtual void OnSlowRead(SlowReads reads) = 0;
-
-  static constinit inline thread_local SlowReadListener* current_ = nullptr;
 };
 
 // Runs `read`, a call into RocksDB, under this thread's DiskWait. `repeat` replaces a refused read.

@@ -90,8 +90,9 @@ Result<uint64_t> CheckScope(commands::WriteContext& ctx, std::string_view prefix
   const engine::Txn& txn = ctx.txn();
   const engine::SlotStates* const states = engine::SlotStatesOf(txn);
   if (states != nullptr && states->In(engine::SlotState::kOwned).size() != kSlots) {
-    return Custom(
-        "CROSSSLOT a prefix cannot be deleted in one step from a cluster with shards; list its "
+    return commands::errors::Refused(
+        resp::Cause::kCrossSlot,
+        "a prefix cannot be deleted in one step from a cluster with shards; list its "
         "keys and delete them");
   }
   const engine::KeyCounts counts = types::DatabaseCounts(txn, ctx.db());
@@ -116,8 +117,9 @@ Status CheckAccess(commands::WriteContext& ctx, const std::vector<std::string>& 
     if (ctx.own()) {
       ctx.events().Deny(ObjectOf(verdict, Del(), args), ReasonOf(verdict), ctx.in_script());
     }
-    return Custom("NOPERM nothing was deleted, because the user " + ctx.user()->name() +
-                  " may not run DEL on every key with this prefix");
+    return commands::errors::Refused(resp::Cause::kNoPermission,
+                                     "nothing was deleted, because the user " + ctx.user()->name() +
+                                         " may not run DEL on every key with this prefix");
   }
   return Status::Ok();
 }

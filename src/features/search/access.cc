@@ -57,8 +57,10 @@ Status CheckAccess(const commands::User* user, const commands::CommandSpec& comm
       return Status::Ok();
     }
   }
-  return Refusal("NOPERM User {} has no permissions to {} all keys with the index's prefixes",
-                 user->name(), access == Access::kRead ? "read" : "read and write");
+  return commands::errors::Refused(
+      resp::Cause::kNoPermission,
+      fmt::format("User {} has no permissions to {} all keys with the index's prefixes",
+                  user->name(), access == Access::kRead ? "read" : "read and write"));
 }
 
 }  // namespace metastore::search

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "commands/blocking.h"
-#include "commands/core/bounded_read.h"
+#include "commands/run/bounded_read.h"
 #include "engine/core/uncharged.h"
 #include "machine/routing/command_slot.h"
 
@@ -47,10 +47,10 @@ void StreamReaders::Serve(engine::Txn& txn) {
   for (const auto& [id, reader] : std::exchange(woken_, {})) {
     const Wait& wait = reader->wait;
     if (!routing::IsReadable(txn, *wait.spec, wait.Args())) continue;
-    commands::ReadContext context(txn, wait.db, /*seed=*/0);
     std::string reply;
-    const std::optional<Status> status = commands::RunIfShort(
-        *wait.spec, context, wait.Args(), wait.protocol, kMaxStreamReadBytes, &reply);
+    const std::optional<Status> status =
+        commands::RunIfShort({.kind = commands::Route::kRead, .view = &txn}, *wait.spec, wait.db,
+                             wait.Args(), wait.protocol, kMaxStreamReadBytes, &reply);
     if (status && (!status->ok() || commands::FoundNothing(reply))) continue;
     if (status) txn.events().WaitEnded(id, reply);
     Remove(id);

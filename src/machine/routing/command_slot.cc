@@ -109,7 +109,9 @@ Verdict Demand::Judge(const engine::SlotStates& states) const {
 
 Status Demand::Refusal() const {
   using commands::errors::Custom;
-  if (slot_ == kCrossSlot) return Custom("CROSSSLOT Keys in request don't hash to the same slot");
+  if (slot_ == kCrossSlot)
+    return commands::errors::Refused(resp::Cause::kCrossSlot,
+                                     "Keys in request don't hash to the same slot");
   if (!broken_rule_.ok()) return broken_rule_;
   return resp::Refusal{resp::Cause::kClusterDown,
                        "this shard was restored, and the slot may have moved since",

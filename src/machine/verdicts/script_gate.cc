@@ -8,6 +8,15 @@
 namespace metastore::replica {
 namespace {
 
+// A verdict in the log holds only the text of its error.
+Status ErrorOf(const Ruling& ruling) {
+  return {Code::kReply, ruling.error,
+          static_cast<uint8_t>(resp::Refusal::Parse(ruling.error).cause)};
+}
+
+}  // namespace
+namespace {
+
 // For starting a script. A constant of the state machine.
 constexpr uint64_t kScriptWeight = 1000;
 constexpr commands::ScriptProgress kLongPart = {0, true};
@@ -72,7 +81,7 @@ void ScriptGate::Enforce(const Ruling& ruling) {
   // Replicas differ in how many scripts they have started by now.
   next_.number = part_ << kPartShift;
   Restart();
-  throw unwind::RunAborted{commands::errors::Custom(ruling.error)};
+  throw unwind::RunAborted{ErrorOf(ruling)};
 }
 
 void ScriptGate::OnPoll() {
@@ -147,7 +156,7 @@ Status ScriptGate::End(const commands::ScriptProgress& progress, std::string_vie
   // A transaction of many endless scripts would otherwise need a kill for each.
   if (stoppable_ && IsKillOrTimeout(resp::Refusal::Parse(ruling.error)) && ++stopped_scripts_ > 1)
     Enforce(ruling);
-  return ruling.error.empty() ? Status::Ok() : commands::errors::Custom(ruling.error);
+  return ruling.error.empty() ? Status::Ok() : ErrorOf(ruling);
 }
 
 }  // namespace metastore::replica

@@ -12,6 +12,7 @@
 #include "base/parse.h"
 #include "commands/core/errors.h"
 #include "commands/core/keys.h"
+#include "commands/run/run_command.h"
 #include "config/config.h"
 #include "replica/peers/peer_calls.h"
 #include "resp/refusal.h"
@@ -166,8 +167,7 @@ std::string AnswerPeerCall(Server* server, std::string_view request) {
   LocalContext ctx(*server, session);
   std::string answer;
   resp::Writer reply(&answer, /*protocol=*/2);
-  const Status status = command->spec->handler.local(ctx, args, reply);
-  if (!status.ok()) return EncodedError(status);
+  if (!commands::RunLocal(&ctx, *command->spec, args, reply).ok()) return answer;
   if (answer.size() <= PeerCalls::kMaxAnswerBytes) return answer;
   return fmt::format("-ERR another node's list of clients exceeds {} bytes; add a filter\r\n",
                      PeerCalls::kMaxAnswerBytes);

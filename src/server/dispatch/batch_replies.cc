@@ -117,8 +117,9 @@ void BatchReplies::HandleApplied(Batches::Batch& batch, replica::BatchReply& rep
         executor_->CountLogged(target, &end, bytes, elapsed_ns);
       }
       batches_->Answered(target);
+      session->NoteRefusal(end.refusal);
       if (end.wakes && !bytes.empty()) presence_->AwaitRounds(session);
-      Answer(target, reply, bytes, batch.is_write ? Cause::kNone : Refusal::OfReply(bytes).cause,
+      Answer(target, reply, bytes, batch.is_write ? Cause::kNone : Refusal::OfCode(bytes).cause,
              whole);
     }
   }

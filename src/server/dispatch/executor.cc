@@ -12,6 +12,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/needs_user.h"
 #include "commands/core/notify.h"
+#include "commands/run/run_command.h"
 #include "machine/presence/status.h"
 #include "machine/space_limit.h"
 #include "resp/value.h"
@@ -26,15 +27,6 @@
 namespace metastore::server {
 
 using commands::Args;
-
-namespace {
-
-bool CountsAsUse(const Session& session, const commands::CommandSpec& spec) {
-  return session.no_touch ? spec.Has(commands::Trait::kTouches)
-                          : (spec.flags & commands::kAdmin) == 0;
-}
-
-}  // namespace
 
 // Marks the events of read-only scripts as this node's own.
 constexpr engine::Origin kThisLoop = {.lane = 0};
@@ -91,11 +83,7 @@ void Executor::Run(LocalContext* context, const Command& command, Args args, std
   const size_t start = out->size();
   const int64_t start_ns = server_->clock().BootNs();
   resp::Writer writer(out, context->session().protocol);
-  const Status status = commands::RunBudgetedLocal(*command.spec, *context, args, writer);
-  if (!status.ok()) {
-    out->resize(start);
-    commands::WriteError(status, writer);
-  }
+  context->session().NoteRefusal(commands::RunLocal(context, *command.spec, args, writer));
   if (context->answers_later() || context->waits()) return;  // it is not answered yet
   LoopStats::PerCommand& counters = stats_->command(command.index);
   counters.calls.Add(1);
@@ -204,9 +192,8 @@ Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args
   view.TakeMetOverdue();  // other reads share the View
   const commands::CommandSpec& spec = *read.command->spec;
   const size_t start = out->size();
-  const types::UseRecorder::Scope uses(&uses_, CountsAsUse(*read.session, spec));
-  types::Lookups lookups;
-  const types::Lookups::Scope counting(&lookups);
+  uses_.Mark();
+  lookups_.counts = {};
   bool complete = true;
   slice_.Reset();
   std::optional<ReadResults> results;
@@ -218,7 +205,7 @@ Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args
     if (results && IsTry(*read.session, read.slot) && commands::FoundNothing(results->replies)) {
       results.reset();
     }
-    if (results) lookups.counts = results->lookups;
+    if (results) lookups_.counts = results->lookups;
     if (results && read.track) tracking_->OnReadEnded(read.session);
   }
   misses_are_told_ = results.has_value();
@@ -226,19 +213,20 @@ Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args
   bool cold = false;
   if ((spec.flags & commands::kExecutes) != 0) {
     const Outcome outcome = RunTransaction(view, read, time_is_logged, std::move(results), out);
-    if (outcome == Outcome::kLater) CountLookups(lookups.counts);
+    if (outcome == Outcome::kLater) CountLookups(lookups_.counts);
     if (outcome != Outcome::kReplied) return outcome;
     time_is_logged = true;  // it cannot run again
   } else if (results) {
     if (results->met_overdue && !time_is_logged) return Outcome::kMetOverdue;
     EndTrace(read, *results);
+    read.session->NoteRefusal(results->refusal);
     if (out->empty() && results->replies.size() > out->capacity()) out->swap(results->replies);
     out->append(results->replies);
   } else if (complete) {
     // Every other read ends in a job at the latest.
     const uint8_t cold_starts = IsTry(*read.session, read.slot) ? read.cold_starts : 0;
     cold = jobs_.ExpectsDisk(read) ||
-           !FromMemory(cold_starts, [&] { complete = RunHandler(view, read, args, out); });
+           !FromMemory(cold_starts, [&] { complete = RunShort(view, read, args, out); });
   }
   const bool met_overdue = view.TakeMetOverdue();
   std::unique_ptr<ReadResults> trace;
@@ -253,13 +241,13 @@ Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args
     transactions_->Watch(read.session, from_job ? std::move(results->watched)
                                                 : KeysToWatch(view, read.db, args.subspan(1)));
   }
-  if (!complete) lookups.counts = {};  // its stream looks the keys up again
+  if (!complete) lookups_.counts = {};  // its stream looks the keys up again
   if (IsTry(*read.session, read.slot)) {
-    read.session->waiter->lookups = lookups.counts;
+    read.session->waiter->lookups = lookups_.counts;
   } else {
     // What a large reply begins with is enough for the statistics.
     stats_->Count(*read.command, std::string_view(*out).substr(start));
-    CountLookups(lookups.counts);
+    CountLookups(lookups_.counts);
   }
   if (!complete) out->resize(start);
   return complete ? Outcome::kReplied : Outcome::kLarge;
@@ -269,48 +257,56 @@ bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, Args 
                         std::string* reply) {
   const commands::CommandSpec& spec = *trial.command->spec;
   view.TakeMetOverdue();
-  const types::UseRecorder::Scope uses(&uses_, CountsAsUse(*trial.session, spec));
-  types::Lookups lookups;
-  const types::Lookups::Scope counting(&lookups);
+  uses_.Mark();
+  lookups_.counts = {};
   slice_.Reset();
   TrialTxn txn(view, server_->replica().interest(), trial.seed);
-  commands::WriteContext context(txn, trial.db);
-  context.set_own(true);
-  context.set_scripting(&scripting_);
   resp::Writer writer(reply, trial.protocol);
   bool idle = false;
   scripting_.set_limits(settings_->script.Within(TrialTxn::kMemoryBytes));
   const bool cold = !FromMemory([&] {
     // As in apply, a script has the rights that the state gives to its user.
+    commands::Route route = RouteOf(view, trial);
+    const commands::User* cached = std::exchange(route.sender.user, nullptr);
     std::optional<commands::User> user;
-    const commands::User* cached = trial.session->login.restricted_user();
     if (cached != nullptr && commands::NeedsUser(spec)) {
       user = commands::FindUser(view, cached->name(), FindCommandSpec);
       if (!user) return;
-      context.set_user(&*user);
+      route.sender.user = &*user;
     }
-    idle = txn.Try(spec, context, args, writer);
+    idle = txn.Try(route, spec, trial.db, args, writer);
   });
   TakeSettings();
   ReadResults trace;
   TakeTrace(view, &trace);
   // An error may come from a limit that only trials have.
   if (cold || !idle || trace.met_overdue || slice_.expired() || reply->starts_with('-')) {
-    types::UseRecorder::Retract();
+    uses_.Retract();
     return false;
   }
   EndTrace(trial, trace);
-  CountLookups(lookups.counts);
+  CountLookups(lookups_.counts);
   return true;
 }
 
-bool Executor::RunHandler(const engine::View& view, const QueuedRead& read, Args args,
-                          std::string* out) {
+commands::Route Executor::RouteOf(const engine::View& view, const QueuedRead& read) {
+  return {.kind = commands::Route::kRead,
+          .view = &view,
+          .sender = {read.session->login.restricted_user(), &scripting_, &settings_->encoding},
+          .seed = read.seed,
+          .lookups = &lookups_,
+          .uses = &uses_,
+          .touch = read.session->touch()};
+}
+
+bool Executor::RunShort(const engine::View& view, const QueuedRead& read, Args args,
+                        std::string* out) {
   const commands::CommandSpec& spec = *read.command->spec;
-  commands::ReadContext context = SetupFor(*read.session).On(view, read.db, read.seed);
-  ReadForEffects(context, spec, args, *settings_);
-  return commands::RunIfShort(spec, context, args, read.protocol, kShortReplyBytes, out)
-      .has_value();
+  ReadForEffects(view, read.db, spec, args, *settings_);
+  const std::optional<Status> status = commands::RunIfShort(
+      RouteOf(view, read), spec, read.db, args, read.protocol, kShortReplyBytes, out);
+  if (status) read.session->NoteRefusal(*status);
+  return status.has_value();
 }
 
 void Executor::RunHere(LocalContext* context, const Transaction::Queued& queued, std::string* out) {
@@ -331,17 +327,17 @@ ReadResults Executor::RunQueuedReads(const engine::View& view, const QueuedRead&
   std::string& replies = results.replies;
   commands::TransactionReplies charged;
   Random seeds(exec.seed);
+  commands::Route route = RouteOf(view, exec);
+  route.seeds = &seeds;
   for (size_t i = 0; results.holds && !slice_.expired() && i < open.size(); ++i) {
     const Transaction::Queued queued = open.at(i);
     if (!queued.in_log()) continue;
-    const types::UseRecorder::Scope uses(&uses_, CountsAsUse(*exec.session, *queued.command->spec));
-    commands::ReadContext context = SetupFor(*exec.session).On(view, queued.db, seeds.Next());
     const int64_t start_ns = server_->clock().BootNs();
-    ReadForEffects(context, *queued.command->spec, queued.args, *settings_);
+    ReadForEffects(view, queued.db, *queued.command->spec, queued.args, *settings_);
     results.over_budget =
         !charged.GrowTo(replies.size()) ||
-        commands::IsOverBudget(commands::RunWhole(*queued.command->spec, context, queued.args,
-                                                  exec.protocol, /*earlier_bytes=*/0, &replies));
+        commands::IsOverBudget(commands::RunWhole(route, *queued.command->spec, queued.db,
+                                                  queued.args, exec.protocol, &replies));
     if (results.over_budget) break;
     results.ends.push_back({replies.size(), server_->clock().BootNs() - start_ns});
   }
@@ -494,11 +490,11 @@ void Executor::Suspend(LocalContext* context, const std::shared_ptr<Unfinished>&
 
 bool Executor::MoveToJob(const QueuedRead& read, Args args, bool cold) {
   if (read.track && (cold || slice_.expired())) tracking_->OnReadLeaves(read.session);
-  if (cold || slice_.expired()) types::UseRecorder::Retract();  // the job counts the uses
+  if (cold || slice_.expired()) uses_.Retract();  // the job counts the uses
   if (slice_.expired()) {
     jobs_.StartSlow(read, args, {slice_.name(), slice_.is_function()});
   } else if (cold) {
-    jobs_.StartCold(read, args, CountsAsUse(*read.session, *read.command->spec));
+    jobs_.StartCold(read, args);
   }
   return cold || slice_.expired();
 }
@@ -540,8 +536,7 @@ void Executor::CountCalls(const std::vector<commands::CallStats>& calls) {
 }
 
 void Executor::AddMisses(const engine::View& view, int db, const Command& command, Args args) {
-  commands::NotifyMisses(commands::ReadContext(view, db, /*seed=*/0), *command.spec, args,
-                         &misses_);
+  commands::NotifyMisses(view, db, *command.spec, args, &misses_);
 }
 
 void Executor::TellMisses() {

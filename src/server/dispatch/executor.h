@@ -1,4 +1,4 @@
-// Executor: calls the handlers of what an io loop runs itself, and not the log: local commands,
+// Executor: runs what an io loop runs itself, and not the log: local commands,
 // reads on a View, and transactions that consist of these. It counts what was run. Owning loop
 // only.
 #pragma once
@@ -9,8 +9,8 @@
 #include <string>
 #include <string_view>
 
-#include "commands/core/bounded_read.h"
 #include "commands/core/command_table.h"
+#include "commands/run/bounded_read.h"
 #include "commands/scripting.h"
 #include "config/settings.h"
 #include "engine/core/events.h"
@@ -129,11 +129,9 @@ class Executor {
   Outcome RunTransaction(const engine::View& view, QueuedRead& exec, bool time_is_logged,
                          std::optional<ReadResults> from_job, std::string* out);
   // False: the reply is too large, and incomplete.
-  bool RunHandler(const engine::View& view, const QueuedRead& read, commands::Args args,
-                  std::string* out);
-  commands::ReadSetup SetupFor(const Session& session) {
-    return {&settings_->encoding, &scripting_, session.login.restricted_user()};
-  }
+  bool RunShort(const engine::View& view, const QueuedRead& read, commands::Args args,
+                std::string* out);
+  commands::Route RouteOf(const engine::View& view, const QueuedRead& read);
   // After a run on this thread: starts a job if the run was `cold` or its script too slow.
   bool MoveToJob(const QueuedRead& read, commands::Args args, bool cold);
   ReadResults RunQueuedReads(const engine::View& view, const QueuedRead& exec);
@@ -162,6 +160,7 @@ class Executor {
   engine::Events misses_;
   bool misses_are_told_ = false;  // the last read ran as a job, which looked them up
   types::UseRecorder uses_;
+  types::Lookups lookups_;  // of the current read or trial
   engine::Events script_events_;
 };
 

@@ -130,10 +130,11 @@ Status RefuseAtExec(Server* server, const Session& session, const Transaction::Q
   if (denial == Denial::kChannel) {
     why = "no permission to access one of the channels used as arguments";
   }
-  return errors::Custom(
-      "NOPERM ACLs rules changed between the moment the transaction was accumulated and the EXEC "
+  return errors::Refused(
+      resp::Cause::kNoPermission,
+      "ACLs rules changed between the moment the transaction was accumulated and the EXEC "
       "call. This command is no longer allowed for the following reason: " +
-      std::string(why));
+          std::string(why));
 }
 
 Permissions::Permissions(Server* server, replica::Lane lane, LoopSessions* sessions,
@@ -312,7 +313,7 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
          ObjectOf(verdict, Named(command), args));
   const std::string why = session->login.user->Explain(verdict, Named(command), args);
   const bool of_sort = verdict.denial == Denial::kSortBy || verdict.denial == Denial::kSortGet;
-  return errors::Custom((of_sort ? "ERR " : "NOPERM ") + why);
+  return of_sort ? errors::Custom("ERR " + why) : errors::Refused(resp::Cause::kNoPermission, why);
 }
 
 Verdict Permissions::CheckQueued(Session* session, const Command& command, Args args) {

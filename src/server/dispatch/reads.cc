@@ -377,7 +377,7 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, QueuedRead& r
   // A script can return any error of its own.
   if ((*out)[start] == '-' && (read.command->spec->categories & commands::kAclScripting) == 0) {
     session->pipeline.RefuseWritesAfter(
-        resp::Refusal::OfReply(std::string_view(*out).substr(start)));
+        resp::Refusal::OfCode(std::string_view(*out).substr(start)));
   }
   if (direct) {
     if (session->replies.Drops(read.slot)) out->erase(start).shrink_to_fit();
@@ -465,6 +465,7 @@ void Reads::RefuseWith(QueuedRead& read, const Status& why, replica::BatchOutcom
   }
   const bool goes_on = is_try && waits_->TryEnded(session, outcome, error, &read.slot);
   if (!goes_on && !session->closed()) {
+    session->NoteRefusal(why);
     session->pipeline.RefuseWritesAfter(resp::Refusal::Of(why));
     std::move(read.slot).Fill(std::string_view(error));
     sessions_->MarkDirty(session);

@@ -4,12 +4,10 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "base/memory_budget.h"
 #include "base/random.h"
 #include "base/unwind.h"
-#include "commands/core/bounded_read.h"
 #include "commands/core/budgeted.h"
-#include "commands/core/errors.h"
+#include "commands/run/run_command.h"
 
 namespace metastore::server {
 
@@ -38,7 +36,7 @@ ReplyStream::~ReplyStream() {
   turn_.Cancel();
   disk_.Finish();
   left_ = true;
-  fiber_.Resume();
+  Resume();
   CHECK(fiber_.done());
 }
 
@@ -76,23 +74,29 @@ bool ReplyStream::AwaitTurn(bool may_pause) {
   return true;
 }
 
-void ReplyStream::Run() {
+void ReplyStream::Run(types::UseRecorder* uses) {
+  uses_ = uses;
   slice_end_ns_ = clock_->BootNs() + kStreamSliceNs;
   client_full_ = has_tried_disk_ = false;
-  const ReadTurn::Scope taking_turns(&turn_);
-  const engine::DiskWait::Scope scope(this);
-  fiber_.Resume();
+  Resume();
   paused_ns_ = clock_->BootNs();
   unread_bytes_ = session_->replies.output().bytes();
 }
 
+void ReplyStream::Resume() {
+  std::swap(this_run, fiber_run_);
+  fiber_.Resume();
+  std::swap(this_run, fiber_run_);
+}
+
 // The fiber's function.
-void ReplyStream::Write() try {
+void ReplyStream::Write() {
   if (const Transaction* transaction = read_.transaction()) {
     resp::Writer(&chunk_, read_.protocol).Array(transaction->size());
     Random seeds(read_.seed);
     for (size_t i = 0; i < transaction->size(); ++i) {
-      Take(&chunk_);
+      if (!left_) Send(&chunk_);
+      if (left_) return;
       sent_ = false;
       const Transaction::Queued queued = transaction->at(i);
       WriteReply(*queued.command->spec, queued.db, seeds.Next(), queued.args);
@@ -100,10 +104,9 @@ void ReplyStream::Write() try {
   } else {
     WriteReply(*read_.command->spec, read_.db, read_.seed, args_);
   }
+  if (left_) return;
   reply_bytes_ += chunk_.size();
   session_->replies.output().Append(std::move(chunk_));
-} catch (const unwind::ReplyLeft&) {
-  chunk_.clear();
 }
 
 void ReplyStream::WriteReply(const commands::CommandSpec& spec, int db, uint64_t seed,
@@ -114,31 +117,41 @@ void ReplyStream::WriteReply(const commands::CommandSpec& spec, int db, uint64_t
                             : resp::Writer(&chunk_, read_.protocol);
   // The session may get a newer copy of its user while the fiber is paused.
   const std::shared_ptr<const commands::User> user = session_->login.user;
-  commands::ReadContext context =
-      commands::ReadSetup{&encoding_, nullptr, session_->login.restricted_user()}.On(*view_, db,
-                                                                                     seed);
-  const Status status = commands::RunBudgetedRead(spec, context, args, writer);
+  const commands::Route route = {
+      .kind = commands::Route::kRead,
+      .view = view_.get(),
+      .sender = {.user = session_->login.restricted_user(), .encoding = &encoding_},
+      .seed = seed,
+      .lookups = &lookups,
+      .uses = uses_,
+      .touch = session_->touch()};
+  const Status status = commands::RunCommand(route, spec, db, args, writer).status;
   if (status.ok()) return;
   if (sent_ && commands::IsOverBudget(status)) {
     // RESP cannot retract the part that was sent.
     log::warn("closing a client in the middle of a reply: {}", status.message());
     session_->cut_off = true;
     // The stream stays unfinished until the connection closes, so no later reply can follow it.
-    for (;;) Pause();
+    while (!left_) fiber_.Pause();
+    return;
   }
   // Nothing can be taken back, so handlers look for errors before they write.
   CHECK_MSG(!sent_, "a command failed in the middle of its reply");
-  chunk_.clear();
-  commands::WriteError(status, writer);
+  session_->NoteRefusal(status);
 }
 
 void ReplyStream::Take(std::string* bytes) {
+  Send(bytes);
+  if (left_) throw unwind::ReplyLeft();
+}
+
+void ReplyStream::Send(std::string* bytes) {
   sent_ = true;
   reply_bytes_ += bytes->size();
   session_->replies.output().Append(std::move(*bytes));
   bytes->clear();
   client_full_ = PendingBytes() >= kMaxReplyBytes;
-  if (client_full_ || clock_->BootNs() >= slice_end_ns_) Pause();
+  if (client_full_ || clock_->BootNs() >= slice_end_ns_) fiber_.Pause();
   constexpr size_t kUsualElementBytes = 4 << 10;
   bytes->reserve(kStreamChunkBytes + kUsualElementBytes);
 }
@@ -148,9 +161,7 @@ void ReplyStream::Step() {
 }
 
 void ReplyStream::Pause() {
-  MemoryBudget* const budget = MemoryBudget::Exchange(nullptr);
   fiber_.Pause();
-  MemoryBudget::Exchange(budget);
   if (left_) throw unwind::ReplyLeft();
 }
 

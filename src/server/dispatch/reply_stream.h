@@ -16,6 +16,7 @@
 #include "base/clock.h"
 #include "base/fiber.h"
 #include "base/read_turn.h"
+#include "base/running.h"
 #include "commands/core/command_spec.h"
 #include "commands/core/command_table.h"
 #include "commands/core/context.h"
@@ -24,6 +25,7 @@
 #include "server/offload/read_job.h"
 #include "server/session/queued_read.h"
 #include "server/session/session.h"
+#include "types/core/key_uses.h"
 
 namespace metastore::server {
 
@@ -57,7 +59,7 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
   bool MayRun() const;
   // Goes on until the client has kMaxReplyBytes to receive or the slice is over. The bytes are in
   // the session's output then.
-  void Run();
+  void Run(types::UseRecorder* uses);
   // For a stream that waits for its client. From now on, up to `max_bytes` of the output wait on
   // disk instead, as far as the file takes them.
   void RunAhead(SpillFile* file, size_t max_bytes);
@@ -93,6 +95,9 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
   void WriteReply(const commands::CommandSpec& spec, int db, uint64_t seed, commands::Args args);
   void Pause();
   bool AwaitTurn(bool may_pause);
+  void Resume();
+  // Passes a chunk to the client, and pauses if that is due.
+  void Send(std::string* bytes);
   // The part of the output that the stream waits for.
   size_t PendingBytes() const;
 
@@ -116,6 +121,8 @@ class ReplyStream final : private engine::DiskWait, private resp::Sink {
   size_t max_ahead_bytes_ = 0;
   size_t unread_bytes_ = 0;  // at paused_ns_
   ReadTurn turn_{[this](bool may_pause) { return AwaitTurn(may_pause); }};
+  Running fiber_run_ = {.turn = &turn_, .disk_wait = this};
+  types::UseRecorder* uses_ = nullptr;
   const DiskThreads threads_;
   DiskTask
       disk_;  // uses the fiber's stack, so the fiber is neither resumed nor destroyed meanwhile

@@ -64,13 +64,9 @@ void ReplyStreams::Resume(types::UseRecorder* uses, bool others_wait) {
       continue;
     }
     Session* session = stream->session();
-    {
-      uses->Begin(before_ns);
-      const types::UseRecorder::Scope scope(uses, /*counts=*/!session->no_touch);
-      const types::Lookups::Scope counting(&stream->lookups);
-      stream->Run();
-      uses->Flush();
-    }
+    uses->Begin(before_ns);
+    stream->Run(uses);
+    uses->Flush();
     sessions_->MarkDirty(session);
     const int64_t after_ns = clock_->BootNs();
     const int64_t ns = after_ns - std::exchange(before_ns, after_ns);

@@ -572,6 +572,7 @@ void Dispatcher::ReplyError(Session* session, const Status& status) {
   resp::Writer writer(&line, session->protocol);
   commands::WriteError(status, writer);
   stats_->CountError(line);
+  session->NoteRefusal(status);
   session->pipeline.RefuseWritesAfter(resp::Refusal::Of(status));
   Answer(session, line);
 }

@@ -7,6 +7,7 @@
 
 #include "acl/user.h"
 #include "commands/core/errors.h"
+#include "commands/run/run_command.h"
 #include "machine/prefix.h"
 #include "resp/refusal.h"
 #include "server/dispatch/dispatcher.h"
@@ -106,7 +107,7 @@ void Dispatcher::Enqueue(Session* session, const Command* command, Args args) {
     LocalContext context = executor_.NewContext(session);
     std::string unused;
     resp::Writer reply(&unused, session->protocol);
-    (void)command->spec->handler.local(context, args, reply);
+    (void)commands::RunLocal(&context, *command->spec, args, reply);
   }
   Taken(session, command, args);
   session->transaction->Queue(command, sealed.args(),

@@ -19,9 +19,10 @@ namespace metastore::server {
 inline Status NeedsUpgrade(std::string_view what, uint8_t version,
                            const replica::Replica* replica = nullptr) {
   const bool is_held = replica != nullptr && replica->Info().version_is_held;
-  return commands::errors::Custom(
-      "ERR '" + std::string(what) + "' needs state-machine version " + std::to_string(version) +
-      (is_held ? ": set hold-version no, and" : ":") + " upgrade all members first");
+  return commands::errors::Refused(
+      resp::Cause::kNeedsUpgrade,
+      "'" + std::string(what) + "' needs state-machine version " + std::to_string(version) +
+          (is_held ? ": set hold-version no, and" : ":") + " upgrade all members first");
 }
 
 class VersionGate {

@@ -329,7 +329,7 @@ ReplySlot Waits::End(Session* session, std::string_view reply) {
   Waiter& waiter = *session->waiter;
   const bool has_run = !reply.empty() && !commands::FoundNothing(reply) &&
                        (!reply.starts_with('-') ||
-                        resp::Refusal::OfReply(reply).cause == resp::Cause::kUnknownOutcome);
+                        resp::Refusal::OfCode(reply).cause == resp::Cause::kUnknownOutcome);
   if (has_run && waiter.command->spec->handler.write != nullptr) session->pipeline.OnEffect();
   const std::vector<std::string_view> args(waiter.args.begin(), waiter.args.end());
   executor_->Count(*session, *waiter.command, args, reply, waiter.ran_ns);

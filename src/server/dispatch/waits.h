@@ -138,7 +138,7 @@ class Waits : public EventListener {
   // The same for a command that waits for keys, and whose try has given this reply.
   void Block(Waiter* waiter, std::string_view reply);
   void Answer(Session* session, std::string_view reply) {
-    Answer(session, resp::Refusal::OfReply(reply), reply);
+    Answer(session, resp::Refusal::OfCode(reply), reply);
   }
   void Answer(Session* session, const resp::Refusal& refusal) {
     Answer(session, refusal, refusal.Reply());

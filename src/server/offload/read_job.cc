@@ -10,10 +10,11 @@
 #include "base/memory_budget.h"
 #include "base/random.h"
 #include "base/shortcuts.h"
-#include "commands/core/bounded_read.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/keys.h"
 #include "commands/core/notify.h"
+#include "commands/run/bounded_read.h"
+#include "commands/run/run_command.h"
 #include "engine/reads/client_read.h"
 #include "engine/reads/disk_wait.h"
 #include "machine/presence/status.h"
@@ -43,26 +44,34 @@ class DiscardingSink final : public resp::Sink {
   void Step() override {}
 };
 
+// The seeds are the I/O thread's, so that a load brings the elements that it will choose.
+commands::Route ReadRoute(const ReadJob::Input& input, const engine::View& view,
+                          commands::Scripting* scripting, Random* seeds) {
+  return {.kind = commands::Route::kRead,
+          .view = &view,
+          .sender = {input.user.get(), scripting, &input.settings->encoding},
+          .seeds = input.is_transaction ? seeds : nullptr,
+          .seed = input.seed};
+}
+
 // An engine::DryRunner::Work.
 void RunDry(const ReadJob::Input& input, const engine::View& view,
             const std::function<void()>& poll) {
   commands::Scripting scripting(input.find_command);
   scripting.set_limits({commands::kLongScriptSteps, engine::DryRunner::kCommandBytes});
   for (const replica::WatchedKey& key : input.watched) types::Exists(view, key.db, key.key);
-  const commands::ReadSetup setup = {&input.settings->encoding, &scripting, nullptr};
   Random seeds(input.seed);
+  const commands::Route route = ReadRoute(input, view, &scripting, &seeds);
   for (const ReadJob::Read& read : input.reads) {
     poll();
-    commands::ReadContext context =
-        setup.On(view, read.db, input.is_transaction ? seeds.Next() : input.seed);
     const std::vector<std::string_view> args(read.args.begin(), read.args.end());
     const MemoryBudget budget(engine::DryRunner::kCommandBytes);
     std::string reply;
     DiscardingSink sink;
     resp::Writer writer(&reply, input.protocol, &sink, kShortReplyBytes);
     UnlessMissed([&] {
-      ReadForEffects(context, *read.spec, args, *input.settings);
-      static_cast<void>(commands::RunBudgetedRead(*read.spec, context, args, writer).ok());
+      ReadForEffects(view, read.db, *read.spec, args, *input.settings);
+      commands::RunCommand(route, *read.spec, read.db, args, writer);
     });
   }
 }
@@ -109,14 +118,14 @@ class ReadJob::Prefetcher final : public engine::SlowReadListener {
   engine::DryRunCredit credit_;
 };
 
-void ReadForEffects(const commands::ReadContext& context, const commands::CommandSpec& spec,
+void ReadForEffects(const engine::View& view, int db, const commands::CommandSpec& spec,
                     commands::Args args, const Settings& settings) {
   const bool watches = (spec.flags & commands::kWatches) != 0;
   if (!watches && !NotifiesMisses(settings)) return;
   for (const commands::KeyUse& use : commands::FindKeys(spec, args)) {
     const std::string_view key = args[static_cast<size_t>(use.position)];
-    types::Exists(context.view(), context.db(), key);
-    if (watches) types::WatchToken(context.view(), context.db(), key);
+    types::Exists(view, db, key);
+    if (watches) types::WatchToken(view, db, key);
   }
 }
 
@@ -181,27 +190,25 @@ void ReadJob::RunReads() {
   types::UseRecorder uses(replica_->space_limit().uses());
   uses.Begin(clock_->BootNs());
   types::Lookups lookups;
-  const types::Lookups::Scope counting(&lookups);
   engine::Events misses;
   misses.set_interest(&replica_->interest());
-  const commands::ReadSetup setup = {&input_.settings->encoding, scripting ? &*scripting : nullptr,
-                                     input_.user.get()};
   Random seeds(input_.seed);
+  commands::Route route =
+      ReadRoute(input_, *input_.view, scripting ? &*scripting : nullptr, &seeds);
+  route.lookups = &lookups;
+  route.uses = &uses;
+  route.touch = input_.only_loads ? commands::Route::Touch::kNone : input_.touch;
   commands::TransactionReplies charged;
   for (const Read& read : input_.reads) {
     results_->over_budget = !charged.GrowTo(results_->replies.size());
     if (results_->over_budget) break;
-    const types::UseRecorder::Scope scope(&uses, input_.counts_uses && !input_.only_loads);
-    // The seeds are the I/O thread's, so that a load brings the elements that it will choose.
-    commands::ReadContext context =
-        setup.On(*input_.view, read.db, input_.is_transaction ? seeds.Next() : input_.seed);
     const int64_t start_ns = clock_->BootNs();
-    if (!RunRead(read, context, &results_->replies) && !input_.only_loads) return results_.reset();
+    if (!RunRead(read, route, &results_->replies) && !input_.only_loads) return results_.reset();
     if (results_->over_budget) break;
     results_->ends.push_back({results_->replies.size(), clock_->BootNs() - start_ns});
     const std::vector<std::string_view> args(read.args.begin(), read.args.end());
     if (NotifiesMisses(*input_.settings))
-      commands::NotifyMisses(context, *read.spec, args, &misses);
+      commands::NotifyMisses(*input_.view, read.db, *read.spec, args, &misses);
     if ((read.spec->flags & commands::kWatches) != 0) {
       results_->watched = KeysToWatch(*input_.view, read.db, commands::Args(args).subspan(1));
     }
@@ -215,20 +222,21 @@ void ReadJob::RunReads() {
   results_->events = events.Take(0);
 }
 
-bool ReadJob::RunRead(const Read& read, commands::ReadContext& context, std::string* out) {
+bool ReadJob::RunRead(const Read& read, const commands::Route& route, std::string* out) {
   const commands::CommandSpec& spec = *read.spec;
   const std::vector<std::string_view> args(read.args.begin(), read.args.end());
-  ReadForEffects(context, spec, args, *input_.settings);
+  ReadForEffects(*route.view, read.db, spec, args, *input_.settings);
   if (input_.is_transaction || runs_script_) {
-    const Status status =
-        commands::RunWhole(spec, context, args, input_.protocol, /*earlier_bytes=*/0, out);
+    const Status status = commands::RunWhole(route, spec, read.db, args, input_.protocol, out);
     results_->over_budget = input_.is_transaction && commands::IsOverBudget(status);
+    results_->refusal = status;
     return true;
   }
   out->clear();
   const std::optional<Status> status =
-      commands::RunIfShort(spec, context, args, input_.protocol, kShortReplyBytes, out);
+      commands::RunIfShort(route, spec, read.db, args, input_.protocol, kShortReplyBytes, out);
   found_large_ |= !status;
+  if (status) results_->refusal = *status;
   // Jobs that run at once share the memory for reads, which the I/O thread may have to itself.
   return status && (input_.is_last || !commands::IsOverBudget(*status));
 }

@@ -14,6 +14,7 @@
 #include "acl/user.h"
 #include "base/clock.h"
 #include "base/read_turn.h"
+#include "commands/run/route.h"
 #include "commands/scripting.h"
 #include "config/settings.h"
 #include "engine/core/events.h"
@@ -42,6 +43,7 @@ struct ReadResults {
   std::shared_ptr<const engine::CommitEvents> misses;  // keymiss notifications
   std::vector<replica::WatchedKey> watched;            // by WATCH
   types::LookupCounts lookups;
+  Status refusal;  // the error of a single read
 };
 
 inline bool NotifiesMisses(const Settings& settings) {
@@ -51,7 +53,7 @@ inline bool NotifiesMisses(const Settings& settings) {
 // Reads in advance what the I/O thread looks up once the command can no longer start again: the
 // keys of WATCH and of keymiss notifications. That also reveals an overdue key, which would expire
 // under a watch and abort the transaction.
-void ReadForEffects(const commands::ReadContext& context, const commands::CommandSpec& spec,
+void ReadForEffects(const engine::View& view, int db, const commands::CommandSpec& spec,
                     commands::Args args, const Settings& settings);
 
 class ReadJob {
@@ -76,7 +78,7 @@ class ReadJob {
     std::vector<replica::WatchedKey> watched;
     int protocol = 2;
     uint64_t seed = 0;
-    bool counts_uses = true;
+    commands::Route::Touch touch = commands::Route::Touch::kAll;
     std::shared_ptr<const commands::User> user;  // null: anything is allowed
     std::shared_ptr<const Settings> settings;
     commands::Scripting::Finder find_command;
@@ -116,7 +118,7 @@ class ReadJob {
   bool WatchesHold() const;
   void RunReads();
   // False: the reply is unusable.
-  bool RunRead(const Read& read, commands::ReadContext& context, std::string* out);
+  bool RunRead(const Read& read, const commands::Route& route, std::string* out);
 
   Input input_;
   replica::Replica* const replica_;

@@ -32,17 +32,15 @@ bool NeedsLoopView(const QueuedRead& read, const Settings& settings) {
 
 void ReadJobs::StartSlow(const QueuedRead& read, commands::Args args, ReadJob::SlowScript script) {
   ReadJob::Input input = MakeInput(read, args);
-  input.counts_uses = !read.session->no_touch;
   input.slow_script = std::move(script);
   Start(read.session, std::move(input));
 }
 
-void ReadJobs::StartCold(const QueuedRead& read, commands::Args args, bool counts_uses) {
+void ReadJobs::StartCold(const QueuedRead& read, commands::Args args) {
   ReadJob::Input input = MakeInput(read, args);
   // Data that does not stay in the caches can only be read by a job.
   input.is_last = read.cold_starts + 1 >= kMaxColdStarts;
   input.only_loads = !input.is_last && NeedsLoopView(read, *settings_);
-  input.counts_uses = counts_uses;
   input.awaits_memory = read.lacked_memory;
   input.has_missed = !ExpectsDisk(read);
   Start(read.session, std::move(input));
@@ -114,6 +112,7 @@ void ReadJobs::StartLoads() {
 ReadJob::Input ReadJobs::MakeInput(const QueuedRead& read, commands::Args args) const {
   const Session& session = *read.session;
   ReadJob::Input input;
+  input.touch = session.touch();
   input.is_transaction = (read.command->spec->flags & commands::kExecutes) != 0;
   if (read.is_deferred()) {
     input.view = read.own->view;

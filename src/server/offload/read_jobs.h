@@ -32,7 +32,7 @@ class ReadJobs {
 
   // Both set Session::job. The read must be parked until that is done, and then run again.
   void StartSlow(const QueuedRead& read, commands::Args args, ReadJob::SlowScript script);
-  void StartCold(const QueuedRead& read, commands::Args args, bool counts_uses);
+  void StartCold(const QueuedRead& read, commands::Args args);
   // Takes the session's finished job, if it has one.
   static std::shared_ptr<ReadJob> Take(Session* session) {
     if (session->in_flight.job != nullptr) Score(session);

@@ -1,15 +1,13 @@
 #include "server/polling/trial_txn.h"
 
 #include <algorithm>
-#include <optional>
 
-#include "base/memory_budget.h"
 #include "base/unwind.h"
 #include "commands/core/errors.h"
+#include "commands/run/run_command.h"
 #include "commands/script_watcher.h"
 #include "engine/core/cluster_settings.h"
 #include "machine/feature.h"
-#include "script/heap_loan.h"
 
 namespace metastore::server {
 
@@ -30,30 +28,23 @@ void TrialTxn::GiveUp() {
   throw unwind::CommandStopped{commands::errors::Custom("ERR the command needs the log")};
 }
 
-Status TrialTxn::Run(const commands::CommandSpec& spec, commands::WriteContext& context,
-                     commands::Args args, resp::Writer& reply) {
-  if (!MayRun(spec)) GiveUp();
-  return spec.handler.write(context, args, reply);
+Status TrialTxn::Record(const commands::WriteCall& call) {
+  if (!MayRun(call.spec) && (call.spec.flags & commands::kRunsScript) == 0) GiveUp();
+  return call.Run();
 }
 
-bool TrialTxn::Try(const commands::CommandSpec& spec, commands::WriteContext& context,
+bool TrialTxn::Try(commands::Route route, const commands::CommandSpec& spec, int db,
                    commands::Args args, resp::Writer& reply) {
   // Expiry is suspended whenever apply refuses writes, even those that change nothing.
   const auto suspends = [this](const replica::Feature* f) { return f->SuspendsExpiry(*this); };
-  MemoryBudget budget(kMemoryBytes);
-  std::optional<script::HeapLoan> heap;
-  if ((spec.flags & commands::kRunsScript) != 0) heap.emplace();
-  try {
-    if (std::ranges::any_of(replica::Features(), suspends)) return false;
-    engine::LoadClusterSettings(*this);
-    const types::Lookups::Only counted(commands::CountedKeys(spec, args));
-    const Status status = spec.handler.write(context, args, reply);
-    return status.ok() && !gave_up_ && !budget.exceeded() && events().size() == 0;
-  } catch (const unwind::CommandStopped&) {
-    return false;
-  } catch (const unwind::MemoryExceeded&) {
-    return false;
-  }
+  if (std::ranges::any_of(replica::Features(), suspends)) return false;
+  engine::LoadClusterSettings(*this);
+  route.kind = commands::Route::kTrial;
+  route.view = route.txn = this;
+  route.sender.is_own = true;
+  route.memory_bytes = kMemoryBytes;
+  return commands::RunCommand(route, spec, db, args, reply).status.ok() && !gave_up_ &&
+         events().size() == 0;
 }
 
 }  // namespace metastore::server

@@ -10,6 +10,7 @@
 
 #include "base/unwind.h"
 #include "commands/core/write_rules.h"
+#include "commands/run/route.h"
 #include "engine/core/metered_view.h"
 #include "engine/core/txn.h"
 
@@ -32,9 +33,9 @@ class TrialTxn final : public engine::Txn, private commands::WriteRecorder {
            (spec.categories & (kAclDangerous | kAclScripting | kAclSearch)) == 0;
   }
 
-  // Runs the command in a context of this Txn. False: the trial has failed, and the caller
-  // discards the reply. It may throw unwind::WouldWait.
-  bool Try(const commands::CommandSpec& spec, commands::WriteContext& context, commands::Args args,
+  // Runs the command on this Txn, as the client of `route` would in the log. False: the trial has
+  // failed, and the caller discards the reply. It may throw unwind::WouldWait.
+  bool Try(commands::Route route, const commands::CommandSpec& spec, int db, commands::Args args,
            resp::Writer& reply);
 
   bool Get(engine::Family family, std::string_view key, std::string* value) const override {
@@ -57,9 +58,8 @@ class TrialTxn final : public engine::Txn, private commands::WriteRecorder {
 
   [[noreturn]] void GiveUp();
 
-  // Scripts call their write commands through this.
-  Status Run(const commands::CommandSpec& spec, commands::WriteContext& context,
-             commands::Args args, resp::Writer& reply) override;
+  // The command passes through this, and so does each write of its script.
+  Status Record(const commands::WriteCall& call) override;
 
   // NOLINTBEGIN(readability-named-parameter)
   void AddRecord(int, uint8_t, std::string_view) override { GiveUp(); }

@@ -15,7 +15,6 @@ namespace {
 using commands::errors::Custom;
 using engine::Event;
 using engine::EventKind;
-using engine::Origin;
 
 constexpr std::string_view kChannel = "__redis__:invalidate";
 // The memory of a remembered key beyond its name, and of each client that has read it.
@@ -264,14 +263,14 @@ void Tracking::Remember(uint64_t id, std::string_view name) {
 void Tracking::EndOfTurn() {
   for (const uint64_t id : std::exchange(stale_clients_, {})) {
     const auto client = clients_.find(id);
-    if (client != clients_.end()) Send(client->second, Encode({}), Origin());
+    if (client != clients_.end()) Send(client->second, Encode({}), engine::Origin());
   }
   Listen();
   const TrackingTotals& totals = server_->tracking_totals;
   while (!keys_.empty() &&
          (IsOverLimit(keys_.size(), totals.keys, settings_->tracking_table_max_keys) ||
           IsOverLimit(bytes_, totals.bytes, settings_->client_memory_bytes / 4))) {
-    Invalidate(std::string(keys_.front().name), Origin());
+    Invalidate(std::string(keys_.front().name), engine::Origin());
   }
   SendDeferred();
 }
@@ -318,7 +317,7 @@ void Tracking::Forget(Keys::iterator key) {
 
 // --- telling changes ---------------------------------------------------------------------------
 
-size_t Tracking::Send(Client& client, const Push& push, const Origin& origin) {
+size_t Tracking::Send(Client& client, const Push& push, const engine::Origin& origin) {
   Session* session = client.session;
   std::shared_ptr<const std::string> bytes = push.resp3;
   if (client.options.redirect != 0) {
@@ -343,7 +342,7 @@ size_t Tracking::Send(Client& client, const Push& push, const Origin& origin) {
   return bytes->size();
 }
 
-size_t Tracking::Invalidate(std::string_view key, const Origin& origin) {
+size_t Tracking::Invalidate(std::string_view key, const engine::Origin& origin) {
   const auto it = by_name_.find(key);
   if (it == by_name_.end()) return 0;
   const std::vector<uint64_t> ids = it->second->clients;
@@ -360,7 +359,7 @@ size_t Tracking::Invalidate(std::string_view key, const Origin& origin) {
   return bytes;
 }
 
-size_t Tracking::InvalidateAll(const Origin& origin) {
+size_t Tracking::InvalidateAll(const engine::Origin& origin) {
   if (told_all_) return 0;
   told_all_ = true;
   while (!keys_.empty()) Forget(keys_.begin());
@@ -399,11 +398,12 @@ void Tracking::EndOfCommit(uint64_t) {
   told_all_ = false;
   for (auto& [prefix, state] : prefixes_) {
     if (state.changed.empty()) continue;
-    const std::map<std::string, Origin, std::less<>> changed = std::exchange(state.changed, {});
+    const std::map<std::string, engine::Origin, std::less<>> changed =
+        std::exchange(state.changed, {});
     std::optional<Push> of_all;
     for (uint64_t id : state.clients) {
       Client& client = clients_.at(id);
-      Origin own;
+      engine::Origin own;
       std::vector<std::string_view> keys;
       for (const auto& [key, origin] : changed) {
         const bool is_own = loop_->OriginOf(origin) == client.session;

@@ -16,8 +16,10 @@
 
 #include "acl/user.h"
 #include "base/published.h"
+#include "commands/run/route.h"
 #include "config/staleness.h"
 #include "engine/core/events.h"
+#include "resp/refusal.h"
 #include "server/session/client_port.h"
 #include "server/session/pipeline.h"
 #include "server/session/queued_read.h"
@@ -216,6 +218,16 @@ class Session {
       close_after_reply = true;
     }
   }
+  // Remembers the kind of the first refusal, from which an HTTP request gets its status.
+  void NoteRefusal(resp::Cause cause) {
+    if (first_refusal == resp::Cause::kNone) first_refusal = cause;
+  }
+  void NoteRefusal(const Status& status) {
+    if (!status.ok()) NoteRefusal(resp::Refusal::Of(status).cause);
+  }
+  commands::Route::Touch touch() const {
+    return no_touch ? commands::Route::Touch::kExplicit : commands::Route::Touch::kAll;
+  }
   bool is_dismissed() const { return !pipeline.dismissal().empty(); }
   bool is_closing() const { return close_after_reply || is_dismissed(); }
   // Its connection is gone. It lives until no command is in flight.
@@ -262,6 +274,7 @@ class Session {
   Published<bool> close_after_reply{false};
   // More waits to be sent to it than the limit of its class: it is closed without that.
   bool cut_off = false;
+  resp::Cause first_refusal = resp::Cause::kNone;
   // The loop that it belongs to, once that has taken a command of it.
   Published<const LoopSessions*> home{nullptr};
   bool dirty = false;  // LoopSessions has it among those with something to send

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/coding.h"
+#include "base/running.h"
 #include "engine/core/uncharged.h"
 
 namespace metastore::types {
@@ -69,40 +70,40 @@ class UseRecorder {
   // After Begin, for the commands of a log entry of this age.
   void SetLogAge(int64_t age_ms) { logged_ms_ = now_ms_ - age_ms; }
 
-  // Surrounds one command, or one slice of a command that runs on a fiber. `recorder` may be null.
+  // Surrounds one command. `recorder` may be null.
   class Scope {
    public:
-    Scope(UseRecorder* recorder, bool counts) : outer_(std::exchange(current_, recorder)) {
-      if (recorder == nullptr) return;
-      recorder->counts_ = counts && recorder->enabled_;
-      recorder->last_id_ = kNoId;
-      recorder->scope_begin_ = recorder->size_;
+    Scope(UseRecorder* recorder, bool counts)
+        : recorder_(recorder), counts_(counts && recorder != nullptr && recorder->enabled_) {
+      if (recorder != nullptr) recorder->Mark();
     }
-    ~Scope() { current_ = outer_; }
-    Scope(const Scope&) = delete;
-    Scope& operator=(const Scope&) = delete;
 
    private:
-    UseRecorder* const outer_;
+    const RunningScope<&Running::uses> recorder_;
+    const RunningScope<&Running::counts_uses> counts_;
   };
 
-  static void Note(std::string_view meta_key, Use::Kind kind, uint32_t value = 0) {
-    if (current_ == nullptr || !current_->counts_ || engine::Uncharged::is_node_local()) return;
-    current_->Add({UsageId(meta_key), kind, value});
+  // Another command begins.
+  void Mark() {
+    last_id_ = kNoId;
+    mark_ = size_;
   }
   // For a command that will run again from its start: drops its uses that are still buffered.
-  static void Retract() {
-    if (current_ != nullptr) current_->size_ = current_->scope_begin_;
+  void Retract() { size_ = mark_; }
+
+  static void Note(std::string_view meta_key, Use::Kind kind, uint32_t value = 0) {
+    if (!this_run.counts_uses || engine::Uncharged::is_node_local()) return;
+    this_run.uses->Add({UsageId(meta_key), kind, value});
   }
   static Usage UsageOf(std::string_view meta_key) {
-    if (current_ == nullptr || current_->store_ == nullptr) return {};
-    current_->Flush();
+    if (this_run.uses == nullptr || this_run.uses->store_ == nullptr) return {};
+    this_run.uses->Flush();
     const uint64_t id = UsageId(meta_key);
-    return current_->store_->Find({&id, 1}, current_->now_ms_)[0];
+    return this_run.uses->store_->Find({&id, 1}, this_run.uses->now_ms_)[0];
   }
 
   void Flush() {
-    scope_begin_ = 0;
+    mark_ = 0;
     if (size_ == 0) return;
     store_->Record(std::span(uses_).first(std::exchange(size_, 0)), now_ms_, logged_ms_);
   }
@@ -118,15 +119,13 @@ class UseRecorder {
     if (size_ == uses_.size()) Flush();
   }
 
-  static constinit inline thread_local UseRecorder* current_ = nullptr;
   UseStore* store_;
   int64_t now_ms_ = 0;
   int64_t logged_ms_ = kUsedNow;
   bool enabled_ = false;
-  bool counts_ = false;
   uint64_t last_id_ = kNoId;
   size_t size_ = 0;
-  size_t scope_begin_ = 0;  // in uses_
+  size_t mark_ = 0;  // in uses_
   std::array<Use, kMaxBufferedUses> uses_;
 };
 

@@ -8,6 +8,8 @@
 #include <string_view>
 #include <utility>
 
+#include "base/running.h"
+
 namespace metastore::types {
 
 struct LookupCounts {
@@ -19,12 +21,8 @@ class Lookups {
  public:
   using Keys = std::span<const std::string_view>;
 
-  // Surrounds an attempt, or one slice of it on a fiber. Outside a Scope nothing is counted.
-  struct Scope {
-    explicit Scope(Lookups* lookups) : outer(std::exchange(current_, lookups)) {}
-    ~Scope() { current_ = outer; }
-    Lookups* const outer;
-  };
+  // Outside a Scope nothing is counted.
+  using Scope = RunningScope<&Running::lookups>;
   // In its scope only these keys count, each once and in their order. They are recognized by their
   // address, so `MGET k k` counts twice, and an index that looks `k` up again does not count.
   struct Only {
@@ -32,16 +30,16 @@ class Lookups {
     ~Only() {
       if (owner != nullptr) owner->keys_ = outer;
     }
-    Lookups* const owner = current_;
+    Lookups* const owner = this_run.lookups;
     const Keys outer;
   };
 
   static void Note(std::string_view key, bool found) {
-    if (current_ == nullptr) return;
-    Keys& keys = current_->keys_;
+    if (this_run.lookups == nullptr) return;
+    Keys& keys = this_run.lookups->keys_;
     for (size_t i = 0; i < std::min(keys.size(), kMaxSkippedArguments); ++i) {
       if (keys[i].data() != key.data()) continue;
-      ++(found ? current_->counts.hits : current_->counts.misses);
+      ++(found ? this_run.lookups->counts.hits : this_run.lookups->counts.misses);
       keys = keys.subspan(i + 1);
       return;
     }
@@ -51,8 +49,7 @@ class Lookups {
 
  private:
   static constexpr size_t kMaxSkippedArguments = 32;  // such as the options before XREAD's keys
-  static constinit inline thread_local Lookups* current_ = nullptr;
-  Keys keys_;  // those that may still count
+  Keys keys_;                                         // those that may still count
 };
 
 }  // namespace metastore::types

@@ -22,7 +22,7 @@ constexpr auto kBusyPatience = std::chrono::seconds(20);
 
 bool IsTransient(const Status& status) {
   return status.code() == Code::kReply &&
-         resp::Refusal::Of(status).row().retry == resp::Retry::kLater;
+         resp::Refusal::OfRemote(status).row().retry == resp::Retry::kLater;
 }
 
 }  // namespace

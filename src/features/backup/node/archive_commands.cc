@@ -64,7 +64,8 @@ Status CheckMayReadAllKeys(server::LocalContext& ctx, commands::Args args) {
   };
   if (std::any_of(user->selectors().begin(), user->selectors().end(), allows)) return Status::Ok();
   ctx.server().RecordRefusal(ctx.session(), "key", "toplevel", "*", user->name());
-  return commands::errors::Custom("NOPERM a backup needs read access to all keys (%R~*)");
+  return commands::errors::Refused(resp::Cause::kNoPermission,
+                                   "a backup needs read access to all keys (%R~*)");
 }
 
 Status ArchiveBegin(server::LocalContext& ctx, commands::Args args, resp::Writer&) {

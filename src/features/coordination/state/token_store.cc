@@ -87,16 +87,20 @@ bool IsValidInBothProtocols(std::string_view reply) {
 
 Result<std::string_view> Replay(const StoredToken& first, const OnceRequest& retry) {
   if (first.request.fingerprint != retry.fingerprint) {
-    return Custom(
-        "ONCEMISMATCH the token was used with another command or database; use a new token");
+    return commands::errors::Refused(
+        resp::Cause::kOnceMismatch,
+        "the token was used with another command or database; use a new token");
   }
   if (first.reply.empty()) {
-    return Custom(
-        "ONCEREPLY the command has already run, but its reply exceeded 1 MB and was not kept");
+    return commands::errors::Refused(
+        resp::Cause::kOnceReply,
+        "the command has already run, but its reply exceeded 1 MB and was not kept");
   }
   if (first.request.protocol != retry.protocol && !IsValidInBothProtocols(first.reply)) {
-    return Custom("ONCEREPLY the command has already run; to get its reply, retry after HELLO " +
-                  std::to_string(first.request.protocol));
+    return commands::errors::Refused(
+        resp::Cause::kOnceReply,
+        "the command has already run; to get its reply, retry after HELLO " +
+            std::to_string(first.request.protocol));
   }
   return first.reply;
 }
@@ -205,14 +209,18 @@ Result<std::string_view> TokenStore::Admit(engine::Txn& txn, const TokenLimits& 
   }
 
   if (queue_.bytes >= limits.max_bytes) {
-    return commands::errors::Limit(
-        "ONCEFULL the command did not run because tokens fill once-max-bytes; retry later, raise "
-        "it, or lower once-retention");
+    return commands::errors::Refused(
+        resp::Cause::kOnceFull,
+        "the command did not run because tokens fill once-max-bytes; retry later, raise "
+        "it, or lower once-retention",
+        Code::kLimit);
   }
   if (entry_bytes_ >= kMaxEntryTokenBytes) {
-    return commands::errors::Limit(
-        "ONCEFULL the command did not run because too many large replies were stored at once; "
-        "retry");
+    return commands::errors::Refused(
+        resp::Cause::kOnceFull,
+        "the command did not run because too many large replies were stored at once; "
+        "retry",
+        Code::kLimit);
   }
   return std::string_view();
 }

@@ -89,8 +89,9 @@ std::optional<int64_t> WaitMs(commands::Args args) {
 }
 
 // Upstash's libraries expect 400, but a client must be able to tell what is worth another attempt.
-HttpResponse ErrorResponse(std::string_view reply) {
-  HttpResponse response = HttpResponse::OfCommandError(reply.substr(1, reply.find("\r\n") - 1));
+HttpResponse ErrorResponse(std::string_view reply, resp::Cause cause = resp::Cause::kNone) {
+  HttpResponse response =
+      HttpResponse::OfCommandError(reply.substr(1, reply.find("\r\n") - 1), cause);
   if (std::ranges::count(std::array{401, 422, 429, 503}, response.status) == 0) {
     response.status = 400;
   }
@@ -316,6 +317,7 @@ void CommandRequest::FinishTooLarge() {
 }
 
 void CommandRequest::EndLocalWork() {
+  if (session_ != nullptr) refusal_ = session_->first_refusal;
   session_ = nullptr;
   exchange_.CloseSession();
   std::vector<size_t> local;
@@ -328,7 +330,7 @@ void CommandRequest::EndLocalWork() {
   // The sender must see this error, which is untrue if it has lost the answer to an earlier
   // attempt.
   const std::string_view reply = DecidingReply(parts_[0].replies);
-  if (form_ != Form::kPipeline && resp::Refusal::OfReply(reply).is_cluster_down()) {
+  if (form_ != Form::kPipeline && resp::Refusal::OfCode(reply).is_cluster_down()) {
     return exchange_.Finish(ErrorResponse(reply));
   }
   HttpResponse response;
@@ -433,14 +435,14 @@ void CommandRequest::Respond() {
   for (const Part& part : parts_) results.push_back(part.replies);
   if (form_ == Form::kTransaction) {
     std::string_view last = DecidingReply(results[0]);
-    if (last.starts_with('-')) return exchange_.Finish(ErrorResponse(last));
+    if (last.starts_with('-')) return exchange_.Finish(ErrorResponse(last, refusal_));
     if (!server::EnterReplies(&last)) {
       return exchange_.Finish(ErrorResponse(kEndedError));
     }
     if (has_token()) resp::TakeEncoded(&last);
     for (results.clear(); !last.empty();) results.push_back(resp::TakeEncoded(&last));
   } else if (form_ == Form::kCommand && results[0].starts_with('-')) {
-    return exchange_.Finish(ErrorResponse(results[0]));
+    return exchange_.Finish(ErrorResponse(results[0], refusal_));
   }
   std::string json = form_ == Form::kCommand ? "" : "[";
   for (const std::string_view result : results) {

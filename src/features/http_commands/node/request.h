@@ -101,7 +101,8 @@ class CommandRequest final : public net::HttpRoute {
   int64_t next_poll_ms_ = 0;
   bool is_polling_ = false;  // another shard, which runs the command in a transaction
 
-  server::Session* session_ = nullptr;  // the exchange's, during the local work
+  server::Session* session_ = nullptr;        // the exchange's, during the local work
+  resp::Cause refusal_ = resp::Cause::kNone;  // the first one that the session has met
   size_t sent_ = 0;
   std::deque<std::string> replies_{1};  // the local ones first
   size_t reply_bytes_ = 0;

@@ -162,7 +162,7 @@ class Transfer {
 
   Result<std::string> Serialize(const engine::View& view, std::string_view key,
                                 const types::Record& record) const {
-    const MemoryBudget budget = MemoryBudget::ForRead();
+    const MemoryBudget budget(MemoryBudget::ForRead{});
     try {
       return types::DumpValue(view, migration_.db, key, record, types::kDefaultEncodingLimits,
                               types::kMaxPayloadBytes, rdb_version_);

@@ -7,6 +7,7 @@
 #include "commands/chunk_loading.h"
 #include "commands/core/errors.h"
 #include "commands/core/read_ahead.h"
+#include "commands/run/run_command.h"
 #include "commands/source_commands.h"
 #include "engine/core/released_versions.h"
 #include "engine/core/save_point.h"
@@ -267,11 +268,14 @@ class StepRunner {
   Status RunHandler(const CommandSpec& spec, int db, Args args) {
     if (txn_.weight().bytes() >= engine::kMaxEntryWeight) return commands::errors::EntryTooLarge();
     txn_.observers().Notify(&engine::KeyObserver::BeginCommand);
-    commands::WriteContext ctx(txn_, db);
-    ctx.set_scripting(&context_.scripting);
+    const commands::Route route = {.kind = commands::Route::kReplay,
+                                   .view = &txn_,
+                                   .txn = &txn_,
+                                   .sender = {.scripting = &context_.scripting},
+                                   .entry = &context_.budget};
     reply_.clear();
     resp::Writer reply(&reply_, 2);
-    Status status = context_.budget.RunWrite(spec, ctx, args, reply);
+    Status status = commands::RunCommand(route, spec, db, args, reply).status;
     if (!status.ok() || !reply_.starts_with('-')) return status;
     return commands::errors::Custom(ErrorLine(reply_));
   }

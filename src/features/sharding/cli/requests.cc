@@ -70,7 +70,7 @@ Status AddSlotBytes(ClusterLinks* links, shards::ShardId shard, std::vector<uint
 
 bool MayPass(const Status& status) {
   if (status.code() != Code::kReply) return status.code() == Code::kIoError;
-  return resp::Refusal::Of(status).is_transient();
+  return resp::Refusal::OfRemote(status).is_transient();
 }
 
 Result<resp::Value> Persist(int64_t patience_ms, const Attempt& attempt) {

@@ -11,6 +11,7 @@
 #include "commands/chunk_loading.h"
 #include "commands/core/errors.h"
 #include "commands/core/write_rules.h"
+#include "commands/run/run_command.h"
 #include "commands/source_commands.h"
 #include "engine/core/save_point.h"
 #include "features/migration/node/aof_reader.h"
@@ -127,8 +128,7 @@ Status AofReplay::CommitIfLarge() {
 }
 
 Status AofReplay::LoadChunk(std::string_view chunk) {
-  commands::WriteContext ctx(NextEntry(), 0);
-  ctx.set_scripting(&scripting_);
+  commands::WriteContext ctx(NextEntry(), 0, {.scripting = &scripting_});
   RETURN_IF_ERROR(
       commands::LoadChunk(ctx, kBaseLoad, chunks_++, chunk, commands::Existing::kReplace).status());
   return CommitIfLarge();
@@ -243,11 +243,16 @@ Status AofReplay::RunCommand(std::vector<std::string_view> args) {
   if (!has_db && !is("FLUSHALL") && !is("FUNCTION") && !is("SWAPDB"))
     return Skip(db_, args.size() > 1 ? args[1] : "", "in a database above 15");
   if (spec.ok() && *spec == nullptr) return Status::Ok();
-  commands::WriteContext ctx(NextEntry(), has_db ? db_ : 0);
-  ctx.set_scripting(&scripting_);
+  engine::Txn& txn = NextEntry();
+  const commands::Route route = {.kind = commands::Route::kUnmetered,
+                                 .view = &txn,
+                                 .txn = &txn,
+                                 .sender = {.scripting = &scripting_}};
   std::string reply;
   resp::Writer writer(&reply, 2);
-  const Status status = spec.ok() ? (*spec)->handler.write(ctx, args, writer) : spec.status();
+  const Status status =
+      spec.ok() ? commands::RunCommand(route, **spec, has_db ? db_ : 0, args, writer).status
+                : spec.status();
   // An AOF holds only the copies and moves that succeeded.
   if (status.ok() && options_.has_skipped_keys && to && reply == ":0\r\n") {
     return Skip(to->db, to->key, "copied from " + rdb::QuoteName(args[1]));

@@ -6,8 +6,8 @@
 #include "base/text/operator_text.h"
 #include "cli/subcommands/progress.h"
 #include "client/client.h"
-#include "commands/core/bounded_read.h"
 #include "commands/core/command_table.h"
+#include "commands/run/bounded_read.h"
 #include "disk/stream_files.h"
 #include "engine/core/cluster_settings.h"
 #include "engine/core/slot_states.h"
@@ -66,9 +66,9 @@ void WarnOfIndexes(const engine::View& view) {
   const std::string_view args[] = {"FT._LIST"};
   const commands::CommandSpec* list = server::FindCommandSpec(args[0]);
   if (list == nullptr) return;
-  commands::ReadContext context(view, /*db=*/0, /*seed=*/0);
+  const commands::Route route = {.kind = commands::Route::kRead, .view = &view};
   std::string bytes;
-  if (!commands::RunWhole(*list, context, args, 2, /*earlier_bytes=*/0, &bytes).ok()) return;
+  if (!commands::RunWhole(route, *list, /*db=*/0, args, /*protocol=*/2, &bytes).ok()) return;
   const resp::Value indexes = replica::DecodeReply(bytes);
   for (const resp::Value& index : indexes.children) WarnOfIndex(index.text);
 }

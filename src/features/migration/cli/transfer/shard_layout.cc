@@ -60,7 +60,8 @@ Status ConfirmGroup(const ShardLayout::Group& group, const ShardMap& expected) {
   RETURN_IF_ERROR(node.status());
   // A linearizable read first, because the map of a follower may be behind.
   const Status current = (*node)->Call({"DBSIZE"}).status();
-  if (resp::Refusal::Of(current).cause != resp::Cause::kNoPermission) RETURN_IF_ERROR(current);
+  if (resp::Refusal::OfRemote(current).cause != resp::Cause::kNoPermission)
+    RETURN_IF_ERROR(current);
   const Result<std::optional<ShardMap>> map = AskMap(*node);
   RETURN_IF_ERROR(map.status());
   const std::optional<ShardMap>& own = *map;

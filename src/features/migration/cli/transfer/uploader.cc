@@ -30,7 +30,7 @@ std::string NewImportId() {
 
 bool IsTransient(const Status& status) {
   if (status.code() != Code::kReply) return status.code() != Code::kInvalidArgument;
-  return resp::Refusal::Of(status).is_transient();
+  return resp::Refusal::OfRemote(status).is_transient();
 }
 
 }  // namespace
@@ -60,7 +60,7 @@ Status Uploader::Recover(const Status& failure, bool /*has_advanced*/, bool was_
     if (failure.code() != Code::kReply) return failure;
     return {Code::kReply, group_.name() + " replied: " + failure.message()};
   }
-  if (resp::Refusal::Of(failure).is_oom()) max_window_ = (max_window_ + 1) / 2;
+  if (resp::Refusal::OfRemote(failure).is_oom()) max_window_ = (max_window_ + 1) / 2;
   if (!was_stalled) PrintNotice("retrying: " + failure.message());
   group_.FailOver();
   std::this_thread::sleep_for(kRetryPause);

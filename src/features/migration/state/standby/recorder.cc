@@ -165,13 +165,13 @@ StandbyRecorder::Form StandbyRecorder::Classify(const commands::CommandSpec& spe
   return form;
 }
 
-Status StandbyRecorder::Run(const commands::CommandSpec& spec, commands::WriteContext& ctx,
-                            Args args, resp::Writer& reply) {
+Status StandbyRecorder::Record(const commands::WriteCall& call) {
+  const auto& [spec, ctx, args, reply] = call;
   const Form form = Classify(spec, args);
   const Running running(this, form);
   const uint64_t before = txn().digest().value();
   const size_t reply_start = reply.out()->size();
-  Status status = spec.handler.write(ctx, args, reply);
+  Status status = call.Run();
   const std::string_view written = std::string_view(*reply.out()).substr(reply_start);
   const bool has_effect = form == Form::kMessage || txn().digest().value() != before;
   if (has_effect && status.ok() && !written.starts_with('-'))

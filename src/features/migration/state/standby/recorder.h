@@ -40,8 +40,7 @@ class StandbyRecorder final : public replica::Feature,
   using Form = commands::StandbyForm;
   class Running;
 
-  Status Run(const commands::CommandSpec& spec, commands::WriteContext& ctx, commands::Args args,
-             resp::Writer& reply) override;
+  Status Record(const commands::WriteCall& call) override;
   void AddRecord(int /*slot*/, uint8_t /*tag*/, std::string_view /*record*/) override {}
   void OnTouch(int db, std::string_view key) override;
   void OnRemove(int db, std::string_view key, engine::Removal cause) override;

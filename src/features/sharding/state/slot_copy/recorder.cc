@@ -79,11 +79,11 @@ bool SlotRecorder::IsReplayed(const commands::CommandSpec& spec, commands::Args 
   return slot && slots_.Contains(*slot);
 }
 
-Status SlotRecorder::Run(const commands::CommandSpec& spec, commands::WriteContext& ctx,
-                         commands::Args args, resp::Writer& reply) {
+Status SlotRecorder::Record(const commands::WriteCall& call) {
+  const auto& [spec, ctx, args, reply] = call;
   const bool is_replayed = ctx.db() == 0 && IsReplayed(spec, args);
   const Running running(this, is_replayed ? Cause::kRecordedCommand : Cause::kOtherCommand);
-  if (!is_replayed) return spec.handler.write(ctx, args, reply);
+  if (!is_replayed) return call.Run();
 
   const uint64_t effects = txn_.digest().value();
   revision_ = txn_.last_revision();
@@ -91,7 +91,7 @@ Status SlotRecorder::Run(const commands::CommandSpec& spec, commands::WriteConte
   const Random random = txn_.random();
   const int protocol = reply.protocol();
   const size_t reply_start = reply.out()->size();
-  Status status = spec.handler.write(ctx, args, reply);
+  Status status = call.Run();
   // Even a command that fails may have deleted an expired key.
   if (txn_.digest().value() == effects) return status;
 

@@ -31,8 +31,7 @@ class SlotRecorder final : public commands::WriteRecorder, private engine::KeyOb
   void OnSettingsChanged();
   void AddRecord(int slot, uint8_t tag, std::string_view record) override;
 
-  Status Run(const commands::CommandSpec& spec, commands::WriteContext& ctx, commands::Args args,
-             resp::Writer& reply) override;
+  Status Record(const commands::WriteCall& call) override;
 
  private:
   // What accounts for the changes of keys at the moment.

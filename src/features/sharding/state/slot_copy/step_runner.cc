@@ -9,6 +9,7 @@
 
 #include "base/text/encodings.h"
 #include "commands/core/keys.h"
+#include "commands/run/run_command.h"
 #include "engine/core/eviction_policy.h"
 #include "engine/core/released_versions.h"
 #include "features/sharding/state/moves.h"
@@ -337,16 +338,19 @@ class StepRunner {
     const commands::CommandSpec* const spec = TakeCommand(body);
     if (spec == nullptr || (protocol != 2 && protocol != 3)) return Malformed();
 
-    commands::WriteContext ctx(txn_, 0);
-    ctx.set_scripting(&host_.scripting);
-    if (in_script) ctx.set_in_script();
+    const commands::Route route = {
+        .kind = commands::Route::kReplay,
+        .view = &txn_,
+        .txn = &txn_,
+        .sender = {.scripting = &host_.scripting, .in_script = in_script},
+        .entry = &host_.totals.budget};
     reply_.clear();
     resp::Writer reply(&reply_, protocol);
     const bool has_whole_budget = host_.totals.budget.unspent();
     const Random own_random = txn_.random();
     txn_.random() = DecodeRandom(random).value_or(own_random);
     RemovalRevisions numbering(&txn_, removals);
-    const Status status = host_.totals.budget.RunWrite(*spec, ctx, args_, reply);
+    const Status status = commands::RunCommand(route, *spec, /*db=*/0, args_, reply).status;
     txn_.random() = own_random;
 
     if (commands::IsOverBudget(status)) {

@@ -8,7 +8,7 @@
 
 #include "base/memory_budget.h"
 #include "commands/core/command_spec.h"
-#include "commands/core/context.h"
+#include "commands/run/route.h"
 
 namespace metastore::commands {
 
@@ -16,44 +16,26 @@ namespace metastore::commands {
 // so does a longer reply in a script.
 inline constexpr size_t kMaxWholeReplyBytes = size_t{64} << 20;
 
-// What a client's reads depend on besides the state. Every route takes its contexts from here, so
-// that none can forget a part.
-struct ReadSetup {
-  ReadContext On(const engine::View& view, int db, uint64_t seed) const {
-    ReadContext context(view, db, seed);
-    context.set_encoding_limits(encoding);
-    context.set_scripting(scripting);
-    context.set_user(user);
-    return context;
-  }
-
-  const types::EncodingLimits* encoding;
-  Scripting* scripting;  // null if no script can run
-  const User* user;      // null if anything is allowed
-};
-
 // The first attempt at a read: appends its reply or its error to *out, and returns the error too.
 // Nothing: a command with kLargeReply was stopped, because its reply has reached `limit_bytes` or
 // it has walked over much without one. *out then ends with the beginning of that reply.
-std::optional<Status> RunIfShort(const CommandSpec& spec, ReadContext& context, Args args,
+std::optional<Status> RunIfShort(const Route& route, const CommandSpec& spec, int db, Args args,
                                  int protocol, size_t limit_bytes, std::string* out);
 
-// The same for a reply of any size. `earlier_bytes` is the size of the replies before it in its
-// transaction.
-Status RunWhole(const CommandSpec& spec, ReadContext& context, Args args, int protocol,
-                size_t earlier_bytes, std::string* out);
+// The same for a reply of any size.
+Status RunWhole(const Route& route, const CommandSpec& spec, int db, Args args, int protocol,
+                std::string* out);
 
 // Charges the replies of a transaction outside the log to the memory that all reads share, from its
 // first read to its last. Charging them for each read would make the node look for room each time.
 class TransactionReplies {
  public:
-  // No other budget may be in force. This one is only while it grows.
-  TransactionReplies() { MemoryBudget::Exchange(nullptr); }
   // False: replies of this total size exceed command-memory.
   bool GrowTo(size_t bytes);
 
  private:
-  MemoryBudget budget_ = MemoryBudget::ForRead();
+  MemoryBudget budget_{MemoryBudget::ForRead()};
+  const MemoryBudget::Scope uncharged_{nullptr};  // budget_ is in force only while it grows
 };
 
 // For a local command in a transaction, whose reply is in *out from `start` on. An error replaces a
