@@ -118,7 +118,8 @@ uint8_t RaftDriver::MachineVersion() const {
   const uint8_t logged = std::max(stamper_.logged().machine_version, proposed_version_);
   if (logged == engine::kMachineVersion) return logged;
   // A founder that has not started yet does not hold a new cluster back.
-  return std::max(logged, out_->MachineVersion(logged == 0 ? engine::kMachineVersion : logged));
+  const uint8_t unheard = logged == 0 ? engine::kMachineVersion : engine::kOldestPeerVersion;
+  return std::max(logged, out_->MachineVersion(std::max(logged, unheard)));
 }
 
 void RaftDriver::OnRaftMessage(raft::Message message) {

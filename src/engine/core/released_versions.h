@@ -107,6 +107,9 @@ inline constexpr uint8_t kIndexBalance = kHttpScripts;
 // ACL SETUSER has a form for edited `user` lines, whose revocations another edit may undo.
 inline constexpr uint8_t kEditedLines = kHttpScripts;
 
+// That of the previous release. A node refuses older peers, and proposes no older entry, so only
+// code that applies the log or reads stored data has to ask for an earlier version.
+inline constexpr uint8_t kOldestPeerVersion = kHttpScripts;
 // The newest version that this binary computes: kNewestVersion of machine_version.h.
 extern const uint8_t kMachineVersion;
 

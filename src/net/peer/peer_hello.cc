@@ -1,5 +1,6 @@
 #include "net/peer/peer_hello.h"
 
+#include <fmt/core.h>
 #include <openssl/crypto.h>
 
 #include <algorithm>
@@ -53,6 +54,14 @@ peer::Refusal PeerHello::NewRefusal(const std::string& reason) const {
   return refusal;
 }
 
+std::optional<peer::Refusal> PeerHello::CheckRelease(const peer::Hello& hello) const {
+  if (hello.machine_version() >= engine::kOldestPeerVersion) return std::nullopt;
+  return NewRefusal(fmt::format(
+      "node {} runs a release before 0.8.0, which cannot be in one cluster with node {}; upgrade "
+      "node by node to 0.8.0 first, or stop all members and start them all with the new binary",
+      hello.from(), loop_->options.id));
+}
+
 bool PeerHello::Admits(const PeerAuth& auth, int fd, const peer::Hello& hello) const {
   PeerGuard& guard = *loop_->options.guard;
   if (auth.proven() || guard.NeedsProof()) return auth.proven();
@@ -86,13 +95,13 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
                          " instead of its member; check that member's name and address");
       return refusal;
     }
-    refusal.set_other_history(own.has_history && HasHistory(hello) && hello.to() == options.id);
+    refusal.set_other_history(own.has_history && hello.has_history() && hello.to() == options.id);
     loop_->handler->OnContact(
         hello.from(), {.other_history = refusal.other_history(),
-                       .has_met = hello.has_met() && HasHistory(hello) && hello.to() == options.id,
+                       .has_met = hello.has_met() && hello.has_history() && hello.to() == options.id,
                        .has_leader = hello.has_leader(),
                        .same_origin = own.history_id != 0 && own.history_id == hello.history_id()});
-    if (!own.has_history && !HasHistory(hello)) {
+    if (!own.has_history && !hello.has_history()) {
       refusal.set_reason(
           "the two nodes have different lists in --cluster; restart the one with the wrong list. "
           "All founders need the same URLs in the same order");
@@ -126,7 +135,7 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
     refusal.set_reason(from + " is not a member of the cluster (RAFT ADD makes it one)");
   } else if (!replaced && !loop_->handler->KnowsDisk(hello.from(), hello.disk_incarnation())) {
     // A history from before version 9 has no id to compare.
-    refusal.set_other_history(own.has_history && own.history_id == 0 && HasHistory(hello));
+    refusal.set_other_history(own.has_history && own.history_id == 0 && hello.has_history());
     if (refusal.other_history()) loop_->handler->OnContact(hello.from(), {.other_history = true});
     refusal.set_reason(
         from +
@@ -149,12 +158,8 @@ void PeerHello::Accept(const peer::Hello& hello) const {
   greeting.url = hello.from_url();
   greeting.history_id = hello.history_id();
   greeting.holds = hello.holds();
-  // Builds from before there was a second one do not say it.
-  greeting.machine_version = static_cast<uint8_t>(std::clamp<uint32_t>(
-      hello.machine_version(), engine::kOldestMachineVersion, engine::kMachineVersion));
-  if (engine::IsUnreleasedVersion(greeting.machine_version)) {
-    greeting.machine_version = engine::kMovesScores;
-  }
+  greeting.machine_version =
+      static_cast<uint8_t>(std::min<uint32_t>(hello.machine_version(), engine::kMachineVersion));
   loop_->handler->OnGreeting(hello.from(), greeting);
 }
 

@@ -16,11 +16,6 @@
 
 namespace metastore::net {
 
-// Versions without Hello::has_history show it by a change of the membership that they have applied.
-inline bool HasHistory(const peer::Hello& hello) {
-  return hello.has_history() || hello.membership_index() > 0;
-}
-
 class PeerHello {
  public:
   explicit PeerHello(const PeerLoop* loop) : loop_(loop) {}
@@ -29,6 +24,9 @@ class PeerHello {
   std::string To(raft::NodeId peer, replica::wire::Channel channel, const std::string& nonce = {},
                  const std::string& url = {}) const;
   peer::Refusal NewRefusal(const std::string& reason = {}) const;
+  // Refuses a release before the previous one. It comes first, because such a peer may be unable to
+  // prove itself.
+  std::optional<peer::Refusal> CheckRelease(const peer::Hello& hello) const;
   // Whether the guard lets the sender of this Hello pass, on the connection `fd`.
   bool Admits(const PeerAuth& auth, int fd, const peer::Hello& hello) const;
   // For a Hello that is not admitted: reports another history if the sender's claim is valid.

@@ -114,7 +114,6 @@ class PeerLinks::Link {
   PeerSocket socket_;
   PeerAuth auth_{{}, PeerAuth::Side::kDialler};
   std::string shared_secrets_;  // adopted only if the Hello after them is accepted
-  bool pings_ = false;
   int silent_checks_ = 0;
   bool is_up_ = false;
   bool write_armed_ = false;
@@ -174,7 +173,7 @@ struct PeerLinks::Peer {
 PeerLinks::Link::Link(Peer* peer, Channel channel) : peer_(peer), channel_(channel) {}
 
 bool PeerLinks::Link::Check() {
-  if (!is_up_ || !pings_) return false;
+  if (!is_up_) return false;
   if (++silent_checks_ >= kMaxSilentChecks) Fail(Cause::kSilence);
   return queue_.empty() && Put(replica::wire::MakeFrame(FrameType::kPing, ""), nullptr);
 }
@@ -308,24 +307,24 @@ bool PeerLinks::Link::TakeFrame(const Frame& frame) {
 
 void PeerLinks::Link::TakeHello(const peer::Hello& hello) {
   PeerGuard& guard = *peer_->loop->options.guard;
-  std::optional<peer::Refusal> refusal =
-      peer_->hello->Admits(auth_, socket_.fd, hello)
-          ? peer_->hello->Check(hello)
-          : peer_->hello->NewRefusal(guard.NeedsProof()
-                                         ? "it does not prove this node's cluster-secret"
-                                         : "it has not proved that it belongs to the cluster");
+  std::optional<peer::Refusal> refusal = peer_->hello->CheckRelease(hello);
+  if (!refusal && !peer_->hello->Admits(auth_, socket_.fd, hello)) {
+    refusal =
+        peer_->hello->NewRefusal(guard.NeedsProof() ? "it does not prove this node's cluster-secret"
+                                                    : "it has not proved that it belongs to the cluster");
+  }
+  if (!refusal) refusal = peer_->hello->Check(hello);
   if (!refusal && hello.from() != peer_->id) {
     refusal.emplace().set_reason("another node answers at its address");
   }
   if (refusal && is_at_source_) return Fail();
   peer_->loop->handler->OnContact(
-      peer_->id, {.answered = true, .accepted = !refusal, .has_history = HasHistory(hello)});
+      peer_->id, {.answered = true, .accepted = !refusal, .has_history = hello.has_history()});
   if (refusal) {
     peer_->hello->Warn("not sending to node " + std::to_string(peer_->id), refusal->reason());
     return Fail();
   }
   guard.Adopt(peer_->id, shared_secrets_);
-  pings_ = hello.pings();
   is_up_ = true;
   peer_->last_refusal.clear();
   if (is_at_source_ &&

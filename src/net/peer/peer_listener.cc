@@ -71,7 +71,6 @@ struct PeerListener::Connection {
   PeerListener* const listener;
   PeerAuth auth;
   std::variant<peer::Hello, peer::Join> first;
-  bool pings = false;
   int silent_checks = 0;
   size_t silent_bytes = 0;     // received during these
   int64_t frame_began_ns = 0;  // of the one that is arriving
@@ -182,16 +181,13 @@ void PeerListener::Drop(raft::NodeId peer) {
 
 void PeerListener::Check(Connection* connection) {
   if (connection->peer == 0 || !connection->socket.is_open()) return;
-  // A version without pings may be silent between frames.
-  const bool owes_frame = connection->pings || !connection->input.empty();
-  if (!owes_frame || Waits(*connection) || connection->silent_bytes >= kProgressBytes) {
+  if (Waits(*connection) || connection->silent_bytes >= kProgressBytes) {
     connection->silent_checks = 0;
     connection->silent_bytes = 0;
   } else if (++connection->silent_checks >= kMaxSilentChecks) {
     return Reject(connection, "it has delivered no valid frame for several seconds");
   }
-  if (connection->pings &&
-      !connection->socket.Send(replica::wire::MakeFrame(FrameType::kPing, ""))) {
+  if (!connection->socket.Send(replica::wire::MakeFrame(FrameType::kPing, ""))) {
     connection->socket.Close();
   }
 }
@@ -451,14 +447,16 @@ void PeerListener::AnswerJoin(uint64_t connection, std::string_view frame) {
 void PeerListener::TakeHello(Connection* from, const peer::Hello& hello) {
   if (!loop_->options.accepts_peers) {
     loop_->handler->OnContact(hello.from(),
-                              {.has_history = HasHistory(hello), .called = hello.to()});
+                              {.has_history = hello.has_history(), .called = hello.to()});
     return from->socket.Close();
   }
-  if (!hello_->Admits(from->auth, from->socket.fd, hello)) {
+  std::optional<peer::Refusal> refusal = hello_->CheckRelease(hello);
+  if (!refusal && !hello_->Admits(from->auth, from->socket.fd, hello)) {
     hello_->HeedClaim(hello);
     return RefuseStranger(from, kUnproven);
   }
-  if (const std::optional<peer::Refusal> refusal = hello_->Check(hello)) {
+  if (!refusal) refusal = hello_->Check(hello);
+  if (refusal) {
     hello_->Warn("refusing a peer connection", refusal->reason());
     Refuse(&from->socket, *refusal);
     return from->socket.Close();
@@ -474,7 +472,6 @@ void PeerListener::TakeHello(Connection* from, const peer::Hello& hello) {
   hello_->Accept(hello);
   from->peer = peer;
   from->channel = channel;
-  from->pings = hello.pings();
   last_contact_ns_[peer] = loop_->now_ns;
   if (Waits(*from)) event_del(from->socket.read_event);
   links_->OnHeard(peer, SourceHost(from->socket.fd));

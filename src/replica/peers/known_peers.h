@@ -67,7 +67,7 @@ class KnownPeers {
   // The newest version of the state machine that all members know, for all that they have said.
   // While the version is held, it is at most `unheard`.
   uint8_t MachineVersion(const raft::Membership& in_force,
-                         uint8_t unheard = engine::kOldestMachineVersion) const;
+                         uint8_t unheard = engine::kOldestPeerVersion) const;
   bool IsVersionHeld() const { return options_.hold != nullptr && options_.hold->is_held(); }
 
   // DriverOptions::added and has_entered outlive a run: fills in what was recorded last.

@@ -27,7 +27,7 @@ struct Greeting {
   // member by that, and its address.
   raft::Index membership_index = 0;
   std::string url;
-  uint8_t machine_version = engine::kOldestMachineVersion;  // the newest one that it knows
+  uint8_t machine_version = engine::kOldestPeerVersion;  // the newest one that it knows
   bool has_history = false;
   uint64_t history_id = 0;
   raft::Position own_added = {};  // the entry that added the sender, as of membership_index
