@@ -115,15 +115,6 @@ Result<bool> LacksConfiguredId(const server::Settings& settings, const net::Join
   return !cluster.members.contains(own);
 }
 
-// Members of release 6639289 assign the next free id, and do not say who they are.
-bool CanAddChosenId(const std::string& member_url, const net::JoinCredentials& credentials) {
-  const Result<net::JoinAnswer> answer =
-      net::AskToReplace(member_url, {}, credentials, kJoinTimeoutMs);
-  if (!answer.ok() || answer->from != raft::kNoNode) return true;
-  log::warn("{} runs a version that assigns the next free id, so id is ignored", member_url);
-  return false;
-}
-
 }  // namespace
 
 bool SaysOwnUrl(const server::Settings& settings) {
@@ -189,9 +180,7 @@ Status FindCluster(const server::Settings& settings, const net::JoinCredentials&
   if (asks_for_id && answer.ok() && settings.id_is_set) {
     const Result<bool> lacks_id = LacksConfiguredId(settings, *answer);
     if (!lacks_id.ok()) return lacks_id.status();
-    if (*lacks_id && CanAddChosenId(settings.join_url(), credentials)) {
-      return FoundOrReplace(settings, credentials, wait, founding);
-    }
+    if (*lacks_id) return FoundOrReplace(settings, credentials, wait, founding);
   }
   if (asks_for_id && answer.ok())
     answer = AskUntilAnswered(members, settings.peer_url, credentials, wait);

@@ -90,8 +90,7 @@ rocksdb::Options DatabaseWideOptions(const DatabaseOptions& given) {
 }
 
 rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
-                                           const DatabaseOptions& given, Family family,
-                                           const std::atomic<bool>* partitions) {
+                                           const DatabaseOptions& given, Family family) {
   rocksdb::ColumnFamilyOptions options(wide);
   // The WriteBufferManager decides when to flush; this only sizes one family's memtable filter.
   options.write_buffer_size = given.write_buffer_bytes;
@@ -137,7 +136,7 @@ rocksdb::ColumnFamilyOptions FamilyOptions(const rocksdb::Options& wide,
   } else {
     options.memtable_factory = NewTreeMemTableFactory();
   }
-  options.table_factory = NewTableFormat(table, partitions, family == Family::kMeta);
+  options.table_factory = NewTableFormat(table, family == Family::kMeta);
   // Files that are mostly tombstones (queues, the expiry index) are compacted early; scans would
   // walk over them.
   options.table_properties_collector_factories.push_back(
@@ -192,7 +191,7 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
   for (int i = 0; i < kFamilyCount; ++i) {
     Family family = static_cast<Family>(i);
     descriptors.emplace_back(FamilyName(family),
-                             FamilyOptions(wide, given, family, &database->partitions_));
+                             FamilyOptions(wide, given, family));
     database->compactor_.Configure(&descriptors.back().options);
   }
   database->files_ = std::make_shared<FullDiskFiles>(wide.env->GetFileSystem(), path);

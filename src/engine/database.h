@@ -99,9 +99,6 @@ class Database {
   // sets it before a View can see such counts.
   std::atomic<bool>& has_counts(uint8_t prefix) const { return has_counts_[prefix]; }
 
-  // Whether all members read partitioned tables (engine/table_format.h).
-  std::atomic<bool>& partitions() const { return partitions_; }
-
   Compactor& compactor() const { return compactor_; }
   FullDiskFiles& files() const { return *files_; }
   DeadSpace& dead_space() { return dead_space_; }
@@ -138,7 +135,6 @@ class Database {
   mutable PageStore pages_;
   mutable ReadSample read_sample_;
   mutable std::array<std::atomic<bool>, 256> has_counts_{};
-  mutable std::atomic<bool> partitions_ = false;
   mutable Compactor compactor_;
   WritePace pace_;
   DeadSpace dead_space_;

@@ -21,9 +21,8 @@ class Listener final : public rocksdb::EventListener {
 
 class TableFormat final : public rocksdb::TableFactory {
  public:
-  TableFormat(const rocksdb::BlockBasedTableOptions& options, const std::atomic<bool>* partitions,
-              bool flushes_whole)
-      : options_(options), partitions_(partitions), flushes_whole_(flushes_whole) {
+  TableFormat(const rocksdb::BlockBasedTableOptions& options, bool flushes_whole)
+      : options_(options), flushes_whole_(flushes_whole) {
     rocksdb::BlockBasedTableOptions partitioned = options;
     partitioned.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
     partitioned.partition_filters = true;
@@ -35,13 +34,13 @@ class TableFormat final : public rocksdb::TableFactory {
   bool IsDeleteRangeSupported() const override { return true; }
 #if ROCKSDB_MAJOR * 100 + ROCKSDB_MINOR >= 908
   std::unique_ptr<TableFactory> Clone() const override {
-    return std::make_unique<TableFormat>(options_, partitions_, flushes_whole_);
+    return std::make_unique<TableFormat>(options_, flushes_whole_);
   }
 #endif
 
   rocksdb::TableBuilder* NewTableBuilder(const rocksdb::TableBuilderOptions& options,
                                          rocksdb::WritableFileWriter* file) const override {
-    const bool is_whole = !*partitions_ || (is_flush && flushes_whole_);
+    const bool is_whole = is_flush && flushes_whole_;
     return (is_whole ? whole_ : partitioned_)->NewTableBuilder(options, file);
   }
 
@@ -62,7 +61,6 @@ class TableFormat final : public rocksdb::TableFactory {
 
  private:
   const rocksdb::BlockBasedTableOptions options_;
-  const std::atomic<bool>* const partitions_;
   const bool flushes_whole_;
   const std::unique_ptr<TableFactory> whole_{rocksdb::NewBlockBasedTableFactory(options_)};
   std::unique_ptr<TableFactory> partitioned_;
@@ -71,9 +69,8 @@ class TableFormat final : public rocksdb::TableFactory {
 }  // namespace
 
 std::shared_ptr<rocksdb::TableFactory> NewTableFormat(
-    const rocksdb::BlockBasedTableOptions& options, const std::atomic<bool>* partitions,
-    bool flushes_whole) {
-  return std::make_shared<TableFormat>(options, partitions, flushes_whole);
+    const rocksdb::BlockBasedTableOptions& options, bool flushes_whole) {
+  return std::make_shared<TableFormat>(options, flushes_whole);
 }
 
 std::shared_ptr<rocksdb::EventListener> NewTableFormatListener() {

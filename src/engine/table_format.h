@@ -7,17 +7,14 @@
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
 
-#include <atomic>
 #include <memory>
 
 namespace metastore::engine {
 
-// New tables are partitioned while *partitions is true, which must outlive the database. With
-// `flushes_whole`, those of flushes never are. Such a table is pinned in the block cache while it
-// is in level 0, and a whole filter answers in half the time.
+// With `flushes_whole`, the tables of flushes are not partitioned. Such a table is pinned in the
+// block cache while it is in level 0, and a whole filter answers in half the time.
 std::shared_ptr<rocksdb::TableFactory> NewTableFormat(
-    const rocksdb::BlockBasedTableOptions& options, const std::atomic<bool>* partitions,
-    bool flushes_whole);
+    const rocksdb::BlockBasedTableOptions& options, bool flushes_whole);
 // The database needs it for `flushes_whole`.
 std::shared_ptr<rocksdb::EventListener> NewTableFormatListener();
 

@@ -84,7 +84,7 @@ Result<Tombstones::Survey> Tombstones::SurveyFamily(const Database& database, Fa
       survey.rows += table.rows;
       survey.lookup_bytes += table.lookup_bytes;
       if (!table.is_partitioned && table.lookup_bytes > kLargeLookupBytes &&
-          wasted_bytes_ >= file->size && survey.whole_file.empty() && database.partitions() &&
+          wasted_bytes_ >= file->size && survey.whole_file.empty() &&
           (level->level > 0 || !IsPinned(database, family, file->size))) {
         survey.whole_file = file->name;
         survey.whole_output_level = level->level > 0 ? level->level : LevelBelow(meta, 0);

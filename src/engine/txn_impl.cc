@@ -25,10 +25,6 @@ constexpr size_t kMaxKeptRowBytes = 16 << 10;
 constexpr size_t kMaxPeekedBytes = 1 << 10;
 
 // The stored version is one that all members know, which the Txn's own need not be.
-void ChooseTableFormat(const View& state, const Database& database) {
-  database.partitions() = ReadEntrySettings(state).machine_version >= kPartitionedTables;
-}
-
 // The database below, with what the overlay says about the same keys laid over it. Both stand at
 // or beyond the place in the direction of the last move; a turn seeks anew from the place.
 class TxnIterator final : public Iterator {
@@ -177,7 +173,6 @@ void TxnImpl::Attach(const Database* database) {
     now_ms_ = applied->now_ms;
   }
   expiry_offset_ms_ = ReadEntrySettings(*this).expiry_offset_ms;
-  if (base_ == nullptr) ChooseTableFormat(*this, *database);
   last_revision_ = committed_revision_ = ReadRevision(*this, kRevisionKey);
   LoadBorrowedVersions();
   std::unique_ptr<Iterator> it =
@@ -487,11 +482,6 @@ void TxnImpl::Seal(uint64_t number) {
   UpdateCaches(number);
   SealedWrites* sealed = writer_->Begin();
   sealed->bytes = bytes();
-  if (!database_->partitions() && overlay(Family::kSystem).Find(kEntrySettingsKey) != nullptr) {
-    ChooseTableFormat(*this, *database_);
-  }
-  // Older binaries would report the stamps as damage.
-  sealed->stamped = machine_version() >= kBoundedWork;
   sealed->dead_ranges.swap(dead_ranges_);
   for (size_t i = 0; i < overlays_.size(); ++i) overlays_[i].MoveTo(&sealed->rows[i]);
   pages_.Seal(number, &sealed->pages);

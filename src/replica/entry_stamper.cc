@@ -57,14 +57,14 @@ void EntryStamper::OnLogged(int64_t now_ms, const engine::EntrySettings& setting
   if (!is_temporary || unreported_bytes_ == 0) unreported_bytes_ = bytes;
 }
 
-engine::LogTime EntryStamper::Now(uint8_t machine_version) const {
+engine::LogTime EntryStamper::Now() const {
   const Reading& last = proposed_ ? *proposed_ : committed_;
   if (!clock_.known()) return last.time;
   const int64_t wall_ms = clock_.WallMs(boot_ms_);
   const auto with_offset = [&](int64_t offset_ms) {
     return engine::LogTime{std::max(last.time.now_ms, wall_ms + offset_ms), offset_ms};
   };
-  if (machine_version < engine::kGuardedApply || last.time.now_ms == 0) return with_offset(0);
+  if (last.time.now_ms == 0) return with_offset(0);
   // The offset with which the expiry clock has run steadily since the last entry.
   const int64_t steady_ms = last.time.now_ms + (boot_ms_ - last.boot_ms) - wall_ms;
   if (steady_ms <= kMaxExpiryPauseMs) return with_offset(0);

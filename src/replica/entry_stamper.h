@@ -47,8 +47,8 @@ class EntryStamper {
 
   // Whether a leader of `term` knows the time and every header of the terms before.
   bool MayStamp(raft::Term term) const { return clock_.known() && committed_term_ == term; }
-  // The time of an entry of that version, if it were proposed now.
-  engine::LogTime Now(uint8_t machine_version) const;
+  // The time of an entry that is proposed now.
+  engine::LogTime Now() const;
   uint64_t CommandMemoryBytes(const raft::Membership& membership) const;
   // Of the last committed entry; version 0 if the cluster has none with a header.
   const engine::EntrySettings& logged() const { return logged_; }

@@ -21,7 +21,6 @@ inline std::string ReasonToWait(const ReplicaInfo& info) {
       if (peer.promote) state = "is joining";
     } else {
       ++voters;
-      // A leader of an earlier release reports only whom the topology lists as down.
       const TopologyNode* listed = FindNode(info.cluster->topology, peer.id);
       if (peer.behind || (listed != nullptr && listed->down)) state = "is down or catching up";
       if (peer.sick) state = "is sick or has a stalled connection";

@@ -499,7 +499,7 @@ void RaftDriver::ProposeWaiting() {
   entry.reserve(std::min(pending_.WaitingBytes(max_bytes) + forwarded_bytes_, max_bytes) +
                 kMaxEntryHeaderBytes);
   const uint8_t version = MachineVersion();
-  const engine::LogTime time = stamper_.Now(version);
+  const engine::LogTime time = stamper_.Now();
   BeginEntry(time.now_ms, random_.Next(), &entry, script_limits_, version, time.expiry_offset_ms,
              stamper_.CommandMemoryBytes(node_.membership()));
   const size_t empty = entry.size();

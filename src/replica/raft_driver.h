@@ -283,7 +283,7 @@ class RaftDriver {
   // Of the next entry. It never falls below that of an earlier one.
   uint8_t MachineVersion() const;
   // This node's estimate of the expiry clock.
-  int64_t ExpiryClockMs() const { return stamper_.Now(stamper_.logged().machine_version).now_ms; }
+  int64_t ExpiryClockMs() const { return stamper_.Now().now_ms; }
 
  private:
   struct Read {

@@ -347,7 +347,6 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
     options.wake = [this] { transport_->Wake(); };
     options.submit = [this](std::string batch) { driver().SubmitVerdict(std::move(batch)); };
     options.broadcast = [this](std::string_view message) {
-      if (interest().machine_version() < engine::kBoundedWork) return;
       for (const raft::Peer& peer : driver().node().membership().peers) {
         if (peer.id == options_.driver.raft.id) continue;
         transport_->Send(peer.id, wire::Channel::kRaft,
@@ -574,7 +573,6 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   PeerCalls peer_calls_{{.first_call = options_.driver.seed,
                          .post = [this](auto work) { Post(std::move(work)); },
                          .info = [this] { return role_.Info(); },
-                         .interest = &interest(),
                          .round_ns = [this] { return RoundNs(); }},
                         clock_,
                         transport_,

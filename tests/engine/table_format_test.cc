@@ -1,5 +1,5 @@
-// What a lookup reads from a table whose filter and index are not cached, and how tables of older
-// releases come to be partitioned.
+// What a lookup reads from a table whose filter and index are not cached, and how whole tables
+// come to be partitioned.
 #include <gtest/gtest.h>
 
 #include <cstdint>
@@ -9,8 +9,6 @@
 #include <string>
 
 #include "base/check.h"
-#include "engine/core/released_versions.h"
-#include "engine/core/system_keys.h"
 #include "engine/engine.h"
 #include "engine/reads/lookup_cost.h"
 #include "tests/support/scratch.h"
@@ -26,10 +24,6 @@ class TableFormatTest : public ::testing::Test {
  protected:
   static std::string Key(int number) { return "key" + std::to_string(1'000'000 + number); }
 
-  void SetVersion(uint8_t version) {
-    engine_->txn().Put(Family::kSystem, kEntrySettingsKey, EncodeEntrySettings({version}));
-    engine_->Commit();
-  }
   void Fill(Family family, int tables = 1) {
     for (int i = 0; i < kRows; ++i) {
       engine_->txn().Put(family, Key(i), "value");
@@ -75,25 +69,13 @@ class TableFormatTest : public ::testing::Test {
 };
 
 TEST_F(TableFormatTest, ALookupReadsAFewBlocks) {
-  SetVersion(kPartitionedTables);
   Fill(Family::kData);
   ReopenWithoutCaches();
   EXPECT_LT(BytesPerLookup(Family::kData), kFewBlocks);
 }
 
-TEST_F(TableFormatTest, TablesStayWholeWhileAMemberMayHaveAnOlderRelease) {
-  SetVersion(kPartitionedTables - 1);
-  Fill(Family::kData);
-  ReopenWithoutCaches();
-  EXPECT_GT(BytesPerLookup(Family::kData), kWholeFilter);
-  RunCompactionJob();
-  EXPECT_GT(BytesPerLookup(Family::kData), kWholeFilter);
-}
-
-TEST_F(TableFormatTest, OldTablesAreRewrittenOnceLookupsSuffer) {
-  SetVersion(kPartitionedTables - 1);
+TEST_F(TableFormatTest, WholeTablesAreRewrittenOnceLookupsSuffer) {
   Fill(Family::kMeta);
-  SetVersion(kPartitionedTables);
   ReopenWithoutCaches();
   EXPECT_GT(BytesPerLookup(Family::kMeta), kWholeFilter);
   RunCompactionJob();
@@ -101,7 +83,6 @@ TEST_F(TableFormatTest, OldTablesAreRewrittenOnceLookupsSuffer) {
 }
 
 TEST_F(TableFormatTest, AScanThatOpensAPartitionedTableFindsNoDamage) {
-  SetVersion(kPartitionedTables);
   Fill(Family::kData, /*tables=*/20);
   ReopenWithoutCaches(/*max_open_files=*/20);
   EXPECT_EQ(CountRows(), kRows);
@@ -109,7 +90,6 @@ TEST_F(TableFormatTest, AScanThatOpensAPartitionedTableFindsNoDamage) {
 
 TEST_F(TableFormatTest, AScanDoesNotSkipATableWithADamagedPartition) {
   GTEST_FLAG_SET(death_test_style, "threadsafe");
-  SetVersion(kPartitionedTables);
   Fill(Family::kData, /*tables=*/20);
   ReopenWithoutCaches(/*max_open_files=*/20);
   const auto damage_and_scan = [this] {

@@ -22,7 +22,6 @@ class VerificationTest : public ::testing::Test {
     options.create = true;
     const std::unique_ptr<Database> database =
         std::move(*Database::Open(scratch_.path() + "/db", options));
-    database->partitions() = true;
     rocksdb::WriteBatch batch;
     for (int row = 0; row < 6000; ++row) {
       const std::string value(row < 3 ? 10'000 : 1, 'v');

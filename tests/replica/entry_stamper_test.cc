@@ -38,7 +38,7 @@ class EntryStamperTest : public ::testing::Test {
     for (int i = 0; i < 10 * seconds; ++i) {
       boot_ms_ += 100;
       Sample(errors);
-      time = stamper_.Now(9);
+      time = stamper_.Now();
       stamper_.OnProposed(time);
       Commit(time);
     }

@@ -57,12 +57,7 @@ std::string DescribeWait(const replica::ReplicaInfo& info) {
                ? "the disk has no room for the snapshot; free some space, or enlarge the disk"
                : fmt::format("node {} is sending its snapshot", snapshot.peer);
   }
-  if (HasDonor(info)) {
-    return fmt::format(
-        "node {} has not begun to send its snapshot; if it runs 0.5.0 or older, transfer its "
-        "leadership to an upgraded member (RAFT TRANSFER)",
-        info.leader);
-  }
+  if (HasDonor(info)) return fmt::format("node {} has not begun to send its snapshot", info.leader);
   if (std::ranges::all_of(info.peers,
                           [](const PeerInfo& peer) { return peer.linked_since_ms == 0; })) {
     return "no other member is connected; start them, or see above why they refuse this node";
@@ -277,8 +272,7 @@ std::string_view SelfRepair::FindObstacle(const replica::ReplicaInfo& info,
     return "the disk has no room for a second copy of the data in addition to disk-reserve";
   }
   if (Damage::OfProcess().Has(Damage::kLog)) return "the log must discard its damaged part first";
-  if (!HasDonor(info)) return "no other member with a good copy leads";
-  return info.machine_version < engine::kScrubCommand ? "a member runs 0.5.0 or older" : "";
+  return HasDonor(info) ? "" : "no other member with a good copy leads";
 }
 
 void SelfRepair::BeginExit() {

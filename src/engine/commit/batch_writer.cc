@@ -100,7 +100,7 @@ void BatchWriter::Encode() {
     EncodePages();
     changed.set(static_cast<size_t>(Family::kData));
   }
-  if (writes_.stamped) database_->stamps().AddTo(&batch_, changed);
+  database_->stamps().AddTo(&batch_, changed);
 }
 
 // Rows and pages are sorted, because neighbours take nearly the same path through the memtable.

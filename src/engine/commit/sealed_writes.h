@@ -32,7 +32,6 @@ struct SealedWrites {
   std::array<Overlay::Contents, kFamilyCount> rows;
   std::vector<PageWrite> pages;
   size_t bytes = 0;      // as Txn::bytes counts them
-  bool stamped = false;  // see engine/flush/stamps.h
 };
 
 }  // namespace metastore::engine

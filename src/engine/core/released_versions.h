@@ -72,17 +72,8 @@ inline constexpr uint8_t kRedisAggregates = 13;
 inline constexpr uint8_t kTemporaryIndexes = kRedisAggregates;
 // SCAN, HSCAN, SSCAN and ZSCAN return cursors of 31 bits (types/core/scan_cursors.h).
 inline constexpr uint8_t kShortCursors = kRedisAggregates;
-// Every member accepts the subkey classes of notify-keyspace-events.
-inline constexpr uint8_t kSubkeyEvents = kRedisAggregates;
-// All members accept CLIENT MAINT_NOTIFICATIONS.
-inline constexpr uint8_t kMaintenanceNotices = kRedisAggregates;
 // A script's large reply is charged once while its heap exists (script::Call::measures_reply).
 inline constexpr uint8_t kMeasuredReplies = kRedisAggregates;
-// All members accept the frame kReadSample.
-inline constexpr uint8_t kReadSamples = kRedisAggregates;
-// All members read tables with partitioned filters and indexes. An older release may take one that
-// arrives in a snapshot for damaged.
-inline constexpr uint8_t kPartitionedTables = kRedisAggregates;
 // All members know the command SCRUB.
 inline constexpr uint8_t kScrubCommand = kRedisAggregates;
 // A live import checks and tracks the destination of COPY and MOVE.

@@ -54,7 +54,7 @@ class UsageService final : public server::NodeService, private replica::Part {
   void OnTurn(const raft::Node& node, int64_t now_ns) override {
     if (now_ns - last_tick_ns_ < kUsageIntervalNs) return;
     last_tick_ns_ = now_ns;
-    exchange_.OnTick(node.membership(), server_.replica().interest().machine_version(), NowMs());
+    exchange_.OnTick(node.membership(), NowMs());
   }
   int64_t NowMs() const { return server_.clock().BootNs() / 1'000'000; }
 

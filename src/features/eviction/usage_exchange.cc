@@ -18,14 +18,11 @@ std::string Message(char letter, uint64_t number) {
 
 }  // namespace
 
-void UsageExchange::OnTick(const raft::Membership& membership, uint8_t machine_version,
-                           int64_t now_ms) {
+void UsageExchange::OnTick(const raft::Membership& membership, int64_t now_ms) {
   const std::string report = table_->TakeReport();
-  // Older peers report no reads.
-  if (machine_version < engine::kCurrentRedis) return table_->NoteGap(now_ms);
   if (!report.empty()) ++reports_sent_;
   const bool sends_count =
-      now_ms >= next_count_ms_ && machine_version >= engine::kBoundedWork && table_->is_needed();
+      now_ms >= next_count_ms_ && table_->is_needed();
   if (sends_count) next_count_ms_ = now_ms + kReportCountIntervalMs;
   std::erase_if(peers_, [&](const auto& peer) { return !raft::IsMember(membership, peer.first); });
   for (const raft::Peer& member : membership.peers) {

@@ -35,7 +35,7 @@ class UsageExchange {
       : table_(table), self_(self), send_(std::move(send)), reports_sent_(seed) {}
 
   // Call it every few milliseconds. Each call requests at most one page from each peer.
-  void OnTick(const raft::Membership& membership, uint8_t machine_version, int64_t now_ms);
+  void OnTick(const raft::Membership& membership, int64_t now_ms);
   // False if the body is malformed.
   bool OnFrame(raft::NodeId from, std::string_view body, int64_t now_ms);
 

@@ -33,10 +33,7 @@ class BuildJob final : public replica::jobs::Job {
   replica::jobs::Step Plan(const Round& round, uint64_t /*shares*/, bool /*stuck*/) override {
     const std::vector<Build> builds = AllBuilds(round.view);
     std::vector<std::string> args;
-    if (!builds.empty() &&
-        engine::ReadEntrySettings(round.view).machine_version >= engine::kFullSearch) {
-      args = FindKeysToIndex(round.view, builds.front());
-    }
+    if (!builds.empty()) args = FindKeysToIndex(round.view, builds.front());
     replica::jobs::Step step;
     step.items.Add(kBuildIndex, 2, 0, std::vector<std::string_view>(args.begin(), args.end()));
     return step;

@@ -42,10 +42,7 @@ class WarmingService final : public server::NodeService, private replica::Part {
   void OnTurn(const raft::Node& node, int64_t now_ns) override {
     if (now_ns < next_turn_ns_ || !shortcuts::kWarming) return;
     next_turn_ns_ = now_ns + kIntervalMs * 1'000'000;
-    if (node.role() != raft::Role::kLeader || node.membership().peers.size() < 2 ||
-        server_.replica().interest().machine_version() < engine::kReadSamples) {
-      return;
-    }
+    if (node.role() != raft::Role::kLeader || node.membership().peers.size() < 2) return;
     const std::string sample = host_.engine->TakeReadSample();
     if (sample.empty()) return;
     for (const raft::Peer& peer : node.membership().peers) {

@@ -67,7 +67,7 @@ void FitnessWatch::Assess(RaftDriver* driver, int64_t step_ns) {
                                         .syncing_ns = driver->SyncingNs(),
                                         .hung_ns = timeout_ns / 2 + slack_ns,
                                         .apply_lag_ns = MeasureApplyLagNs(status),
-                                        .is_disk_full = options_.is_disk_full(status.id),
+                                        .is_disk_full = options_.is_disk_full(),
                                         .is_damaged = report_.state_health != StateHealth::kSound,
                                         .lacks_storage = options_.lacks_storage(),
                                         .round_ns = pace.round_ns()});
@@ -167,20 +167,16 @@ std::vector<Candidate> FitnessWatch::Candidates(const raft::Node& node,
   std::vector<Candidate> candidates;
   for (const auto& [id, link] : links) {
     // The next election happens when the present leader is gone.
-    if (id == status.leader || !raft::IsVoter(node.membership(), id)) continue;
+    if (id == status.leader || !raft::IsVoter(node.membership(), id) || !link.fitness) continue;
     const auto peer = std::ranges::find(status.peers, id, &raft::PeerStatus::id);
     const bool follows = peer != status.peers.end() && peer->active;
-    if (!link.fitness && !(link.is_unprobed && follows)) continue;
-    // Of an earlier release, only the free disk space is known.
-    const Fitness assumed = {options_.is_disk_full(id) ? Condition::kDiskFull : Condition::kFit,
-                             report_.working_links};
-    Candidate& candidate = candidates.emplace_back(Candidate{id, link.fitness.value_or(assumed)});
+    Candidate& candidate = candidates.emplace_back(Candidate{id, *link.fitness});
     uint32_t& priority = candidate.fitness.placement.priority;
     if (priority != 0 && failed_leaders_.IsOnProbation(id, now_ns_)) priority = UINT32_MAX;
     if (!follows) continue;
     candidate.match_index = peer->match_index;
     candidate.is_ready = link.works() && peer->match_index >= ready_index_ &&
-                         (link.is_unprobed || candidate.fitness.applied_index >= ready_index_);
+                         candidate.fitness.applied_index >= ready_index_;
   }
   return candidates;
 }

@@ -22,8 +22,7 @@ struct FitnessOptions {
   int64_t election_timeout_ns = 0;
   std::function<Placement()> placement;    // unset: the default
   std::function<int64_t()> round_trip_ns;  // the longest to any member
-  // Of any member, including this one.
-  std::function<bool(raft::NodeId)> is_disk_full;
+  std::function<bool()> is_disk_full;
   std::function<bool()> lacks_storage;
   std::function<void(const Links&, int64_t stall_ns)> on_links;  // at each assessment
 };

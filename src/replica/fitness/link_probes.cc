@@ -24,7 +24,7 @@ constexpr int64_t kPaddingIntervalNs = 5 * kSecondNs;
 // Bounds all times that a peer reports, so that sums of them cannot overflow.
 constexpr int64_t kMaxDelayNs = 100'000 * kSecondNs;
 constexpr size_t kMaxReportedZoneBytes = 128;
-// A version without probes sends followers one report per second.
+// A member that does not probe yet still sends one report per second.
 constexpr int64_t kStallsWithoutProbes = 3;
 
 int64_t Bounded(int64_t ns) { return std::clamp<int64_t>(ns, 0, kMaxDelayNs); }
@@ -161,7 +161,8 @@ Links LinkProbes::Judge(const raft::Membership& membership, int64_t stall_ns, in
     const int64_t contact_ns = transport_->LastContactNs(id);
     link.silent_ns = now_ns - contact_ns;
     if (contact_ns - peer.probed_ns > stall_ns) {
-      // It sends no probes, so its connections are assumed to work as long as it is heard.
+      // A joining member sends no probes until it knows the membership. Its connections are assumed
+      // to work as long as it is heard.
       if (is_within(contact_ns, kStallsWithoutProbes * stall_ns)) link.stalled_in = 0;
       peer.stalled_in = link.stalled_in;
       link.is_unprobed = true;

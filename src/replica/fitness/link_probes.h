@@ -59,7 +59,7 @@ struct LinkState {
   uint32_t stalled_in = kAllChannels;  // the channels from the peer that deliver nothing
   uint32_t stalled_out = 0;            // those to the peer, as it reports
   Delay lateness = {};                 // of both directions together
-  bool is_unprobed = false;            // its release sends no probes
+  bool is_unprobed = false;            // it is heard, but sends no probes yet
   // Nothing if its reports do not arrive.
   std::optional<Fitness> fitness = std::nullopt;
   int64_t silent_ns = 0;  // since its last message

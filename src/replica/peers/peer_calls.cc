@@ -53,7 +53,6 @@ bool PeerCalls::Call(std::string request, Done done) {
 
 std::set<raft::NodeId> PeerCalls::ReachablePeers() const {
   std::set<raft::NodeId> peers;
-  if (options_.interest->machine_version() < engine::kBoundedWork) return peers;
   for (const PeerInfo& peer : options_.info().peers) {
     if (peer.state_health == StateHealth::kMissing) continue;  // it runs no server
     if (peer.linked_since_ms > 0) peers.insert(peer.id);

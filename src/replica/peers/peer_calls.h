@@ -43,7 +43,6 @@ class PeerCalls {
     uint64_t first_call = 0;
     std::function<void(std::function<void()>)> post;  // runs work in the raft role; any thread
     std::function<ReplicaInfo()> info;                // names the linked peers
-    const engine::Interest* interest = nullptr;       // has the cluster's version
     std::function<int64_t()> round_ns;                // Replica::RoundNs
   };
 

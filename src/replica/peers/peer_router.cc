@@ -58,7 +58,7 @@ bool PeerRouter::OnForward(raft::NodeId from, std::string_view body) {
   ExpectWrite(body.size());
   peer::Forward forward;
   if (!forward.ParseFromArray(body.data(), static_cast<int>(body.size()))) return false;
-  if (forward.has_absences() && !absences_->Admits(from, forward.absences())) return true;
+  if (!absences_->Admits(from, forward.absences())) return true;
   for (std::string& batch : *forward.mutable_batches()) {
     const Status status = CheckForwardedBatch(batch, from, options_.find_command);
     if (!status.ok()) {

@@ -375,7 +375,7 @@ void SnapshotReceiver::OnChunk(raft::NodeId from, std::string_view body) {
   PostWork(incoming, [this, incoming, chunk = std::move(chunk)] {
     if (!incoming->sink || incoming->finished) return;
     engine::CheckpointPosition wanted = incoming->sink->position();
-    // An answer to a repeated chunk would make an older leader send each following one twice too.
+    // An answer to a repeated chunk could make the leader send each following one twice too.
     if (wanted.file != chunk.file() || wanted.offset != chunk.offset()) return;
     Proceed(incoming, incoming->sink->Write(wanted, chunk.data()));
   });

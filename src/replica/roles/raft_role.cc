@@ -64,11 +64,7 @@ RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport
           {.election_timeout_ns = options.driver.raft.election_ticks * options.driver.tick_ns,
            .placement = options.placement,
            .round_trip_ns = [this] { return reports_.RoundTripNs(); },
-           .is_disk_full =
-               [this](raft::NodeId id) {
-                 return id == options_.driver.raft.id ? host_->OwnDiskNearlyFull()
-                                                      : reports_.disks().IsNearlyFull(id, now_ns_);
-               },
+           .is_disk_full = [this] { return host_->OwnDiskNearlyFull(); },
            .lacks_storage = [this] { return host_->LacksStorage(); },
            .on_links = [this](const Links& links,
                               int64_t stall_ns) { absences_->Assess(links, stall_ns, now_ns_); }},

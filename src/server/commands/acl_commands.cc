@@ -43,21 +43,6 @@ Status BadRule(std::string_view rule, const Status& why) {
   return Error("ERR Error in ACL SETUSER modifier '" + std::string(rule) + "': " + why.message());
 }
 
-// Rewrites "%RW" as "%RW~", also within a selector, because older members know only that form.
-std::string WithTildes(std::string_view rule) {
-  const bool is_selector = rule.size() >= 2 && rule.starts_with('(');
-  std::string_view rest = is_selector ? rule.substr(1, rule.size() - 2) : rule;
-  std::string words;
-  while (!rest.empty()) {
-    const std::string_view word = rest.substr(0, rest.find(' '));
-    words += word;
-    if (word.starts_with('%') && word.find('~') == std::string_view::npos) words += '~';
-    if (word.size() < rest.size()) words += ' ';
-    rest.remove_prefix(std::min(word.size() + 1, rest.size()));
-  }
-  return is_selector ? "(" + words + ")" : words;
-}
-
 // What is no rule of any user is refused here, where the client is told which of its words it is;
 // so no password stands where only rules of other kinds may, and comes into the log in clear text.
 Result<std::vector<std::string>> SealSetUser(Args args) {
@@ -81,7 +66,7 @@ Result<std::vector<std::string>> SealSetUser(Args args) {
         return BadRule(rule, set);
       }
     }
-    sealed.push_back(WithTildes(rule));
+    sealed.push_back(std::move(rule));
   }
   return sealed;
 }

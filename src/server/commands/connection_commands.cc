@@ -128,7 +128,7 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   const std::string zone = ctx.server().config().settings()->availability_zone;
   reply.Map((role == AnnouncedRole::kSentinel ? 6 : 7) + (zone.empty() ? 0 : 1));
   WriteField("server", "redis", reply);
-  WriteField("version", AnnouncedRedisVersion(ctx.server()), reply);
+  WriteField("version", kRedisVersion, reply);
   WriteField("proto", session.protocol, reply);
   WriteField("id", static_cast<int64_t>(session.id()), reply);
   WriteField("mode", AnnouncedMode(*ctx.server().settings(), session.identity.port), reply);
@@ -139,7 +139,7 @@ Status Hello(LocalContext& ctx, Args args, Writer& reply) {
   if (session.identity.by_sentinel_port()) {
     reply.Array(0);
   } else {
-    WriteModules(AnnouncedModules(ctx.server()), reply);
+    WriteModules(reply);
   }
   if (!zone.empty()) WriteField("availability_zone", zone, reply);
   return Status::Ok();

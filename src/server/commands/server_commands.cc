@@ -402,7 +402,7 @@ Status MemoryUsage(ReadContext& ctx, Args args, Writer& reply) {
 // --- the rest ------------------------------------------------------------------------------------
 
 Status ModuleList(LocalContext& ctx, Args, Writer& reply) {
-  WriteModules(AnnouncedModules(ctx.server()), reply);
+  WriteModules(reply);
   return Status::Ok();
 }
 

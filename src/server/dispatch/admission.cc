@@ -48,13 +48,9 @@ bool MayRunWhileSubscribed(const Session& session, const Command& command) {
          command.spec->Has(commands::Trait::kWhileSubscribed);
 }
 
-Status CheckOnFullDisk(const commands::CommandSpec& spec, const Server& server,
-                       VersionGate* versions) {
-  if ((spec.flags & commands::kRunsScript) != 0) {
-    // Apply decides, unless a member is too old for that.
-    Status status = versions->Require(spec.name, engine::kLowDiskScripts);
-    if (status.ok() || status.code() == Code::kBusy) return status;
-  } else if (!commands::NeedsDiskSpace(spec)) {
+Status CheckOnFullDisk(const commands::CommandSpec& spec, const Server& server) {
+  // Apply decides about scripts.
+  if ((spec.flags & commands::kRunsScript) != 0 || !commands::NeedsDiskSpace(spec)) {
     return Status::Ok();
   }
   const uint64_t backup_held_bytes = server.saved_copy_bytes();
@@ -118,9 +114,8 @@ const Command* Admission::Find(Session* session, Args args, Status* refusal) con
         "ERR Can't execute '" + command->full_name +
         "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this "
         "context");
-  } else if ((spec.flags & (commands::kDenyOom | commands::kRunsScript)) != 0 &&
-             server_->DiskNearlyFull() &&
-             !(*refusal = CheckOnFullDisk(spec, *server_, versions_)).ok()) {
+  } else if ((spec.flags & commands::kDenyOom) != 0 && server_->DiskNearlyFull() &&
+             !(*refusal = CheckOnFullDisk(spec, *server_)).ok()) {
     // The refusal names the remedy.
   } else if (spec.seal != nullptr && !(*refusal = CheckRules(args, versions_)).ok()) {
     // An older member would not know a name in the rule.

@@ -41,9 +41,8 @@ bool MayRunScript(const Command& command) {
   return (command.spec->flags & commands::kRunsScript) != 0 || replica::IsPrefix(*command.spec);
 }
 
-bool IsScriptOverHttp(const Session& session, const Command& command, replica::Replica& replica) {
-  return session.kind() == SessionKind::kHttp && MayRunScript(command) &&
-         replica.interest().machine_version() >= engine::kHttpScripts;
+bool IsScriptOverHttp(const Session& session, const Command& command) {
+  return session.kind() == SessionKind::kHttp && MayRunScript(command);
 }
 
 bool MayRunScript(const Batches::Target& target) {
@@ -79,7 +78,7 @@ void Batches::Add(commands::Args args, Target&& target, Delay delay) {
   if (!Open(bytes, &target, delay)) return;
   builder_.Add(target.read ? ItemKind::kRead : ItemKind::kWrite, session.protocol, session.db, args,
                UserFor(session, *target.command),
-               IsScriptOverHttp(session, *target.command, *replica_));
+               IsScriptOverHttp(session, *target.command));
   Added(bytes, std::move(target));
 }
 
@@ -92,7 +91,7 @@ void Batches::Add(const Transaction& transaction, Target&& target) {
     const bool read = queued.kind == Transaction::Kind::kRead;
     items.Add(read ? ItemKind::kRead : ItemKind::kWrite, protocol, queued.db, queued.args,
               UserFor(*target.session, *queued.command),
-              IsScriptOverHttp(*target.session, *queued.command, *replica_));
+              IsScriptOverHttp(*target.session, *queued.command));
   }
   // One that only reads is here because of the size of its replies.
   if (!Open(transaction.bytes(), transaction.writes() > 0 ? &target : nullptr)) return;
@@ -152,9 +151,7 @@ void Batches::Report(replica::BatchBuilder* items, bool vouches,
 }
 
 void Batches::DropScripts(const Session& session) {
-  if (session.in_flight.in_log == 0 ||
-      replica_->interest().machine_version() < engine::kBoundedWork)
-    return;
+  if (session.in_flight.in_log == 0) return;
   Close();
   replica::DropRequest request = {lane_, {}};
   std::vector<replica::CommandRange>& ranges = request.commands;
@@ -275,7 +272,6 @@ void Batches::Submit(replica::BatchBuilder* items, bool vouches) {
     batch.last_cancellation = cancellations.last_serial;
   }
   if (replica_->DiskNearlyFull() &&
-      replica_->interest().machine_version() >= engine::kLowDiskScripts &&
       std::ranges::any_of(batch.targets,
                           [](const Target& target) { return MayRunScript(target); })) {
     constexpr std::string_view kNearFloor[] = {"floor"};

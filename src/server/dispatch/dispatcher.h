@@ -236,11 +236,6 @@ class Dispatcher {
     return batches_.HasRoomForRead() && !reads_avoid_log_ && !overloaded() &&
            (!is_large || Batches::TakeViewCredit(session));
   }
-  // Older members may not know the command of a placeholder.
-  bool MayLogPlaceholder(Session* session) {
-    return server_->replica().interest().machine_version() >= engine::kBacklogs &&
-           MayLogRead(session, /*is_large=*/true);
-  }
   void AddPlaceholder(Session* session, const Command* command, std::unique_ptr<Transaction> reads,
                       bool track);
   bool TakeExec(Session* session, const Command* command, commands::Args args);

@@ -31,11 +31,6 @@ PresenceReporter::PresenceReporter(Server* server, replica::Lane lane, const Tur
   if (status_ != nullptr) seen_resets_ = summary().resets;
 }
 
-bool PresenceReporter::active() const {
-  return status_ != nullptr &&
-         server_->replica().interest().machine_version() >= engine::kCurrentRedis;
-}
-
 const replica::PresenceStatus::Summary& PresenceReporter::summary() {
   if (const uint64_t version = status_->version(); version != summary_version_) {
     summary_version_ = version;
@@ -60,9 +55,8 @@ void PresenceReporter::AwaitBarrier(Session* session) {
 
 // Without peers, every later command follows the report in this node's own session.
 bool PresenceReporter::OthersMustKnow() {
-  if (status_ == nullptr || (!active() && Cluster().machine_version < engine::kCurrentRedis))
-    return false;
-  // A node that has just started may know neither the leader nor the version yet.
+  if (!active()) return false;
+  // A node that has just started may not know the leader yet.
   const bool is_starting = !Cluster().peers.empty() && Cluster().leader_changes == 0;
   return is_starting || HasPeersAndLeader();
 }
@@ -162,10 +156,6 @@ void PresenceReporter::Submit(const Subscriptions::Report& report) {
 void PresenceReporter::EndOfTurn() {
   if (status_ == nullptr) return;
   if (lane_ == 0 && turn_->boot_ns() >= maintain_at_ns_) Maintain();
-  if (!active()) {
-    ReportSubscribers();
-    return held_.EndOfTurn(summary().oldest_round, barriers_answered_);
-  }
   ReportSubscribers();
   if (wants_barrier_ && !server_->subscriptions().invalid()) Submit({});
   if (server_->pause_mode() == PauseMode::kNone) {
@@ -202,16 +192,6 @@ void PresenceReporter::ExtendPause() {
 
 void PresenceReporter::Maintain() {
   maintain_at_ns_ = turn_->boot_ns() + kMaintainIntervalNs;
-  if (!active()) {
-    // The version rises only with an entry, and subscribers alone cause none.
-    if (Cluster().has_lease && !Cluster().loading && Cluster().pending_batches == 0 &&
-        Cluster().machine_version >= engine::kCurrentRedis) {
-      replica::BatchBuilder nothing;
-      nothing.Add(replica::ItemKind::kExpire, 2, 0, {});
-      server_->replica().Submit(replica::kNoLane, /*ticket=*/0, nothing.Take(), 1);
-    }
-    return;
-  }
   const uint64_t resets = summary().resets;
   if (std::exchange(seen_resets_, resets) != resets) server_->subscriptions().Invalidate();
   // Any batch of this run drops the clients of the earlier one.

@@ -28,8 +28,8 @@ class PresenceReporter : public EventListener {
   PresenceReporter(Server* server, replica::Lane lane, const TurnClock* turn,
                    LoopSessions* sessions, Batches* batches, PubSub* pubsub);
 
-  // Whether the cluster's state-machine version records clients.
-  bool active() const;
+  // Whether the replica records clients.
+  bool active() const { return status_ != nullptr; }
   // Requires active().
   const replica::PresenceStatus::Summary& summary();
 

@@ -447,7 +447,7 @@ bool Dispatcher::TakeRead(Session* session, const Command* command, Args args) {
     const bool is_large = (command->spec->flags & commands::kLargeReply) != 0;
     if (is_tracked_script || command->spec->Has(commands::Trait::kSendsSnapshot) ||
         ArgumentBytes(args) > server_->replica().intake().max_request_bytes ||
-        !(is_deferred ? MayLogPlaceholder(session) : MayLogRead(session, is_large))) {
+        !MayLogRead(session, is_deferred || is_large)) {
       return Postpone(session, WaitsFor::kLog);
     }
     const bool track = Taken(session, command, args);

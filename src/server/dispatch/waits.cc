@@ -74,10 +74,8 @@ const Waiter* Waits::Begin(Session* session, const Command* command,
   waiter->track = track;
   if (queued_.Accepts(*command->spec, args)) {
     waiter->state = waiting::Unqueued{};
-    if (server_->replica().interest().machine_version() >= engine::kBoundedWork) {
-      shapes_.Add(waiter, args);
-      AlignTimeout(waiter, timeout_ms);
-    }
+    shapes_.Add(waiter, args);
+    AlignTimeout(waiter, timeout_ms);
   }
   if (blocking.lock != nullptr) waiter->args.emplace_back(blocking.lock->keep_place);
   waiter->keys = commands::KeysWaitedFor(blocking, *command->spec, args);

@@ -95,11 +95,4 @@ std::string InfoText(Server& server, std::span<const std::string_view> sections,
   return text;
 }
 
-std::string_view AnnouncedRedisVersion(Server& server) {
-  const replica::Replica& replica = server.replica();
-  const bool is_current = replica.interest().machine_version() >= engine::kCurrentRedis ||
-                          replica.Info().machine_version >= engine::kCurrentRedis;
-  return is_current ? kRedisVersion : kFirstScriptRedisVersion.text;
-}
-
 }  // namespace metastore::server

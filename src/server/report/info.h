@@ -27,7 +27,4 @@ std::string InfoText(Server& server, std::span<const std::string_view> sections,
 // memtables until they are flushed.
 uint64_t DatasetBytes(const MemoryInfo& memory, const engine::EngineStats& engine);
 
-// Clients choose their commands by this version, so it rises only when all members support them.
-std::string_view AnnouncedRedisVersion(Server& server);
-
 }  // namespace metastore::server

@@ -1,7 +1,7 @@
 // PeerPages: where the other members serve HTTP, for the links of the status page. The topology has
 // only their Redis ports, so the peers are asked, and only while the page is open. Any thread.
 //
-//   answer := ('http' | 'https') ' ' port       an older version answers with an error
+//   answer := ('http' | 'https') ' ' port
 #pragma once
 
 #include <cstdint>

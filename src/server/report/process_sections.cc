@@ -35,7 +35,7 @@ void ServerSection(const Source& s, Report* out) {
   struct utsname system = {};
   ::uname(&system);
   const int64_t uptime = s.server.uptime_s();
-  out->Field("redis_version", AnnouncedRedisVersion(s.server));
+  out->Field("redis_version", kRedisVersion);
   out->Field("redis_git_sha1", "00000000");
   out->Field("redis_git_dirty", 0);
   out->Field("redis_build_id", "0");
@@ -189,7 +189,7 @@ void CpuSection(const Source& /*s*/, Report* out) {
 }
 
 void ModulesSection(const Source& s, Report* out) {
-  for (const commands::Module& module : AnnouncedModules(s.server)) {
+  for (const commands::Module& module : commands::Modules()) {
     out->Field("module", fmt::format("name={},ver={},api=1,filters=0,usedby=[],using=[],options=[]",
                                      module.name, kModuleVersion));
   }

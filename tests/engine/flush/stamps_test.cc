@@ -112,22 +112,19 @@ TEST(StampsTest, ATornSnapshotIsNotInstalled) {
   EXPECT_EQ(engine->Install(sender.generation()).code(), Code::kCorruption);
 }
 
-TEST(StampsTest, CommitsAreStampedFromStateMachine10OnAndIteratorsDoNotShowIt) {
+TEST(StampsTest, CommitsAreStampedAndIteratorsDoNotShowIt) {
   const ScratchDirectory scratch;
   const std::unique_ptr<Engine> engine = std::move(*Engine::Open({.directory = scratch.path()}));
-  for (const uint8_t version : {kCoordination, kBoundedWork}) {
-    engine->txn().set_machine_version(version);
-    engine->txn().Put(Family::kData, "key", "value");
-    engine->txn().Put(Family::kSystem, kAppliedKey, EncodeApplied({version, 1}));
-    engine->Commit();
-    const std::unique_ptr<View> view = engine->NewView(0);
-    std::string stamp;
-    EXPECT_EQ(view->Get(Family::kData, kStampKey, &stamp), version == kBoundedWork);
-    const std::unique_ptr<Iterator> rows = view->NewIterator(Family::kData, "", "");
-    rows->Seek("key");
-    rows->Next();
-    EXPECT_FALSE(rows->Valid());
-  }
+  engine->txn().Put(Family::kData, "key", "value");
+  engine->txn().Put(Family::kSystem, kAppliedKey, EncodeApplied({1, 1}));
+  engine->Commit();
+  const std::unique_ptr<View> view = engine->NewView(0);
+  std::string stamp;
+  EXPECT_TRUE(view->Get(Family::kData, kStampKey, &stamp));
+  const std::unique_ptr<Iterator> rows = view->NewIterator(Family::kData, "", "");
+  rows->Seek("key");
+  rows->Next();
+  EXPECT_FALSE(rows->Valid());
 }
 
 }  // namespace

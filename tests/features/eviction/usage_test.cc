@@ -69,12 +69,12 @@ class UsageTest : public testing::Test {
     };
   }
   // Returns the bytes that were delivered.
-  size_t Exchange(int ticks, int lost_percent = 0, uint8_t version = engine::kBoundedWork) {
+  size_t Exchange(int ticks, int lost_percent = 0) {
     size_t bytes = 0;
     for (int tick = 0; tick < ticks; ++tick) {
       clock_.boot_ms += 20;
-      first_exchange_.OnTick(members_, version, clock_.boot_ms);
-      second_exchange_.OnTick(members_, version, clock_.boot_ms);
+      first_exchange_.OnTick(members_, clock_.boot_ms);
+      second_exchange_.OnTick(members_, clock_.boot_ms);
       for (; !frames_.empty(); frames_.pop_front()) {
         const Frame& frame = frames_.front();
         if (static_cast<int>(random_.Uniform(100)) < lost_percent) continue;

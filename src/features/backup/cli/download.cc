@@ -21,7 +21,7 @@ Status ReceivePiece(client::Client* client, std::string* piece) {
   std::string message = client->endpoint().Name() + " replied: " + reply->text;
   if (reply->text.starts_with("NOAUTH")) message += " Use --password-file or REDISCLI_AUTH.";
   if (reply->text.starts_with("ERR unknown command")) {
-    message += "(it is not metaStore, or an older version that only has SAVE)";
+    message += "(it is not metaStore, or a release before 0.8.0)";
   }
   return {Code::kReply, message};
 }

@@ -125,7 +125,7 @@ Status Scheduler::BackUpIfDue() {
   const uint64_t history_id = engine::ReadEntrySettings(*node_->engine->NewView(0)).history_id;
   if (history_id == 0) {
     return {Code::kUnavailable,
-            "the cluster has committed no write with this version; start or upgrade all members"};
+            "the cluster has committed no write yet; start a majority of its members"};
   }
   const Result<engine::Identity> identity = ReadOwnIdentity(node_->data_directory);
   if (!identity.ok()) return identity.status();

@@ -270,10 +270,6 @@ Result<AttachPlan> PlanAttach(const Surveys& surveys, uint64_t raised_revision,
 
 Result<AttachPlan> PlanGiveUp(const Surveys& surveys, ShardId lost, uint64_t raised_revision,
                               const LeftOut& left_out) {
-  for (const auto& [id, survey] : surveys) {
-    if (survey.repairs) continue;
-    return Status::InvalidArgument(fmt::format("upgrade all members of shard {} first", id));
-  }
   return AttachPlanner(surveys, raised_revision, lost, left_out).Run();
 }
 

@@ -37,8 +37,8 @@ struct Survey {
   // False while the map still has the addresses from before a restore.
   bool announced = true;
   DecisionsByTarget decisions;
-  // Only a running node with state machine 11 sets these two: the shard can take slots over, and
-  // has kept the data of these moves.
+  // Only a running node sets these two: the shard can take slots over, which the tools of 0.8.0
+  // ask, and has kept the data of these moves.
   bool repairs = false;
   std::vector<shards::Outgoing> unacknowledged;
 };

@@ -14,7 +14,6 @@ namespace {
 namespace errors = commands::errors;
 using server::Session;
 
-constexpr uint8_t kVersion = engine::kMaintenanceNotices;
 constexpr std::array<std::string_view, 5> kEndpointTypes = {"none", "internal-ip", "internal-fqdn",
                                                             "external-ip", "external-fqdn"};
 
@@ -33,10 +32,6 @@ Status MaintNotifications(server::LocalContext& ctx, commands::Args args, resp::
   Session& session = ctx.session();
   if (on && session.protocol != 3) {
     return errors::Custom("ERR maintenance notifications need RESP3; send HELLO 3 first");
-  }
-  // Once one node has accepted the command, go-redis may treat a refusal by another as fatal.
-  if (on && ctx.replica().interest().machine_version() < kVersion) {
-    return server::NeedsUpgrade("client|maint_notifications", kVersion, &ctx.replica());
   }
   using enum server::Notice;
   session.cues.notice = EqualsIgnoreCase(type, "none") ? kWithoutAddress : kWithAddress;

@@ -77,7 +77,6 @@ void Reporter::EverySecond() {
   unreported_ =
       std::min(kMaxGain, unreported_ + TakeGain(index.has_value(), index && index->ready()));
   if (engine::ReadClusterSettings(*view).Shared<SharedValues>().mode != "auto" ||
-      log_.replica().interest().machine_version() < engine::kIndexBalance ||
       (!index && balance.credit == 0 && unreported_ < 0)) {
     unreported_ = 0;
     return;

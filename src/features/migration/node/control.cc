@@ -198,8 +198,9 @@ Status AdoptLocks(const ImportNode& node, const Plan& plan, uint64_t* generation
 
 Result<std::string> StartImport(const ImportNode& node, Plan plan, bool whole_cluster,
                                 bool plaintext) {
-  RETURN_IF_ERROR(RequireMachineVersion(
-      node.log, plan.skips_unsupported ? engine::kOneConfiguration : engine::kMigration));
+  if (plan.skips_unsupported) {
+    RETURN_IF_ERROR(RequireMachineVersion(node.log, engine::kOneConfiguration));
+  }
   plan.uses_tls |= !plaintext && node.UsesTls();
   AdoptNodeOptions(node, &plan);
   std::optional<SlotSet> kept;

@@ -80,8 +80,6 @@ class Attempt {
  private:
   enum class Phase : uint8_t { kHandshake, kSnapshot, kStream };
 
-  uint8_t MachineVersion() const { return node_.log->replica().interest().machine_version(); }
-
   void Record(const Status& ended) {
     const std::string cause = Printable(ended.message());
     Step step = {Step::Kind::kDown, cause};
@@ -105,7 +103,7 @@ class Attempt {
     std::vector<std::string> words;
     const bool has_id =
         SplitWords(*reply, &words) && words.size() >= 2 && words[1].size() == kReplicationIdBytes;
-    if (rules_) RETURN_IF_ERROR(emit_({Step::Kind::kRules, {}, static_cast<uint64_t>(*rules_)}));
+    RETURN_IF_ERROR(emit_({Step::Kind::kRules, {}, static_cast<uint64_t>(rules_)}));
     if (reply->starts_with("+CONTINUE") && progress_.copy == Copy::kComplete) {
       if (has_id) progress_.replication_id = words[1];
       RETURN_IF_ERROR(emit_({Step::Kind::kResume, progress_.replication_id}));
@@ -133,7 +131,7 @@ class Attempt {
     RETURN_IF_ERROR(accepted);
     source_->Send({"REPLCONF", "version", kValkeyVersion});
     RETURN_IF_ERROR(source_->Receive().status());  // Redis replies with an error
-    if (MachineVersion() >= engine::kRuleSets) RETURN_IF_ERROR(Identify());
+    RETURN_IF_ERROR(Identify());
     if (is_metastore_) {
       source_->Send({"REPLCONF", "ip-address", NameOfCluster(node_.cluster)});
       RETURN_IF_ERROR(source_->Receive().status());
@@ -171,11 +169,10 @@ class Attempt {
     log::info("loading a snapshot from {}", endpoint_.Name());
     phase_ = Phase::kSnapshot;
     // These are newer than the snapshot, so the stream has every change that they lack.
-    if (rules_) RETURN_IF_ERROR(ConnectReader());
-    const Result<std::string> indexes =
-        rules_ ? ReadIndexDefinitions(reader_.get()) : std::string();
+    RETURN_IF_ERROR(ConnectReader());
+    const Result<std::string> indexes = ReadIndexDefinitions(reader_.get());
     RETURN_IF_ERROR(indexes.status());
-    const bool is_shadowed = MachineVersion() >= engine::kWayBack && !plan_.merges() &&
+    const bool is_shadowed = !plan_.merges() &&
                              progress_.copy >= Copy::kComplete;
     const EmitStep emit = [&](const Step& step) {
       RETURN_IF_ERROR(emit_(step));
@@ -185,7 +182,7 @@ class Attempt {
                                               : Status::Ok();
     };
     const Result<uint64_t> db =
-        ReadSnapshot(source_.get(), replication_id, slots_, emit, MachineVersion(), kept_slots_,
+        ReadSnapshot(source_.get(), replication_id, slots_, emit, kept_slots_,
                      is_shadowed, plan_.skips_unsupported);
     RETURN_IF_ERROR(db.status());
     progress_.replication_id = replication_id;
@@ -198,11 +195,11 @@ class Attempt {
     has_streamed_ = true;
     heartbeat_at_ = {};
     StreamDecoder::Options options = {progress_.offset, progress_.db, slots_, node_.find_command};
-    options.machine_version = [this] { return MachineVersion(); };
+    options.machine_version = [this] { return node_.log->replica().interest().machine_version(); };
     options.check_filter_defaults = [this] { return CheckFilterDefaults(); };
     options.kept_slots = kept_slots_;
     options.skips_unsupported = plan_.skips_unsupported;
-    if (rules_) options.ask_keys = [this](commands::Args args) { return AskKeys(args); };
+    options.ask_keys = [this](commands::Args args) { return AskKeys(args); };
     StreamDecoder decoder(options, [this](const Step& step) {
       RETURN_IF_ERROR(emit_(step));
       progress_.offset = step.number;
@@ -210,8 +207,6 @@ class Attempt {
     });
     auto heard_at = steady_clock::now();
     while (!cancelled_()) {
-      // After an upgrade, the next attempt identifies the source.
-      if (!rules_ && MachineVersion() >= engine::kRuleSets) break;
       Acknowledge();
       const Result<size_t> decoded = decoder.Decode(source_->buffered());
       RETURN_IF_ERROR(decoded.status());
@@ -316,8 +311,8 @@ class Attempt {
     return ProbeSource(probe_.get(), slots_);
   }
 
-  // Only a source that writes Bloom filters is asked. Managed services have no CONFIG, so a source
-  // that does not answer is trusted if new filters cannot be copied from it.
+  // Only a source that writes Bloom filters is asked. Managed services have no CONFIG, so the
+  // new filters of a source that does not answer are copied from it.
   Status CheckFilterDefaults() {
     if (steady_clock::now() < check_filters_at_) return filter_defaults_;
     Status asked = ConnectProbe();
@@ -329,11 +324,7 @@ class Attempt {
     }
     probe_.reset();
     check_filters_at_ = steady_clock::now() + kFailedFilterCheckInterval;
-    filter_defaults_ = rules_ ? asked : Status::Ok();
-    if (rules_) return asked;
-    log::warn("assuming that {} has the default {} options, which it did not report: {}",
-              endpoint_.Name(), kFilterOptions, Printable(asked.message()));
-    return Status::Ok();
+    return filter_defaults_ = asked;
   }
 
   const ImportNode& node_;
@@ -347,7 +338,7 @@ class Attempt {
   const EmitStep emit_;
   Recopier recopier_;
   ImportProgress progress_;                 // its position is that of the last step emitted
-  std::optional<commands::RuleSet> rules_;  // none before engine::kRuleSets
+  commands::RuleSet rules_ = commands::RuleSet::kRedis88;  // those of the source
   bool is_metastore_ = false;
   bool is_cluster_ = false;
   Phase phase_ = Phase::kHandshake;

@@ -19,21 +19,15 @@ constexpr size_t kMarkBytes = 40;
 
 class SnapshotVisitor final : public rdb::FileVisitor {
  public:
-  SnapshotVisitor(rdb::ChunkBuilder* chunks, std::string_view slots, uint8_t machine_version,
+  SnapshotVisitor(rdb::ChunkBuilder* chunks, std::string_view slots,
                   const std::optional<SlotSet>& kept_slots)
       : chunks_(chunks),
         slots_(slots),
-        machine_version_(machine_version),
         kept_slots_(kept_slots) {}
 
   Status OnPiece(const rdb::KeyHeader& key, const rdb::Piece& piece) override {
     if (!client::OwnsKey(slots_, key.name)) return ForeignKey(key.name);
     if (IsOfOtherShard(key)) return Status::Ok();
-    if (rdb::IsOfModule(piece) && machine_version_ < engine::kBoundedWork) {
-      return OnUnsupported(
-          key, fmt::format("{} needs state-machine version {}: upgrade all members first",
-                           types::TypeName(piece.type), engine::kBoundedWork));
-    }
     return chunks_->AddPiece(key, piece);
   }
   Status OnLibrary(std::string_view code) override {
@@ -50,8 +44,8 @@ class SnapshotVisitor final : public rdb::FileVisitor {
     return Status::Ok();
   }
   Status OnModuleData(std::string_view module) override {
-    const bool is_read_otherwise = module == "ft_index0" && machine_version_ >= engine::kRuleSets;
-    if (!is_read_otherwise) OnWarning(SkippedModuleDataWarning(module));
+    // The definitions of indexes are read with commands.
+    if (module != "ft_index0") OnWarning(SkippedModuleDataWarning(module));
     return Status::Ok();
   }
   void OnWarning(std::string_view message) override { log::warn("live import: {}", message); }
@@ -73,7 +67,6 @@ class SnapshotVisitor final : public rdb::FileVisitor {
 
   rdb::ChunkBuilder* const chunks_;
   const std::string_view slots_;
-  const uint8_t machine_version_;
   const std::optional<SlotSet>& kept_slots_;
   uint64_t stream_db_ = 0;
 };
@@ -99,7 +92,7 @@ Result<std::string> ReadNonEmptyLine(client::Client* source) {
 }
 
 Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replication_id,
-                              std::string_view slots, const EmitStep& emit, uint8_t machine_version,
+                              std::string_view slots, const EmitStep& emit,
                               const std::optional<SlotSet>& kept_slots, bool is_shadowed,
                               bool skips_unsupported) {
   const Result<std::string> head = ReadNonEmptyLine(source);
@@ -129,7 +122,7 @@ Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replicati
     RETURN_IF_ERROR(begin());
     return emit({Step::Kind::kChunk, chunk, in.offset()});
   });
-  SnapshotVisitor visitor(&chunks, slots, machine_version, kept_slots);
+  SnapshotVisitor visitor(&chunks, slots, kept_slots);
   visitor.skips_unsupported = skips_unsupported;
   if (is_shadowed) visitor.held_libraries.emplace();
   RETURN_IF_ERROR(rdb::ReadFile(in, visitor));

@@ -74,37 +74,25 @@ Status StreamDecoder::OnCommand() {
 
 Status StreamDecoder::AddCommand() {
   const ModuleCommand kind = ClassifyModuleCommand(args_);
-  const bool recopies = options_.ask_keys != nullptr;
   const bool is_above = options_.skips_unsupported && db_ >= engine::kDatabases;
   if (is_above && StaysAboveDatabases()) return Status::Ok();
-  if (kind == ModuleCommand::kIndexDefinition && recopies) {
+  if (kind == ModuleCommand::kIndexDefinition) {
     NormalizeIndexCommand(&args_);
     args_.insert(args_.begin(), kIndexCommand);
     AppendCommand(db_, args_, &commands_);
-    return Status::Ok();
-  }
-  if (kind == ModuleCommand::kIndexDefinition) {
-    log::warn("live import: {}", SkippedIndexWarning(args_));
     return Status::Ok();
   }
   if (kind == ModuleCommand::kValkeyFilter) {
     if (options_.skips_unsupported) return AddStaleKeys({resp::Value::Bulk(std::string(args_[1]))});
     return Invalid(fmt::format("the key '{}' is {}", Printable(args_[1], 64), kValkeyFilter));
   }
-  if (kind != ModuleCommand::kNone && options_.machine_version() < engine::kBoundedWork) {
-    return Invalid(fmt::format("'{}' needs state-machine version {}: upgrade all members first",
-                               Printable(args_[0], 64), engine::kBoundedWork));
-  }
   if (kind == ModuleCommand::kFilterWrite) {
-    const Status checked = options_.check_filter_defaults();
-    if (!checked.ok() && !recopies) return Invalid(checked.message());
-    if (!checked.ok() && !ForbidNewFilter(&args_)) {
+    if (!options_.check_filter_defaults().ok() && !ForbidNewFilter(&args_)) {
       return AddStaleKeys({resp::Value::Bulk(std::string(args_[1]))});
     }
     TolerateFullFilter(&args_);
   }
-  if (recopies &&
-      !commands::FindSourceCommand(options_.find_command, args_, options_.machine_version()).ok()) {
+  if (!commands::FindSourceCommand(options_.find_command, args_, options_.machine_version()).ok()) {
     return AddUnknownCommand();
   }
   if (!options_.slots.empty()) RETURN_IF_ERROR(AdaptToMerge());

@@ -174,9 +174,7 @@ class Addition {
   // The tool's own connections prove nothing about those between the shards.
   Status CheckAnnouncedAddresses(const std::string& members) {
     const auto judge = [](const Status& probed, std::string_view who, std::string_view whom) {
-      if (probed.ok() || IsUnknownSubcommand(probed)) {
-        return Status::Ok();
-      }
+      if (probed.ok()) return Status::Ok();
       return Status(probed.code(),
                     fmt::format("{} cannot reach {} at its announced address: {}; check "
                                 "cluster-announce-ip, cluster-announce-port and the certificates",

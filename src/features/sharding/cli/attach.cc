@@ -86,7 +86,7 @@ Status Present(const backup::AttachPlan& plan, const SurveyedShards& all,
 }
 
 // The newest users and options of all shards. Those of a restored shard 0 would otherwise replace
-// them everywhere. Empty if no shard can tell, as with an older version.
+// them everywhere. Empty if no shard can tell.
 Result<std::string> NewestCopy(const SurveyedShards& all) {
   std::string newest;
   std::pair<uint64_t, uint64_t> highest;
@@ -95,8 +95,7 @@ Result<std::string> NewestCopy(const SurveyedShards& all) {
     const auto first = all.find(shards::kFirstShard);
     if (!copy.ok() && (first == all.end() || !IsDetached(*first))) continue;
     if (!copy.ok()) {
-      return Status(copy.code(), fmt::format("cannot read the users and options of shard {}, which "
-                                             "must run this version: {}",
+      return Status(copy.code(), fmt::format("cannot read the users and options of shard {}: {}",
                                              id, copy.status().message()));
     }
     std::string_view fields = copy->text;
@@ -293,8 +292,7 @@ Status SurveyAtRest(backup::MoveHold* hold, SurveyedShards* all, const backup::L
 // The link secret may have been rotated since the backup. Only a restored shard takes this one.
 Status AddLinkSecret(const SurveyedShards& all, backup::AttachPlan* plan) {
   const auto running = std::ranges::find_if_not(all, IsDetached);
-  // An older version cannot have taken part in a rotation.
-  if (running == all.end() || !running->second.survey.repairs) return Status::Ok();
+  if (running == all.end()) return Status::Ok();
   const Result<resp::Value> secret = running->second.Call({"SHARD", "SECRET"});
   RETURN_IF_ERROR(secret.status());
   for (const auto& shard : all) {

@@ -19,8 +19,8 @@ namespace metastore::sharding {
 
 class ClusterLinks {
  public:
-  // Fetches the map from the endpoint. A server without one, such as an unsharded cluster, an older
-  // release or Redis, counts as shard 0 with all slots.
+  // Fetches the map from the endpoint. A server without one, such as an unsharded cluster or
+  // Redis, counts as shard 0 with all slots.
   static Result<ClusterLinks> Open(const client::Endpoint& endpoint);
 
   const client::Endpoint& endpoint() const { return endpoint_; }

@@ -107,10 +107,7 @@ Status Introduce(const std::vector<client::Endpoint>& shards) {
       const Result<resp::Value> map = CallOnce(guest, {"SHARD", "MAP"});
       return map.ok() ? CallOnce(host, {"SHARD", "MEET", map->text}) : map;
     };
-    Status met = Persist(host.timeout_ms, attempt).status();
-    if (!IsUnknownSubcommand(met)) return met;
-    PrintNotice(host.Name() + " runs an older version, so its links were not checked.");
-    return Status::Ok();
+    return Persist(host.timeout_ms, attempt).status();
   };
   for (size_t i = 1; i < shards.size(); ++i) RETURN_IF_ERROR(meet(shards[0], shards[i]));
   for (size_t i = 1; i < shards.size(); ++i) RETURN_IF_ERROR(meet(shards[i], shards[0]));

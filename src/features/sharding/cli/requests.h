@@ -16,10 +16,6 @@ using Attempt = std::function<Result<resp::Value>()>;
 
 // Whether a request that failed like this may succeed later.
 bool MayPass(const Status& status);
-// The reply of a node that has not been upgraded yet.
-inline bool IsUnknownSubcommand(const Status& status) {
-  return status.message().find("unknown subcommand") != std::string::npos;
-}
 
 // Repeats the attempt for up to `patience_ms` while its error may pass; 0 sets no limit. The
 // server's errors lose their prefix.

@@ -26,9 +26,7 @@ Result<resp::Value> AskAboutSecret(const doctor::Node& node, client::Client::Arg
   Result<resp::Value> reply =
       Persist(node.endpoint.timeout_ms, [&] { return CallOnce(node.endpoint, command); });
   if (reply.ok()) return reply;
-  const std::string cause = IsUnknownSubcommand(reply.status())
-                                ? "it runs an older version; upgrade all members first"
-                                : reply.status().message();
+  const std::string& cause = reply.status().message();
   return Status(reply.code(), fmt::format("shard {} at {}: {}", *node.shard, node.address, cause));
 }
 

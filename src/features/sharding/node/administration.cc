@@ -197,12 +197,8 @@ Status RemoveShard(Port& port, ShardId id) {
 }
 
 Result<std::string> ReadLinkSecret(Port& port) {
-  const auto is_old = [&port] { return port.interest().machine_version() < engine::kRevocations; };
-  // The version of an idle shard rises only with its next entry. This one changes nothing.
-  if (is_old()) std::ignore = port.Propose(shards::kDirectoryItem, "");
   const Result<std::unique_ptr<engine::View>> view = port.Read();
   RETURN_IF_ERROR(view.status());
-  if (is_old()) return LinkSecretNeedsUpgrade();
   const std::optional<shards::ShardMap> map = shards::ReadShardMap(**view);
   if (!map) return NotSharded();
   if (map->detached) return Detached();

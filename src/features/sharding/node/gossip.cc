@@ -198,7 +198,7 @@ void CompareMaps(Port& port) {
     // A move of the first shard's own slots finishes an order without any merge.
     bool needs_merge = map->own == shards::kFirstShard && HasFinishedOrders(*map);
     // An older version may have stored a map that contradicts the slot states. Apply decides.
-    if (!has_checked && port.interest().machine_version() >= engine::kShardRepairs) {
+    if (!has_checked) {
       const auto states = shards::PublishedOf(port.interest()).states();
       has_checked = states != nullptr && !Contradicts(*map, *states);
       needs_merge |= !has_checked;

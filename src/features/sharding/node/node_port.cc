@@ -82,10 +82,8 @@ void PortBase::AnswerLater(std::string message,
 
 Result<replica::BatchBuilder> BatchOf(replica::ItemKind kind, std::string_view request,
                                       const replica::Replica& replica) {
-  if (replica.interest().machine_version() < engine::kSharding ||
-      replica::Features().Find(kind) == nullptr) {
-    return shards::Refusal(fmt::format("sharding needs state machine {}; upgrade all members first",
-                                       engine::kSharding));
+  if (replica::Features().Find(kind) == nullptr) {
+    return shards::Refusal("this server was built without a feature that the request needs");
   }
   if (kind == shards::kStepsItem && replica.DiskNearlyFull()) {
     return shards::Refusal("the target's disk is nearly full");
@@ -106,9 +104,6 @@ Result<std::string> NodePort::Propose(replica::ItemKind kind, std::string_view r
 }
 
 NodePort::OpenCall NodePort::Submit(replica::ItemKind kind, std::string_view request) {
-  // The version of an idle cluster rises only with its next entry.
-  const bool is_current =
-      interest().machine_version() >= engine::kSharding || base_->log.CommitEmptyEntry().ok();
   Result<replica::BatchBuilder> batch = BatchOf(kind, request, base_->log.replica());
   OpenCall call;
   if (batch.ok()) {
@@ -116,7 +111,7 @@ NodePort::OpenCall NodePort::Submit(replica::ItemKind kind, std::string_view req
   } else {
     std::promise<Result<std::string>> refusal;
     call.reply = refusal.get_future();
-    refusal.set_value(is_current ? batch.status() : NoQuorum());
+    refusal.set_value(batch.status());
   }
   return call;
 }

@@ -39,11 +39,6 @@ LinkSecrets::LinkSecrets(std::string_view stored) : sent(stored.substr(0, stored
   other = stored.substr(sent.size() + 2);
 }
 
-Status LinkSecretNeedsUpgrade() {
-  return shards::Refusal(
-      "rotating the link secret needs state machine 11; upgrade all members first");
-}
-
 std::vector<replica::ItemType> LinkSecret::ItemTypes() const {
   return {{kLinkSecretItem, replica::Touches::kNoKeys, shards::CheckOneArgument}};
 }
@@ -53,7 +48,10 @@ void LinkSecret::Apply(const replica::Item& item, bool /*own*/, std::string* rep
 }
 
 Result<std::string> LinkSecret::Run(std::string_view request) {
-  if (txn().machine_version() < engine::kRevocations) return LinkSecretNeedsUpgrade();
+  if (txn().machine_version() < engine::kRevocations) {
+    return shards::Refusal(
+        "rotating the link secret needs state machine 11; upgrade all members first");
+  }
   const std::string_view step = request.substr(0, request.find(' '));
   const std::string_view next = request.substr(request.find(' ') + 1);
   if (next.size() != kLinkSecretDigits || next.find_first_not_of("0123456789abcdef") != next.npos) {

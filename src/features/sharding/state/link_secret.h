@@ -32,8 +32,6 @@ struct LinkSecrets {
   bool is_other_new = false;
 };
 
-Status LinkSecretNeedsUpgrade();
-
 class LinkSecret final : public replica::Feature {
  public:
   std::vector<replica::ItemType> ItemTypes() const override;

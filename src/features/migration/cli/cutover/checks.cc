@@ -108,11 +108,7 @@ Status CheckTarget(Remote* target) {
         "the target is read-only, as after a rollback; to migrate again, run CONFIG SET read-only "
         "no and empty it");
   }
-  const Result<resp::Value> raft = target->Call({"INFO", "raft"});
-  RETURN_IF_ERROR(raft.status());
-  if (!InfoField(raft->text, "raft_cluster_id").empty()) return Status::Ok();
-  return Status::InvalidArgument("the target " + target->name() +
-                                 " runs an older version of metaStore; upgrade it first");
+  return Status::Ok();
 }
 
 Status CheckSource(const Deployment& source, Remote* target, bool skips_unsupported) {

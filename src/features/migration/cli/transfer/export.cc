@@ -55,7 +55,7 @@ void WarnOfIndex(std::string_view name) {
               " is not exported; create it with FT.CREATE on the target");
 }
 
-// An older node, or a user without the permission, gets an error and no warning.
+// A user without the permission gets an error and no warning.
 void WarnOfIndexes(client::Client& client) {
   const Result<resp::Value> indexes = client.Call({"FT._LIST"});
   if (!indexes.ok()) return;

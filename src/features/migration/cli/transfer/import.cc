@@ -332,10 +332,6 @@ Status ImportFiles(const ImportOptions& options) {
   InputReader input(options, *layout);
   Status status = input.Read(*files);
   if (status.ok()) PrintSummary(input.Describe());
-  if (status.ok() && !options.dry_run && input.module_keys() > 0) {
-    status =
-        uploader.RequireMachineVersion(engine::kBoundedWork, "JSON documents and Bloom filters");
-  }
   if (status.ok() && !options.dry_run) status = uploader.Begin(input.highest_db());
   if (!status.ok()) return {status.code(), status.message() + ". Nothing was imported"};
   if (options.dry_run) {

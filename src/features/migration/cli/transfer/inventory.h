@@ -29,7 +29,7 @@ class Inventory : public rdb::FileVisitor {
   // Whether a key of this name may have been reported, in any database.
   bool MayBeUnsupported(std::string_view key) const;
   int highest_db() const;
-  // Of types such as JSON, which need state machine kBoundedWork.
+  // Of types such as JSON.
   uint64_t module_keys() const { return module_keys_; }
   // A line for each database, and one for the libraries.
   std::string Describe() const;

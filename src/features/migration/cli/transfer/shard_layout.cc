@@ -28,8 +28,8 @@ Result<std::string> AskShardField(client::Client* node, std::string_view name) {
   return std::string(client::InfoField(info->text, name));
 }
 
-// A node of an older version, or one that denies the user SHARD MAP, may well have no shards. If it
-// denies INFO too, IMPORT and SYNC still reveal that slots are missing.
+// A node that denies the user SHARD MAP may well have no shards. If it denies INFO too, IMPORT and
+// SYNC still reveal that slots are missing.
 Status CheckUnsharded(client::Client* node, const std::string& refusal) {
   const Result<std::string> count = AskShardField(node, "shard_count");
   if (!count.ok() || count->empty() || *count == "1") return count.status();

@@ -65,13 +65,6 @@ Status ShardUploaders::Probe() {
   return Status::Ok();
 }
 
-Status ShardUploaders::RequireMachineVersion(uint8_t version, const std::string& what) {
-  for (Uploader& uploader : uploaders_) {
-    RETURN_IF_ERROR(uploader.RequireMachineVersion(version, what));
-  }
-  return Status::Ok();
-}
-
 Status ShardUploaders::Begin(int highest_db) {
   for (Uploader& uploader : uploaders_) RETURN_IF_ERROR(uploader.Begin(highest_db));
   return layout_.Confirm();

@@ -39,7 +39,6 @@ class ShardUploaders {
   ShardUploaders(const ShardLayout* layout, bool replace);
 
   Status Probe();
-  Status RequireMachineVersion(uint8_t version, const std::string& what);
   // If it succeeds, the layout is correct, and no slot can move until the import ends.
   Status Begin(int highest_db);
   // Loads all groups in parallel. The first failure stops them all.

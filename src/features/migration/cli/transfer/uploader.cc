@@ -84,19 +84,6 @@ Status Uploader::Probe() {
   return status;
 }
 
-Status Uploader::RequireMachineVersion(uint8_t version, const std::string& what) {
-  uint64_t supported = 0;
-  RETURN_IF_ERROR(Retry([&](client::Client* node) {
-    const Result<resp::Value> info = node->Call({"INFO", "raft"});
-    if (info.ok())
-      ParseUint64(client::InfoField(info->text, "raft_state_machine_version"), &supported);
-    return info.status();
-  }));
-  if (supported >= version) return Status::Ok();
-  return Status::InvalidArgument(what + " need state-machine version " + std::to_string(version) +
-                                 ": upgrade all members first");
-}
-
 Status Uploader::Begin(int highest_db) {
   return Retry([&](client::Client* node) {
     // With cluster-enabled, clients could not reach the keys of other databases.

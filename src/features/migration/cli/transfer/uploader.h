@@ -24,8 +24,6 @@ class Uploader final : private ResendWindow {
 
   // Fails at once if the node is unreachable, or would refuse this user's import.
   Status Probe();
-  // Fails unless all members support the version, which `what` needs.
-  Status RequireMachineVersion(uint8_t version, const std::string& what);
   Status Begin(int highest_db);
   Status Add(std::string chunk);
   // Waits until all chunks are applied.

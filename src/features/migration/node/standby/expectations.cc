@@ -39,7 +39,6 @@ bool IsWatchedBy(const engine::View& view, raft::NodeId node) {
 
 bool RememberStandby(server::Server& server, replica::LogAccess& log, const std::string& name,
                      const std::string& user) {
-  if (log.replica().interest().machine_version() < engine::kWayBack) return false;
   const auto options = server.config().settings()->Of<OptionValues>();
   const std::string node = std::to_string(log.replica().Info().id);
   const std::string_view args[] = {"STANDBY",

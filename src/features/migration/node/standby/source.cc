@@ -48,9 +48,6 @@ Status CheckMayServe(const engine::View& view) {
   if (IsFollowing(view)) {
     return Status::InvalidArgument("a cluster has no standby while it runs a live import");
   }
-  if (engine::ReadEntrySettings(view).machine_version < engine::kBoundedWork) {
-    return Status::InvalidArgument("a standby needs state-machine version 10; upgrade all members");
-  }
   return Status::Ok();
 }
 

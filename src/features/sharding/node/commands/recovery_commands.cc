@@ -53,8 +53,8 @@ Result<std::string> TakeSurvey(Port& port) {
   std::optional<backup::Survey> survey = backup::Survey::Of(**view);
   if (!survey) return std::string();
   if (!survey->announced) return shards::NotYet("the node has not announced its address yet");
-  survey->repairs = port.interest().machine_version() >= engine::kShardRepairs;
-  if (survey->repairs) survey->unacknowledged = shards::ReadUnacknowledged(**view);
+  survey->repairs = true;
+  survey->unacknowledged = shards::ReadUnacknowledged(**view);
   return survey->Encode();
 }
 

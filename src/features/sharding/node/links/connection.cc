@@ -68,7 +68,7 @@ Result<GreetedSocket> Dial(shards::ShardId to, const std::string& token,
     const bool is_quick = i + 1 < count;
     members[i].timeout_ms = is_quick ? kQuickDialMs : kPatientDialMs;
     const int64_t start_ns = SystemClock()->BootNs();
-    GreetedSocket link = {std::make_unique<client::Socket>(members[i], cancelled), std::nullopt};
+    GreetedSocket link = {std::make_unique<client::Socket>(members[i], cancelled)};
     Status greeted = link.socket->Connect();
     if (greeted.ok()) greeted = Greet(&link, to, token);
     if (greeted.ok()) return link;
@@ -142,9 +142,8 @@ Status Connection::Write(int64_t now_ms) {
         unsent_bytes_ -= message.size();
         if (HasTimedOut(unsent_.front())) continue;
         const int64_t expires_ms = unsent_.front()->expires_ms;
-        const bool expires = expires_ms != 0 && deadline_offset_ms_;
         WriteLinkCommand(to_, token_, message, &output_,
-                         expires ? expires_ms + *deadline_offset_ms_ : 0);
+                         expires_ms != 0 ? expires_ms + deadline_offset_ms_ : 0);
         unsent_.front()->was_sent = true;
         sent_.push_back(unsent_.front());
       }

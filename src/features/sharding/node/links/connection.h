@@ -41,8 +41,8 @@ struct LinkCall {
 
 struct GreetedSocket {
   std::unique_ptr<client::Socket> socket;
-  // Converts LinkCall::expires_ms to a deadline, if the member takes one.
-  std::optional<int64_t> deadline_offset_ms;
+  // Converts LinkCall::expires_ms to a deadline on the member's clock.
+  int64_t deadline_offset_ms = 0;
 };
 
 class Connection {
@@ -95,7 +95,7 @@ class Connection {
   const std::shared_ptr<std::atomic<bool>> closed_ = std::make_shared<std::atomic<bool>>(false);
   std::future<Dialed> dialed_;
   std::unique_ptr<client::Socket> socket_;
-  std::optional<int64_t> deadline_offset_ms_;
+  int64_t deadline_offset_ms_ = 0;
   std::deque<std::shared_ptr<LinkCall>> unsent_;
   size_t unsent_bytes_ = 0;
   std::deque<std::shared_ptr<LinkCall>> sent_;  // at least into output_

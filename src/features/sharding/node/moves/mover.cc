@@ -43,7 +43,7 @@ constexpr char kWithdrawn[] = "the move was cancelled";
 // A freeze spans a read and a write here, and the last steps and Prepare at the target.
 int64_t ExtraFreezeMs(Port& port, ShardId to) {
   constexpr int64_t kRounds = 4;
-  return port.interest().machine_version() < engine::kFarMoves ? 0 : kRounds * port.RoundMs(to);
+  return kRounds * port.RoundMs(to);
 }
 
 // The slots that the order moves away from this shard.
@@ -173,11 +173,10 @@ class Mover {
   // A slot that does not fit begins a move too, so that the abort records the cause.
   Result<Outgoing> Begin(const shards::MoveOrder& order, const SlotSet& slots) {
     const Result<std::string> answer = port_.Call(order.to, MessageFor(Method::kAskRoom, ""));
-    if (!IsAnswer(answer.status())) return answer.status();
-    uint64_t room = UINT64_MAX;  // An older version does not tell.
-    std::string_view cause;
-    if (std::string_view in = answer.ok() ? std::string_view(*answer) : ""; !in.empty())
-      TakeFields(&in, room, cause);
+    RETURN_IF_ERROR(answer.status());
+    uint64_t room = 0;
+    std::string_view in = *answer, cause;
+    if (!TakeFields(&in, room, cause)) return shards::Malformed();
     const uint64_t limit = std::min(room, port_.facts().move_batch_bytes);
     SlotSet batch;
     uint64_t bytes = 0;
@@ -279,10 +278,7 @@ class Mover {
       return Conclude();
     }
     if (Status told = TellDecision(port_, *move); !told.ok()) {
-      if (port_.interest().machine_version() < engine::kShardRepairs ||
-          port_.Peek()->now_ms() - move->decided_ms < kSilenceMs) {
-        return told;
-      }
+      if (port_.Peek()->now_ms() - move->decided_ms < kSilenceMs) return told;
       // A silent target must not hold up other moves. It asks for the decision when it returns.
       if (move->phase == Outgoing::Phase::kReleased) {
         return port_.Propose(kMoveItem, EncodeFields(MoveRequest::kPark, move->id)).status();
@@ -340,7 +336,7 @@ void SettleMoves(Port& port) {
   const shards::Published& published = shards::PublishedOf(port.interest());
   while (port.Sleep(kIdleMs)) {
     const std::shared_ptr<const shards::ShardMap> map = published.map();
-    if (map == nullptr || port.interest().machine_version() < engine::kShardRepairs) continue;
+    if (map == nullptr) continue;
     const std::vector<Outgoing> parked = shards::ReadParked(*port.Peek());
     for (const Outgoing& move : parked) {
       if (!TellDecision(port, move).ok()) continue;

@@ -226,9 +226,7 @@ class Copier {
       return std::ranges::any_of(
           known_, [&own](const auto& shard) { return own < shard.second.holdings.version; });
     };
-    if (port_.interest().machine_version() < engine::kShardRepairs || !is_behind(*port_.Peek())) {
-      return;
-    }
+    if (!is_behind(*port_.Peek())) return;
     const Result<std::unique_ptr<engine::View>> view = port_.Read();
     if (!view.ok() || !is_behind(**view)) return;
     std::ignore =
