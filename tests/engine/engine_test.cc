@@ -157,7 +157,7 @@ TEST_F(EngineTest, TheWorkOfASearchIsTheSameWhereItsRowIsInMemory) {
     const uint64_t before = txn().work();
     std::string key, value;
     if (known) {
-      txn().SeekOften(Family::kIndex, from, {}, 1, &key, &value);
+      txn().SeekFirst(Family::kIndex, from, {}, 1, &key, &value);
     } else {
       txn()
           .NewIterator(Family::kIndex, from.substr(0, 1), PrefixEnd(from.substr(0, 1)))
@@ -177,7 +177,7 @@ TEST_F(EngineTest, TheWorkOfASearchIsTheSameWhereItsRowIsInMemory) {
     const uint64_t before = txn().work();
     std::string key, value;
     if (known) {
-      EXPECT_TRUE(txn().LastOften(Family::kIndex, "a", "b", &key, &value));
+      EXPECT_TRUE(txn().SeekLast(Family::kIndex, "a", "b", &key, &value));
     } else {
       txn().NewIterator(Family::kIndex, "a", "b")->SeekForPrev("b");
     }

@@ -155,7 +155,7 @@ std::unique_ptr<engine::Iterator> MemoryTxn::NewIterator(Family family, std::str
                                           &writes_[f]);
 }
 
-bool MemoryTxn::SeekOften(Family family, std::string_view from, std::string_view begin,
+bool MemoryTxn::SeekFirst(Family family, std::string_view from, std::string_view begin,
                           size_t prefix_bytes, std::string* key, std::string* value) {
   const std::string_view prefix = from.substr(0, prefix_bytes);
   const auto it = NewIterator(family, prefix, engine::PrefixEnd(prefix));
@@ -166,7 +166,7 @@ bool MemoryTxn::SeekOften(Family family, std::string_view from, std::string_view
   return true;
 }
 
-bool MemoryTxn::LastOften(Family family, std::string_view prefix, std::string_view end,
+bool MemoryTxn::SeekLast(Family family, std::string_view prefix, std::string_view end,
                           std::string* key, std::string* value) {
   const auto it = NewIterator(family, prefix, end);
   it->SeekForPrev(end);

@@ -75,9 +75,9 @@ class MemoryTxn : public MemoryReader<engine::Txn> {
   std::unique_ptr<engine::Iterator> NewIterator(Family family, std::string_view lower,
                                                 std::string_view upper) const override;
 
-  bool SeekOften(Family family, std::string_view from, std::string_view begin, size_t prefix_bytes,
+  bool SeekFirst(Family family, std::string_view from, std::string_view begin, size_t prefix_bytes,
                  std::string* key, std::string* value) override;
-  bool LastOften(Family family, std::string_view prefix, std::string_view end, std::string* key,
+  bool SeekLast(Family family, std::string_view prefix, std::string_view end, std::string* key,
                  std::string* value) override;
   void Put(Family family, std::string_view key, std::string value) override;
   void Delete(Family family, std::string_view key) override;

@@ -121,29 +121,19 @@ std::unique_ptr<engine::Iterator> MemoryTxn::NewIterator(engine::Family family,
   return std::make_unique<TableIterator>(tables_[f], erased_[f], lower, upper, writes_[f], &steps_);
 }
 
-bool MemoryTxn::SeekOften(engine::Family family, std::string_view from, std::string_view begin,
+bool MemoryTxn::SeekFirst(engine::Family family, std::string_view from, std::string_view begin,
                           size_t prefix_bytes, std::string* key, std::string* value) {
   const std::string_view prefix = from.substr(0, prefix_bytes);
   const auto it = NewIterator(family, prefix, engine::PrefixEnd(prefix));
   it->Seek(from);
   CHECK(!it->Valid() || it->key() >= begin);
-  const engine::SeekCache::Rows::value_type* known = sought_.Find(family, from);
-  if (!it->Valid()) {
-    CHECK(known == nullptr || !known->first.starts_with(prefix));
-    return false;
-  }
+  if (!it->Valid()) return false;
   *key = it->key();
   *value = it->value();
-  if (known == nullptr) {
-    sought_.Found(family, from, *key, *value);
-  } else {
-    CHECK_EQ(known->first, *key);
-    CHECK_EQ(known->second.value, *value);
-  }
   return true;
 }
 
-bool MemoryTxn::LastOften(engine::Family family, std::string_view prefix, std::string_view end,
+bool MemoryTxn::SeekLast(engine::Family family, std::string_view prefix, std::string_view end,
                           std::string* key, std::string* value) {
   const std::string behind = engine::PrefixEnd(prefix);
   const auto it = NewIterator(family, prefix, behind);
@@ -152,17 +142,12 @@ bool MemoryTxn::LastOften(engine::Family family, std::string_view prefix, std::s
   *key = it->key();
   *value = it->value();
   CHECK_LT(*key, end);
-  CHECK_LT(*key, sought_.EmptyBefore(family, behind));
-  const engine::SeekCache::Rows::value_type* last = sought_.FindLast(family, behind);
-  CHECK(last == nullptr || (last->first == *key && last->second.value == *value));
-  sought_.FoundLast(family, behind, *key, *value);
   return true;
 }
 
 void MemoryTxn::Put(engine::Family family, std::string_view key, std::string value) {
   digest_.Put(family, key, value);
   weight_.Put(family, key, value.size());
-  sought_.Put(family, key, value);
   Erased& erased = erased_[static_cast<size_t>(family)];
   if (const auto it = erased.find(key); it != erased.end()) erased.erase(it);
   rows(family).insert_or_assign(std::string(key), std::move(value));
@@ -171,7 +156,6 @@ void MemoryTxn::Put(engine::Family family, std::string_view key, std::string val
 void MemoryTxn::Delete(engine::Family family, std::string_view key) {
   digest_.Delete(family, key);
   weight_.Delete(family, key);
-  sought_.Delete(family, key);
   auto it = rows(family).find(key);
   if (it == rows(family).end()) return;
   if (keeps_erased_) erased_[static_cast<size_t>(family)].emplace(key);
@@ -188,7 +172,6 @@ size_t MemoryTxn::StoreEdit(const engine::PageId& id, const engine::PageEdit& ed
 void MemoryTxn::DeleteDeadRange(engine::Family family, std::string_view from, std::string_view to) {
   CHECK_LT(from, to);
   digest_.DeleteRange(family, from, to);
-  sought_.DeleteRange(family, from, to);
   rows(family).erase(rows(family).lower_bound(from), rows(family).lower_bound(to));
 }
 
@@ -196,7 +179,6 @@ void MemoryTxn::SaveRows() { saved_.push_back({tables_, erased_, databases_, cou
 
 void MemoryTxn::RollBackRows() {
   for (uint64_t& writes : writes_) ++writes;
-  sought_.Clear();
   Saved& saved = saved_.back();
   tables_ = std::move(saved.tables);
   erased_ = std::move(saved.erased);

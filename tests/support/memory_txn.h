@@ -16,7 +16,6 @@
 
 #include "base/random.h"
 #include "engine/core/txn.h"
-#include "engine/legacy/seek_cache.h"
 
 namespace metastore::test {
 
@@ -55,9 +54,9 @@ class MemoryTxn final : public engine::Txn {
   const engine::DatabaseMap& databases() const override { return databases_; }
   engine::KeyCounts Counts(uint8_t prefix) const override { return counts_[prefix]; }
 
-  bool SeekOften(engine::Family family, std::string_view from, std::string_view begin,
+  bool SeekFirst(engine::Family family, std::string_view from, std::string_view begin,
                  size_t prefix_bytes, std::string* key, std::string* value) override;
-  bool LastOften(engine::Family family, std::string_view prefix, std::string_view end,
+  bool SeekLast(engine::Family family, std::string_view prefix, std::string_view end,
                  std::string* key, std::string* value) override;
   void Put(engine::Family family, std::string_view key, std::string value) override;
   void Delete(engine::Family family, std::string_view key) override;
@@ -86,7 +85,6 @@ class MemoryTxn final : public engine::Txn {
   std::array<Erased, engine::kFamilyCount> erased_;
   bool keeps_erased_ = false;
   std::array<uint64_t, engine::kFamilyCount> writes_{};
-  engine::SeekCache sought_;
   mutable Steps steps_;
   std::shared_ptr<std::atomic<uint64_t>> ahead_ = std::make_shared<std::atomic<uint64_t>>(0);
   engine::DatabaseMap databases_;

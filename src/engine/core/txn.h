@@ -75,14 +75,12 @@ class Txn : public View {
   };
 
   // The first row from `from` on whose key begins with the same `prefix_bytes`; false: there is
-  // none. It is what a new iterator would find, and counts as that, but it is kept in memory: for
-  // rows that are sought and written again and again. Who knows that none comes before `begin`
-  // spares the search the remains of those that were there.
-  virtual bool SeekOften(Family family, std::string_view from, std::string_view begin,
+  // none. It is charged as one search. A caller that knows that no row comes before `begin` spares
+  // the search the tombstones there.
+  virtual bool SeekFirst(Family family, std::string_view from, std::string_view begin,
                          size_t prefix_bytes, std::string* key, std::string* value) = 0;
-  // The same for the last row whose key begins with `prefix`, of which none comes from `end` on. It
-  // is quick where SeekOften has found the row behind them all.
-  virtual bool LastOften(Family family, std::string_view prefix, std::string_view end,
+  // The same for the last row whose key begins with `prefix`, of which none comes from `end` on.
+  virtual bool SeekLast(Family family, std::string_view prefix, std::string_view end,
                          std::string* key, std::string* value) = 0;
 
   virtual void Put(Family family, std::string_view key, std::string value) = 0;

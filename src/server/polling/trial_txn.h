@@ -63,11 +63,11 @@ class TrialTxn final : public engine::Txn, private commands::WriteRecorder {
 
   // NOLINTBEGIN(readability-named-parameter)
   void AddRecord(int, uint8_t, std::string_view) override { GiveUp(); }
-  bool SeekOften(engine::Family, std::string_view, std::string_view, size_t, std::string*,
+  bool SeekFirst(engine::Family, std::string_view, std::string_view, size_t, std::string*,
                  std::string*) override {
     GiveUp();
   }
-  bool LastOften(engine::Family, std::string_view, std::string_view, std::string*,
+  bool SeekLast(engine::Family, std::string_view, std::string_view, std::string*,
                  std::string*) override {
     GiveUp();
   }

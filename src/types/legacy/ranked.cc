@@ -200,23 +200,23 @@ Status Ranked::Check(uint64_t* rows) const {
 
 std::optional<WritableRanked::Run> WritableRanked::Seek(std::string_view key) const {
   std::string found, value;
-  if (!txn_.SeekOften(family_, key, {}, prefix_.size() + 1, &found, &value)) return std::nullopt;
+  if (!txn_.SeekFirst(family_, key, {}, prefix_.size() + 1, &found, &value)) return std::nullopt;
   return TakeRun(found, value);
 }
 
 WritableRanked::Row WritableRanked::FirstRow() const {
   const size_t head = prefix_.size() + 1;
   Row row;
-  CHECK(txn_.SeekOften(family_, LevelKey(kRow), RowKey(first_row_), head, &row.key, &row.value));
+  CHECK(txn_.SeekFirst(family_, LevelKey(kRow), RowKey(first_row_), head, &row.key, &row.value));
   row.key.erase(0, head);
   return row;
 }
 
 WritableRanked::Row WritableRanked::LastRow() const {
-  CHECK(Seek(LevelKey(kBlock)));  // it is behind all rows
+  CHECK(Seek(LevelKey(kBlock)));  // old entries are charged for this search
   const std::string end = engine::PrefixEnd(RowKey(last_row_));
   Row row;
-  CHECK(txn_.LastOften(family_, LevelKey(kRow), end, &row.key, &row.value));
+  CHECK(txn_.SeekLast(family_, LevelKey(kRow), end, &row.key, &row.value));
   row.key.erase(0, prefix_.size() + 1);
   return row;
 }
@@ -225,7 +225,7 @@ std::optional<std::string> WritableRanked::Behind(std::string_view key) const {
   const size_t head = prefix_.size() + 1;
   const std::string from = RowKey(key).append(1, '\0');
   std::string found, value;
-  if (!txn_.SeekOften(family_, from, {}, head, &found, &value)) return std::nullopt;
+  if (!txn_.SeekFirst(family_, from, {}, head, &found, &value)) return std::nullopt;
   return found.substr(head);
 }
 
