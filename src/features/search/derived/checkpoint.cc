@@ -2,8 +2,6 @@
 //           (codes graph)* checksum:be64
 //   part := slots:be64 segment:sized              the segment is empty if the part is unread
 //   sized := size:be64 bytes
-//
-// Format 1, of 0.4.0, has no Unicode version and no count of slots in a part.
 #include "features/search/derived/checkpoint.h"
 
 #include <fcntl.h>
@@ -27,21 +25,21 @@ namespace {
 // Raise it when the layout of any part changes, or the way in which text is split.
 constexpr uint64_t kCheckpointFormat = 2;
 
-std::string Preamble(uint64_t format, Definition definition) {
+std::string Preamble(Definition definition) {
   definition.is_strict = false;  // An index can become strict and keep its rows.
   std::string preamble;
-  PutBig64(&preamble, format);
+  PutBig64(&preamble, kCheckpointFormat);
   definition.AppendTo(&preamble);
   return preamble;
 }
 
 // Words that were split by other rules are read again. The vectors are kept.
-void LoadParts(bool is_current, const Definition& definition, std::string_view* in,
+void LoadParts(const Definition& definition, std::string_view* in,
                Snapshot* snapshot) {
-  const bool keeps_words = is_current && LoadBytes(in, LoadNumber(in)) == UnicodeVersion();
+  const bool keeps_words = LoadBytes(in, LoadNumber(in)) == UnicodeVersion();
   const Language language(definition);
   for (uint64_t left = LoadNumber(in); left > 0; --left) {
-    const auto slots = static_cast<uint32_t>(is_current ? LoadNumber(in) : 0);
+    const auto slots = static_cast<uint32_t>(LoadNumber(in));
     const std::string_view words = LoadBytes(in, LoadNumber(in));
     if (!keeps_words) continue;
     snapshot->parts.push_back(
@@ -57,8 +55,7 @@ void LoadParts(bool is_current, const Definition& definition, std::string_view* 
 }
 
 std::optional<Snapshot> DecodeCheckpoint(std::string_view in, const Definition& definition) {
-  const bool is_current = !in.starts_with(Preamble(1, definition));
-  const std::string preamble = Preamble(is_current ? kCheckpointFormat : 1, definition);
+  const std::string preamble = Preamble(definition);
   if (in.size() < preamble.size() + sizeof(uint64_t) || !in.starts_with(preamble))
     return std::nullopt;
   in.remove_suffix(sizeof(uint64_t));
@@ -71,10 +68,10 @@ std::optional<Snapshot> DecodeCheckpoint(std::string_view in, const Definition& 
   for (const KeyDigest none = {}; snapshot.keys.size() < snapshot.slots.size();) {
     snapshot.keys.Append(&none);
   }
-  LoadParts(is_current, definition, &in, &snapshot);
+  LoadParts(definition, &in, &snapshot);
   for (auto& [field, index] : snapshot.vectors) {
     index.codes.Load(&in);
-    index.graph.Load(index.codes, /*counts_rows=*/!is_current, &in);
+    index.graph.Load(index.codes, &in);
   }
   return snapshot;
 }
@@ -98,7 +95,7 @@ Status SaveCheckpoint(const std::string& path, const Definition& definition,
     SaveNumber(bytes.size(), out);
     out(bytes);
   };
-  out(Preamble(kCheckpointFormat, definition));
+  out(Preamble(definition));
   SaveNumber(snapshot.applied, out);
   snapshot.slots.Save(out);
   save_sized(UnicodeVersion());

@@ -134,11 +134,10 @@ void Graph::Save(const Output& out) const {
   }
 }
 
-void Graph::Load(const Codes& codes, bool counts_rows, std::string_view* in) {
-  if (!counts_rows) linked_ = LoadNumber(in);
+void Graph::Load(const Codes& codes, std::string_view* in) {
+  linked_ = LoadNumber(in);
   const size_t rows = LoadNumber(in);
   if (rows == 0) return;
-  if (counts_rows) linked_ = codes.SlotOf(rows - 1) + 1;
   Reserve(codes.spec(), rows);
   auto& index = links_->index;
   const auto load = [in](void* to, size_t size) {

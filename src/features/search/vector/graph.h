@@ -47,8 +47,7 @@ class Graph {
                                               int64_t* visits_left, const Pace& pace) const;
 
   void Save(const Output& out) const;
-  // Checkpoints of 0.4.0 count linked rows instead of slots.
-  void Load(const Codes& codes, bool counts_rows, std::string_view* in);
+  void Load(const Codes& codes, std::string_view* in);
 
  private:
   class Links;
