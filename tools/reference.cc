@@ -113,8 +113,8 @@ void PrintSettings(const Topic& topic) {
   for (const OptionSpec* option : topic.options) {
     std::cout << "\n# " << option->why << '\n';
     if (!option->allowed.unit.empty()) std::cout << "# Unit: " << option->allowed.unit << ".\n";
-    // Setting these has an effect even with the default value.
-    if (option->name == "id" || option->name == "module-rules") std::cout << "# ";
+    // Setting it has an effect even with the default value.
+    if (option->name == "id") std::cout << "# ";
     std::cout << option->name << ' ' << OrQuotes(option->default_value) << '\n';
   }
 }

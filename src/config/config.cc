@@ -259,9 +259,6 @@ Result<Settings> Config::Rewrite(const std::function<void(Settings*)>& adjust) {
   RewriteTarget target{file_, loaded_->dialect};
   if (!written.id_is_set) target.skipped.insert(FindOption("id"));
   if (written.http_port < 0) target.skipped.insert(FindOption("port"));
-  // Each cluster has its own default, so a copy of the file must not carry it to another.
-  const OptionSpec* rules = FindOption("module-rules");
-  if (!loaded_->given.contains(rules)) target.skipped.insert(rules);
   // Secrets are passed through the environment to keep them out of the file.
   for (const OptionSpec* option : loaded_->from_environment) {
     if (FormatValue(*option, written) == FormatValue(*option, loaded_->settings))

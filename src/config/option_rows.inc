@@ -219,9 +219,6 @@ SHARED_OPTION(cluster_strict, "cluster-strict", kBool, "no", kAny, OfCluster(kBo
        "Enforce Redis Cluster's rules on slots and databases; required before a shard is added.")
 SHARED_OPTION(read_only, "read-only", kBool, "no", kAny, OfCluster(kReadOnlyOption),
        "Refuse all writes with READONLY, and neither expire nor evict keys; for leaving a cluster.")
-SHARED_OPTION(module_rules, "module-rules", kChoice, "redis-8.8", OneOf("redis-8.8 0.3.0"),
-       OfCluster(kRuleSets),
-       "Whose rules JSON and search follow; a cluster upgraded from 0.3.0 keeps 0.3.0 until set.")
 OPTION(cluster_announce_ip, "cluster-announce-ip", kText, "", kAny, kAtStart,
        "Host announced to clients; empty means the host of the peer URL.", kOrdinary,
        "replica-announce-ip")

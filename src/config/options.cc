@@ -128,7 +128,11 @@ const FixedOption* FindFixedOption(std::string_view name) {
 
 std::span<const metastore::engine::StoredOption> metastore::engine::StoredOptions() {
   static const auto* const all = [] {
-    auto* const stored = new std::vector<StoredOption>{{kFirstValuesMark, kOneConfiguration}};
+    const auto set_rules = [](std::string_view text, ClusterSettings* settings) {
+      return ParseStored(text, &settings->module_rules);
+    };
+    auto* const stored = new std::vector<StoredOption>{{kFirstValuesMark, kOneConfiguration},
+                                                       {kModuleRules, kRuleSets, set_rules}};
     for (const server::OptionSpec& option : server::Options()) {
       if (option.change.since == 0) continue;
       stored->push_back({option.name, option.change.since, option.StoredSetter(),

@@ -13,6 +13,7 @@ constexpr RemovedOption kRemovedOptions[] = {
     {"announce-role", "raft", "point the load balancer at balancer-port instead"},
     {"cluster-keyspace-events", "own", "subscribe on every master, or use cluster-slots leader"},
     {"http-own-hosts-only", "yes", "list the node's other names in http-allowed-hosts"},
+    {"module-rules", "redis-8.8", "CHANGELOG.md lists what changes for JSON and search"},
     {"http-members-at-root", "no", "members change only under /-/members/ID", true},
 };
 

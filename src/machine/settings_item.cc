@@ -116,7 +116,7 @@ void Declare(engine::Txn& txn, const raft::Membership* members, raft::NodeId nod
   if (inherited.size() != inherited_count) Store(txn, DeclarationKey(kFormerCluster), inherited);
   // A value returns to the default when its last declaration is removed.
   for (const auto& [name, value] : before) {
-    if (name == kModuleRules) continue;
+    if (name == engine::kModuleRules) continue;
     if (!declared.contains(name) && Holds(*values, name, value) && !others_declare(name, value)) {
       values->erase(name);
       RenewStamp(txn, name, values);
@@ -152,7 +152,7 @@ std::vector<raft::NodeId> DeclaringNodes(const engine::View& view) {
 
 void StartWithRedisRules(engine::Txn& txn) {
   SettingValues values = engine::ReadSettingValues(txn, engine::kClusterSettingsKey);
-  values[std::string(kModuleRules)] = "redis-8.8";
+  values[std::string(engine::kModuleRules)] = engine::kRedisRules;
   Store(txn, engine::kClusterSettingsKey, values);
   engine::LoadClusterSettings(txn);
 }

@@ -33,9 +33,6 @@ enum class SettingsAction : char {
 std::string SettingsBatch(SettingsAction action, raft::NodeId node,
                           const engine::SettingValues& values);
 
-// This option has no default to return to, so it outlasts its declarations. Where the record lacks
-// it, the cluster has run 0.3.0 and keeps those rules, also in its backups and in added shards.
-inline constexpr std::string_view kModuleRules = "module-rules";
 // For a cluster that reaches engine::kRuleSets without ever having had the modules.
 void StartWithRedisRules(engine::Txn& txn);
 

@@ -229,10 +229,7 @@ TEST(OptionEdgesTest, ByConfigSet) {
       server::Loader reread(server::Dialect::kNative);
       reread.ReadFile(trial.Path("conf"));
       EXPECT_EQ(reread.status().message(), "");
-      // Only the state keeps this one, unless the file has declared it.
-      if (name != "module-rules") {
-        EXPECT_EQ(server::FormatValue(option, reread.loaded().settings), current());
-      }
+      EXPECT_EQ(server::FormatValue(option, reread.loaded().settings), current());
       ASSERT_TRUE(client.Run({"CONFIG", "SET", name, before}).ok());
     }
   }

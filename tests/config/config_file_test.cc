@@ -78,7 +78,7 @@ TEST(ConfigFileTest, TheShippedFileListsEveryOptionWithItsDefaultAndReason) {
     if (!option.allowed.unit.empty()) {
       block += "# Unit: " + std::string(option.allowed.unit) + ".\n";
     }
-    if (option.name == "id" || option.name == "module-rules") block += "# ";
+    if (option.name == "id") block += "# ";
     block += std::string(option.name) + " " + value + "\n";
     EXPECT_NE(text.find(block), text.npos) << "missing in conf/metastore.conf:\n" << block;
   }

@@ -33,10 +33,7 @@ TEST(StoredOptionsTest, BothUseTheSameMemberAndDefault) {
     SCOPED_TRACE(option.name);
     Settings shared;  // its ClusterSettings have the state machine's defaults
     const auto shown = [&] { return FormatValue(option, shared); };
-    // An upgraded cluster keeps the old rules, while a new one stores the table's default.
-    if (option.name != "module-rules") {
-      EXPECT_EQ(shown(), FormatValue(option, Defaults()));
-    }
+    EXPECT_EQ(shown(), FormatValue(option, Defaults()));
     const bool is_switch = option.type == OptionType::kBool;
     const std::string other = !is_switch ? "12345" : shown() == "no" ? "yes" : "no";
     ASSERT_TRUE(shared.Set(option.name, other));

@@ -115,14 +115,6 @@ class ImportTest(Case):
         self.assertIn("does not name its server", self.load(encode(*commands), "--dry-run"))
         self.assertIn("must be redis-8.8", self.load(b"", "--source-rules", "other", code=2))
 
-    def test_the_rules_of_the_source_outrank_those_of_the_cluster_until_the_cutover(self):
-        self.call("CONFIG SET module-rules 0.3.0")
-        self.addCleanup(self.call, "CONFIG SET module-rules redis-8.8")
-        self.follow(Source(rdb_file({}), 'JSON.MERGE a $ {"x":null}', "SET done 1"))
-        self.call("REPLICAOF NO ONE FORCE")
-        self.call("JSON.MERGE b $", '{"x":null}')
-        self.assertEqual(self.call("JSON.MGET a b ."), [b'{"x":null}', b"{}"])
-
     def test_a_document_is_copied_where_the_rule_of_the_source_is_not_known(self):
         self.call("JSON.SET d $", '"copied"')
         dumps = {"d": self.call("DUMP d")}
@@ -263,19 +255,14 @@ class TwoClustersTest(Case):
         self.assertEqual(self.there("BF.MEXISTS wide", *range(1000)), [1] * 1000)
         self.assertGreater(self.there("TTL small"), 0)
 
-    def test_a_live_import_from_a_cluster_with_other_rules_is_an_equal_copy(self):
+    def test_a_live_import_from_another_cluster_is_an_equal_copy(self):
         self.call("CONFIG SET standby-target redis-8.8 standby-modules yes")
-        self.addCleanup(self.call, "CONFIG SET module-rules redis-8.8")
-        self.addCleanup(self.there, "CONFIG SET module-rules redis-8.8")
         self.addCleanup(self.there, "REPLICAOF NO ONE FORCE")
         self.call("FT.CREATE i ON JSON PREFIX 1 small SCHEMA $.a AS a NUMERIC $.b.d AS d TAG")
         self.there("REPLICAOF", servers.HOST, self.node.port, "FLUSH")
         until(lambda: b"state=streaming" in self.there("INFO replication"))
-        for ours, theirs in (("0.3.0", "redis-8.8"), ("redis-8.8", "0.3.0")):
-            self.call("CONFIG SET module-rules", ours)
-            self.there("CONFIG SET module-rules", theirs)
-            self.call("JSON.MERGE", ours, "$", '{"x":null}')
-            until(lambda: self.there("EXISTS", ours))
+        self.call("JSON.MERGE merged $", '{"x":null}')
+        until(lambda: self.there("EXISTS merged"))
         self.compare()
         self.assertEqual(self.there("FT.SEARCH i", "@d:{x}", "NOCONTENT"), [1, b"small"])
 

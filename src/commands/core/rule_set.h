@@ -36,7 +36,7 @@ inline RuleSet RuleSetOf(const engine::View& view, engine::ClusterSettings* sett
   if (engine::ReadEntrySettings(view).machine_version == engine::kBoundedWork)
     return RuleSet::kVersion10;
   engine::ClusterSettings read = engine::ReadClusterSettings(view);
-  const bool is_redis = read.module_rules == "redis-8.8";
+  const bool is_redis = read.module_rules == engine::kRedisRules;
   if (settings != nullptr) *settings = std::move(read);
   return is_redis ? RuleSet::kRedis88 : RuleSet::kRelease03;
 }
@@ -44,7 +44,7 @@ inline RuleSet RuleSetOf(const engine::View& view, engine::ClusterSettings* sett
 inline RuleSet RuleSetOf(const engine::Txn& txn) {
   if (txn.machine_version() < engine::kRuleSets) return RuleSet::kVersion10;
   if (const std::optional<RuleSet> set = txn.Attached<SourceRules>().set) return *set;
-  const bool is_redis = engine::SettingsOf(txn).module_rules == "redis-8.8";
+  const bool is_redis = engine::SettingsOf(txn).module_rules == engine::kRedisRules;
   return is_redis ? RuleSet::kRedis88 : RuleSet::kRelease03;
 }
 

@@ -32,6 +32,11 @@ inline constexpr size_t kMaxClusterSettingBytes = 16 << 10;
 // that the members still take from their own files.
 inline constexpr std::string_view kFirstValuesMark = "first-values";
 
+// An option up to 0.8.0. Where the record lacks it, the cluster has run 0.3.0 and has those rules
+// for JSON and search, until the first values set it to kRedisRules.
+inline constexpr std::string_view kModuleRules = "module-rules";
+inline constexpr std::string_view kRedisRules = "redis-8.8";
+
 inline constexpr std::string_view kStreamKeyError =
     "ERR the change stream cannot be deleted, replaced, appended to or given a TTL while it is on, "
     "so the command had no effect. Use XTRIM, or first CONFIG SET change-stream \"\"";

@@ -26,7 +26,7 @@ void IndexFoundKeys(engine::Txn& txn, commands::Args args);
 
 void ContinueDeletion(engine::Txn& txn, Deletion deletion);
 
-// Once `module-rules` is redis-8.8, indexes with older rules are built again, one at a time.
+// Once the cluster has Redis's rules, indexes with older rules are built again, one at a time.
 // From version 16 they also become strict, which needs a build only if they have failures.
 std::optional<Index> FirstOutdatedIndex(const engine::View& view, uint8_t machine_version);
 void RenewIndex(engine::Txn& txn, Index index);

@@ -35,7 +35,7 @@ const Rules& RulesOf(RuleSet set) {
 
 RuleSet RuleSetForIndex(const engine::Txn& txn) {
   if (txn.machine_version() < engine::kRuleSets) return RuleSet::kVersion10;
-  const bool is_redis = engine::SettingsOf(txn).module_rules == "redis-8.8";
+  const bool is_redis = engine::SettingsOf(txn).module_rules == engine::kRedisRules;
   return is_redis ? RuleSet::kRedis88 : RuleSet::kRelease03;
 }
 

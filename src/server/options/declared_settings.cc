@@ -184,7 +184,7 @@ DeclaredSettings::Items DeclaredSettings::FirstValues(const engine::View& view,
   const auto present = server_.settings();
   SettingValues before = replica::DeclarationOf(view, node_);
   SettingValues first = {{std::string(kFirstValuesMark), "yes"}};
-  SettingValues strict;
+  SettingValues strict = {{std::string(engine::kModuleRules), std::string(engine::kRedisRules)}};
   for (const OptionSpec& option : Options()) {
     const OptionChange& change = option.change;
     if (change.since == 0 || (option.StoredSetter() != nullptr && !is_late)) continue;
@@ -241,8 +241,7 @@ void DeclaredSettings::OnRewrite(const Settings& saved) {
     if (option.change.since == 0 || !option.change.is_settable || overrides_file) continue;
     const std::string name(option.name);
     const std::string value = FormatValue(option, saved);
-    const bool is_added = value != DefaultOf(option) && name != replica::kModuleRules;
-    if (declared_.contains(name) || is_added) declared_[name] = value;
+    if (declared_.contains(name) || value != DefaultOf(option)) declared_[name] = value;
   }
   if (declared_ == before || !stored_at_version_) return;
   // Store now records it, as often as it takes.
@@ -281,11 +280,6 @@ std::optional<std::string> DeclaredSettings::ValueInForce(const OptionSpec& opti
                             !FormatValue(option, present).empty();
   if (!has_given_first_values_ && (IsStrict(option, present) || has_own_list)) return std::nullopt;
   if (const auto value = stored.find(option.name); value != stored.end()) return value->second;
-  if (option.name == replica::kModuleRules) {
-    // A new cluster stores its rules only with its first entry.
-    if (server_.replica().interest().machine_version() < engine::kBoundedWork) return std::nullopt;
-    return engine::ClusterSettings().module_rules;
-  }
   const bool is_decided = has_given_first_values_ && stored.contains(kFirstValuesMark);
   if (is_decided || option.StoredSetter() != nullptr) return DefaultOf(option);
   if (!values_.contains(option.name)) return std::nullopt;

@@ -12,7 +12,7 @@ namespace {
 constexpr char kOptions[] =
     "maxmemory maxmemory-policy maxmemory-samples lfu-log-factor lfu-decay-time "
     "notify-keyspace-events timeout maxclients proto-max-bulk-len client-query-buffer-limit "
-    "stream-idmp-duration stream-idmp-maxsize cluster-enabled cluster-strict module-rules "
+    "stream-idmp-duration stream-idmp-maxsize cluster-enabled cluster-strict "
     "once-retention script-steps script-memory change-stream change-stream-keys "
     "change-stream-values change-stream-maxlen search-default-dialect";
 
