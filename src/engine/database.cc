@@ -190,8 +190,7 @@ Result<std::unique_ptr<Database>> Database::Open(const std::string& path,
   std::vector<rocksdb::ColumnFamilyDescriptor> descriptors;
   for (int i = 0; i < kFamilyCount; ++i) {
     Family family = static_cast<Family>(i);
-    descriptors.emplace_back(FamilyName(family),
-                             FamilyOptions(wide, given, family));
+    descriptors.emplace_back(FamilyName(family), FamilyOptions(wide, given, family));
     database->compactor_.Configure(&descriptors.back().options);
   }
   database->files_ = std::make_shared<FullDiskFiles>(wide.env->GetFileSystem(), path);

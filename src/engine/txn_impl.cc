@@ -290,7 +290,7 @@ bool TxnImpl::SeekFirst(Family family, std::string_view from, std::string_view b
 }
 
 bool TxnImpl::SeekLast(Family family, std::string_view prefix, std::string_view end,
-                        std::string* key, std::string* value) {
+                       std::string* key, std::string* value) {
   const std::string behind = PrefixEnd(prefix);
   const auto seek = [&](Iterator& it) { it.SeekForPrev(behind); };
   return Search(family, prefix, std::min(std::string_view(behind), end), seek, key, value);

@@ -54,7 +54,7 @@ class TxnImpl final : public Txn {
   bool SeekFirst(Family family, std::string_view from, std::string_view begin, size_t prefix_bytes,
                  std::string* key, std::string* value) override;
   bool SeekLast(Family family, std::string_view prefix, std::string_view end, std::string* key,
-                 std::string* value) override;
+                std::string* value) override;
   void Put(Family family, std::string_view key, std::string value) override;
   void Delete(Family family, std::string_view key) override;
   void DeleteDeadRange(Family family, std::string_view from, std::string_view to) override;

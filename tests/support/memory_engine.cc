@@ -167,7 +167,7 @@ bool MemoryTxn::SeekFirst(Family family, std::string_view from, std::string_view
 }
 
 bool MemoryTxn::SeekLast(Family family, std::string_view prefix, std::string_view end,
-                          std::string* key, std::string* value) {
+                         std::string* key, std::string* value) {
   const auto it = NewIterator(family, prefix, end);
   it->SeekForPrev(end);
   if (!it->Valid()) return false;

@@ -134,7 +134,7 @@ bool MemoryTxn::SeekFirst(engine::Family family, std::string_view from, std::str
 }
 
 bool MemoryTxn::SeekLast(engine::Family family, std::string_view prefix, std::string_view end,
-                          std::string* key, std::string* value) {
+                         std::string* key, std::string* value) {
   const std::string behind = engine::PrefixEnd(prefix);
   const auto it = NewIterator(family, prefix, behind);
   it->SeekForPrev(behind);

@@ -57,7 +57,7 @@ class MemoryTxn final : public engine::Txn {
   bool SeekFirst(engine::Family family, std::string_view from, std::string_view begin,
                  size_t prefix_bytes, std::string* key, std::string* value) override;
   bool SeekLast(engine::Family family, std::string_view prefix, std::string_view end,
-                 std::string* key, std::string* value) override;
+                std::string* key, std::string* value) override;
   void Put(engine::Family family, std::string_view key, std::string value) override;
   void Delete(engine::Family family, std::string_view key) override;
   void DeleteDeadRange(engine::Family family, std::string_view from, std::string_view to) override;

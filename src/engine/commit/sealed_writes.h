@@ -31,7 +31,7 @@ struct SealedWrites {
   std::vector<DeadRange> dead_ranges;
   std::array<Overlay::Contents, kFamilyCount> rows;
   std::vector<PageWrite> pages;
-  size_t bytes = 0;      // as Txn::bytes counts them
+  size_t bytes = 0;  // as Txn::bytes counts them
 };
 
 }  // namespace metastore::engine

@@ -81,7 +81,7 @@ class Txn : public View {
                          size_t prefix_bytes, std::string* key, std::string* value) = 0;
   // The same for the last row whose key begins with `prefix`, of which none comes from `end` on.
   virtual bool SeekLast(Family family, std::string_view prefix, std::string_view end,
-                         std::string* key, std::string* value) = 0;
+                        std::string* key, std::string* value) = 0;
 
   virtual void Put(Family family, std::string_view key, std::string value) = 0;
   virtual void Delete(Family family, std::string_view key) = 0;

@@ -21,8 +21,7 @@ std::string Message(char letter, uint64_t number) {
 void UsageExchange::OnTick(const raft::Membership& membership, int64_t now_ms) {
   const std::string report = table_->TakeReport();
   if (!report.empty()) ++reports_sent_;
-  const bool sends_count =
-      now_ms >= next_count_ms_ && table_->is_needed();
+  const bool sends_count = now_ms >= next_count_ms_ && table_->is_needed();
   if (sends_count) next_count_ms_ = now_ms + kReportCountIntervalMs;
   std::erase_if(peers_, [&](const auto& peer) { return !raft::IsMember(membership, peer.first); });
   for (const raft::Peer& member : membership.peers) {

@@ -97,10 +97,11 @@ std::optional<peer::Refusal> PeerHello::Check(const peer::Hello& hello) const {
     }
     refusal.set_other_history(own.has_history && hello.has_history() && hello.to() == options.id);
     loop_->handler->OnContact(
-        hello.from(), {.other_history = refusal.other_history(),
-                       .has_met = hello.has_met() && hello.has_history() && hello.to() == options.id,
-                       .has_leader = hello.has_leader(),
-                       .same_origin = own.history_id != 0 && own.history_id == hello.history_id()});
+        hello.from(),
+        {.other_history = refusal.other_history(),
+         .has_met = hello.has_met() && hello.has_history() && hello.to() == options.id,
+         .has_leader = hello.has_leader(),
+         .same_origin = own.history_id != 0 && own.history_id == hello.history_id()});
     if (!own.has_history && !hello.has_history()) {
       refusal.set_reason(
           "the two nodes have different lists in --cluster; restart the one with the wrong list. "

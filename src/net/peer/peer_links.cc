@@ -309,9 +309,9 @@ void PeerLinks::Link::TakeHello(const peer::Hello& hello) {
   PeerGuard& guard = *peer_->loop->options.guard;
   std::optional<peer::Refusal> refusal = peer_->hello->CheckRelease(hello);
   if (!refusal && !peer_->hello->Admits(auth_, socket_.fd, hello)) {
-    refusal =
-        peer_->hello->NewRefusal(guard.NeedsProof() ? "it does not prove this node's cluster-secret"
-                                                    : "it has not proved that it belongs to the cluster");
+    refusal = peer_->hello->NewRefusal(guard.NeedsProof()
+                                           ? "it does not prove this node's cluster-secret"
+                                           : "it has not proved that it belongs to the cluster");
   }
   if (!refusal) refusal = peer_->hello->Check(hello);
   if (!refusal && hello.from() != peer_->id) {

@@ -77,8 +77,7 @@ void Batches::Add(commands::Args args, Target&& target, Delay delay) {
   }
   if (!Open(bytes, &target, delay)) return;
   builder_.Add(target.read ? ItemKind::kRead : ItemKind::kWrite, session.protocol, session.db, args,
-               UserFor(session, *target.command),
-               IsScriptOverHttp(session, *target.command));
+               UserFor(session, *target.command), IsScriptOverHttp(session, *target.command));
   Added(bytes, std::move(target));
 }
 
@@ -271,9 +270,9 @@ void Batches::Submit(replica::BatchBuilder* items, bool vouches) {
     batch.vouches = vouches;
     batch.last_cancellation = cancellations.last_serial;
   }
-  if (replica_->DiskNearlyFull() &&
-      std::ranges::any_of(batch.targets,
-                          [](const Target& target) { return MayRunScript(target); })) {
+  if (replica_->DiskNearlyFull() && std::ranges::any_of(batch.targets, [](const Target& target) {
+        return MayRunScript(target);
+      })) {
     constexpr std::string_view kNearFloor[] = {"floor"};
     first.Add(ItemKind::kLowDisk, 2, 0,
               commands::Args(kNearFloor).first(replica_->intake().disk_is_near_floor ? 1 : 0));

@@ -182,7 +182,8 @@ Dispatcher::Verdict Dispatcher::PostponeExec(Session* session, bool is_read) {
   }
   if (writes && AwaitsSpace()) return End(Postpone(session, WaitsFor::kSpace));
   if (writes && LacksRoomInLog(*session)) return End(Postpone(session, WaitsFor::kRoomInLog));
-  if (!writes && session->in_flight.in_log > 0 && !(is_read && MayLogRead(session, /*is_large=*/true))) {
+  if (!writes && session->in_flight.in_log > 0 &&
+      !(is_read && MayLogRead(session, /*is_large=*/true))) {
     return End(Postpone(session, WaitsFor::kLog));
   }
   return Verdict::kNext;

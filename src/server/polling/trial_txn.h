@@ -68,7 +68,7 @@ class TrialTxn final : public engine::Txn, private commands::WriteRecorder {
     GiveUp();
   }
   bool SeekLast(engine::Family, std::string_view, std::string_view, std::string*,
-                 std::string*) override {
+                std::string*) override {
     GiveUp();
   }
   void Put(engine::Family, std::string_view, std::string) override { GiveUp(); }

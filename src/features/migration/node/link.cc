@@ -172,8 +172,7 @@ class Attempt {
     RETURN_IF_ERROR(ConnectReader());
     const Result<std::string> indexes = ReadIndexDefinitions(reader_.get());
     RETURN_IF_ERROR(indexes.status());
-    const bool is_shadowed = !plan_.merges() &&
-                             progress_.copy >= Copy::kComplete;
+    const bool is_shadowed = !plan_.merges() && progress_.copy >= Copy::kComplete;
     const EmitStep emit = [&](const Step& step) {
       RETURN_IF_ERROR(emit_(step));
       const bool is_replaced =
@@ -181,9 +180,8 @@ class Attempt {
       return is_replaced && !indexes->empty() ? emit_({Step::Kind::kCommands, *indexes})
                                               : Status::Ok();
     };
-    const Result<uint64_t> db =
-        ReadSnapshot(source_.get(), replication_id, slots_, emit, kept_slots_,
-                     is_shadowed, plan_.skips_unsupported);
+    const Result<uint64_t> db = ReadSnapshot(source_.get(), replication_id, slots_, emit,
+                                             kept_slots_, is_shadowed, plan_.skips_unsupported);
     RETURN_IF_ERROR(db.status());
     progress_.replication_id = replication_id;
     progress_.db = *db;
@@ -337,7 +335,7 @@ class Attempt {
   Feed feed_;
   const EmitStep emit_;
   Recopier recopier_;
-  ImportProgress progress_;                 // its position is that of the last step emitted
+  ImportProgress progress_;  // its position is that of the last step emitted
   commands::RuleSet rules_ = commands::RuleSet::kRedis88;  // those of the source
   bool is_metastore_ = false;
   bool is_cluster_ = false;

@@ -21,9 +21,7 @@ class SnapshotVisitor final : public rdb::FileVisitor {
  public:
   SnapshotVisitor(rdb::ChunkBuilder* chunks, std::string_view slots,
                   const std::optional<SlotSet>& kept_slots)
-      : chunks_(chunks),
-        slots_(slots),
-        kept_slots_(kept_slots) {}
+      : chunks_(chunks), slots_(slots), kept_slots_(kept_slots) {}
 
   Status OnPiece(const rdb::KeyHeader& key, const rdb::Piece& piece) override {
     if (!client::OwnsKey(slots_, key.name)) return ForeignKey(key.name);

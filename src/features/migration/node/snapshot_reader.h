@@ -17,8 +17,9 @@ namespace metastore::migration {
 Result<std::string> ReadNonEmptyLine(client::Client* source);
 
 // Emits the steps from kBeginSnapshot to the last kChunk, and returns the database that is selected
-// at the start of the stream. kCorruption: the snapshot cannot be imported. With `kept_slots`, the keys of other slots are left out. With
-// `is_shadowed`, the old data stays until Step::Kind::kPublish.
+// at the start of the stream. kCorruption: the snapshot cannot be imported. With `kept_slots`, the
+// keys of other slots are left out. With `is_shadowed`, the old data stays until
+// Step::Kind::kPublish.
 Result<uint64_t> ReadSnapshot(client::Client* source, std::string_view replication_id,
                               std::string_view slots, const EmitStep& emit,
                               const std::optional<SlotSet>& kept_slots = std::nullopt,

@@ -34,8 +34,7 @@ std::string Preamble(Definition definition) {
 }
 
 // Words that were split by other rules are read again. The vectors are kept.
-void LoadParts(const Definition& definition, std::string_view* in,
-               Snapshot* snapshot) {
+void LoadParts(const Definition& definition, std::string_view* in, Snapshot* snapshot) {
   const bool keeps_words = LoadBytes(in, LoadNumber(in)) == UnicodeVersion();
   const Language language(definition);
   for (uint64_t left = LoadNumber(in); left > 0; --left) {
