@@ -148,15 +148,15 @@ TEST_F(EngineTest, TheWorkOfATxnFollowsFromWhatIsAskedNotFromWhereItIs) {
   EXPECT_EQ(read(), gathered);
 }
 
-TEST_F(EngineTest, TheWorkOfASearchIsTheSameWhereItsRowIsInMemory) {
+TEST_F(EngineTest, ASearchIsChargedLikeTheSeekOfAnIterator) {
   txn().BeginEntry(1, 1000, 1);
   txn().Put(Family::kIndex, "ab", std::string(1000, 'x'));
   txn().Put(Family::kIndex, "b", std::string(100, 'x'));
-  const auto work = [this](std::string_view from, bool known) {
+  const auto work = [this](std::string_view from, bool searches) {
     txn().SetSavePoint();
     const uint64_t before = txn().work();
     std::string key, value;
-    if (known) {
+    if (searches) {
       txn().SeekFirst(Family::kIndex, from, {}, 1, &key, &value);
     } else {
       txn()
@@ -166,17 +166,12 @@ TEST_F(EngineTest, TheWorkOfASearchIsTheSameWhereItsRowIsInMemory) {
     txn().PopSavePoint();
     return txn().work() - before;
   };
-  for (int i = 0; i < 2; ++i) {
-    EXPECT_EQ(work("aa", true), work("aa", false));
-    EXPECT_EQ(work("b", true), work("b", false));
-    EXPECT_EQ(work("ac", true), work("ac", false));
-  }
-  // Looked for the first time, and remembered.
-  const auto work_of_last = [this](bool known) {
+  for (const char* from : {"aa", "b", "ac"}) EXPECT_EQ(work(from, true), work(from, false));
+  const auto work_of_last = [this](bool searches) {
     txn().SetSavePoint();
     const uint64_t before = txn().work();
     std::string key, value;
-    if (known) {
+    if (searches) {
       EXPECT_TRUE(txn().SeekLast(Family::kIndex, "a", "b", &key, &value));
     } else {
       txn().NewIterator(Family::kIndex, "a", "b")->SeekForPrev("b");
@@ -184,7 +179,7 @@ TEST_F(EngineTest, TheWorkOfASearchIsTheSameWhereItsRowIsInMemory) {
     txn().PopSavePoint();
     return txn().work() - before;
   };
-  for (int i = 0; i < 2; ++i) EXPECT_EQ(work_of_last(true), work_of_last(false));
+  EXPECT_EQ(work_of_last(true), work_of_last(false));
 }
 
 TEST_F(EngineTest, TheSameSeedGivesTheSameChance) {

@@ -22,7 +22,7 @@ struct RetryResult {
 };
 using RetryResults = std::map<std::string, RetryResult>;  // by event
 
-// With `is_unprotected`, nodes behave as in 0.5.0: they count no absences and hold no writes.
+// With `is_unprotected`, nodes count no absences and hold no writes.
 void RunRetrySimulation(uint64_t seed, bool is_unprotected, RetryResults* results);
 
 }  // namespace metastore::replica

@@ -365,7 +365,7 @@ TEST(RaftDriverTest, TheVersionDoesNotFallBelowThatOfAnUncommittedEntry) {
   leader.driver().Submit(1, 1, "", 0);
   leader.Turn();
   ASSERT_GT(leader.driver().node().last_index(), leader.driver().node().commit_index());
-  leader.known_version = engine::kCoordination;
+  leader.known_version = engine::kOldestPeerVersion;
   EXPECT_EQ(leader.driver().MachineVersion(), engine::kMachineVersion);
 }
 

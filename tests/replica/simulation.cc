@@ -395,7 +395,7 @@ class Simulation {
     return true;
   }
   // Every other run with collections is upgraded on the way, so that they are converted under
-  // faults.
+  // faults. The real transport would refuse these greetings, which stand in for an old log.
   Greeting GreetingOf(SimulatedNode& run, raft::NodeId to) const {
     Greeting greeting = run.role().GreetingTo(to);
     if (options_.collections && options_.seed % 2 == 1 && now_ns_ < 8'000'000'000) {

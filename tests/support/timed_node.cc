@@ -38,7 +38,7 @@ bool RemoveAbsences(std::string* bytes) {
   if (frame.type == wire::FrameType::kForward) {
     peer::Forward forward;
     CHECK(forward.ParseFromString(std::string(frame.body)));
-    forward.clear_absences();
+    forward.set_absences(UINT64_MAX);
     *bytes = wire::MakeFrame(frame.type, forward);
   }
   return frame.type != wire::FrameType::kAbsences;

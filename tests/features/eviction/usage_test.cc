@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "engine/core/released_versions.h"
 #include "features/eviction/shared_values.h"
 #include "features/eviction/usage_exchange.h"
 #include "features/eviction/usage_file.h"
@@ -129,8 +128,7 @@ TEST_F(UsageTest, LostReportsAndSnapshotsAreMadeUpFor) {
   EXPECT_EQ(CountWith(second_, written, kInitialFrequency + 1), written.size());
 }
 
-TEST_F(UsageTest, OlderClustersGetOnlyReportsAndMalformedMessagesAreRefused) {
-  EXPECT_EQ(Exchange(30, 0, engine::kCoordination), 0U);
+TEST_F(UsageTest, MalformedMessagesAreRefused) {
   EXPECT_FALSE(first_exchange_.OnFrame(2, "", 0));
   EXPECT_FALSE(first_exchange_.OnFrame(2, "123q", 0));
   EXPECT_TRUE(first_exchange_.OnFrame(2, "12345678q", 0));

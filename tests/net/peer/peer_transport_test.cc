@@ -499,6 +499,7 @@ bool ProvesItselfTo(const Peer& node, raft::NodeId to) {
   hello.set_cluster_id(1);
   hello.set_from(2);
   hello.set_to(to);
+  hello.set_machine_version(engine::kMachineVersion);
   hello.set_nonce(auth.NewNonce());
   auth.OnFirstFrame(hello.SerializeAsString());
   Send(fd, nullptr, replica::wire::MakeFrame(FrameType::kHello, hello));

@@ -66,7 +66,7 @@ TEST_F(DiagnosisTest, ADiskHangsOnlyIfTheOthersDoNot) {
   EXPECT_EQ(Diagnosed().condition, Condition::kFit);
 }
 
-TEST_F(DiagnosisTest, MembersOfAnEarlierReleaseAreAssumedToNeedARound) {
+TEST_F(DiagnosisTest, MembersWithoutAReportAreAssumedToNeedARound) {
   for (const raft::NodeId id : {2, 3}) links_[id].fitness.reset();
   vitals_.syncs = {200 * kMs, 200 * kMs};
   vitals_.round_ns = 200 * kMs;

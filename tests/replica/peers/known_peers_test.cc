@@ -76,7 +76,7 @@ TEST_F(KnownPeersTest, AStrangerThatKnowsMoreIsAnswered) {
 
 // While a cluster is upgraded its log holds only what the older program can compute.
 TEST_F(KnownPeersTest, EntriesHaveTheNewestVersionThatAllMembersKnow) {
-  const uint8_t kOld = engine::kOldestMachineVersion, kNew = engine::kMachineVersion;
+  const uint8_t kOld = engine::kOldestPeerVersion, kNew = engine::kMachineVersion;
   const raft::Membership all = MembersAre({1, 2, 3});
   EXPECT_EQ(peers_->MachineVersion(MembersAre({1})), kNew);
   EXPECT_EQ(peers_->MachineVersion(all), kOld) << "nothing was heard of them yet";
@@ -92,7 +92,7 @@ TEST_F(KnownPeersTest, EntriesHaveTheNewestVersionThatAllMembersKnow) {
 }
 
 TEST_F(KnownPeersTest, OneMemberThatHoldsTheVersionKeepsTheClusterAtIt) {
-  const uint8_t kLogged = engine::kCoordination, kNew = engine::kMachineVersion;
+  const uint8_t kLogged = engine::kOldestPeerVersion, kNew = engine::kMachineVersion;
   const raft::Membership all = MembersAre({1, 2, 3});
   Greeting greeting = peers_->GreetingTo(2, all);
   peers_->OnGreeting(2, greeting);
