@@ -9,11 +9,11 @@ RELEASE_595e4d67 ?= build/released-595e4d67/metaStore
 RELEASE_a72d7106 ?= build/released-a72d7106/metaStore
 RELEASE_b6911e86 ?= build/released-b6911e86/metaStore
 RELEASE_e50e8ad8 ?= build/released-e50e8ad8/metaStore
-RELEASES = $(RELEASED_METASTORE) $(RELEASE_1ced316) $(RELEASE_d54eab06) $(RELEASE_11332d48) \
+RELEASES = $(RELEASE_6639289) $(RELEASE_1ced316) $(RELEASE_d54eab06) $(RELEASE_11332d48) \
   $(RELEASE_595e4d67) $(RELEASE_a72d7106) $(RELEASE_b6911e86) $(RELEASE_e50e8ad8)
-# The binary that a single run upgrades from.
-export RELEASED_METASTORE ?= $(RELEASE_6639289)
 PREVIOUS_RELEASE := e50e8ad8
+# The binary that a single run upgrades from.
+export RELEASED_METASTORE ?= $(RELEASE_$(PREVIOUS_RELEASE))
 
 # A release is built once for each compiler, set of libraries and set of flags (mk/cache.mk).
 TOOLCHAIN_HASH = $(firstword $(shell { $(CXX) --version; $(CXX) -dumpmachine; \
@@ -40,32 +40,24 @@ round-trip-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore $(RELEASE_$(PREVIOUS_RELEASE))
 	RELEASED_METASTORE=$(RELEASE_$(PREVIOUS_RELEASE)) $(PYTHON_TEST) tests/upgrade/round_trip_test.py
 
-## upgrade-test: Builds every release, and upgrades three nodes from each under load.
+## upgrade-test: Builds the previous release, and upgrades clusters from it under load.
 upgrade-test: test-deps
 	$(call install_packages,iproute2)
-	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/reference $(RELEASES)
-	RELEASED_METASTORE=$(RELEASE_e50e8ad8) $(PYTHON_TEST) tests/upgrade/changelog_test.py
-	RELEASED_METASTORE=$(RELEASE_e50e8ad8) $(PYTHON_TEST) tests/upgrade/passwords_test.py
-	RELEASED_METASTORE=$(RELEASE_e50e8ad8) $(PYTHON_TEST) tests/upgrade/migration_test.py
+	+@$(AGAIN) $(BUILD)/metaStore $(BUILD)/reference $(RELEASED_METASTORE)
+	$(PYTHON_TEST) tests/upgrade/changelog_test.py
+	$(PYTHON_TEST) tests/upgrade/passwords_test.py
+	$(PYTHON_TEST) tests/upgrade/migration_test.py
 	$(PYTHON_TEST) tests/upgrade/runaways_test.py
-	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/mixed_modules_test.py
-	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/mixed_commands_test.py
-	RELEASED_METASTORE=$(RELEASE_595e4d67) $(PYTHON_TEST) tests/upgrade/mixed_clients_test.py
-	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/module_rules_test.py
-	RELEASED_METASTORE=$(RELEASE_d54eab06) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
-	RELEASED_METASTORE=$(RELEASE_11332d48) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
-	RELEASED_METASTORE=$(RELEASE_595e4d67) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
-	RELEASED_METASTORE=$(RELEASE_a72d7106) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
-	RELEASED_METASTORE=$(RELEASE_b6911e86) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
-	RELEASED_METASTORE=$(RELEASE_e50e8ad8) $(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
-	for released in $(RELEASES); do export RELEASED_METASTORE=$$released; \
-	  $(PYTHON_TEST) tests/upgrade/rolling_test.py && \
-	  $(PYTHON_TEST) tests/upgrade/sharding_test.py ShardingTest.convert_running_cluster || exit; done
+	$(PYTHON_TEST) tests/upgrade/sharded_rolling_test.py
+	$(PYTHON_TEST) tests/upgrade/rolling_test.py
+	$(PYTHON_TEST) tests/upgrade/sharding_test.py ShardingTest.convert_running_cluster
 
 ## upgrade-fixtures: Has the releases write their fixtures again. It needs the package datefudge.
 upgrade-fixtures: test-deps
 	+@$(AGAIN) $(RELEASES)
-	$(PYTHON_TEST) tests/upgrade/make_fixtures.py
+	RELEASED_METASTORE=$(RELEASE_6639289) $(PYTHON_TEST) tests/upgrade/make_fixtures.py
+	RELEASED_METASTORE=$(RELEASE_6639289) $(PYTHON_TEST) tests/upgrade/make_members_fixture.py members3
+	RELEASED_METASTORE=$(RELEASE_b6911e86) $(PYTHON_TEST) tests/upgrade/make_members_fixture.py members14
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/make_version9_fixtures.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/make_runaways_fixture.py
 	$(patsubst METASTORE=%,METASTORE=$(RELEASE_d54eab06),$(PYTHON_TEST)) \

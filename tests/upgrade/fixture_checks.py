@@ -90,6 +90,7 @@ class Version10Checks:
 
 class Version11Checks(Version10Checks):
     data = version11
+    has_readable_checkpoint = True
 
     def assert_writable(self, nodes, state):
         library = redis.RedisCluster if len(nodes) > 1 else redis.Redis
@@ -99,8 +100,9 @@ class Version11Checks(Version10Checks):
         super().assert_writable(nodes, state)
 
     def test_a_node_reads_only_the_notes_that_its_search_checkpoint_lacks(self):
-        for name, state, lacking in (("stopped", "flushed", 0),
-                                     ("killed", "with_tail", NOTES["tail"])):
+        unread = 0 if self.has_readable_checkpoint else NOTES["flushed"]
+        for name, state, lacking in (("stopped", "flushed", unread),
+                                     ("killed", "with_tail", unread + NOTES["tail"])):
             node = self.running.single(BINARY, self.root / "single" / name / "0")
             self.await_state([node], "single", state)
             self.assertEqual(version11.await_search(connect(node)), lacking)

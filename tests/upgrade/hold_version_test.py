@@ -1,4 +1,4 @@
-"""hold-version, on the data of 0.6.0, which lacks commands of later releases.
+"""hold-version, on the data of 0.8.0, which lacks the ACL names of the next version.
 
 round_trip_test.py returns to a real release.
 """
@@ -16,9 +16,9 @@ from support.versions import newest_machine_version
 from support.waiting import PATIENCE_S, until, until_writable
 from support.web import page
 
-HELD = 13
+HELD = 15
 HOLD = ("--hold-version", "yes")
-NEW_COMMAND = "DELPREFIX nothing:"
+NEW_COMMAND = "ACL SETUSER new +vadd"
 
 
 def versions(nodes):
@@ -35,7 +35,7 @@ def holds(nodes):
 class HoldVersionTest(unittest.TestCase):
     def setUp(self):
         self.running = self.enterContext(Nodes())
-        self.running.unpack("version13.tar.xz")
+        self.running.unpack("version15.tar.xz")
         self.root = self.running.directory
 
     def restored(self, *flags):
@@ -59,15 +59,19 @@ class HoldVersionTest(unittest.TestCase):
         self.assertIn(f"held at {HELD}", page(node, "/-/status.txt"))
         self.assertRegex(cli("doctor", "--url", address(node)).stdout,
                          f"ok +version +state machine held at {HELD}.*hold-version no")
-        for line in (NEW_COMMAND, "CONFIG SET key-index yes"):
-            self.assertRegex(ask(node.port, line), "^-ERR .* version 14: set hold-version no")
+        self.assertRegex(ask(node.port, NEW_COMMAND), "^-ERR .* version 16: set hold-version no")
         run(node, "CONFIG", "SET", "hold-version", "no")
-        until(lambda: ask(node.port, NEW_COMMAND) == ":0")
+        until(lambda: ask(node.port, NEW_COMMAND) == "+OK")
         run(node, "CONFIG", "SET", "hold-version", "yes")
         node = crash(self.running, node)
         self.assertEqual(versions([node]), {newest_machine_version()})
         self.assertEqual(info(node, "raft_version_held"), "0")
         self.assertNotIn("held at", cli("doctor", "--url", address(node)).stdout)
+
+    def test_data_of_an_older_release_is_held_at_the_version_of_the_previous_one(self):
+        self.running.unpack("directories.tar.xz")
+        node = self.running.single(metastore_binary(), self.root / "killed", HOLD)
+        self.assertEqual(versions([node]), {HELD})
 
     def test_one_member_holds_it_under_every_leader_and_while_it_is_down(self):
         first, url = self.restored(*HOLD)
@@ -85,7 +89,7 @@ class HoldVersionTest(unittest.TestCase):
         nodes[2] = self.running.restart(nodes[2])
         self.assertEqual(versions(nodes), {HELD})
         run(nodes[2], "CONFIG", "SET", "hold-version", "no")
-        until(lambda: all(ask(node.port, NEW_COMMAND) == ":0" for node in nodes))
+        until(lambda: all(ask(node.port, NEW_COMMAND) == "+OK" for node in nodes))
 
     def held_by_the_third(self):
         """Returns three members, of which only the last asks for the hold."""

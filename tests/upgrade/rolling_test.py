@@ -19,12 +19,8 @@ LOAD_DB = 3  # not among dataset.DATABASES
 WRITES_PER_STEP = 100
 # Puts a command's reply into the replicated state, where the digest covers it.
 STORE_REPLY = b"redis.call('SET', 'reply', cmsgpack.pack(redis.pcall(unpack(ARGV))))"
-# Calls that must succeed after the upgrade, by the state-machine version that introduced them.
-NEW_CALLS = {
-    8: ("DELIFEQ k v", "ACL SETUSER u +hgetex", "CONFIG SET maxmemory 1gb"),
-    9: ("ONCE token INCR n", "REVISION k", "CONFIG SET change-stream changes"),
-    10: ("CONFIG SET change-stream-max-bytes 64mb",),
-}
+# A call that needs the newest state-machine version.
+NEW_CALL = "ACL SETUSER u +vadd"
 
 
 class RollingUpgradeTest(unittest.TestCase):
@@ -109,8 +105,6 @@ class RollingUpgradeTest(unittest.TestCase):
         print(f"{4 * sum(self.acknowledged)} writes acknowledged without an error")
 
     def test_tokens_locks_and_the_change_stream_survive(self):
-        if self.released_version < 9:
-            self.skipTest("the release has none of these")
         dataset.write(self.nodes[0], "released")
         version9.configure(self.nodes[0])
         for index in range(3):
@@ -127,13 +121,9 @@ class RollingUpgradeTest(unittest.TestCase):
     def test_new_commands_wait_for_the_last_member(self):
         node = self.nodes[0] = self.running.replace(self.nodes[0], metastore_binary())
         lead(self.nodes, 0)
-        new_calls = [line for version, lines in NEW_CALLS.items() for line in lines
-                     if self.released_version < version]
         new_commands = commands_after(self.released_version)
-        for line in [*new_calls, *map(" ".join, new_commands)]:
+        for line in [NEW_CALL, *map(" ".join, new_commands)]:
             self.assertRegex(ask(node.port, line, 60), "^-.*upgrade", line)
-        self.assertEqual(info(node, "redis_version"),
-                         "7.2.4" if self.released_version < 8 else "8.8.0")
         connection = Connection(address(node), node.name)
         self.addCleanup(connection.socket.close)
         for valkey in (False, True):
@@ -145,13 +135,11 @@ class RollingUpgradeTest(unittest.TestCase):
         self.assert_replicas_agree()
         for index in (1, 2):
             self.nodes[index] = self.running.replace(self.nodes[index], metastore_binary())
-        for line in new_calls:
-            self.assertNotRegex(ask(node.port, line, 60), "^-", line)
+        self.assertEqual(ask(node.port, NEW_CALL, 60), "+OK")
         # Their arguments are meaningless, so these are only admitted, and never run.
         connection.call("MULTI")
         for command in new_commands:
             self.assertNotIn("upgrade", str(connection.call(*command)), command)
-        self.assertEqual(info(node, "redis_version"), "8.8.0")
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Upgrades two shards of three nodes from 0.3.0 or later, under load and while slots move."""
+"""Upgrades two shards of three nodes from the previous release, under load and while slots move."""
 
 import os
 import threading
@@ -84,8 +84,7 @@ class ShardedUpgradeTest(unittest.TestCase):
 
     def test_upgrade(self):
         (released,) = self.versions(0)
-        write = version10.write if released == 10 else version11.write_slots
-        write(self.cluster.client(), "released")
+        version11.write_slots(self.cluster.client(), "released")
         expected = self.describe()
         done = threading.Event()
         with ThreadPoolExecutor(1) as pool:
@@ -94,8 +93,6 @@ class ShardedUpgradeTest(unittest.TestCase):
                 for shard in range(2):
                     for index in range(3):
                         self.assertEqual(self.versions(shard), {released})
-                        if released == 10:
-                            self.assertIn("upgrade all members", self.rotate_link_secret().stderr)
                         self.upgrade(shard, index)
                         self.assertEqual(self.describe(), expected)
                 self.assertIn("All 6 nodes", self.rotate_link_secret().stdout)
@@ -103,8 +100,7 @@ class ShardedUpgradeTest(unittest.TestCase):
             finally:
                 done.set()
             writer.result()
-        if released > 10:
-            version11.assert_usable(self, self.cluster.client(), "released")
+        version11.assert_usable(self, self.cluster.client(), "released")
         nodes = [node for group in self.cluster.groups for node in group]
         for node in nodes:
             self.assertIn(info(node, "raft_state_differs"), ("", "0"))

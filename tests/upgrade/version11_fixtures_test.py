@@ -6,7 +6,7 @@ from fixture_checks import Version11Checks, main
 
 
 class Version11FixturesTest(Version11Checks, unittest.TestCase):
-    pass
+    has_readable_checkpoint = False
 
 
 if __name__ == "__main__":

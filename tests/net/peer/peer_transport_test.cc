@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <chrono>
 #include <condition_variable>
 #include <filesystem>
@@ -69,6 +70,8 @@ class Peer final : public replica::TransportHandler {
   uint16_t port() const { return port_; }
   // From now on no peer is left once one has said Hello.
   void DropPeersWhenGreeted() { drops_peers_ = true; }
+
+  void ClaimVersion(uint8_t version) { version_ = version; }
 
   replica::Transport& transport() { return *transport_; }
   // Done in the loop's thread, once, at the end of a turn.
@@ -139,7 +142,7 @@ class Peer final : public replica::TransportHandler {
   bool KnowsDisk(raft::NodeId, uint64_t) override { return true; }
   replica::Greeting GreetingTo(raft::NodeId) override {
     replica::Greeting greeting;
-    greeting.machine_version = engine::kMachineVersion;
+    greeting.machine_version = version_;
     return greeting;
   }
   void OnGreeting(raft::NodeId peer, const replica::Greeting& greeting) override {
@@ -168,6 +171,7 @@ class Peer final : public replica::TransportHandler {
   std::unique_ptr<replica::Transport> transport_;
   bool peers_set_ = false;
   bool drops_peers_ = false;
+  std::atomic<uint8_t> version_ = engine::kMachineVersion;
   std::thread thread_;
   std::mutex role_;
   std::mutex mutex_;
@@ -337,6 +341,22 @@ TEST_P(PeerTransportTest, BothSidesHearWhichStateMachinesTheOtherKnows) {
   Peer calling(2, nullptr, {{1, {Url("127.0.0.1", called.port())}}});
   EXPECT_TRUE(called.WaitMachineVersion(2, engine::kMachineVersion));
   EXPECT_TRUE(calling.WaitMachineVersion(1, engine::kMachineVersion));
+}
+
+TEST_P(PeerTransportTest, AReleaseBeforeThePreviousOneIsRefusedInBothDirections) {
+  LogFile log;
+  Peer old(1, nullptr);
+  old.ClaimVersion(engine::kOldestPeerVersion - 1);
+  Peer current(2, nullptr, {{1, {Url("127.0.0.1", old.port())}}});
+  EXPECT_TRUE(log.WaitFor("not sending to node 1: node 1 runs a release before 0.8.0", [] {}));
+  old.AtTurn([&] { old.transport().SetPeers({{2, {Url("127.0.0.1", current.port())}}}); });
+  EXPECT_TRUE(log.WaitFor("node 2 refuses this node: node 1 runs a release before 0.8.0", [] {}));
+  EXPECT_FALSE(current.HasLink(1));
+  EXPECT_FALSE(old.HasLink(2));
+
+  old.ClaimVersion(engine::kOldestPeerVersion);
+  EXPECT_TRUE(current.WaitLink(1));
+  EXPECT_TRUE(old.WaitLink(2));
 }
 
 TEST_P(PeerTransportTest, AnotherThreadSendsWhileTheLoopWaits) {
