@@ -124,7 +124,7 @@ void Node::Impl::HandleHeartbeat(const Message& m) {
   }
   SetCommit(m.commit_index);
   leaders_grace_ticks_ = m.grace_ticks;
-  // A leader of an older version asks for nothing, and counts on the whole election timeout.
+  // A leader that asks for nothing counts on the whole election timeout.
   last_promise_ticks_ = config_.election_ticks;
   if (m.promise_ticks > 0) {
     last_promise_ticks_ = std::min(last_promise_ticks_, m.promise_ticks);

@@ -22,7 +22,7 @@ class PeerGauges {
   static constexpr size_t kMaxSamples = 5;
 
   struct Report {
-    int64_t sent_ns = 0;  // on the peer's clock; 0 from a version that reports no gauges
+    int64_t sent_ns = 0;  // on the peer's clock
     uint64_t commands_per_s = 0;
     std::optional<int64_t> echo_ns = std::nullopt;  // on this node's clock
   };

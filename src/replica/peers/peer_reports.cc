@@ -118,8 +118,7 @@ uint64_t PeerReports::MaxRequestBytes(const raft::Membership& membership,
   for (const raft::Peer& peer : membership.peers) {
     if (peer.id == options_.self) continue;
     const auto known = memory_bytes_.find(peer.id);
-    least = std::min(least,
-                     known == memory_bytes_.end() || known->second == 0 ? assumed : known->second);
+    least = std::min(least, known == memory_bytes_.end() ? assumed : known->second);
   }
   // A write may store half of the budget, however that was chosen.
   return std::max(least / 5 * 2, budget_bytes / 2);

@@ -305,7 +305,6 @@ void SnapshotReceiver::OnOffer(raft::NodeId from, std::string_view body, raft::I
   auto incoming = std::make_shared<Incoming>();
   incoming->from = from;
   incoming->id = offer.id();
-  incoming->term = offer.term();
   incoming->total_bytes = offer.total_bytes();
   incoming->snapshot.index = offer.snapshot().index();
   incoming->snapshot.term = offer.snapshot().term();
@@ -317,8 +316,7 @@ void SnapshotReceiver::OnOffer(raft::NodeId from, std::string_view body, raft::I
     return;
   }
   // The same offer again. Verifying a large copy takes longer than the leader waits in silence.
-  if (incoming_ && incoming_->from == from && incoming_->id == incoming->id &&
-      incoming_->term == incoming->term) {
+  if (incoming_ && incoming_->from == from && incoming_->id == incoming->id) {
     return Ack(*incoming_, incoming_->wanted, false, false, /*busy=*/incoming_->unwritten > 0);
   }
   if (std::exchange(offerer_, from) != from) failures_ = 0;

@@ -124,7 +124,6 @@ class SnapshotReceiver {
   struct Incoming {
     raft::NodeId from = 0;
     uint64_t id = 0;
-    raft::Term term = 0;  // leaders up to 0.5.0 reuse IDs after a restart
     raft::SnapshotMetadata snapshot;
     std::unique_ptr<engine::CheckpointSink> sink;
     uint64_t total_bytes = 0;

@@ -265,21 +265,8 @@ TEST_F(SnapshotTransferTest, LostFramesAreRepeated) {
 TEST_F(SnapshotTransferTest, ARestartedLeaderStartsANewTransfer) {
   const uint64_t first_id = NextOffer().id();
   RestartLeaderHalfway();
-  EXPECT_NE(NextOffer().id(), first_id) << "followers up to 0.5.0 compare only the ID";
+  EXPECT_NE(NextOffer().id(), first_id) << "followers compare only the ID";
   Complete(1);
-}
-
-// Leaders up to 0.5.0 number their transfers from 1 after each start.
-TEST_F(SnapshotTransferTest, AnIdThatIsReusedInALaterTermNamesANewTransfer) {
-  const peer::SnapshotOffer first = NextOffer();
-  RestartLeaderHalfway();
-  peer::SnapshotOffer second = NextOffer();
-  ASSERT_NE(second.total_bytes(), first.total_bytes());
-  second.set_id(first.id());
-  receiver_.OnOffer(1, second.SerializeAsString(), 0);
-  follower_.Settle();
-  EXPECT_EQ(receiver_.Progress(1, 0, false).value_or(SnapshotProgress{}).total_bytes,
-            second.total_bytes());
 }
 
 class SnapshotWindowTest : public SnapshotTransferTest, public testing::WithParamInterface<int> {};

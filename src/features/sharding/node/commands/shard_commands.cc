@@ -127,7 +127,7 @@ Status ShardCandidate(server::LocalContext& ctx, Args /*args*/, resp::Writer& /*
 }
 
 Status ShardRegister(server::LocalContext& ctx, Args args, resp::Writer& /*reply*/) {
-  // The tool asks every member first, unless it is of an older release or may not run INFO.
+  // The tool asks every member first, unless it may not run INFO.
   if (ctx.replica().Info().version_is_held) {
     return commands::errors::Custom("ERR the version is held; set hold-version no");
   }
