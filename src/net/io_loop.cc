@@ -203,6 +203,9 @@ bool IoLoop::Turn(bool may_wait) {
   }
   if (woken_here_ || !mail_.empty()) TakeMail();
   NoticeAbsence();
+  // A stopped clock never reaches the end of a hold, so the timer ends it. Step is exempt, because
+  // real time must not affect a simulation.
+  if (std::exchange(clock_has_stopped_, false) && may_wait) dispatcher_.SubmitHeldBatch();
   ResumeStalled();
   if (stopping_) FinishConnections();
   if (!EndOfTurn()) return false;
@@ -548,7 +551,9 @@ void IoLoop::Remove(Connection* connection) {
 
 // The turn that follows ends the waits whose time has come.
 void IoLoop::OnDeadline(evutil_socket_t, short, void* self) {
-  static_cast<IoLoop*>(self)->armed_deadline_ns_ = INT64_MAX;
+  auto* loop = static_cast<IoLoop*>(self);
+  loop->armed_deadline_ns_ = INT64_MAX;
+  loop->clock_has_stopped_ = loop->server_->clock().BootNs() == loop->armed_at_ns_;
 }
 
 void IoLoop::ArmDeadline(int64_t deadline_ns) {
@@ -558,9 +563,9 @@ void IoLoop::ArmDeadline(int64_t deadline_ns) {
     event_del(&deadline_event_);
     return;
   }
+  armed_at_ns_ = server_->clock().BootNs();
   // Not earlier than the deadline.
-  const int64_t wait_us =
-      (std::max<int64_t>(0, deadline_ns - server_->clock().BootNs()) + 999) / 1000;
+  const int64_t wait_us = (std::max<int64_t>(0, deadline_ns - armed_at_ns_) + 999) / 1000;
   struct timeval wait;
   wait.tv_sec = wait_us / 1'000'000;
   wait.tv_usec = wait_us % 1'000'000;

@@ -11,7 +11,7 @@ import unittest
 from unittest import mock
 
 import servers
-from support.clients import connect
+from support.clients import Client, connect
 from support.nodes import preload_library
 from support.resp import encode, read_until
 from support.waiting import PATIENCE_S, by_role, leader_of, until
@@ -24,9 +24,7 @@ class StoppedClockCase(unittest.TestCase):
     def setUp(self):
         group = self.enterContext(servers.Servers())
         self.link = group.directory / "clock"
-        # A batch that is held for other callers would wait for a time that never comes.
         with mock.patch.dict(os.environ, LD_PRELOAD=str(LIBRARY.resolve(strict=True)),
-                             METASTORE_TEST_WITHOUT="group-commit",
                              STOPPED_CLOCK_LINK=str(self.link)):
             self.nodes = group.metastore(3, extra=["--io-threads", "2"])
         self.addCleanup(self.signal_all, signal.SIGKILL)
@@ -79,6 +77,24 @@ class ExpiryTest(StoppedClockCase):
             batch.execute_command("HSETEX", "hash", "PX", 50, "FIELDS", 1, field, "v")
 
         self.check_lateness("expired_fields", write)
+
+
+class GroupCommitTest(StoppedClockCase):
+    def test_a_batch_that_is_held_for_callers_who_have_left_is_committed(self):
+        """The node starts to hold batches at the first step of the clock after many overlapped."""
+        callers = [self.enterContext(Client(self.leader, PATIENCE_S)) for _ in range(8)]
+        for _ in range(5):
+            for caller in callers:
+                caller.send("INCR", "count")
+            for turn, caller in enumerate(callers * 30):
+                if turn == 20 * len(callers):
+                    self.advance(20)
+                caller.read()
+                caller.send("INCR", "count")
+            for caller in callers:
+                caller.read()
+            callers[0]("INCR", "count")
+        self.assertEqual(int(self.client.get("count")), 5 * (31 * len(callers) + 1))
 
 
 class HandOverTest(StoppedClockCase):

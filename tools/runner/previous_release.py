@@ -69,9 +69,6 @@ def jobs_of(tree: Path) -> Iterable[Job]:
     commands = {"compat": COMPAT, "demanding": f"{sys.executable} tests/demanding/torture.py"}
     for path in sorted(tree.glob("tests/features/*_test.py")):
         commands[path.stem] = f"{sys.executable} {path.relative_to(tree)} -v"
-    # While the clock is stopped, a batch that is held for other callers would wait forever.
-    if line := commands.get("stopped_clock_test"):
-        commands["stopped_clock_test"] = f"METASTORE_TEST_WITHOUT=group-commit {line}"
     return (Job("previous release", name, f"cd {tree}; {line}") for name, line in commands.items())
 
 

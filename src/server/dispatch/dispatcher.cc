@@ -80,6 +80,11 @@ void Dispatcher::OnAbsence(uint64_t absences) {
   batches_.set_absences(absences);
 }
 
+void Dispatcher::SubmitHeldBatch() {
+  BeginTurn();
+  if (batches_.held_until_ns() != INT64_MAX) batches_.Flush();
+}
+
 void Dispatcher::TakeSettings() {
   const uint64_t version = server_->settings_version();
   if (version == settings_version_) return;

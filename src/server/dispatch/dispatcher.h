@@ -95,6 +95,8 @@ class Dispatcher {
 
   // Hands over the batch, unless that is to wait for others (group_commit.h), and serves the reads.
   void EndOfTurn();
+  // Submits a batch that waits for others before its time is up.
+  void SubmitHeldBatch();
   // `wake` makes this loop take a turn, when another loop has released the batch that it holds.
   void set_wake(std::function<void()> wake) { batches_.set_wake(std::move(wake)); }
   // The loop has done what came of the turn, and waits for the next one, which has another time.
