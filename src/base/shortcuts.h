@@ -20,7 +20,6 @@ inline const bool kDryRunsOfReads = IsOn("dry-runs-of-reads");
 inline const bool kLoadingAhead = IsOn("loading-ahead");
 inline const bool kKeysAhead = IsOn("keys-ahead");
 inline const bool kFileReadAhead = IsOn("file-read-ahead");
-inline const bool kLeafSearch = IsOn("leaf-search");
 inline const bool kKeyFilter = IsOn("key-filter");
 inline const bool kTrials = IsOn("trials");
 inline const bool kWarming = IsOn("warming");

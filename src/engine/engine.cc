@@ -118,12 +118,7 @@ class SnapshotView final : public View {
     pin->bytes = ToView(found ? pin->unflushed->value() : pin->value);
     return {pin, &pin->bytes};
   }
-  PageRef GetPage(const PageId& id) const override {
-    return MarkRead(id, FindPage(id, std::nullopt));
-  }
-  PageRef GetPageForKey(const PageId& id, std::string_view key) const override {
-    return MarkRead(id, FindPage(id, key));
-  }
+  PageRef GetPage(const PageId& id) const override { return MarkRead(id, FindPage(id)); }
   PageRef PeekPage(const PageId& id) const override {
     return shared_->database().pages().cache().Peek(id, shared_->commit());
   }
@@ -155,16 +150,15 @@ class SnapshotView final : public View {
   static constexpr size_t kRecentPages = 32;
   static constexpr size_t kMaxRecentPageBytes = 8 << 10;
 
-  PageRef FindPage(const PageId& id, PageStore::SoughtKey key) const {
+  PageRef FindPage(const PageId& id) const {
     if (recent_pages_.empty()) recent_pages_.resize(kRecentPages);
     auto& [recent_id, recent] = recent_pages_[id.Hash() % kRecentPages];
     if (recent_id == id) return recent;
     PageStore& pages = shared_->database().pages();
     PageRef page = pages.cache().Get(id, shared_->commit());
     if (page == nullptr) {
-      StoredPage stored = pages.Load(id, shared_->snapshot(), shared_->commit(), key);
-      page = std::move(stored.page);
-      if (page == nullptr || stored.excerpt) return page;
+      page = pages.Load(id, shared_->snapshot(), shared_->commit()).page;
+      if (page == nullptr) return nullptr;
     } else if (ReadSample& sample = shared_->database().read_sample(); sample.is_open()) {
       sample.Add(id);
     }

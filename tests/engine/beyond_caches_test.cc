@@ -33,7 +33,7 @@ class BeyondCachesTest : public testing::Test {
   }
   void LookUpLeaves(uint64_t step) {
     for (uint64_t i = 0; i < kLeafCount; i += step) {
-      const PageRef leaf = engine_->NewView(0)->GetPageForKey({1, i}, "c");
+      const PageRef leaf = engine_->NewView(0)->GetPage({1, i});
       ASSERT_TRUE(leaf->HasKey(leaf->LowerBound("c"), "c"));
     }
   }

@@ -36,35 +36,6 @@ TEST(PageReadsTest, PagesAreNotCachedTwiceWhileThePageCacheHasSpace) {
   EXPECT_GT(block_bytes_after_reading(1 << 20), kCount * kBytes * 2 / 3);
 }
 
-TEST(PageReadsTest, APointLookupDecodesFewLeavesOnceThePageCacheIsFull) {
-  constexpr uint64_t kLeaves = 4000;
-  const ScratchDirectory scratch;
-  const std::unique_ptr<Engine> engine =
-      std::move(*Engine::Open({.directory = scratch.path(), .page_cache_bytes = 1 << 20}));
-  const auto insert_everywhere = [&](PageEdit::Kind kind, std::string_view key) {
-    const InlineBytes entry = Page::Entry{key, std::string(1000, 'v')}.Encode();
-    for (uint64_t i = 0; i < kLeaves; ++i) engine->txn().EditPage({1, i}, {kind, 0, 0, entry});
-    engine->Commit();
-  };
-  insert_everywhere(PageEdit::kCreate, "b");
-  insert_everywhere(PageEdit::kSplice, "a");
-  const auto is_decoded = [&](uint64_t number) {
-    const PageRef leaf = engine->NewView(0)->GetPageForKey({1, number}, "b");
-    EXPECT_TRUE(leaf->HasKey(leaf->LowerBound("b"), "b"));
-    return leaf->size() == 2;
-  };
-
-  engine->DropCaches();
-  EXPECT_TRUE(is_decoded(0));
-  uint64_t decoded = 0;
-  for (uint64_t i = 1; i + 1 < kLeaves; ++i) decoded += is_decoded(i) ? 1 : 0;
-  EXPECT_LT(decoded, kLeaves / 3);
-  // A leaf that is used often still gets in.
-  uint64_t excerpts = 0;
-  while (excerpts < kLeaves && !is_decoded(kLeaves - 1)) ++excerpts;
-  EXPECT_LT(excerpts, PageCache::kMissesPerWantedLeaf);
-}
-
 TEST(PageReadsTest, PinningAFlushedValueDoesNotWalkTheDeletedRowsAfterIt) {
   for (const bool as_range : {true, false}) {
     const ScratchDirectory scratch;

@@ -38,8 +38,6 @@ CROSSED = {
     "keys-ahead": ["pipelined-writes", "pipelined-large-values", "huge-read", "new-sequential-keys",
                    "new-sequential-keys/instructions", "cached-pipelines/instructions"],
     "file-read-ahead": ["long-scan", "long-range", "short-scans"],
-    "leaf-search": ["random-members", "sequential-members", "random-members/instructions",
-                    "sequential-members/instructions", "random-short-members/instructions"],
     "key-filter": ["new-random-keys", "misses-after-a-restart"],
     "trials": ["empty-polls", "polls-turn-busy", "trials-fail", "trials-fail/instructions"],
     "warming": ["reads-move-to-a-follower", "hot-keys-change"],

@@ -100,30 +100,6 @@ LOADS.update({
 })
 
 
-def probe_members(nodes, names):
-    start_cold(nodes, members(), delay_us=0 if nodes.counts_instructions else 1)
-    nodes.run([("SISMEMBER", "set", name) for name in names], depth=200)
-
-
-@load
-def random_members(nodes):
-    probe_members(nodes, RANDOM[:3 * USED])
-
-
-@load
-def random_short_members(nodes):
-    """A leaf has many of them, so decoding it costs more."""
-    numbers = range(300_000)
-    start_cold(nodes, [("SADD", "set", *part) for part in chunks(numbers, 10_000)], delay_us=0)
-    nodes.run([("SISMEMBER", "set", n) for n in random.Random(1).sample(numbers, 3 * USED)], 200)
-
-
-@load
-def sequential_members(nodes):
-    """The first part fills the page cache."""
-    probe_members(nodes, RANDOM[:USED // 2] + SEQUENTIAL[:5 * USED])
-
-
 def scan(nodes, fill, commands):
     start_cold(nodes, fill)
     nodes.disks[nodes.node.name].reads_ahead = 1

@@ -73,13 +73,6 @@ bool PageEdit::TakeFrom(std::string_view* edits) {
   return TakeVarint(edits, &index) && TakeVarint(edits, &amount) && TakeBytes(edits, &data);
 }
 
-bool PageEdit::ParsePage(std::string_view encoded) {
-  uint8_t level = 0;
-  if (!TakeByte(&encoded, &level) || !TakeVarint(&encoded, &amount)) return false;
-  *this = {kCreate, level, amount, encoded};
-  return true;
-}
-
 InlineBytes Page::Entry::Encode() const {
   InlineBytes encoded;
   encoded.AppendVarint(key.size());
@@ -119,8 +112,10 @@ Page::Page(const Page& other)
 }
 
 bool Page::Decode(std::string_view encoded) {
-  PageEdit edit{PageEdit::kCreate};
-  return edit.ParsePage(encoded) && Apply(edit);
+  uint8_t level = 0;
+  uint64_t allocated = 0;
+  return TakeByte(&encoded, &level) && TakeVarint(&encoded, &allocated) &&
+         Apply({PageEdit::kCreate, level, allocated, encoded});
 }
 
 void Page::AppendTo(std::string* out) const {

@@ -64,9 +64,8 @@ struct PageEdit {
   std::string_view data = {};  // must not point into the edited page
 
   void AppendTo(std::string* out) const;
-  // Both return false for bytes that break the grammar. A whole page parses as its kCreate.
+  // Returns false for bytes that break the grammar.
   [[nodiscard]] bool TakeFrom(std::string_view* edits);
-  [[nodiscard]] bool ParsePage(std::string_view encoded);
 };
 
 // In memory the entries lie in any order in a heap, and a sorted array of slots refers to them. A

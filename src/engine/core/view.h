@@ -84,10 +84,6 @@ class View {
 
   // Null if there is no such page. Get and the iterators of a Txn do not see its page edits.
   virtual std::shared_ptr<const Page> GetPage(const PageId& id) const;
-  // For a point lookup: a leaf may lack all entries that have another key. It counts as GetPage.
-  virtual PageRef GetPageForKey(const PageId& id, std::string_view /*key*/) const {
-    return GetPage(id);
-  }
 
   // These keys of Family::kMeta will be looked up behind the next call, and those of the last call
   // are looked up now. All of them together take much less time than one after the other, as each

@@ -11,8 +11,6 @@ namespace {
 
 // The reference count, and the allocator's rounding.
 constexpr size_t kPageOverheadBytes = 256;
-// More than the eviction of a typical page leaves free.
-constexpr size_t kFullShardSlackBytes = 16 << 10;
 constexpr uint64_t kMaxPreviousAge = 2;
 // Evicting in slot order would crowd the remaining entries into long probe sequences.
 constexpr size_t kClockStride = 0x9e3779b1;
@@ -54,7 +52,7 @@ void PageCache::Cached::Prefetch() const {
 size_t PageCache::Cached::memory_bytes() const { return MemoryOf(page) + MemoryOf(previous); }
 
 bool PageCache::Shard::Admits(const StoredPage& stored) const {
-  return stored.page != nullptr && !stored.excerpt && MemoryOf(stored.page) <= capacity_bytes / 2;
+  return stored.page != nullptr && MemoryOf(stored.page) <= capacity_bytes / 2;
 }
 
 // Evicts the page with the fewest lives among a few. Pages lose lives only if all of those are hot,
@@ -175,14 +173,6 @@ bool PageCache::HasFreeSpace(const PageId& id) const {
   const Shard& shard = shards_[ShardIndex(id)];
   const MutexLock lock(shard.mutex);
   return shard.stats.bytes < shard.capacity_bytes / 2;
-}
-
-bool PageCache::WantsLeaf(const PageId& id) {
-  Shard& shard = ShardOf(id);
-  const MutexLock lock(shard.mutex);
-  return shard.stats.bytes + shard.table.memory_bytes() + kFullShardSlackBytes <
-             shard.capacity_bytes ||
-         ++shard.offered_leaves % kMissesPerWantedLeaf == 0;
 }
 
 void PageCache::EraseCollections(std::vector<uint64_t> collections) {

@@ -21,7 +21,6 @@ namespace metastore::engine {
 struct StoredPage {
   std::shared_ptr<Page> page;  // null: none
   uint32_t edit_bytes = 0;     // stored since the page was last written whole
-  bool excerpt = false;        // of a leaf, for one key (engine/pages/leaf_search.h); never cached
 };
 
 class PageCache {
@@ -43,10 +42,6 @@ class PageCache {
 
   // Whether the page's shard is still far from evicting anything.
   bool HasFreeSpace(const PageId& id) const;
-  // Whether a leaf that a point lookup has missed is worth decoding for Fill. A full cache wants
-  // one in kMissesPerWantedLeaf, so a leaf that is used often soon gets in.
-  static constexpr uint64_t kMissesPerWantedLeaf = 8;
-  bool WantsLeaf(const PageId& id);
 
   // Evicts all pages of these collections. It walks over the whole cache.
   void EraseCollections(std::vector<uint64_t> collections);
@@ -89,7 +84,6 @@ class PageCache {
     size_t clock_hand GUARDED_BY(mutex) = 0;
     Stats stats GUARDED_BY(mutex);
     MissHistory history GUARDED_BY(mutex);
-    uint64_t offered_leaves GUARDED_BY(mutex) = 0;
     // The last commit that changed any page whose hash selects the element.
     std::array<uint64_t, 256> changed GUARDED_BY(mutex) = {};
 

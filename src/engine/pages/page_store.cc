@@ -7,8 +7,6 @@
 #include <string>
 
 #include "base/check.h"
-#include "base/shortcuts.h"
-#include "engine/pages/leaf_search.h"
 #include "engine/pages/page_read_meter.h"
 #include "engine/reads/disk_wait.h"
 #include "engine/reads/lookup_cost.h"
@@ -18,33 +16,18 @@ namespace metastore::engine {
 namespace {
 
 struct PageRead {
-  PageStore::SoughtKey key;
-  StoredPage result = {};
+  StoredPage result;
   size_t merged_bytes = 0;
 };
 // While set, a merge on this thread leaves its decoded result here instead of encoding it.
 thread_local PageRead* current_read = nullptr;
 
-// For a Page or a LeafSearch.
-template <class Target>
-bool Replay(const rocksdb::Slice& base, std::span<const rocksdb::Slice> operands, Target* target) {
-  if (!target->Decode(base.ToStringView())) return false;
-  for (const rocksdb::Slice& edits : operands) {
-    if (!target->ApplyAll(edits.ToStringView())) return false;
-  }
-  return true;
-}
-
 // The page is null if the bytes are damaged.
-StoredPage Assemble(const rocksdb::Slice& base, std::span<const rocksdb::Slice> operands,
-                    PageStore::SoughtKey key) {
-  if (key) {
-    LeafSearch search(*key);
-    if (Replay(base, operands, &search)) return {.page = search.Excerpt(), .excerpt = true};
-  }
+StoredPage Assemble(const rocksdb::Slice& base, std::span<const rocksdb::Slice> operands) {
   StoredPage stored{std::make_shared<Page>()};
-  if (!Replay(base, operands, stored.page.get())) return {};
+  if (!stored.page->Decode(base.ToStringView())) return {};
   for (const rocksdb::Slice& edits : operands) {
+    if (!stored.page->ApplyAll(edits.ToStringView())) return {};
     stored.edit_bytes += static_cast<uint32_t>(edits.size()) + kOperandBytes;
   }
   return stored;
@@ -56,8 +39,7 @@ class PageMerger final : public rocksdb::MergeOperator {
 
   bool FullMergeV2(const MergeOperationInput& in, MergeOperationOutput* out) const override {
     if (in.existing_value == nullptr) return false;
-    StoredPage merged = Assemble(*in.existing_value, in.operand_list,
-                                 current_read != nullptr ? current_read->key : std::nullopt);
+    StoredPage merged = Assemble(*in.existing_value, in.operand_list);
     if (merged.page == nullptr) return false;
     out->new_value.clear();
     if (current_read != nullptr) {
@@ -82,8 +64,7 @@ class PageMerger final : public rocksdb::MergeOperator {
 
 std::shared_ptr<rocksdb::MergeOperator> NewPageMerger() { return std::make_shared<PageMerger>(); }
 
-StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot,
-                           SoughtKey key) const {
+StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot) const {
   rocksdb::ReadOptions options;
   options.snapshot = snapshot;
   // A page that the apply role reads stays in the page cache if that has space, so its blocks would
@@ -91,16 +72,15 @@ StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot,
   // filters, indexes and blocks of small edits. Views cache all, because the page cache may refuse
   // their page.
   constexpr uint64_t kPagesPerCachedRead = 16;
-  options.fill_cache =
-      snapshot != nullptr || id.Hash() % kPagesPerCachedRead == 0 || !cache_.HasFreeSpace(id);
+  const bool is_full = !cache_.HasFreeSpace(id);
+  options.fill_cache = snapshot != nullptr || id.Hash() % kPagesPerCachedRead == 0 || is_full;
   rocksdb::PinnableSlice encoded;
-  PageRead read{key};
+  PageRead read;
   rocksdb::Status status;
   const int64_t disk_ns = SlowReads::OfThread().ns;
   ReadFiles([&] {
     encoded.Reset();
     read.result = {};
-    if (key) options.fill_cache = ReadAttempt::FillsBlockCache();
     current_read = &read;
     const LookupMeter meter;
     status = db_->Get(options, family_, id.InlineKey().view(), &encoded);
@@ -113,16 +93,16 @@ StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot,
     page_read_meter.disk_ns += SlowReads::OfThread().ns - disk_ns;
   }
   if (!status.ok()) StopOnFailure("while reading " + db_->GetName(), status);
-  if (key && read.result.page != nullptr) merged_reads_.fetch_add(1, std::memory_order_relaxed);
-  if (read.result.page == nullptr) read.result = Assemble(encoded, {}, key);
+  if (snapshot != nullptr && is_full && read.result.page != nullptr) {
+    merged_reads_.fetch_add(1, std::memory_order_relaxed);
+  }
+  if (read.result.page == nullptr) read.result = Assemble(encoded, {});
   CHECK_MSG(read.result.page != nullptr, "a page in " + db_->GetName() + " is damaged");
   return std::move(read.result);
 }
 
-StoredPage PageStore::Load(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit,
-                           SoughtKey key) {
-  if (!shortcuts::kLeafSearch) key.reset();
-  StoredPage stored = Read(id, snapshot, key && !cache_.WantsLeaf(id) ? key : std::nullopt);
+StoredPage PageStore::Load(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit) {
+  StoredPage stored = Read(id, snapshot);
   if (stored.page != nullptr) cache_.Fill(id, stored, commit);
   return stored;
 }

@@ -5,8 +5,6 @@
 
 #include <atomic>
 #include <memory>
-#include <optional>
-#include <string_view>
 
 #include "engine/core/page.h"
 #include "engine/pages/page_cache.h"
@@ -28,18 +26,14 @@ class PageStore {
     family_ = family;
   }
 
-  // If it is set, the result may be an excerpt of a leaf for that key.
-  using SoughtKey = std::optional<std::string_view>;
-
   // Reads a page that the cache lacks, and offers it to the cache. `snapshot` is the one of
   // `commit`, or null with PageCache::kLatest.
-  StoredPage Load(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit,
-                  SoughtKey key = {});
+  StoredPage Load(const PageId& id, const rocksdb::Snapshot* snapshot, uint64_t commit);
   // Bypasses the cache.
-  StoredPage Read(const PageId& id, const rocksdb::Snapshot* snapshot, SoughtKey key = {}) const;
+  StoredPage Read(const PageId& id, const rocksdb::Snapshot* snapshot) const;
 
   PageCache& cache() { return cache_; }
-  // Since the last call: the point lookups beyond a full cache that had to apply stored edits.
+  // Since the last call: the reads of Views beyond a full cache that had to apply stored edits.
   uint64_t TakeMergedReads() { return merged_reads_.exchange(0); }
 
  private:

@@ -42,15 +42,11 @@ PageRef Tree::Read(uint64_t number) const {
   return page;
 }
 
-PageRef Tree::ReadChild(uint64_t number, const Page& parent, size_t child,
-                        const std::string_view* only_key) const {
+PageRef Tree::ReadChild(uint64_t number, const Page& parent, size_t child) const {
   try {
-    if (only_key == nullptr) return Read(parent.ChildNumber(child));
-    PageRef page = view_->GetPageForKey(IdOf(parent.ChildNumber(child)), *only_key);
-    CHECK_MSG(page != nullptr, "a page of a collection is missing");
-    return page;
+    return Read(parent.ChildNumber(child));
   } catch (const unwind::DataMissing&) {
-    if (only_key == nullptr) NoteNeighbours(number, parent, child);
+    NoteNeighbours(number, parent, child);
     throw;
   }
 }
@@ -88,13 +84,13 @@ void Tree::ReadExternal(std::string_view reference, std::string* value) const {
 }
 
 PageRef Tree::FindLeaf(std::string_view key, uint64_t* rows_before) const {
-  const bool whole = rows_before != nullptr;
-  PageRef page = whole ? view_->GetPage(root_) : view_->GetPageForKey(root_, key);
+  PageRef page = view_->GetPage(root_);
   for (uint64_t number = root_.number; page != nullptr && !page->leaf();) {
     const size_t child = page->ChildFor(key);
-    if (whole) *rows_before += page->RowsBefore(child);
-    page = ReadChild(std::exchange(number, page->ChildNumber(child)), *page, child,
-                     whole || page->level() > 1 ? nullptr : &key);
+    if (rows_before != nullptr) *rows_before += page->RowsBefore(child);
+    // A point lookup has no use for the neighbours of its leaf.
+    if (rows_before == nullptr && page->level() == 1) return Read(page->ChildNumber(child));
+    page = ReadChild(std::exchange(number, page->ChildNumber(child)), *page, child);
   }
   return page;
 }

@@ -94,12 +94,11 @@ class Tree {
   engine::PageId IdOf(uint64_t number) const { return {root_.collection, number}; }
   // The page must exist.
   engine::PageRef Read(uint64_t number) const;
-  // `number` is the parent's. With `only_key`, it reads as View::GetPageForKey does.
-  engine::PageRef ReadChild(uint64_t number, const engine::Page& parent, size_t child,
-                            const std::string_view* only_key = nullptr) const;
+  // `number` is the parent's. A dry run that misses the child may also load its neighbours.
+  engine::PageRef ReadChild(uint64_t number, const engine::Page& parent, size_t child) const;
   void NoteNeighbours(uint64_t number, const engine::Page& parent, size_t child) const;
   void ReadExternal(std::string_view reference, std::string* value) const;
-  // Null for a tree without a root. Without `rows_before`, the leaf may lack the other keys.
+  // Null for a tree without a root. A point lookup passes no `rows_before`.
   engine::PageRef FindLeaf(std::string_view key, uint64_t* rows_before) const;
 
   const engine::View* view_;
