@@ -129,8 +129,8 @@ class EmptyMember {
         if (!added.ok() || *added) return added.status();
       } else if (!survey.with_data.empty()) {
         wait_->Report("this node is empty and " + survey.with_data +
-                      " is not, but no leader offers a replacement; start the other "
-                      "members, or run `metaStore new-cluster` if a majority has lost its data");
+                      " is not, but no leader offers a replacement; start the other members, "
+                      "or run `metaStore new-cluster` if a majority has lost its data");
       } else if (!survey.unknown.empty()) {
         wait_->Report("this node is empty and another may have data: " + survey.unknown);
       } else if (answers.unlisted_member() != raft::kNoNode) {

@@ -451,9 +451,9 @@ void PeerListener::TakeHello(Connection* from, const peer::Hello& hello) {
     return from->socket.Close();
   }
   std::optional<peer::Refusal> refusal = hello_->CheckRelease(hello);
-  if (!refusal && !hello_->Admits(from->auth, from->socket.fd, hello)) {
+  if (!hello_->Admits(from->auth, from->socket.fd, hello)) {
     hello_->HeedClaim(hello);
-    return RefuseStranger(from, kUnproven);
+    return RefuseStranger(from, refusal ? refusal->reason() : kUnproven);
   }
   if (!refusal) refusal = hello_->Check(hello);
   if (refusal) {

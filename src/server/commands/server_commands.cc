@@ -401,7 +401,7 @@ Status MemoryUsage(ReadContext& ctx, Args args, Writer& reply) {
 
 // --- the rest ------------------------------------------------------------------------------------
 
-Status ModuleList(LocalContext& ctx, Args, Writer& reply) {
+Status ModuleList(LocalContext&, Args, Writer& reply) {
   WriteModules(reply);
   return Status::Ok();
 }

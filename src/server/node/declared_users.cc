@@ -268,7 +268,7 @@ void DeclaredUsers::Submit(Server& server, const UserChanges& changes,
     }
     return;
   }
-  replica::BatchBuilder batch = changes.Commands();
+  replica::BatchBuilder batch = changes.Commands(/*as_edit=*/true);
   const uint32_t count = batch.count();
   std::string items = batch.Take();
   if (!resubmitter_.IsDue(server, items)) return;

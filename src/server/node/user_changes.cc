@@ -173,7 +173,7 @@ bool UserChanges::AreIn(const std::vector<User>& users) const {
          });
 }
 
-replica::BatchBuilder UserChanges::Commands() const {
+replica::BatchBuilder UserChanges::Commands(bool as_edit) const {
   using commands::kEditedLine;
   replica::BatchBuilder batch;
   const auto add = [&batch](std::vector<std::string_view> args, const auto& more) {
@@ -182,8 +182,13 @@ replica::BatchBuilder UserChanges::Commands() const {
   };
   // This changes nothing, and provides the reply.
   add({"ACL", "SETUSER"}, std::array{kDefaultUser});
-  for (const std::string& name : removed) add({"ACL", "SETUSER", kEditedLine}, std::array{name});
-  for (const auto& [name, own] : rules) add({"ACL", "SETUSER", kEditedLine, name}, own);
+  if (as_edit) {
+    for (const std::string& name : removed) add({"ACL", "SETUSER", kEditedLine}, std::array{name});
+    for (const auto& [name, own] : rules) add({"ACL", "SETUSER", kEditedLine, name}, own);
+    return batch;
+  }
+  if (!removed.empty()) add({"ACL", "DELUSER"}, removed);
+  for (const auto& [name, own] : rules) add({"ACL", "SETUSER", name}, own);
   return batch;
 }
 

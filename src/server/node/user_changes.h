@@ -34,8 +34,9 @@ struct UserEdits {
 struct UserChanges {
   std::vector<commands::User> AppliedTo(std::vector<commands::User> users) const;
   bool AreIn(const std::vector<commands::User>& users) const;
-  // The first command replies OK. Another edit may restore the passwords that they remove.
-  replica::BatchBuilder Commands() const;
+  // The first command replies OK. With `as_edit`, another edit may restore the passwords that these
+  // commands remove.
+  replica::BatchBuilder Commands(bool as_edit) const;
 
   void Replace(const UserLine& line);
   // After Replace of `default`: the password with this hash stays if it works,

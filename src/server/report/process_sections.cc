@@ -188,7 +188,7 @@ void CpuSection(const Source& /*s*/, Report* out) {
   out->Field("used_cpu_user_children", fmt::format("{:.6f}", Seconds(children.ru_utime)));
 }
 
-void ModulesSection(const Source& s, Report* out) {
+void ModulesSection(const Source&, Report* out) {
   for (const commands::Module& module : commands::Modules()) {
     out->Field("module", fmt::format("name={},ver={},api=1,filters=0,usedby=[],using=[],options=[]",
                                      module.name, kModuleVersion));

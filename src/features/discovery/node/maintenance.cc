@@ -6,7 +6,6 @@
 #include "commands/core/errors.h"
 #include "engine/core/released_versions.h"
 #include "features/discovery/node/commands.h"
-#include "server/dispatch/version_gate.h"
 
 namespace metastore::discovery {
 namespace {
@@ -45,7 +44,7 @@ constexpr commands::CommandSpec kSubcommands[] = {
                       commands::kNoscript | server::kAnyTime, commands::kAclConnection,
                       MaintNotifications, "connection", "0.6.0", "O(1)",
                       "Sets whether this connection is told to move before the node stops.")
-        .Since(kVersion),
+        .Since(engine::kRedisAggregates),
 };
 
 }  // namespace

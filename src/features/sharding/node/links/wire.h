@@ -10,8 +10,8 @@
 // case that shard has forgotten the cluster (features/sharding/state/cluster_name.h). Any member
 // that refuses it is also sent a claim (features/sharding/node/claim.h).
 //
-// The reply to the check is the receiver's monotonic clock in milliseconds. A
-// client's write gets a deadline on that clock, after which the receiver refuses it.
+// The reply to the check is the receiver's monotonic clock in milliseconds. A client's write gets
+// a deadline on that clock, after which the receiver refuses it.
 //
 // The reply to a message is that of shards::WriteItemReply. Any other error means that there is no
 // answer.
