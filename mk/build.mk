@@ -8,9 +8,9 @@ PROTO_HEADERS := $(patsubst src/%.proto,$(BUILD)/%.pb.h,$(call files_in,src/*,*.
 
 include mk/precompiled.mk mk/unity.mk
 
-SOURCES := $(filter-out $(MAIN),$(call files_in,src/*,*.cc) $(call files_in,src/*,*.proto))
+SERVER_SOURCES := $(filter-out $(MAIN),$(call files_in,src/*,*.cc) $(call files_in,src/*,*.proto))
 FOLDERS := $(foreach folder,$(sort $(COLD_FOLDERS) $(patsubst src/%/,%,$(wildcard src/*/ src/features/*/))), \
-	$(if $(filter src/$(folder)/%,$(SOURCES)),$(folder)))
+	$(if $(filter src/$(folder)/%,$(SERVER_SOURCES)),$(folder)))
 LIBS := $(FOLDERS:%=$(BUILD)/lib%.a)
 
 .PHONY: all
@@ -38,7 +38,7 @@ $(1).a: $(2) $(1).list
 	@rm -f $$@ && $$(AR) rcs $$@ $(2)
 endef
 .PHONY: FORCE
-sources_of = $(filter-out $(foreach inner,$(filter $(1)/%,$(FOLDERS)),src/$(inner)/%),$(filter src/$(1)/%,$(SOURCES)))
+sources_of = $(filter-out $(foreach inner,$(filter $(1)/%,$(FOLDERS)),src/$(inner)/%),$(filter src/$(1)/%,$(SERVER_SOURCES)))
 objects_of = $(call objects,$(filter %.cc,$(call sources_of,$(1)))) \
 	$(patsubst src/%.proto,$(BUILD)/%.pb.o,$(filter %.proto,$(call sources_of,$(1))))
 $(foreach l,$(FOLDERS),$(eval $(call library,$(BUILD)/lib$(l),$(call objects_of,$(l)))))
