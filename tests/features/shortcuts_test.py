@@ -1,9 +1,11 @@
 """Runs each shortcut of src/base/shortcuts.h on and off, on loads that suit it badly and well.
 
 A shortcut must give the same replies, and may at most double each count of work, the peak memory
-and the disk space. A cell is named SHORTCUT/LOAD, and ends in /instructions if it counts those
-under callgrind instead. CELLS selects cells by a regular expression, or is `all`; without it, SEED
-selects a sample of those without callgrind. WORKERS cells run at a time.
+and the disk space. On the load that GAINS names, it must also save at least 20% of one count.
+
+A cell is named SHORTCUT/LOAD, and ends in /instructions if it counts those under callgrind instead.
+CELLS selects cells by a regular expression, or is `all` or `gains`; without it, SEED selects a
+sample of those without callgrind. WORKERS cells run at a time.
 """
 
 import concurrent.futures
@@ -19,6 +21,7 @@ from support.shortcut_loads import LOADS
 
 SAMPLE = 8
 MAX_RATIO = 2
+MIN_GAIN = 0.2
 HEADER = Path(__file__).resolve().parents[2] / "src/base/shortcuts.h"
 # The key index is replicated, so an option turns it off.
 SHORTCUTS = ["key-index", *re.findall(r'IsOn\("(.+)"\)', HEADER.read_text())]
@@ -36,7 +39,8 @@ CROSSED = {
                           "chained-reads", "reads-turn-cold"],
     "loading-ahead": ["pipelined-reads", "pipelined-large-values", "reads-turn-cold"],
     "keys-ahead": ["pipelined-writes", "pipelined-large-values", "huge-read", "new-sequential-keys",
-                   "new-sequential-keys/instructions", "cached-pipelines/instructions"],
+                   "new-sequential-keys/instructions", "cached-pipelines/instructions",
+                   "ascending-ids/instructions"],
     "file-read-ahead": ["long-scan", "long-range", "short-scans"],
     "key-filter": ["new-random-keys", "misses-after-a-restart"],
     "trials": ["empty-polls", "polls-turn-busy", "trials-fail", "trials-fail/instructions"],
@@ -47,6 +51,21 @@ CROSSED = {
     "tombstone-compaction": ["delete-most", "delete-in-steps"],
     "group-commit": ["many-writers", "writers-leave", "empty-polls", "callers-on-one-connection",
                      "callers-stop-writing", "uneven-pipelines"],
+}
+# The load that justifies each shortcut, and the count that it lowers there.
+GAINS = {
+    "key-index": ("repeated-listings", "bytes read"),
+    "dry-runs": ("pipelined-writes", "waits"),
+    "dry-runs-of-reads": ("wide-reads", "waits"),
+    "loading-ahead": ("pipelined-reads", "waits"),
+    "keys-ahead": ("ascending-ids/instructions", "instructions"),
+    "file-read-ahead": ("long-range", "waits"),
+    "key-filter": ("new-random-keys", "lookups"),
+    "trials": ("empty-polls", "syncs"),
+    "warming": ("reads-move-to-a-follower", "reads"),
+    "pinned-scripts": ("large-library/instructions", "instructions"),
+    "tombstone-compaction": ("delete-most", "disk space"),
+    "group-commit": ("callers-on-one-connection", "syncs"),
 }
 
 
@@ -81,10 +100,13 @@ class Cell:
 
 
 CELLS = [Cell(shortcut, load) for shortcut in SHORTCUTS for load in CROSSED[shortcut]]
+GAINED_COUNTS = {Cell(shortcut, load): count for shortcut, (load, count) in GAINS.items()}
 
 
 def selected_cells():
-    if pattern := os.environ.get("CELLS"):
+    if (pattern := os.environ.get("CELLS")) == "gains":
+        return list(GAINED_COUNTS)
+    if pattern:
         return [cell for cell in CELLS if pattern == "all" or re.search(pattern, str(cell))]
     print(f"SEED={(seed := int(os.environ.get('SEED', 1)))}")
     quick = [cell for cell in CELLS if not cell.counts_instructions]
@@ -102,7 +124,7 @@ def print_table(ratios_by_cell):
 
 
 class ShortcutsTest(unittest.TestCase):
-    def test_no_shortcut_costs_more_than_twice_the_plain_way(self):
+    def test_each_shortcut_gains_on_its_load_and_at_most_doubles_any_cost(self):
         cells = selected_cells()
         self.assertTrue(cells)
         measured = {}
@@ -114,11 +136,17 @@ class ShortcutsTest(unittest.TestCase):
                                   if abs(ratio - 1) > 0.05), sep=", ", flush=True)
                     self.assertEqual({name: ratio for name, ratio in ratios.items()
                                       if ratio > MAX_RATIO}, {})
+                    if count := GAINED_COUNTS.get(cell):
+                        self.assertGreaterEqual(1 - ratios[count], MIN_GAIN, f"the gain in {count}")
         print_table(measured)
 
     def test_each_shortcut_and_each_load_is_crossed(self):
         self.assertCountEqual(CROSSED, SHORTCUTS)
         self.assertEqual({cell.load.removesuffix("/instructions") for cell in CELLS}, set(LOADS))
+
+    def test_each_shortcut_names_a_crossed_load_on_which_it_gains(self):
+        self.assertCountEqual(GAINS, SHORTCUTS)
+        self.assertLessEqual(set(GAINED_COUNTS), set(CELLS))
 
 
 if __name__ == "__main__":
