@@ -92,7 +92,8 @@ Status StreamDecoder::AddCommand() {
     }
     TolerateFullFilter(&args_);
   }
-  if (!commands::FindSourceCommand(options_.find_command, args_, options_.machine_version()).ok()) {
+  if (options_.ask_keys != nullptr &&
+      !commands::FindSourceCommand(options_.find_command, args_, options_.machine_version()).ok()) {
     return AddUnknownCommand();
   }
   if (!options_.slots.empty()) RETURN_IF_ERROR(AdaptToMerge());

@@ -44,10 +44,9 @@ class StreamDecoder {
     std::function<Status()> check_filter_defaults = Status::Ok;
     // Those of this shard. Commands for other slots are left out, also from transactions.
     std::optional<SlotSet> kept_slots = std::nullopt;
-    // Asks the source with COMMAND GETKEYS.
-    std::function<Result<resp::Value>(commands::Args)> ask_keys = [](commands::Args) {
-      return Result<resp::Value>(Status(Code::kReply, "the source was not asked"));
-    };
+    // Asks the source with COMMAND GETKEYS. Without it, unknown commands are left for apply to
+    // refuse.
+    std::function<Result<resp::Value>(commands::Args)> ask_keys = nullptr;
     bool skips_unsupported = false;
   };
   StreamDecoder(const Options& options, EmitStep emit);
