@@ -24,7 +24,6 @@ constexpr size_t kMaxKeptRowBytes = 16 << 10;
 // The record of a large collection is much smaller.
 constexpr size_t kMaxPeekedBytes = 1 << 10;
 
-// The stored version is one that all members know, which the Txn's own need not be.
 // The database below, with what the overlay says about the same keys laid over it. Both stand at
 // or beyond the place in the direction of the last move; a turn seeks anew from the place.
 class TxnIterator final : public Iterator {

@@ -167,7 +167,7 @@ void StateMachine::RunStoredRead(const Item& item, const CommandSpec& spec, bool
     if (!user) user.emplace(std::string(*item.user));
   }
   commands::Route route = RouteOf(commands::Route::kStored, own, user ? &*user : nullptr);
-  route.seeds = &txn.random();
+  route.seed = txn.random().Next();  // also for a read that has no room left for its reply
   route.memory_bytes =
       settings_.command_memory_bytes == 0 ? UINT64_MAX : settings_.command_memory_bytes;
   route.earlier_reply_bytes = earlier_bytes;

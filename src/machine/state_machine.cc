@@ -446,7 +446,7 @@ commands::Route StateMachine::RouteOf(commands::Route::Kind kind, bool own,
                      .scripting = &scripting_,
                      .is_own = own,
                      .in_script = storing_reply_},
-          .lookups = own ? &lookups_ : nullptr,
+          .lookups = &lookups_,
           .uses = host_.uses,
           .entry = kind == commands::Route::kLog ? &totals_.budget : nullptr};
 }

@@ -210,6 +210,11 @@ class RoutesTest(unittest.TestCase):
         with self.counts(3, 1):
             self.run_all("GETEX k EX 100", "SET k w GET", "GETDEL k", "GETSET k v")
 
+    def test_conditions(self):
+        revision = self.client("REVISION k")
+        with self.counts(1, 1):
+            self.run_all(f"IFREV k {revision} SET k w", "IFREV none 0 SET a 1")
+
     def test_reads_in_the_log_and_deferred_ones(self):
         with self.counts(4, 3):
             self.run_all("SET a 1", "GET k", "HGETALL none", "MGET large none k",

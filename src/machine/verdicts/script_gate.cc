@@ -14,9 +14,6 @@ Status ErrorOf(const Ruling& ruling) {
           static_cast<uint8_t>(resp::Refusal::Parse(ruling.error).cause)};
 }
 
-}  // namespace
-namespace {
-
 // For starting a script. A constant of the state machine.
 constexpr uint64_t kScriptWeight = 1000;
 constexpr commands::ScriptProgress kLongPart = {0, true};

@@ -16,11 +16,13 @@ void ReadScripts::Watch::Begin(std::string_view name, bool is_function) {
 bool ReadScripts::Watch::MayContinue(const commands::ScriptProgress&) {
   const int64_t timeout_ms = scripts_->timeout_ms();
   if (killed_.load(std::memory_order_relaxed)) {
-    error_ = commands::errors::Custom(kScriptKilledError);
+    error_ = Status(Code::kReply, std::string(kScriptKilledError),
+                    static_cast<uint8_t>(resp::Cause::kScriptKilled));
   } else if (cancelled_.load(std::memory_order_relaxed)) {
     error_ = commands::errors::Custom("ERR the script was stopped: the node is shutting down");
   } else if (HasTimedOut(script_, timeout_ms, scripts_->clock_->BootNs())) {
-    error_ = commands::errors::Custom(ScriptTimeoutError(timeout_ms));
+    error_ = Status(Code::kReply, ScriptTimeoutError(timeout_ms),
+                    static_cast<uint8_t>(resp::Cause::kScriptRanTooLong));
   }
   return error_.ok();
 }

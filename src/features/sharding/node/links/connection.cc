@@ -45,12 +45,17 @@ Status Greet(GreetedSocket* link, shards::ShardId to, const std::string& token) 
     std::string_view input = bytes.append(buffer.data(), *size);
     const std::optional<Result<std::string>> reply = TakeLinkReply(&input);
     if (!reply) continue;
-    if (int64_t theirs_ms = 0; reply->ok() && ParseInt64(**reply, &theirs_ms)) {
+    if (reply->ok()) {
+      int64_t theirs_ms = 0;
+      if (!ParseInt64(**reply, &theirs_ms)) {
+        return Status::IoError(socket->endpoint().Name() +
+                               " runs a release before 0.8.0; upgrade that shard first");
+      }
       const int64_t now_ms = SystemClock()->BootNs() / 1'000'000;
       link->deadline_offset_ms =
           theirs_ms - now_ms + kDialRoundTrips * std::min(now_ms - sent_ms, kLongestRoundTripMs);
+      return Status::Ok();
     }
-    if (reply->ok()) return Status::Ok();
     // A server that does not know the command quotes the token in its error.
     const std::string& error = reply->status().message();
     return Status::IoError(fmt::format("{} refused the link: {}", socket->endpoint().Name(),
