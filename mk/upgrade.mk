@@ -57,6 +57,7 @@ upgrade-fixtures: test-deps
 	+@$(AGAIN) $(RELEASES)
 	RELEASED_METASTORE=$(RELEASE_6639289) $(PYTHON_TEST) tests/upgrade/make_fixtures.py
 	RELEASED_METASTORE=$(RELEASE_6639289) $(PYTHON_TEST) tests/upgrade/make_members_fixture.py members3
+	RELEASED_METASTORE=$(RELEASE_b6911e86) $(PYTHON_TEST) tests/upgrade/make_members_fixture.py members14
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/make_version9_fixtures.py
 	RELEASED_METASTORE=$(RELEASE_1ced316) $(PYTHON_TEST) tests/upgrade/make_runaways_fixture.py
 	$(patsubst METASTORE=%,METASTORE=$(RELEASE_d54eab06),$(PYTHON_TEST)) \

@@ -69,6 +69,10 @@ class Version3MembersTest(MembersChecks, unittest.TestCase):
     fixture = "members3"
 
 
+class Version14MembersTest(MembersChecks, unittest.TestCase):
+    fixture = "members14"
+
+
 if __name__ == "__main__":
     MembersChecks.has_own_ports = private_network.enter()
     end_on_signals()
