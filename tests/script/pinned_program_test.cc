@@ -142,7 +142,7 @@ TEST_F(PinnedProgramTest, AReadThatReturnsItsHeapLeavesALargeImageIntact) {
   ASSERT_GT(program->image_bytes(), 8U << 20);
   const std::string before = Run(*program, "look");
   {
-    const MemoryBudget budget = MemoryBudget::ForRead();
+    const MemoryBudget budget(MemoryBudget::ForRead{});
     const HeapLoan loan;
     Run(*program, "hoard");
   }
