@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Groups the C++ files of each top folder into translation units, and prints make variables for them.
+"""Groups the C++ files of each top folder into translation units, and prints them for make.
 
 Most compile time goes into headers, which a unit parses once. Each file's private names get a
 suffix by #define. Files whose private names cannot be renamed, and would clash, go into different

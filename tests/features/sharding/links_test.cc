@@ -84,8 +84,10 @@ class FakeShardMember {
       return false;
     }
     const Status proved = sharding::CheckLinkToken(&map_, args[1], args[2]);
+    // The check of a new link gets the member's clock.
+    const std::string answer = args.size() > 3 ? name_ + message : "0";
     const std::string reply =
-        proved.ok() ? sharding::EncodeLinkReply(name_ + message) : "-" + proved.message() + "\r\n";
+        proved.ok() ? sharding::EncodeLinkReply(answer) : "-" + proved.message() + "\r\n";
     return ::send(fd, reply.data(), reply.size(), MSG_NOSIGNAL) > 0;
   }
 

@@ -10,6 +10,7 @@
 
 #include "base/parse.h"
 #include "client/socket.h"
+#include "config/config.h"
 #include "features/sharding/node/administration.h"
 #include "features/sharding/node/claim.h"
 #include "features/sharding/node/commands/recovery_commands.h"
