@@ -20,6 +20,7 @@
 #include "features/sharding/node/options.h"
 #include "features/sharding/node/report.h"
 #include "features/sharding/state/directory_requests.h"
+#include "machine/shards/items.h"
 #include "machine/shards/published.h"
 #include "resp/refusal.h"
 #include "server/commands/admin_commands.h"
