@@ -8,7 +8,7 @@ from pathlib import Path
 
 import servers
 from support.clients import Client, info
-from support.slow_reads import SlowDisk
+from support.slow_reads import LIBRARY, SlowDisk
 from support.waiting import PATIENCE_S, by_role, until
 
 SMALL_CACHES = ("--record-cache", "1mb", "--page-cache", "1mb", "--block-cache", "4mb")
@@ -36,10 +36,14 @@ class MeteredNodes(servers.Servers):
         super().__init__()
         self.without, self.counts_instructions = without, counts_instructions
         self.disks, self.replies = {}, hashlib.sha256()
+        self.sync_us = 0  # if set before `start`, each sync takes this much longer
 
     def _start(self, name, command, port, http_port):
         self.disks[name] = SlowDisk.create(self.directory / f"{name}.disk")
         prefix = [*self.disks[name].prefix, f"METASTORE_TEST_WITHOUT={self.without}"]
+        if self.sync_us:
+            prefix += [f"LD_PRELOAD={LIBRARY}:{Path(LIBRARY).with_name('hanging_disk.so')}",
+                       f"SYNC_TAKES_US={self.sync_us}"]
         if self.counts_instructions:
             prefix += [*CALLGRIND, f"--callgrind-out-file={self.directory}/callgrind"]
         return super()._start(name, prefix + command, port, http_port)

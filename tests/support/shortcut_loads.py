@@ -343,6 +343,7 @@ def share_a_connection(nodes, calls):
 
 @load
 def callers_on_one_connection(nodes):
+    nodes.sync_us = 1000
     share_a_connection(nodes, [("INCR", "count")] * 5000)
 
 
