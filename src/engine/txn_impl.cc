@@ -153,7 +153,6 @@ void TxnImpl::Attach(const Database* database) {
   database_ = database;
   if (base_ == nullptr) pages_.Attach(&database->pages());
   const std::string path = base_ == nullptr ? database->path() : "";
-  sought_.Clear();
   prefetched_.Clear();
   last_row_key_.clear();
   system_.Clear();
@@ -267,7 +266,7 @@ std::unique_ptr<Iterator> TxnImpl::NewIterator(Family family, std::string_view l
   return std::make_unique<MeteredIterator>(std::move(it), in_save_point() ? &meter_ : &unused_);
 }
 
-// Replicas differ in what they have cached, so a search costs the same as TakeCached.
+// A search is charged for the row that it finds, and not for the steps of its iterator.
 template <class Seek>
 bool TxnImpl::Search(Family family, std::string_view lower, std::string_view upper, Seek seek,
                      std::string* key, std::string* value) {
@@ -282,35 +281,18 @@ bool TxnImpl::Search(Family family, std::string_view lower, std::string_view upp
   return found;
 }
 
-bool TxnImpl::TakeCached(const SeekCache::Rows::value_type& row, std::string_view prefix,
-                         std::string* key, std::string* value) const {
-  const bool found = row.first.starts_with(prefix);
-  if (found) *key = row.first, *value = row.second.value;
-  meter_.Search(found ? key->size() : 0, found ? value->size() : 0);
-  return found;
-}
-
 bool TxnImpl::SeekFirst(Family family, std::string_view from, std::string_view begin,
                         size_t prefix_bytes, std::string* key, std::string* value) {
   const std::string_view prefix = from.substr(0, prefix_bytes);
-  if (const auto* row = sought_.Find(family, from)) return TakeCached(*row, prefix, key, value);
   const auto seek = [&](Iterator& it) { it.Seek(std::max(from, begin)); };
-  if (!Search(family, prefix, PrefixEnd(prefix), seek, key, value)) return false;
-  sought_.Found(family, from, *key, *value);
-  return true;
+  return Search(family, prefix, PrefixEnd(prefix), seek, key, value);
 }
 
 bool TxnImpl::SeekLast(Family family, std::string_view prefix, std::string_view end,
                        std::string* key, std::string* value) {
   const std::string behind = PrefixEnd(prefix);
-  const auto* row = sought_.FindLast(family, behind);
-  if (row != nullptr && row->first.starts_with(prefix)) return TakeCached(*row, prefix, key, value);
-  const std::string_view upper =
-      std::min({std::string_view(behind), end, sought_.EmptyBefore(family, behind)});
   const auto seek = [&](Iterator& it) { it.SeekForPrev(behind); };
-  if (!Search(family, prefix, upper, seek, key, value)) return false;
-  sought_.FoundLast(family, behind, *key, *value);
-  return true;
+  return Search(family, prefix, std::min(std::string_view(behind), end), seek, key, value);
 }
 
 void TxnImpl::ReadAhead(std::vector<std::string_view> keys) const {
@@ -329,7 +311,6 @@ void TxnImpl::Put(Family family, std::string_view key, std::string value) {
   weight_.Put(family, key, value.size());
   MemoryBudget::Write(weight_before, weight_.bytes(),
                       value.size() < EntryWeight::kLargeBytes ? key : std::string_view());
-  sought_.Put(family, key, value);
   bytes_ += overlay(family).Set(key, std::move(value));
 }
 
@@ -338,7 +319,6 @@ void TxnImpl::Delete(Family family, std::string_view key) {
   const uint64_t weight_before = weight_.bytes();
   weight_.Delete(family, key);
   MemoryBudget::Write(weight_before, weight_.bytes(), key);
-  sought_.Delete(family, key);
   bytes_ += overlay(family).Set(key, std::nullopt);
 }
 
@@ -368,7 +348,6 @@ void TxnImpl::DeleteDeadRange(Family family, std::string_view from, std::string_
   }
   if (family == Family::kData) pages_.DeleteRange(from, to);
   digest_.DeleteRange(family, from, to);
-  sought_.DeleteRange(family, from, to);
   dead_ranges_.push_back({family, std::string(from), std::string(to)});
   bytes_ += static_cast<int64_t>(from.size() + to.size() + charged_bytes::kDeadRange);
 }
@@ -385,7 +364,6 @@ void TxnImpl::RollBackRows() {
   const SavedRows& saved = saved_rows_.back();
   for (Overlay& overlay : overlays_) overlay.RollBack();
   pages_.RollbackToSavePoint();
-  sought_.Clear();
   bytes_ = saved.bytes;
   databases_ = saved.databases;
   databases_changed_ = saved.databases_changed;

@@ -17,7 +17,6 @@
 #include "engine/commit/sealed_writes.h"
 #include "engine/core/txn.h"
 #include "engine/database.h"
-#include "engine/legacy/seek_cache.h"
 #include "engine/overlay.h"
 #include "engine/pages/page_writes.h"
 #include "engine/prefetched_records.h"
@@ -88,12 +87,10 @@ class TxnImpl final : public Txn {
   void SaveRows() override;
   void RollBackRows() override;
   void KeepRows() override;
-  // The two halves of SeekFirst and SeekLast.
+  // The common part of SeekFirst and SeekLast.
   template <class Seek>
   bool Search(Family family, std::string_view lower, std::string_view upper, Seek seek,
               std::string* key, std::string* value);
-  bool TakeCached(const SeekCache::Rows::value_type& row, std::string_view prefix, std::string* key,
-                  std::string* value) const;
   bool Find(Family family, std::string_view key, std::string* value) const;
   bool FindSystem(std::string_view key, std::string* value) const;
   void KeepSystem(std::string_view key, std::optional<std::string> value) const;
@@ -106,7 +103,6 @@ class TxnImpl final : public Txn {
   rocksdb::ReadOptions read_options_;
   std::array<Overlay, kFamilyCount> overlays_;
   mutable PageWrites pages_;
-  SeekCache sought_;
   mutable ReadMeter unused_;  // outside save points, iterators count only for the WorkWatch
   mutable PrefetchedRecords prefetched_;  // as the database held them at the last commit
   // What the database holds of Family::kSystem, as far as it was asked for: each script and
