@@ -245,7 +245,11 @@ bool Connection::MaySend() {
   // The request, as far as it is announced, must fit twice. That covers the growth of its buffer,
   // and leaves memory for smaller requests if this one turns out to be too large.
   const uint64_t growth = std::max<uint64_t>(2 * request, input_.capacity()) - input_.capacity();
-  if (!loop_->IsMemoryShort(4, growth + session_->usage.transaction_bytes + parser_.memory())) {
+  // A transaction with little left to read needs less. If it waited, the next ones would also stop
+  // half way, and none would free its memory.
+  uint64_t reserve = session_->usage.transaction_bytes;
+  if (reserve > eighth / 8) reserve = std::clamp(BytesInSocket(), eighth / 8, reserve);
+  if (!loop_->IsMemoryShort(4, growth + reserve + parser_.memory())) {
     return turns.TakeSecondTurn(session_->id());
   }
   turns.PassSecondTurn(session_->id());
