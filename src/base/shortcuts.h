@@ -18,7 +18,6 @@ inline bool IsOn(std::string_view name) {
 inline const bool kDryRuns = IsOn("dry-runs");
 inline const bool kDryRunsOfReads = IsOn("dry-runs-of-reads");
 inline const bool kLoadingAhead = IsOn("loading-ahead");
-inline const bool kKeysAhead = IsOn("keys-ahead");
 inline const bool kFileReadAhead = IsOn("file-read-ahead");
 inline const bool kKeyFilter = IsOn("key-filter");
 inline const bool kTrials = IsOn("trials");

@@ -31,28 +31,6 @@ Status InconsistentValue(const KeyHeader& key) {
                         " is damaged: it repeats an element, or its parts contradict each other");
 }
 
-void ReadKeysAhead(const engine::View& view, std::span<const ChunkRecord> records) {
-  constexpr size_t kMaxKeyBytes = 1 << 10;
-  const auto size_of = [](const ChunkRecord& record) {
-    return record.key.name.size() <= kMaxKeyBytes ? types::kMetaKeyHead + record.key.name.size()
-                                                  : 0;
-  };
-  std::string bytes;
-  for (const ChunkRecord& record : records) {
-    if (size_of(record) == 0) continue;
-    types::AppendMetaKey(types::PrefixOf(view, record.key.db), record.key.name, &bytes);
-  }
-  std::vector<std::string_view> keys;
-  std::string_view rest = bytes;
-  for (const ChunkRecord& record : records) {
-    if (size_of(record) > 0) keys.push_back(rest.substr(0, size_of(record)));
-    rest.remove_prefix(size_of(record));
-  }
-  // The first call starts the reads, and the second completes them.
-  view.ReadAhead(std::move(keys));
-  view.ReadAhead({});
-}
-
 class ChunkLoader {
  public:
   ChunkLoader(WriteContext& ctx, std::string_view id, Existing existing, types::Load* load)
@@ -166,7 +144,6 @@ Result<types::Load> LoadChunk(WriteContext& ctx, std::string_view load_id, uint6
   }
   std::vector<ChunkRecord> records;
   if (!rdb::SplitChunk(chunk, &records)) return InvalidChunk();
-  ReadKeysAhead(ctx.txn(), records);
   engine::SavePoint save_point(&ctx.txn());
   ChunkLoader loader(ctx, load_id, existing, &*load);
   for (const ChunkRecord& record : records) {

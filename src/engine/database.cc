@@ -251,7 +251,7 @@ bool Database::Get(const rocksdb::ReadOptions& options, Family family, std::stri
   ReadFiles([&] {
     const LookupMeter meter;
     status = db_->Get(options, this->family(family), ToSlice(key), value);
-    meter.Count(1, key.size() + (status.ok() ? value->size() : 0));
+    meter.Count(key.size() + (status.ok() ? value->size() : 0));
   });
   if (status.ok()) return true;
   if (!status.IsNotFound()) [[unlikely]]
@@ -266,7 +266,7 @@ bool Database::Get(const rocksdb::ReadOptions& options, Family family, std::stri
     value->Reset();
     const LookupMeter meter;
     status = db_->Get(options, this->family(family), ToSlice(key), value);
-    meter.Count(1, key.size() + value->size());
+    meter.Count(key.size() + value->size());
   });
   if (!status.ok() && !status.IsNotFound()) Fail("reading", status);
   return status.ok();

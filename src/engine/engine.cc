@@ -23,7 +23,6 @@
 #include "engine/database.h"
 #include "engine/generation.h"
 #include "engine/manifest_check.h"
-#include "engine/prefetched_records.h"
 #include "engine/reads/client_read.h"
 #include "engine/reads/dry_runner.h"
 #include "engine/rocks.h"
@@ -75,23 +74,16 @@ class SnapshotView final : public View {
       return database.Get(shared_->read_options(), family, key, value);
     }
     MarkRead(family, key);
-    const std::optional<std::string>* read =
-        family == Family::kMeta ? prefetched_.Find(key) : nullptr;
-    if (read != nullptr) {
-      if (!*read) return false;
-      *value = **read;
-    } else {
-      const RecordCache::Answer answer =
-          database.records().Find(family, key, shared_->commit(), value);
-      if (answer == RecordCache::Answer::kFound) {
-        if (database.read_sample().is_open()) database.read_sample().Add(family, key);
-        return true;
-      }
-      if (answer == RecordCache::Answer::kAbsent) return false;
-      rocksdb::ReadOptions options = shared_->read_options();
-      options.fill_cache = family != Family::kMeta || ClientRead::FillsBlockCache();
-      if (!database.Get(options, family, key, value)) return false;
+    const RecordCache::Answer answer =
+        database.records().Find(family, key, shared_->commit(), value);
+    if (answer == RecordCache::Answer::kFound) {
+      if (database.read_sample().is_open()) database.read_sample().Add(family, key);
+      return true;
     }
+    if (answer == RecordCache::Answer::kAbsent) return false;
+    rocksdb::ReadOptions options = shared_->read_options();
+    options.fill_cache = family != Family::kMeta || ClientRead::FillsBlockCache();
+    if (!database.Get(options, family, key, value)) return false;
     database.records().Fill(family, key, *value, shared_->commit());
     return true;
   }
@@ -124,10 +116,6 @@ class SnapshotView final : public View {
   }
   void PrefetchPages(std::span<const PageId> ids) const override {
     shared_->database().pages().cache().Prefetch(ids);
-  }
-  void ReadAhead(std::vector<std::string_view> keys) const override {
-    shared_->database().records().FindMissing(&keys);
-    prefetched_.Read(shared_->database(), shared_->read_options(), std::move(keys));
   }
   std::unique_ptr<Iterator> NewIterator(Family family, std::string_view lower,
                                         std::string_view upper) const override {
@@ -171,7 +159,6 @@ class SnapshotView final : public View {
   std::shared_ptr<const SharedSnapshot> shared_;
   // Once a root has changed, the cache no longer has this View's version of it.
   mutable std::vector<std::pair<PageId, PageRef>> recent_pages_;
-  mutable PrefetchedRecords prefetched_;
 };
 
 // Closes and removes replaced generations in a thread of its own: the last View of one may be

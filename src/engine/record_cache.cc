@@ -21,7 +21,6 @@ constexpr size_t kMaxEntryBytes = 16 << 10;  // a dense HyperLogLog fits
 constexpr size_t kMinSegmentBytes = 512;
 constexpr size_t kMaxUnpaddedBytes = 8 << 10;
 constexpr size_t kMaxSegmentBytes = 64 << 10;
-constexpr size_t kCacheLine = 64;
 constexpr int8_t kMaxLives = 3;
 // One command may look at its key twice, so it takes more to leave probation.
 constexpr int8_t kHotLives = 2;
@@ -145,38 +144,6 @@ bool RecordCache::knows_all_keys() const {
     if (shard.scan != Scan::kEnded) return false;
   }
   return true;
-}
-
-void RecordCache::FindMissing(std::vector<std::string_view>* keys) {
-  std::vector<uint64_t> hashes;
-  hashes.reserve(keys->size());
-  for (std::string_view key : *keys) {
-    const uint64_t hash = HashOf(Family::kMeta, key);
-    hashes.push_back(hash);
-    const Shard& shard = ShardOf(hash);
-    __builtin_prefetch(shard.index_hint.load(std::memory_order_relaxed) + Home(shard, hash));
-  }
-  size_t missing = 0;
-  for (size_t i = 0; i < keys->size(); ++i) {
-    if (!Approach(ShardOf(hashes[i]), hashes[i])) (*keys)[missing++] = (*keys)[i];
-  }
-  keys->resize(missing);
-}
-
-// The hash alone decides, as looking at the key would wait for it: another key's entry is taken for
-// this one's once in billions, and Get then finds nothing.
-bool RecordCache::Approach(Shard& shard, uint64_t hash) const {
-  MutexLock lock(shard.mutex);
-  for (size_t i = Home(shard, hash); shard.index[i] != 0; i = Next(shard, i)) {
-    if ((shard.index[i] ^ hash) >> 32 != 0) continue;
-    const char* entry = reinterpret_cast<const char*>(EntryAt(shard, shard.index[i]));
-    __builtin_prefetch(entry);
-    __builtin_prefetch(entry + kCacheLine);
-    return true;
-  }
-  if (IsAbsent(shard, hash, kNow)) return true;
-  ++shard.misses;
-  return false;
 }
 
 void RecordCache::Fill(Family family, std::string_view key, std::string_view value, uint64_t at) {
@@ -339,7 +306,6 @@ void RecordCache::RemoveSlot(Shard& shard, size_t slot) const {
 // What a slot holds of the hash says where it belongs, so that no entry is looked at.
 void RecordCache::Rehash(Shard& shard, size_t slots) {
   const std::vector<uint64_t> old = std::exchange(shard.index, std::vector<uint64_t>(slots));
-  shard.index_hint = shard.index.data();
   shard.slots = slots;
   for (uint64_t slot : old) {
     if (slot == 0) continue;

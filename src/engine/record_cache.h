@@ -65,9 +65,6 @@ class RecordCache {
   bool Get(Family family, std::string_view key, uint64_t at, std::string* value) {
     return Find(family, key, at, value) == Answer::kFound;
   }
-  // Any thread: leaves those keys of Family::kMeta of which Find knows nothing, and brings into the
-  // processor's caches what it will look at for the others.
-  void FindMissing(std::vector<std::string_view>* keys);
   // Any thread: what a View of commit `at` found in RocksDB.
   void Fill(Family family, std::string_view key, std::string_view value, uint64_t at);
 
@@ -134,9 +131,7 @@ class RecordCache {
     // 0: free.
     std::vector<uint64_t> index GUARDED_BY(mutex);
     std::vector<Segment> segments GUARDED_BY(mutex);  // by number; 0 is not used
-    // For prefetching without the mutex, under which both change.
-    std::atomic<const uint64_t*> index_hint = nullptr;
-    std::atomic<size_t> slots = 0;
+    size_t slots = 0;                                 // the size of the index
     uint64_t hits GUARDED_BY(mutex) = 0;
     uint64_t misses GUARDED_BY(mutex) = 0;
     size_t limit_bytes GUARDED_BY(mutex) = 0;
@@ -174,7 +169,7 @@ class RecordCache {
   static size_t Home(const Shard& shard, uint64_t hash) {
     return static_cast<size_t>((hash >> 32) * SlotsOf(shard) >> 32);
   }
-  static size_t SlotsOf(const Shard& shard) { return shard.slots.load(std::memory_order_relaxed); }
+  static size_t SlotsOf(const Shard& shard) { return shard.slots; }
   static size_t Next(const Shard& shard, size_t slot) {
     return slot + 1 == SlotsOf(shard) ? 0 : slot + 1;
   }
@@ -194,7 +189,6 @@ class RecordCache {
   // The number of the key's slot, or of the free one where it would go.
   size_t FindSlot(Shard& shard, uint64_t hash, Family family, std::string_view key) const
       REQUIRES(shard.mutex);
-  bool Approach(Shard& shard, uint64_t hash) const;
   void RemoveSlot(Shard& shard, size_t slot) const REQUIRES(shard.mutex);
   static void Rehash(Shard& shard, size_t slots) REQUIRES(shard.mutex);
   static void Empty(Shard& shard) REQUIRES(shard.mutex);

@@ -153,7 +153,6 @@ void TxnImpl::Attach(const Database* database) {
   database_ = database;
   if (base_ == nullptr) pages_.Attach(&database->pages());
   const std::string path = base_ == nullptr ? database->path() : "";
-  prefetched_.Clear();
   last_row_key_.clear();
   system_.Clear();
   now_ms_ = 0;
@@ -208,12 +207,6 @@ bool TxnImpl::Find(Family family, std::string_view key, std::string* value) cons
     return true;
   }
   if (base_ != nullptr) return base_->Get(family, key, value);
-  if (family == Family::kMeta) {
-    if (const std::optional<std::string>* read = prefetched_.Find(key)) {
-      if (*read) *value = **read;
-      return read->has_value();
-    }
-  }
   if (family == Family::kSystem) return FindSystem(key, value);
   if (RecordCache::Keeps(family)) {
     const RecordCache::Answer answer =
@@ -293,15 +286,6 @@ bool TxnImpl::SeekLast(Family family, std::string_view prefix, std::string_view 
   const std::string behind = PrefixEnd(prefix);
   const auto seek = [&](Iterator& it) { it.SeekForPrev(behind); };
   return Search(family, prefix, std::min(std::string_view(behind), end), seek, key, value);
-}
-
-void TxnImpl::ReadAhead(std::vector<std::string_view> keys) const {
-  if (base_ != nullptr) return;
-  std::erase_if(
-      keys, [this](std::string_view key) { return overlay(Family::kMeta).Find(key) != nullptr; });
-  database_->records().FindMissing(&keys);
-  if (!keys.empty()) writer_->BeforeRead();
-  prefetched_.Read(*database_, read_options_, std::move(keys));
 }
 
 void TxnImpl::Put(Family family, std::string_view key, std::string value) {
@@ -466,7 +450,6 @@ void TxnImpl::Seal(uint64_t number) {
 }
 
 void TxnImpl::Clear() {
-  prefetched_.Clear();
   last_row_key_.clear();
   dead_ranges_.clear();
   committed_revision_ = last_revision_;

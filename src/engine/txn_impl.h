@@ -19,7 +19,6 @@
 #include "engine/database.h"
 #include "engine/overlay.h"
 #include "engine/pages/page_writes.h"
-#include "engine/prefetched_records.h"
 #include "engine/txn_history.h"
 
 namespace metastore::engine {
@@ -45,7 +44,6 @@ class TxnImpl final : public Txn {
   PageRef GetPage(const PageId& id) const override;
   PageRef PeekPage(const PageId& id) const override { return pages_.Peek(id); }
   void PrefetchPages(std::span<const PageId> ids) const override { pages_.Prefetch(ids); }
-  void ReadAhead(std::vector<std::string_view> keys) const override;
   std::unique_ptr<Iterator> NewIterator(Family family, std::string_view lower,
                                         std::string_view upper) const override;
   const DatabaseMap& databases() const override { return databases_; }
@@ -104,7 +102,6 @@ class TxnImpl final : public Txn {
   std::array<Overlay, kFamilyCount> overlays_;
   mutable PageWrites pages_;
   mutable ReadMeter unused_;  // outside save points, iterators count only for the WorkWatch
-  mutable PrefetchedRecords prefetched_;  // as the database held them at the last commit
   // What the database holds of Family::kSystem, as far as it was asked for: each script and
   // function that runs is looked up there.
   mutable Overlay system_;

@@ -301,21 +301,8 @@ void StateMachine::Touch(raft::NodeId node) {
   }
 }
 
-void StateMachine::ReadAhead(EntryReader* reader, bool own) {
-  for (size_t i = 0; i < commands::ReadAhead::kCommands; ++i) {
-    if (!reader->NextItem(&item_).ok()) break;
-    if (ahead_.full()) continue;
-    if (item_.kind != ItemKind::kWrite && !(item_.kind == ItemKind::kRead && own)) continue;
-    if (item_.args.empty()) continue;  // which is damage, for whoever applies it to report
-    commands::Args args = item_.args;
-    const commands::CommandSpec* spec = SkipPrefixes(&args, find_command_);
-    if (spec == nullptr) continue;
-    ahead_.Add(engine_->txn(), *spec, item_.db, args);
-  }
-  ahead_.Read(engine_->txn());
-}
-
 void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, BatchReply* reply) {
+  constexpr uint32_t kCommandsPerPace = 256;
   const bool own = reply != nullptr;
   std::string* const bytes = own ? &reply->bytes : &unsent_;
   if (own) reply->ends.reserve(header.count);
@@ -324,18 +311,11 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
   batch_node_ = header.node;
   uint32_t count = 0;
   DroppedCommands::Command command = {header.node, header.incarnation, header.lane, header.ticket};
-  EntryReader ahead = *reader;
-  // Only the lookups of several keys can overlap.
-  constexpr size_t kFewArguments = 5;
-  const bool reads_ahead = header.count > 1 || (EntryReader(ahead).NextItem(&item_).ok() &&
-                                                item_.args.size() > kFewArguments);
   routing::Gate* const slots =
       engine::SlotStatesOf(engine_->txn()) != nullptr ? &features_.Get<routing::Gate>() : nullptr;
   for (;;) {
-    if (count % commands::ReadAhead::kCommands == 0) {
+    if (count % kCommandsPerPace == 0) {
       if (pace_) pace_(reader->unread_items().size() + reader->unread_batches().size());
-      if (reads_ahead && count == 0) ReadAhead(&ahead, own);
-      if (reads_ahead) ReadAhead(&ahead, own);
       if (own) statistics_.timer.Restart();
     }
     Status next = reader->NextItem(&item_);

@@ -14,7 +14,6 @@
 #include "base/random.h"
 #include "base/unwind.h"
 #include "commands/core/command_spec.h"
-#include "commands/core/read_ahead.h"
 #include "commands/run/route.h"
 #include "commands/scripting.h"
 #include "engine/core/system_keys.h"
@@ -181,8 +180,6 @@ class StateMachine {
   void ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* replies);
   void ApplySettings(const EntryReader& reader);
   void ApplyBatches(EntryReader* reader, std::vector<LaneReply>* replies);
-  // Of the next commands of the batch, which it takes.
-  void ReadAhead(EntryReader* reader, bool own);
   // `reply`: to this node's own session; to others null.
   void ApplyBatch(const BatchHeader& header, EntryReader* reader, BatchReply* reply);
   void RunItemsDry(EntryReader* reader, size_t unread_bytes, const std::function<void()>& poll);
@@ -271,7 +268,6 @@ class StateMachine {
   bool dirty_ = false;
   std::vector<DigestPoint> digest_points_;
   Item item_;  // reused
-  commands::ReadAhead ahead_;
   std::function<void(size_t)> pace_;
   std::function<void(EntryReader*)> dry_run_;  // replaces ApplyBatches
   ReplyKeeper reply_keeper_;

@@ -377,12 +377,6 @@ TEST_F(EngineTest, RandomOperationsAgreeWithAMap) {
       model[static_cast<size_t>(family)].erase(key);
       txn().Delete(family, key);
     }
-    if (random.OneIn(20)) {
-      std::vector<std::string> keys(random.Uniform(50));
-      std::generate(keys.begin(), keys.end(), random_key);
-      txn().ReadAhead({keys.begin(), keys.end()});
-      if (!kept.empty()) kept.back().view->ReadAhead({keys.begin(), keys.end()});
-    }
     if (random.OneIn(10)) check(txn(), model);
     if (random.OneIn(100)) {
       engine_->Commit();
@@ -406,8 +400,7 @@ TEST_F(EngineTest, RandomOperationsAgreeWithAMap) {
   }
 }
 
-// More than one thread takes part in: from tables, the memtable and the cache of records.
-TEST_F(EngineTest, ViewsAndTheTxnFindWhatTheyHaveReadAheadOfTheirOwnCommit) {
+TEST_F(EngineTest, ViewsAndTheTxnFindTheStoredRecordsOfTheirOwnCommit) {
   constexpr int kKeys = 1000;
   std::vector<std::string> names;
   for (int i = 0; i < kKeys; ++i) names.push_back("key " + std::to_string(i));
@@ -425,9 +418,7 @@ TEST_F(EngineTest, ViewsAndTheTxnFindWhatTheyHaveReadAheadOfTheirOwnCommit) {
   engine_->Commit();
   const std::unique_ptr<View> after = engine_->NewView(0);
   const auto check = [&](const View& view, bool deleted) {
-    view.ReadAhead({names.begin(), names.end()});
     for (int round = 0; round < 3; ++round) {
-      view.ReadAhead({names.begin(), names.end()});
       for (size_t i = 0; i < kKeys; ++i) {
         const char* value = i % 3 == 0 ? "3" : i % 2 == 0 ? "2" : "(none)";
         if (i % 6 == 0 && deleted) value = "(none)";
@@ -439,77 +430,6 @@ TEST_F(EngineTest, ViewsAndTheTxnFindWhatTheyHaveReadAheadOfTheirOwnCommit) {
   check(txn(), true);
   check(*after, true);
   check(*before, false);
-}
-
-TEST_F(EngineTest, ReadingAscendingKeysAheadHidesNoKey) {
-  std::vector<std::string> names;
-  for (int i = 100; i < 200; ++i) names.push_back(std::to_string(i));
-  for (const std::string& name : {names.front(), names[50], names.back()}) {
-    txn().ReadAhead({names.begin(), names.end()});
-    EXPECT_EQ(Get(txn(), Family::kMeta, name), "(none)");
-    txn().Put(Family::kMeta, name, "v");
-    EXPECT_EQ(Get(txn(), Family::kMeta, name), "v");
-    engine_->Commit();
-    txn().ReadAhead({names.begin(), names.end()});
-    EXPECT_EQ(Get(txn(), Family::kMeta, name), "v");
-    const std::unique_ptr<View> view = engine_->NewView(0);
-    txn().Delete(Family::kMeta, name);
-    engine_->Commit();
-    view->ReadAhead({names.begin(), names.end()});
-    EXPECT_EQ(Get(*view, Family::kMeta, name), "v");
-  }
-}
-
-TEST_F(EngineTest, ManyLargeValuesAmongSmallOnesAreFoundAfterReadingAhead) {
-  constexpr size_t kKeys = 600, kLarge = 64 << 10;
-  std::vector<std::string> names;
-  for (size_t i = 0; i < kKeys; ++i) names.push_back("key " + std::to_string(i));
-  // The later half is large, when the first has shown that it pays to read many at once.
-  std::sort(names.begin(), names.end());
-  const auto value_of = [&](size_t i) {
-    return std::to_string(i) + std::string(i < kKeys / 2 ? 10 : kLarge, 'v');
-  };
-  txn().BeginEntry(1, 1, 1);
-  for (size_t i = 0; i < kKeys; ++i) txn().Put(Family::kMeta, names[i], value_of(i));
-  engine_->Commit();
-  Reopen();
-  const std::unique_ptr<View> view = engine_->NewView(0);
-  view->ReadAhead({names.begin(), names.end()});
-  for (int round = 0; round < 2; ++round) {
-    view->ReadAhead({names.begin(), names.end()});
-    for (size_t i = 0; i < kKeys; ++i) {
-      ASSERT_TRUE(Get(*view, Family::kMeta, names[i]) == value_of(i)) << i;
-    }
-  }
-}
-
-TEST_F(EngineTest, WhatIsReadAheadIsWhatIsThereWhateverItsSize) {
-  txn().BeginEntry(1, 1000, 1);
-  const std::string large(3 << 20, 'l');
-  txn().Put(Family::kMeta, "a", "1");
-  txn().Put(Family::kMeta, "b", large);
-  txn().Put(Family::kMeta, "c", "3");
-  txn().Put(Family::kMeta, "d", "4");
-  engine_->Commit();
-  Reopen();  // or the cache of records would have them
-  txn().ReadAhead({"d", "c", "nothing", "b", "a", "a"});
-  for (int round = 0; round < 2; ++round) {
-    txn().ReadAhead({"d", "c", "nothing", "b", "a", "a"});
-    EXPECT_EQ(Get(txn(), Family::kMeta, "a"), "1");
-    EXPECT_EQ(Get(txn(), Family::kMeta, "b"), large);
-    EXPECT_EQ(Get(txn(), Family::kMeta, "c"), "3");
-    EXPECT_EQ(Get(txn(), Family::kMeta, "nothing"), "(none)");
-  }
-  txn().Put(Family::kMeta, "a", "2");
-  txn().Put(Family::kMeta, "nothing", "something");
-  txn().Delete(Family::kMeta, "c");
-  for (int round = 0; round < 2; ++round) {
-    EXPECT_EQ(Get(txn(), Family::kMeta, "a"), "2");
-    EXPECT_EQ(Get(txn(), Family::kMeta, "c"), "(none)");
-    EXPECT_EQ(Get(txn(), Family::kMeta, "d"), "4");
-    EXPECT_EQ(Get(txn(), Family::kMeta, "nothing"), "something");
-    engine_->Commit();
-  }
 }
 
 TEST_F(EngineTest, RecordsOfTheSystemFollowEachCommit) {

@@ -83,31 +83,8 @@ TEST(RecordCacheTest, NothingOfBeforeAClearIsFoundOrFilledAfterIt) {
   EXPECT_EQ(Get(cache, "k", 2), "v");
 }
 
-TEST(RecordCacheTest, TheKeysThatAreMissingAreThoseThatGetDoesNotFind) {
-  RecordCache cache(kBytes);
-  std::vector<std::string> keys;
-  for (int i = 0; i < 10'000; ++i) keys.push_back("key " + std::to_string(i));
-  for (const std::string& key : keys) cache.Put(Family::kMeta, key, "v", 1);
-  std::vector<std::string_view> missing(keys.begin(), keys.end());
-  cache.FindMissing(&missing);
-  std::vector<std::string_view> not_found;
-  for (std::string_view key : keys) {
-    if (Get(cache, key, RecordCache::kNow) != "v") not_found.push_back(key);
-  }
-  EXPECT_GT(not_found.size(), 1000u);
-  EXPECT_LT(not_found.size(), 9000u);
-  // FindMissing compares only hashes, whose seed is random, so it may take a key for another.
-  std::ranges::sort(missing);
-  std::ranges::sort(not_found);
-  EXPECT_TRUE(std::ranges::includes(not_found, missing));
-  EXPECT_GE(missing.size() + 2, not_found.size());
-}
-
 TEST(RecordCacheTest, ACacheOfNoBytesKeepsNothing) {
   RecordCache cache(0);
-  std::vector<std::string_view> missing = {"a", "k"};
-  cache.FindMissing(&missing);
-  EXPECT_EQ(missing.size(), 2u);
   cache.Put(Family::kMeta, "k", "v", 1);
   cache.Fill(Family::kMeta, "k", "v", 1);
   cache.Clear(2);

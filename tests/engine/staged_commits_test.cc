@@ -122,11 +122,6 @@ void CheckOneRead(const View& view, Model& model, Random& random) {
     const auto next = rows.lower_bound(key);
     ASSERT_EQ(it->Valid() ? it->value() : "(none)", next != rows.end() ? next->second : "(none)");
   } else {
-    const std::string other = RandomKey(random);
-    if (random.OneIn(4)) {
-      view.ReadAhead({key, other});
-      view.ReadAhead({});
-    }
     ASSERT_EQ(Get(view, family, key), Expected(rows, key));
   }
 }

@@ -7,7 +7,9 @@ from support.clients import transaction
 from support.metered_nodes import SMALL_CACHES, MeteredNodes, chunks
 
 STORED, NAMED, PART = 40_000, 3000, 100
-DELAY_US = 2000  # so long that a dry run pays even on a busy machine
+DELAY_US = 2000  # so long that reads overlap even on a busy machine
+# Dry runs weigh their reads by this time, so that they do not depend on the scheduler.
+PRETENDED_READ_NS = str(10**9)
 NAMES = [random.Random(number).randbytes(120).hex() for number in range(STORED)]
 EACH_KEY = "for _, key in ipairs(KEYS) do redis.call('APPEND', key, 'x') end"
 EACH_FIELD = "for _, field in ipairs(ARGV) do redis.call('HSET', KEYS[1], field, 'x') end"
@@ -53,6 +55,7 @@ class LargeCommandsTest(unittest.TestCase):
 
     def check(self, data, *options):
         with MeteredNodes() as nodes:
+            nodes.environment = {**nodes.environment, "METASTORE_TEST_READ_NS": PRETENDED_READ_NS}
             nodes.start(*SMALL_CACHES, *options)
             nodes.run(map(FILLS[data], chunks(NAMES, 2000)))
             unused = iter(chunks(NAMES, NAMED))

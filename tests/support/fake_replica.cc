@@ -26,17 +26,6 @@ commands::CommandFinder FinderOf(const server::CommandTable* table) {
   };
 }
 
-class ReadAheadCounter : public MemoryView {
- public:
-  ReadAheadCounter(std::shared_ptr<const Tables> tables, int64_t now_ms,
-                   std::atomic<uint64_t>* keys)
-      : MemoryView(std::move(tables), now_ms), keys_(keys) {}
-  void ReadAhead(std::vector<std::string_view> keys) const override { *keys_ += keys.size(); }
-
- private:
-  std::atomic<uint64_t>* const keys_;
-};
-
 std::string Line(const replica::Item& item) {
   std::string line = item.kind == replica::ItemKind::kRead ? "read" : "write";
   if (item.kind == replica::ItemKind::kTransaction) {
@@ -214,7 +203,7 @@ std::unique_ptr<engine::View> FakeReplica::NewView() const {
   ++views_;
   if (state_->visible == nullptr)
     state_->visible = std::make_shared<Tables>(state_->engine.tables());
-  return std::make_unique<ReadAheadCounter>(state_->visible, state_->clock.WallMs(), &keys_ahead_);
+  return std::make_unique<MemoryView>(state_->visible, state_->clock.WallMs());
 }
 
 const replica::PresenceStatus* FakeReplica::presence() const {

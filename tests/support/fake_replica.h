@@ -55,7 +55,6 @@ class FakeReplica : public replica::Replica, public backup::BackupControl {
   uint64_t total_submitted() const { return total_submitted_; }
   size_t asked() const { return asked_.size(); }
   size_t views() const { return views_; }
-  uint64_t keys_ahead() const { return keys_ahead_; }  // that Views were asked to read ahead
   // Items of the batches that wait, in order, as "kind:NAME arg arg".
   std::vector<std::string> Waiting() const;
   // Applies the oldest batch, and answers it or not.
@@ -128,7 +127,6 @@ class FakeReplica : public replica::Replica, public backup::BackupControl {
   std::vector<replica::LaneSink*> sinks_;
   mutable std::mutex mutex_;
   mutable size_t views_ = 0;
-  mutable std::atomic<uint64_t> keys_ahead_ = 0;
   const std::unique_ptr<State> state_;  // under mutex_
   std::atomic<uint64_t> total_submitted_ = 0;
   std::deque<Batch> batches_;

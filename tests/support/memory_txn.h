@@ -46,9 +46,6 @@ class MemoryTxn final : public engine::Txn {
   uint64_t TakeErasedSteps() { return std::exchange(steps_.erased, 0); }
 
   bool Get(engine::Family family, std::string_view key, std::string* value) const override;
-  void ReadAhead(std::vector<std::string_view> keys) const override { *ahead_ += keys.size(); }
-  // Keys that this Txn, and every copy of it, was told of in advance.
-  uint64_t keys_ahead() const { return *ahead_; }
   std::unique_ptr<engine::Iterator> NewIterator(engine::Family family, std::string_view lower,
                                                 std::string_view upper) const override;
   const engine::DatabaseMap& databases() const override { return databases_; }
@@ -86,7 +83,6 @@ class MemoryTxn final : public engine::Txn {
   bool keeps_erased_ = false;
   std::array<uint64_t, engine::kFamilyCount> writes_{};
   mutable Steps steps_;
-  std::shared_ptr<std::atomic<uint64_t>> ahead_ = std::make_shared<std::atomic<uint64_t>>(0);
   engine::DatabaseMap databases_;
   std::array<engine::KeyCounts, 256> counts_{};
   struct Saved {

@@ -135,34 +135,6 @@ def new_random_keys(nodes):
 
 
 @load
-def new_sequential_keys(nodes):
-    start_cold(nodes, msets(RANDOM[:USED]), delay_us=0)
-    nodes.run(msets(["new:" + name for name in SEQUENTIAL[:5 * USED]], size=200))
-
-
-@load
-def ascending_ids(nodes):
-    """The key filter does not know the stored keys. One seek shows that a whole MSET is new."""
-    names = [f"key:{number:08}" for number in range(2 * STORED + 4 * USED)]
-    nodes.start("--record-cache", "1mb")
-    nodes.run(msets(names[:2 * STORED]))
-    nodes.chill(delay_us=0)
-    nodes.run([("SET", "last", 1)])  # At the next write, RocksDB rewrites the new file.
-    nodes.chill(delay_us=0)
-    nodes.run(msets(names[2 * STORED:-2 * USED], size=200))
-    nodes.begin()
-    nodes.run(msets(names[-2 * USED:], size=200))
-
-
-@load
-def cached_pipelines(nodes):
-    nodes.start()
-    nodes.run(msets(RANDOM[:100]))
-    nodes.begin()
-    nodes.run(gets(RANDOM[:100] * 100), depth=100)
-
-
-@load
 def misses_after_a_restart(nodes):
     """There are just enough misses to start the scan that fills the filter, and no new keys."""
     nodes.start()

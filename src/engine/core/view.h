@@ -85,12 +85,6 @@ class View {
   // Null if there is no such page. Get and the iterators of a Txn do not see its page edits.
   virtual std::shared_ptr<const Page> GetPage(const PageId& id) const;
 
-  // These keys of Family::kMeta will be looked up behind the next call, and those of the last call
-  // are looked up now. All of them together take much less time than one after the other, as each
-  // waits for memory or for a disk, and some of it passes before they are needed. No effect but
-  // that; it counts as no work. Not in two threads at once, nor beside a Get.
-  virtual void ReadAhead(std::vector<std::string_view> /*keys*/) const {}
-
   // For prefetching. These look only at memory, count as no work and may miss what exists.
   virtual std::shared_ptr<const Page> PeekPage(const PageId& /*id*/) const { return nullptr; }
   // Starts loading what a search of these pages reads first into the processor's cache.

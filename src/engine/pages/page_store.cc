@@ -84,7 +84,7 @@ StoredPage PageStore::Read(const PageId& id, const rocksdb::Snapshot* snapshot) 
     current_read = &read;
     const LookupMeter meter;
     status = db_->Get(options, family_, id.InlineKey().view(), &encoded);
-    meter.Count(1, encoded.size() + read.merged_bytes);
+    meter.Count(encoded.size() + read.merged_bytes);
     current_read = nullptr;
   });
   if (status.IsNotFound()) return {};

@@ -42,14 +42,8 @@ class ReadAttempt {
   void Refuse() { refused_ = true; }
   bool refused() const { return refused_; }
 
-  // For a read whose result has a cache of its own. What an attempt finds is in the kernel's cache
-  // already, and caching it again costs a fifth of the read. One in eight is enough for the blocks
-  // that many reads need.
-  static bool FillsBlockCache() { return current_ == nullptr || ++reads_ % 8 == 0; }
-
  private:
   static constinit inline thread_local ReadAttempt* current_ = nullptr;
-  static constinit inline thread_local uint32_t reads_ = 0;
   ReadAttempt* const outer_;
   bool refused_ = false;
 };

@@ -19,9 +19,9 @@ constinit thread_local uint64_t unreported_lookups = 0;
 
 LookupCost TotalLookupCost() { return {total_lookups, total_read_bytes, total_excess_bytes}; }
 
-void LookupMeter::Count(size_t lookups, size_t found_bytes) const {
+void LookupMeter::Count(size_t found_bytes) const {
   const ReadAttempt* attempt = ReadAttempt::current();
-  if (attempt == nullptr || !attempt->refused()) unreported_lookups += lookups;
+  if (attempt == nullptr || !attempt->refused()) ++unreported_lookups;
   const uint64_t bytes = bytes_of_thread_ - bytes_before_;
   if (bytes == 0 && unreported_lookups < kLookupsPerReport) return;
   total_lookups += std::exchange(unreported_lookups, 0);

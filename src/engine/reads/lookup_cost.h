@@ -22,7 +22,7 @@ class LookupMeter {
  public:
   static void OnFileRead(size_t bytes) { bytes_of_thread_ += bytes; }
   // Call it when RocksDB has returned. A refused ReadAttempt adds only the bytes that it read.
-  void Count(size_t lookups, size_t found_bytes) const;
+  void Count(size_t found_bytes) const;
 
  private:
   static constinit inline thread_local uint64_t bytes_of_thread_ = 0;

@@ -8,6 +8,7 @@
 #include <atomic>
 #include <cerrno>
 #include <chrono>
+#include <cstdlib>
 #include <memory>
 #include <string>
 #include <system_error>
@@ -43,12 +44,13 @@ constexpr size_t kMaxBlockBytes = 256 << 10;
 constexpr std::chrono::milliseconds kHungRead(1500);
 
 constinit std::atomic<uint64_t> hung_reads = 0;
-constinit std::atomic<int64_t> pretended_read_ns = 0;
+// Tests of a real process set it through the environment.
+std::atomic<int64_t> pretended_read_ns = [] {
+  const char* const ns = std::getenv("METASTORE_TEST_READ_NS");
+  return ns == nullptr ? 0 : std::strtoll(ns, nullptr, 10);
+}();
 constinit thread_local int slow_attempts = 0;
 constinit thread_local SteadyClock::time_point distrusted_until;
-constinit thread_local int64_t patient_until_ns = 0;  // in terms of SlowReads
-
-bool IsPatient() { return SlowReads::OfThread().ns < patient_until_ns; }
 
 bool WasSlow(SteadyClock::time_point start, std::chrono::microseconds limit, size_t bytes) {
   return SteadyClock::now() - start > limit + std::chrono::nanoseconds(bytes);
@@ -78,13 +80,8 @@ class TableFile final : public rocksdb::FSRandomAccessFile {
                          rocksdb::Slice* result, char* scratch,
                          rocksdb::IODebugContext* /*dbg*/) const override {
     *result = rocksdb::Slice(scratch, 0);
-    if (ReadAttempt* attempt = ReadAttempt::current(); attempt != nullptr && !IsPatient()) {
-      const bool may_block = DiskWait::current() == nullptr;
-      if (attempt->refused() && !may_block) return Refuse(attempt);
-      if (!ReadFromPageCache(offset, n, scratch)) {
-        if (may_block) StartReading(offset, n);
-        return Refuse(attempt);
-      }
+    if (ReadAttempt* attempt = ReadAttempt::current()) {
+      if (attempt->refused() || !ReadFromPageCache(offset, n, scratch)) return Refuse(attempt);
       last_end_.store(offset + n, std::memory_order_relaxed);
       LookupMeter::OnFileRead(n);
       *result = rocksdb::Slice(scratch, n);
@@ -175,11 +172,6 @@ class TableFiles final : public rocksdb::FileSystemWrapper {
 };
 
 }  // namespace
-
-ReadPatience::ReadPatience(int64_t ns) {
-  if (DiskWait::current() == nullptr) patient_until_ns = SlowReads::OfThread().ns + ns;
-}
-ReadPatience::~ReadPatience() { patient_until_ns = 0; }
 
 uint64_t HungReads() { return hung_reads; }
 

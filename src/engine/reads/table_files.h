@@ -15,14 +15,4 @@ namespace metastore::engine {
 // Lives as long as the process.
 rocksdb::Env* TableFilesEnv();
 
-// While it exists, a ReadAttempt on a thread that may block waits for the disk, until the waits add
-// up to `ns`. Only then does it refuse reads.
-class ReadPatience {
- public:
-  explicit ReadPatience(int64_t ns);
-  ~ReadPatience();
-  ReadPatience(const ReadPatience&) = delete;
-  ReadPatience& operator=(const ReadPatience&) = delete;
-};
-
 }  // namespace metastore::engine

@@ -18,16 +18,6 @@ namespace {
 constexpr int64_t kHeadroomDivisor = 100;
 constexpr int64_t kMaxHeadroomBytes = 1 << 20;
 
-constexpr size_t kReadAheadVictims = 32;
-
-void ReadAhead(const engine::Txn& txn, std::span<const std::string_view> args, size_t* next) {
-  std::vector<std::string_view> keys;
-  for (; *next < args.size() && keys.size() < kReadAheadVictims; *next += 2) {
-    keys.push_back(args[*next]);
-  }
-  txn.ReadAhead(std::move(keys));
-}
-
 bool HasVolatileKeys(const engine::View& view) {
   for (int db = 0; db < engine::kDatabases; ++db) {
     if (types::DatabaseCounts(view, db).expiring > 0) return true;
@@ -69,11 +59,8 @@ uint64_t ApplyEvictItem(engine::Txn& txn, std::span<const std::string_view> args
   if (!policy.evicts() || !IsOverLimit(txn)) return 0;
   int64_t excess_bytes = UsedBytes(txn, settings) - TargetBytes(settings.maxmemory_bytes);
   uint64_t evicted = 0;
-  size_t ahead = 0;
-  ReadAhead(txn, args, &ahead);
   replica::DeletionWork work;
   for (size_t i = 0; i < args.size() && excess_bytes > 0 && !work.spent(); i += 2) {
-    if (i / 2 % kReadAheadVictims == 0) ReadAhead(txn, args, &ahead);
     const std::optional<types::KeyPlace> place = types::FindPlace(txn, args[i]);
     if (!place || IsExempt(settings, place->db, place->key)) continue;
     if (!types::IsWritableMetaKey(txn, args[i])) continue;

@@ -234,14 +234,7 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
   executor_->uses().Begin(before_ns);
   const int64_t deferred_end_ns = before_ns + kStreamTurnNs;  // other clients get their turn then
   int64_t end_ns = before_ns + kMaxGroupNs;
-  size_t ahead = 0;
-  const bool several = group.size() > 1 && view != nullptr;
-  if (several) ReadAhead(*view, group, &ahead);
   for (size_t i = 0; i < group.size(); ++i) {
-    if (several && i % commands::ReadAhead::kCommands == 0 && before_ns < end_ns) {
-      ReadAhead(*view, group, &ahead);
-      before_ns = server_->clock().BootNs();
-    }
     QueuedRead& read = group.at(i);
     Session* session = read.session;
     group.GetArgs(i, &args_);
@@ -272,26 +265,9 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
   }
   executor_->jobs().StartLoads();
   executor_->uses().Flush();
-  if (view != nullptr) view->ReadAhead({});  // a stream may keep the View for long
   executor_->TellMisses();
   executor_->CountReads(group.size(), std::max<int64_t>(0, before_ns - group.start_ns()));
   Recycle(std::move(group));
-}
-
-void Reads::ReadAhead(const engine::View& view, const ReadGroup& group, size_t* next) {
-  const engine::NoDiskWait no_wait;
-  const size_t end = std::min(*next + commands::ReadAhead::kCommands, group.size());
-  for (; *next < end && !ahead_.full(); ++*next) {
-    const QueuedRead& read = group.at(*next);
-    const Session& session = *read.session;
-    if (session.closed() || ParkedReads::HoldsUp(read) || session.in_flight.job != nullptr)
-      continue;
-    if (executor_->jobs().ExpectsDisk(read)) continue;
-    group.GetArgs(*next, &args_);
-    ahead_.Add(view, *read.command->spec, read.db, args_);
-  }
-  *next = end;
-  ahead_.Read(view);
 }
 
 void Reads::AwaitTime(QueuedRead read) {

@@ -22,7 +22,6 @@
 
 #include "base/random.h"
 #include "commands/core/command_spec.h"
-#include "commands/core/read_ahead.h"
 #include "engine/core/view.h"
 #include "replica/replica.h"
 #include "server/dispatch/executor.h"
@@ -107,8 +106,6 @@ class Reads {
   void RefuseWith(QueuedRead& read, const Status& why,
                   replica::BatchOutcome outcome = replica::BatchOutcome::kNotApplied);
   void AwaitTime(QueuedRead read);
-  // Looks up together what the next reads will look for, and moves *next behind them.
-  void ReadAhead(const engine::View& view, const ReadGroup& group, size_t* next);
   // The read has been answered, or dropped, or has become a stream.
   void Ended(Session* session);
   void Recycle(ReadGroup group);
@@ -144,7 +141,6 @@ class Reads {
 
   std::vector<ReadGroup> spare_groups_;
   std::vector<std::string_view> args_;
-  commands::ReadAhead ahead_;
 };
 
 }  // namespace metastore::server

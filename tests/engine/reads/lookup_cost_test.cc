@@ -84,11 +84,9 @@ TEST_F(LookupCostTest, TheEditsOfALargePageAreNoExcess) {
   EXPECT_LT(cost.excess_bytes, 8000);
 }
 
-TEST_F(LookupCostTest, EachKeyOfABatchIsALookup) {
+TEST_F(LookupCostTest, EachKeyIsALookup) {
   Fill(Family::kMeta, 100);
   const LookupCost cost = ColdCostOf([this](const View& view) {
-    view.ReadAhead({keys_.begin(), keys_.end()});
-    view.ReadAhead({});
     std::string value;
     for (const std::string& key : keys_) EXPECT_TRUE(view.Get(Family::kMeta, key, &value));
   });

@@ -235,24 +235,6 @@ TEST_F(DispatcherTest, ReadsOfAClientThatDoesNotReadItsRepliesAreParked) {
   EXPECT_EQ(dispatcher_->inflight_bytes(), 0u);
 }
 
-TEST_F(DispatcherTest, ReadsThatWillBeParkedAreNotReadAhead) {
-  replica_.at_once = true;
-  auto full = NewSession();
-  ASSERT_TRUE(Send(full, {"SET", "k", std::string(kMaxReplyBytes, 'v')}));
-  dispatcher_->EndOfTurn();
-  const uint64_t before = replica_.keys_ahead();
-  // The last one is among the third lot, which is looked at when the client has its fill.
-  constexpr uint64_t kLot = commands::ReadAhead::kCommands;
-  ASSERT_TRUE(Send(full, {"GET", "k"}));
-  OpenSession others[] = {NewSession(), NewSession()};
-  for (const auto& other : others) {
-    for (uint64_t i = 0; i < kLot; ++i) ASSERT_TRUE(Send(other, {"GET", std::to_string(i)}));
-  }
-  ASSERT_TRUE(Send(full, {"GET", "k"}));
-  dispatcher_->EndOfTurn();
-  EXPECT_EQ(replica_.keys_ahead(), before + 1 + 2 * kLot);
-}
-
 TEST_F(DispatcherTest, ParkedReadsOfAClosedClientAreForgotten) {
   replica_.at_once = true;
   auto session = NewSession();

@@ -6,7 +6,6 @@
 #include "base/parse.h"
 #include "commands/chunk_loading.h"
 #include "commands/core/errors.h"
-#include "commands/core/read_ahead.h"
 #include "commands/run/run_command.h"
 #include "commands/source_commands.h"
 #include "engine/core/released_versions.h"
@@ -57,10 +56,7 @@ class StepRunner {
   StepRunner& operator=(const StepRunner&) = delete;
 
   Status Run(uint64_t first, std::string_view steps) {
-    std::string_view ahead = steps;
-    ReadAhead(&ahead);
     for (uint64_t i = 0; !steps.empty(); ++i) {
-      if (i % commands::ReadAhead::kCommands == 0) ReadAhead(&ahead);
       Step step;
       if (!step.TakeFrom(&steps)) return MalformedStep();
       if (first + i < progress_.steps) continue;
@@ -75,19 +71,6 @@ class StepRunner {
   }
 
  private:
-  void ReadAhead(std::string_view* steps) {
-    Step step;
-    for (size_t i = 0; i < commands::ReadAhead::kCommands && step.TakeFrom(steps); ++i) {
-      if (step.kind != Step::Kind::kCommands) continue;
-      for (uint64_t db = 0; !ahead_.full() && TakeCommand(&step.body, &db, &args_);) {
-        const CommandSpec* spec = context_.find_command(args_[0]);
-        if (spec == nullptr || db >= engine::kDatabases) continue;
-        ahead_.Add(txn_, *spec, static_cast<int>(db), args_);
-      }
-    }
-    ahead_.Read(txn_);
-  }
-
   Status RunStep(const Step& step) {
     switch (step.kind) {
       case Step::Kind::kCommands:
@@ -387,7 +370,6 @@ class StepRunner {
   const size_t source_;
   ImportProgress& progress_;
   bool has_whole_budget_ = false;  // at the start of the current step
-  commands::ReadAhead ahead_;
   std::vector<std::string_view> args_;
   std::string reply_;
 };

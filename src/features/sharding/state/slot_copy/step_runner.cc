@@ -123,7 +123,6 @@ class StepRunner {
 
   Status RunSteps(uint64_t number, std::string_view steps) {
     if (number > move_.steps) return Status::Ok();
-    ReadKeysAhead(steps);
     for (Step step; !steps.empty(); ++number) {
       if (!step.TakeFrom(&steps) || step.revision >= types::kRevisionBit / 2) return Malformed();
       if (number < move_.steps) continue;
@@ -136,19 +135,6 @@ class StepRunner {
       ++move_.steps;
     }
     return Status::Ok();
-  }
-
-  // Storing a key looks it up first, which is much faster for many keys together.
-  void ReadKeysAhead(std::string_view steps) const {
-    std::vector<std::string> meta_keys;
-    std::string_view key;
-    for (Step step; step.TakeFrom(&steps);) {
-      if (step.kind != Step::Kind::kKey || !TakeFields(&step.body, key)) continue;
-      meta_keys.push_back(types::MetaKey(types::PrefixOf(txn_, 0), key));
-    }
-    // The first call starts the reads, and the second completes them.
-    txn_.ReadAhead({meta_keys.begin(), meta_keys.end()});
-    txn_.ReadAhead({});
   }
 
   // The target evicts once the slots are its own. A volatile policy can evict only keys with a TTL,
