@@ -1,5 +1,6 @@
 // PUBLISH and SPUBLISH. A message is a write command: its place in the log is its order for the
-// subscribers of every node, and it is sent when and only when it commits.
+// subscribers of every node, and it is sent when and only when it commits. A single node needs no
+// log for that, and publishes from a trial (server/polling/trial_txn.h).
 #include "commands/core/command_spec.h"
 #include "commands/core/glob_meter.h"
 #include "commands/core/published_messages.h"
@@ -8,9 +9,10 @@
 namespace metastore::commands {
 namespace {
 
-// A script can act on the count, so it gets the one that the log records.
+// A script can act on the count, so in the log it gets the one that the log records.
 int64_t CountReceivers(WriteContext& ctx, bool shard, std::string_view channel) {
   if (!ctx.in_script()) return ctx.Receivers(shard, channel);
+  if (!ctx.txn().in_apply()) return ctx.events().Receivers(shard, channel);
   const engine::SubscriberCounts* subscribers = ctx.events().subscribers();
   if (subscribers == nullptr || !ctx.Has(engine::kCurrentRedis)) return 0;
   const GlobMeter meter(&ctx.txn());

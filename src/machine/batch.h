@@ -93,7 +93,7 @@ struct BatchReply {
     size_t at = 0;         // where its reply ends in `bytes`
     int64_t ns = 0;        // that it ran
     bool wakes = false;    // it left something for a blocked client that is not served yet
-    bool changed = false;  // it had an effect on the state
+    bool changed = false;  // it had an effect on the state, beyond commands::IdlePolls
     Routed routed = Routed::kRan;
     uint16_t slot = 0;  // unless it ran
     types::LookupCounts lookups = {};
@@ -147,6 +147,8 @@ class LaneSink {
   // Apply role: called after a commit; returns when the loop has room for the events of another.
   // What it makes of them may be much more than they are, so it must be able to hold apply back.
   virtual void AwaitRoomForEvents() {}
+  // Any thread: whether that would return at once.
+  virtual bool HasRoomForEvents() const { return true; }
   // Where replies go if that many more bytes of them are too many for memory; otherwise null.
   virtual SpillFile* SpillFileFor(size_t /*bytes*/) const { return nullptr; }
   // Whether memory takes that many more bytes of replies that the disk has not taken. If not, the

@@ -11,6 +11,7 @@
 #include "base/memory_budget.h"
 #include "base/unwind.h"
 #include "commands/core/errors.h"
+#include "commands/core/idle_polls.h"
 #include "commands/core/notify.h"
 #include "commands/core/write_rules.h"
 #include "commands/run/admission.h"
@@ -348,7 +349,7 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
       continue;
     }
     const size_t start = bytes->size();
-    const uint64_t changes = totals_.changes;
+    const uint64_t changes = totals_.changes - idle_polls_;
     lookups_.counts = {};
     refusal_ = resp::Cause::kNone;
     RunItem(item_, own, bytes);
@@ -361,7 +362,7 @@ void StateMachine::ApplyBatch(const BatchHeader& header, EntryReader* reader, Ba
     }
     reply->ends.back().lookups = lookups_.counts;
     reply->ends.back().refusal = refusal_;
-    reply->ends.back().changed = totals_.changes != changes;
+    reply->ends.back().changed = totals_.changes - idle_polls_ != changes;
     reply->ends.back().wakes = host_.Settle();
     statistics_.timer.EndItem(reply);
   }
@@ -410,7 +411,10 @@ void StateMachine::ApplyCommand(const Item& item, const commands::CommandSpec& s
     const engine::EffectDigest& digest = engine_->txn().digest();
     const uint64_t before = digest.value();
     RunWrite(item, spec, own, user ? &*user : nullptr, out);
-    if (digest.value() != before) ++totals_.changes;
+    if (const uint64_t after = digest.value(); after != before) {
+      ++totals_.changes;
+      idle_polls_ += engine_->txn().Attached<commands::IdlePolls>().TakeAreAll(before, after);
+    }
   }
   if (!own) return;
   commands::NotifyReads(spec, item.args, &engine_->txn().events());

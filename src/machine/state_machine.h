@@ -267,7 +267,8 @@ class StateMachine {
   std::set<uint64_t> abandoned_;  // of this node's session, not applied
   bool dirty_ = false;
   std::vector<DigestPoint> digest_points_;
-  Item item_;  // reused
+  Item item_;                // reused
+  uint64_t idle_polls_ = 0;  // the changes that only say when a consumer was seen
   std::function<void(size_t)> pace_;
   std::function<void(EntryReader*)> dry_run_;  // replaces ApplyBatches
   ReplyKeeper reply_keeper_;

@@ -341,6 +341,7 @@ uint64_t Connection::BytesInSocket() const {
 }
 
 void Connection::ReviewRefusal(bool socket_was_emptied) {
+  if (session_->in_flight.trials > 0) return;  // it covers them as if they were still input
   const uint64_t unread = socket_was_emptied ? 0 : BytesInSocket();
   const uint64_t unparsed = input_.size() + backlog_.bytes();
   if (refusal_ends_at_ == 0)
@@ -692,7 +693,7 @@ bool Connection::IsInsideWrite() const {
   if (!session_->pipeline.has_written() || session_->usage.blocked ||
       session_->pipeline.waits_for() == kPause)
     return false;
-  return session_->pipeline.in_write_pipeline() || session_->in_flight.has_trial ||
+  return session_->pipeline.in_write_pipeline() || session_->in_flight.trials > 0 ||
          session_->pipeline.hold() != server::Hold::kNone;
 }
 

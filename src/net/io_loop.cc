@@ -148,7 +148,7 @@ void IoLoop::TookEvents(size_t bytes) {
 }
 void IoLoop::AwaitRoomForEvents() {
   MutexLock lock(events_mutex_);
-  while (takes_events_ && waiting_event_bytes_ >= kMaxWaitingEventBytes) {
+  while (takes_events_ && !HasRoomForEvents()) {
     events_taken_.Wait(events_mutex_);
   }
 }

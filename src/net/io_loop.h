@@ -67,6 +67,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   void Deliver(replica::ReadPermission permission) override;
   void Deliver(std::shared_ptr<const engine::CommitEvents> events) override;
   void AwaitRoomForEvents() override;
+  bool HasRoomForEvents() const override { return waiting_event_bytes_ < kMaxWaitingEventBytes; }
   SpillFile* SpillFileFor(size_t bytes) const override;
   bool HasRoomForReplies(size_t bytes) const override;
   void WakeForKill(uint64_t session_id) override;
@@ -215,7 +216,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   size_t next_event_ GUARDED_BY(role_) = 0;  // of mail_[next_mail_]
   Mutex events_mutex_;
   CondVar events_taken_;
-  size_t waiting_event_bytes_ GUARDED_BY(events_mutex_) = 0;
+  std::atomic<size_t> waiting_event_bytes_ = 0;  // changes under events_mutex_
   bool takes_events_ GUARDED_BY(events_mutex_) = true;
 
   std::unique_ptr<char[]> receive_buffer_;

@@ -157,6 +157,7 @@ class Replica {
   // How far the visible state may be behind the cluster.
   Freshness& freshness() { return freshness_; }
   Intake& intake() { return intake_; }
+  const Intake& intake() const { return intake_; }
 
   // What took this node too long.
   LatencyEvents& latency_events() { return latency_events_; }
@@ -216,6 +217,15 @@ class Replica {
   // --- any thread ----------------------------------------------------------------------------
   // Events that are no commit's, for the clients of this node alone.
   virtual void Tell(const std::shared_ptr<const engine::CommitEvents>& events) = 0;
+  // Whether Tell may replace the log for messages at present: only this node's clients can hear
+  // them, and their loops keep up.
+  virtual bool MayTellMessages() const { return false; }
+  // Tell for messages that depend on the state at `index`. False: they have not been told, because
+  // they would not stand between the events up to that entry and those of later ones.
+  virtual bool TellAt(raft::Index /*index*/,
+                      const std::shared_ptr<const engine::CommitEvents>& /*events*/) {
+    return false;
+  }
   // Answers a ticket of LocalContext::AnswerLater with one encoded reply.
   virtual void Reply(Lane lane, uint64_t ticket, std::string_view reply) = 0;
   virtual ReplicaInfo Info() const = 0;

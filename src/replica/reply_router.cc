@@ -1,5 +1,6 @@
 #include "replica/reply_router.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace metastore::replica {
@@ -44,8 +45,16 @@ void ReplyRouter::Deliver(Lane lane, ReadPermission permission) {
 }
 
 void ReplyRouter::Deliver(const std::shared_ptr<const engine::CommitEvents>& events) {
-  if (events == nullptr) return;
+  if (events != nullptr) DeliverUnlessPast(UINT64_MAX, events);
+}
+
+bool ReplyRouter::DeliverUnlessPast(raft::Index index,
+                                    const std::shared_ptr<const engine::CommitEvents>& events) {
+  const MutexLock lock(events_mutex_);
+  if (events_index_ > index) return false;
+  events_index_ = std::max(events_index_, events->index());
   for (LaneSink* lane : lanes_) lane->Deliver(events);
+  return true;
 }
 
 void ReplyRouter::Reply(Lane lane, uint64_t ticket, std::string encoded) {

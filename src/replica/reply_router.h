@@ -9,7 +9,9 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/mutex.h"
 #include "machine/batch.h"
+#include "raft/types.h"
 #include "replica/callbacks.h"
 #include "replica/open_requests.h"
 
@@ -48,8 +50,11 @@ class ReplyRouter {
   void Refuse(Lane lane, uint64_t ticket) {
     if (open_writes_.Close(lane, ticket)) Fail(lane, ticket, BatchOutcome::kNotApplied);
   }
-  // To all lanes.
+  // To all lanes, which get the events of all threads in one order.
   void Deliver(const std::shared_ptr<const engine::CommitEvents>& events);
+  // The same, unless the events of an entry after `index` have been delivered. False: they have.
+  bool DeliverUnlessPast(raft::Index index,
+                         const std::shared_ptr<const engine::CommitEvents>& events);
   // Answers like a batch of one command.
   void Reply(Lane lane, uint64_t ticket, std::string encoded);
   // Answers Replica::LogTime, whose tickets are not those of reads.
@@ -72,6 +77,8 @@ class ReplyRouter {
 
   const Clock* const clock_;
   std::vector<LaneSink*> lanes_;
+  Mutex events_mutex_;
+  raft::Index events_index_ GUARDED_BY(events_mutex_) = 0;
   Callbacks<ReadPermission> own_reads_;
   Callbacks<BatchReply> own_writes_;
   OpenRequests open_reads_;

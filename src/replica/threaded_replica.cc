@@ -176,6 +176,14 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   void Tell(const std::shared_ptr<const engine::CommitEvents>& events) override {
     replies_.Deliver(events);
   }
+  bool MayTellMessages() const override {
+    return intake().is_alone && !intake().messages_are_recorded &&
+           std::ranges::all_of(replies_.lanes(), &LaneSink::HasRoomForEvents);
+  }
+  bool TellAt(raft::Index index,
+              const std::shared_ptr<const engine::CommitEvents>& events) override {
+    return apply_role_.told() >= index && replies_.DeliverUnlessPast(index, events);
+  }
   void Reply(Lane lane, uint64_t ticket, std::string_view reply) override {
     replies_.Reply(lane, ticket, std::string(reply));
   }

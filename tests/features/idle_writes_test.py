@@ -1,5 +1,7 @@
 """Write commands that change nothing are answered as linearizable reads, without a log entry."""
 
+import random
+import re
 import socket
 import threading
 import unittest
@@ -13,6 +15,7 @@ from support.nodes import stopped
 from support.waiting import leader_of, until
 
 POLLS = 200
+CLOCKS_MS = 200  # by which a follower's estimate of the leader's time may be wrong
 POLL_SCRIPT = """
 local job = redis.call('RPOPLPUSH', KEYS[1], KEYS[2])
 if not job then redis.call('ZPOPMIN', KEYS[3]) end
@@ -53,7 +56,54 @@ class IdleWrites(ServersCase):
         return pipeline.execute()
 
 
-class OneNodeTest(IdleWrites):
+class SharedConnection:
+    """Pipelines of calls that have been idle, some of which now find work."""
+
+    KEYS = "abc"
+    CALLS = ["LPOP {}", "RPOPLPUSH {} {}", "LMOVE {} {} LEFT RIGHT", "LREM {} 0 1", "LLEN {}",
+             "LRANGE {} 0 -1", "MULTI;LPOP {};LLEN {};EXEC", "MULTI;RPOPLPUSH {} {};EXEC",
+             "PUBLISH {} message", "GET large"]
+
+    def test_pipelines_get_the_replies_of_redis(self):
+        draw = random.Random(1)
+        ours = self.enterContext(Client(self.node))
+        real = self.enterContext(Client(self.servers.redis()))
+
+        def check(lines):
+            self.assertTrue(ours.pipeline(*lines) == real.pipeline(*lines), lines)
+
+        check([("SET large", "x" * 3_000_000)])  # Its reply parks the commands behind it.
+        for _ in range(60):
+            calls = [draw.choice(self.CALLS).format(*draw.choices(self.KEYS, k=2))
+                     for _ in range(draw.randint(2, 10))]
+            lines = ";".join(calls).split(";")
+            check([f"DEL {key}" for key in self.KEYS])
+            for _ in range(70):  # enough to make up for a failed trial
+                check([line for line in lines if line != "GET large"] or ["PING"])
+            check([f"RPUSH {draw.choice(self.KEYS)} 1 2 3"])
+            check(lines + draw.choice([[], ["RPUSH a 4", "LPOP a"], ["SELECT 1", "SELECT 0"]]))
+
+    def test_an_idle_consumer_is_seen_once_a_second(self):
+        self.pipeline("XGROUP CREATE s g $ MKSTREAM")
+        polls = ["XREADGROUP GROUP g c STREAMS s >", "XAUTOCLAIM s g c 1000 0"]
+        for _ in range(3):
+            self.pipeline(*polls)
+
+        def seen_ms():
+            text = str(self.pipeline("XINFO STREAM s FULL"))
+            return int(re.search(r"seen-time'[,:] (\d+)", text)[1])
+
+        times = [seen_ms()]
+        while len(times) < 3:
+            seconds, microseconds = map(int, self.pipeline("TIME")[0])
+            self.pipeline(*polls)
+            if (seen := seen_ms()) != times[-1]:
+                self.assertGreaterEqual(seen - times[-1], 1000 - CLOCKS_MS)
+                times.append(seen)
+            self.assertLess(seconds * 1000 + microseconds // 1000 - seen, 1000 + CLOCKS_MS)
+
+
+class OneNodeTest(SharedConnection, IdleWrites):
     def test_commands_that_change_nothing_stay_out_of_the_log(self):
         self.pipeline("SET lock owner", "SADD set member")
         sha = self.client.execute_command("SCRIPT", "LOAD", POLL_SCRIPT)
@@ -154,7 +204,7 @@ class OneNodeTest(IdleWrites):
         until(lambda: self.commit_index() > before)
 
 
-class ClusterTest(IdleWrites):
+class ClusterTest(SharedConnection, IdleWrites):
     NODES = 3
 
     def test_a_subscriber_of_another_node_gets_every_event(self):

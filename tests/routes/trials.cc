@@ -60,7 +60,9 @@ class Trials {
     uses.uses.clear();
     types::UseRecorder recorder(&uses);
     recorder.Begin(0);
-    server::TrialTxn txn(*view, node_.interest(), /*seed=*/0);
+    const std::optional<engine::ClusterSettings> settings = server::TrialTxn::SettingsOf(*view);
+    if (!settings) return std::nullopt;
+    server::TrialTxn txn(*view, *settings, node_.interest(), /*seed=*/0, /*may_publish=*/false);
     commands::Route route = {
         .kind = commands::Route::kTrial, .sender = {.scripting = &scripting_}, .uses = &recorder};
     scripting_.set_limits(script::Limits().Within(server::TrialTxn::kMemoryBytes));

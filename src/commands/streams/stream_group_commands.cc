@@ -4,6 +4,7 @@
 
 #include "base/parse.h"
 #include "commands/core/errors.h"
+#include "commands/core/idle_polls.h"
 #include "commands/core/integers.h"
 #include "commands/core/notify.h"
 #include "commands/stream_arguments.h"
@@ -146,6 +147,20 @@ uint64_t TouchConsumer(WriteContext& ctx, std::string_view key, WritableGroup& g
     Notify(ctx, engine::kNotifyStream, "xgroup-createconsumer", key);
   }
   return number;
+}
+
+void SaveIdlePoll(WriteContext& ctx, const types::Stream& stream, WritableGroup& group,
+                  uint64_t consumer) {
+  engine::Txn& txn = ctx.txn();
+  auto& polls = txn.Attached<IdlePolls>();
+  if (!txn.in_apply()) {
+    const int64_t seen_ms = stream.GetConsumer(group.state(), consumer).seen_ms;
+    if (seen_ms <= ctx.wall_ms() && seen_ms > ctx.wall_ms() - kSeenTimeSlackMs) return;
+    polls.is_due = true;
+  }
+  const uint64_t before = txn.digest().value();
+  group.Save();
+  polls.Add(before, txn.digest().value());
 }
 
 }  // namespace metastore::commands

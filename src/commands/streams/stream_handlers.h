@@ -42,6 +42,9 @@ Status XGroupDelConsumer(WriteContext& ctx, Args args, resp::Writer& reply);
 // WritableGroup::TouchConsumer, of which subscribers hear when the consumer is new.
 uint64_t TouchConsumer(WriteContext& ctx, std::string_view key, types::WritableGroup& group,
                        std::string_view name);
+// Replaces WritableGroup::Save if nothing in `group` has changed since TouchConsumer.
+void SaveIdlePoll(WriteContext& ctx, const types::Stream& stream, types::WritableGroup& group,
+                  uint64_t consumer);
 
 // stream_pending_commands.cc
 Status XAck(WriteContext& ctx, Args args, resp::Writer& reply);

@@ -134,7 +134,7 @@ void ReplySummary(const Stream& stream, const StreamGroup& group, resp::Writer& 
 }
 
 // XCLAIM's: everything behind the consumer.
-struct ClaimOptions {
+struct XClaimOptions {
   std::vector<StreamId> ids;
   int64_t min_idle_ms = 0;
   int64_t delivered_ms = 0;
@@ -144,8 +144,8 @@ struct ClaimOptions {
   bool just_id = false;
 };
 
-Result<ClaimOptions> ParseClaim(Args args, int64_t now_ms) {
-  ClaimOptions options;
+Result<XClaimOptions> ParseClaim(Args args, int64_t now_ms) {
+  XClaimOptions options;
   Result<int64_t> min_idle = ParseOr(args[4], "ERR Invalid min-idle-time argument for XCLAIM");
   if (!min_idle.ok()) return min_idle.status();
   options.min_idle_ms = std::max<int64_t>(*min_idle, 0);
@@ -340,10 +340,11 @@ Status XClaim(WriteContext& ctx, Args args, resp::Writer& reply) {
   std::optional<WritableGroup> group = WritableGroup::Open(*stream, args[2]);
   if (!group) return NoSuchGroup(args[1], args[2]);
   const int64_t now_ms = ctx.wall_ms();
-  Result<ClaimOptions> options = ParseClaim(args, now_ms);
+  Result<XClaimOptions> options = ParseClaim(args, now_ms);
   if (!options.ok()) return options.status();
 
-  group->state().last_id = std::max(group->state().last_id, options->last_id);
+  bool has_changed = group->state().last_id < options->last_id;
+  if (has_changed) group->state().last_id = options->last_id;
   const uint64_t consumer = TouchConsumer(ctx, args[1], *group, args[3]);
   const size_t position = reply.Position();
   size_t claimed = 0;
@@ -351,7 +352,7 @@ Status XClaim(WriteContext& ctx, Args args, resp::Writer& reply) {
     const std::optional<PendingEntry> old = group->FindPending(id);
     if (!stream->Contains(id)) {
       // An entry that is gone is pending no more.
-      group->ErasePending(id);
+      has_changed |= group->ErasePending(id);
       continue;
     }
     if (old ? !HasBeenIdle(*old, options->min_idle_ms, now_ms) : !options->force) continue;
@@ -367,7 +368,7 @@ Status XClaim(WriteContext& ctx, Args args, resp::Writer& reply) {
   }
   reply.ArrayAt(position, claimed);
   if (claimed > 0) group->consumer(consumer).active_ms = now_ms;
-  group->Save();
+  has_changed || claimed > 0 ? group->Save() : SaveIdlePoll(ctx, *stream, *group, consumer);
   ClaimTimesOf(ctx.txn()).moved_forward |= claimed > 0;
   return Status::Ok();
 }
@@ -417,7 +418,7 @@ Status XAutoClaim(WriteContext& ctx, Args args, resp::Writer& reply) {
     group->PutPending(id, old, {consumer, now_ms, deliveries});
   }
   if (!claimed.empty()) group->consumer(consumer).active_ms = now_ms;
-  group->Save();
+  claimed.empty() && gone.empty() ? SaveIdlePoll(ctx, *stream, *group, consumer) : group->Save();
 
   reply.Array(3);
   ReplyId(next, reply);

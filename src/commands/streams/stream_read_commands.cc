@@ -248,6 +248,7 @@ bool ReadInGroup(WriteContext& ctx, const ReadOptions& options, std::string_view
   CHECK(group.has_value());
   // It is there from now on, whether there is something for it or not.
   const uint64_t consumer = TouchConsumer(ctx, key, *group, options.consumer);
+  const uint64_t last_order = group->state().last_order;
   types::PendingEntries claimable;
   if (after == kNew && options.min_idle_ms) {
     claimable = types::FindClaimable(*stream, &*group, ctx.wall_ms() - *options.min_idle_ms,
@@ -261,7 +262,12 @@ bool ReadInGroup(WriteContext& ctx, const ReadOptions& options, std::string_view
   } else if (has_reply) {
     ReadNew(*stream, *group, consumer, options, claimable, ctx.wall_ms(), reply);
   }
-  group->Save();
+  const bool has_found = after == kNew ? has_reply : group->consumer(consumer).pending > 0;
+  if (has_found || group->state().last_order != last_order) {
+    group->Save();
+  } else {
+    SaveIdlePoll(ctx, *stream, *group, consumer);
+  }
   return has_reply;
 }
 

@@ -149,6 +149,7 @@ void AbsenceWatch::OnTurn(int64_t now_ns) {
     if (until_ns == 0 && (is_cut_off_ || (was_paused_ && has_served())))
       intake_->cut_off_ns = now_ns;
   }
+  intake_->is_alone = until_ns == INT64_MAX && node.membership().learners.empty();
   intake_->is_resuming = until_ns == 0 && was_paused_ && has_served();
   intake_->timed_out_ns = until_ns == 0 ? driver_->pace().TimedOutNs(now_ns) : INT64_MIN;
   if (intake_->open_until_ns.exchange(until_ns) <= now_ns && until_ns != 0) intake_->WakeLoops();

@@ -44,6 +44,10 @@ struct Intake {
   std::atomic<uint64_t> max_request_bytes{UINT64_MAX};
   // Here or on a majority (NearFloorBytes in replica/roles/disk_room.h).
   std::atomic<bool> disk_is_near_floor{false};
+  // This node leads a cluster without any other voter or learner.
+  std::atomic<bool> is_alone{false};
+  // Something on this node passes on the messages that apply publishes.
+  std::atomic<bool> messages_are_recorded{false};
 };
 
 }  // namespace metastore::replica

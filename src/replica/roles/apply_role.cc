@@ -382,9 +382,11 @@ bool ApplyRole::HasNews() const {
 }
 
 void ApplyRole::DeliverEvents(const std::shared_ptr<const engine::CommitEvents>& events) {
-  if (events == nullptr) return;
-  unawaited_event_bytes_ += events->bytes();
-  outputs_->Deliver(events);
+  if (events != nullptr) {
+    unawaited_event_bytes_ += events->bytes();
+    outputs_->Deliver(events);
+  }
+  told_.store(state_machine_.applied().index, std::memory_order_release);
 }
 
 void ApplyRole::DeliverReplies() {

@@ -117,6 +117,8 @@ class ApplyRole {
   raft::Index applied() const { return applied_.load(std::memory_order_acquire); }
   // What a View that is taken now shows.
   raft::Index shown() const { return shown_.load(std::memory_order_acquire); }
+  // The loops have been given the events of the entries up to this one.
+  raft::Index told() const { return told_.load(std::memory_order_acquire); }
   // A View that is taken now serves the reads whose read index is at most this.
   raft::Index readable() const {
     return options_.scripts == nullptr
@@ -195,6 +197,7 @@ class ApplyRole {
   std::atomic<uint64_t> made_seq_{UINT64_MAX};  // until it is told
   std::atomic<raft::Index> applied_{0};
   std::atomic<raft::Index> shown_{0};
+  std::atomic<raft::Index> told_{0};
   Mutex shown_mutex_;  // held when shown_ changes
   CondVar shown_changed_;
   raft::Index hangs_at_ GUARDED_BY(shown_mutex_) = UINT64_MAX;  // shown_ when a wait was in vain

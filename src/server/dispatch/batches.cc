@@ -81,19 +81,20 @@ void Batches::Add(commands::Args args, Target&& target, Delay delay) {
   Added(bytes, std::move(target));
 }
 
-void Batches::Add(const Transaction& transaction, Target&& target) {
+void Batches::Add(const Transaction& transaction, Target&& target, Delay delay) {
   const int protocol = target.session->protocol;
   replica::BatchBuilder items;
   for (size_t i = 0; i < transaction.size(); ++i) {
     const Transaction::Queued queued = transaction.at(i);
     if (!queued.in_log()) continue;
+    target.queued.push_back(queued.command);
     const bool read = queued.kind == Transaction::Kind::kRead;
     items.Add(read ? ItemKind::kRead : ItemKind::kWrite, protocol, queued.db, queued.args,
               UserFor(*target.session, *queued.command),
               IsScriptOverHttp(*target.session, *queued.command));
   }
   // One that only reads is here because of the size of its replies.
-  if (!Open(transaction.bytes(), transaction.writes() > 0 ? &target : nullptr)) return;
+  if (!Open(transaction.bytes(), transaction.writes() > 0 ? &target : nullptr, delay)) return;
   builder_.AddTransaction(protocol, transaction.watched(), &items);
   Added(transaction.bytes(), std::move(target));
 }

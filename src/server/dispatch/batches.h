@@ -101,7 +101,7 @@ class Batches {
   // The session's command, in its database and protocol. Its argument_bytes are those of `args`.
   void Add(commands::Args args, Target&& target, Delay delay = {});
   // Of the transaction's commands those that run in the log, as one item.
-  void Add(const Transaction& transaction, Target&& target);
+  void Add(const Transaction& transaction, Target&& target, Delay delay = {});
   // A placeholder for target.reads (machine/logged_reads.h).
   void AddPlaceholder(Target&& target);
   // The try of a blocked client that may join the replicated queues.
@@ -120,6 +120,7 @@ class Batches {
   void set_absences(uint64_t absences) { absences_ = absences; }
   // Whether the client connected before the last of them, and so may have given up on its input.
   bool IsOutdated(const Session& session) const { return session.pipeline.Predates(absences_); }
+  bool has_open_batch() const { return builder_.count() > 0; }
   // Whether no write is open or unanswered.
   bool is_idle() const { return builder_.count() == 0 && write_batches_ == 0; }
   // Submits the open batch, and returns a ticket above those of all batches so far.

@@ -27,6 +27,7 @@
 #include <vector>
 
 #include "base/shared_total.h"
+#include "base/shortcuts.h"
 #include "machine/logged_reads.h"
 #include "server/dispatch/admission.h"
 #include "server/dispatch/batch_replies.h"
@@ -200,7 +201,7 @@ class Dispatcher {
   bool Take(Session* session, const Command* command, commands::Args args, bool is_last);
   void ShowQueued(const Session& session);
   void SubmitExec(Session* session, const Command* command, commands::Args args, bool is_read,
-                  bool track);
+                  bool track, IdleWrites::Signature signature);
 
   // What is replied to a command that may not run. It breaks an open transaction, and an EXEC, as
   // one with arguments, ends it.
@@ -225,7 +226,14 @@ class Dispatcher {
                     int64_t timeout_ms, commands::Args args);
   bool TakeWrite(Session* session, const Command* command, commands::Args args, bool is_last);
   // Whether to run the write as a read first (server/polling/trial_txn.h).
-  bool IsWorthATrial(const Session& session, IdleWrites::Signature signature, commands::Args args);
+  bool IsWorthATrial(const Session& session, IdleWrites::Signature signature, uint64_t bytes,
+                     bool is_last);
+  // The command may be EXEC.
+  bool TakeTrial(Session* session, const Command* command, commands::Args args,
+                 IdleWrites::Signature signature);
+  bool MayTellMessages() const {
+    return shortcuts::kTrials && !router_.active() && server_->replica().MayTellMessages();
+  }
   bool TakeUserChange(Session* session, const Command* command, commands::Args args);
   bool TakeRead(Session* session, const Command* command, commands::Args args);
   // Every client may have one read in flight, so the parked reads of others cannot hold it up.

@@ -5,12 +5,10 @@
 #include <utility>
 #include <vector>
 
-#include "acl/user_store.h"
 #include "base/random.h"
 #include "commands/blocking.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
-#include "commands/core/needs_user.h"
 #include "commands/core/notify.h"
 #include "commands/run/run_command.h"
 #include "machine/presence/status.h"
@@ -20,7 +18,6 @@
 #include "server/dispatch/permissions.h"
 #include "server/dispatch/reply_stream.h"
 #include "server/node/key_profile.h"
-#include "server/polling/trial_txn.h"
 #include "server/session/session.h"
 #include "types/core/keyspace.h"
 
@@ -253,42 +250,6 @@ Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args
   return complete ? Outcome::kReplied : Outcome::kLarge;
 }
 
-bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, Args args,
-                        std::string* reply) {
-  const commands::CommandSpec& spec = *trial.command->spec;
-  view.TakeMetOverdue();
-  uses_.Mark();
-  lookups_.counts = {};
-  slice_.Reset();
-  TrialTxn txn(view, server_->replica().interest(), trial.seed);
-  resp::Writer writer(reply, trial.protocol);
-  bool idle = false;
-  scripting_.set_limits(settings_->script.Within(TrialTxn::kMemoryBytes));
-  const bool cold = !FromMemory([&] {
-    // As in apply, a script has the rights that the state gives to its user.
-    commands::Route route = RouteOf(view, trial);
-    const commands::User* cached = std::exchange(route.sender.user, nullptr);
-    std::optional<commands::User> user;
-    if (cached != nullptr && commands::NeedsUser(spec)) {
-      user = commands::FindUser(view, cached->name(), FindCommandSpec);
-      if (!user) return;
-      route.sender.user = &*user;
-    }
-    idle = txn.Try(route, spec, trial.db, args, writer);
-  });
-  TakeSettings();
-  ReadResults trace;
-  TakeTrace(view, &trace);
-  // An error may come from a limit that only trials have.
-  if (cold || !idle || trace.met_overdue || slice_.expired() || reply->starts_with('-')) {
-    uses_.Retract();
-    return false;
-  }
-  EndTrace(trial, trace);
-  CountLookups(lookups_.counts);
-  return true;
-}
-
 commands::Route Executor::RouteOf(const engine::View& view, const QueuedRead& read) {
   return {.kind = commands::Route::kRead,
           .view = &view,
@@ -432,11 +393,6 @@ void Executor::SubmitTransaction(Batches::Target target) {
   Session* session = target.session;
   Transaction* transaction = session->transaction.get();
   transaction->ExecuteAt(target.slot.number());
-  for (size_t i = 0; i < transaction->size(); ++i) {
-    const Transaction::Queued queued = transaction->at(i);
-    if (!queued.in_log()) continue;
-    target.queued.push_back(queued.command);
-  }
   const bool has_locals = transaction->locals() > 0;
   if (has_locals || transaction->changes_users()) session->pipeline.WaitFor(WaitsFor::kLog);
   batches_->Add(*transaction, std::move(target));

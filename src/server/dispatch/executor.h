@@ -31,6 +31,7 @@
 namespace metastore::server {
 
 class ReplyStream;
+class TrialTxn;
 
 class Executor {
  public:
@@ -70,9 +71,13 @@ class Executor {
   // The same for a read, also for EXEC. Unless kReplied, *out is as it was.
   Outcome Run(const engine::View& view, QueuedRead& read, commands::Args args, bool time_is_logged,
               std::string* out);
-  // Runs a write as a read (server/polling/trial_txn.h). False: it must enter the log.
+  // Runs a write or a transaction as a read (server/polling/trial_txn.h). False: it must enter the
+  // log.
   bool RunTrial(const engine::View& view, const QueuedRead& trial, commands::Args args,
-                std::string* reply);
+                bool may_publish, std::string* reply);
+  // Delivers the messages of the trials so far. It must precede any other View, and any write that
+  // enters the log.
+  void EndTrials();
   // The command has run so long: for the statistics and SLOWLOG.
   void Took(const Session& session, const Command& command, commands::Args args, int64_t ns,
             size_t reply_bytes);
@@ -132,6 +137,12 @@ class Executor {
   bool RunShort(const engine::View& view, const QueuedRead& read, commands::Args args,
                 std::string* out);
   commands::Route RouteOf(const engine::View& view, const QueuedRead& read);
+  bool TryCommand(TrialTxn* txn, const QueuedRead& trial, const Transaction::Queued& command,
+                  std::string* reply);
+  bool TryAll(TrialTxn* txn, const QueuedRead& trial, commands::Args args, std::string* reply);
+  // Passes on the messages of a trial that depend on the state at `index`, if any. False: they
+  // have to take the log.
+  bool Publish(TrialTxn* txn, std::optional<raft::Index> index);
   // After a run on this thread: starts a job if the run was `cold` or its script too slow.
   bool MoveToJob(const QueuedRead& read, commands::Args args, bool cold);
   ReadResults RunQueuedReads(const engine::View& view, const QueuedRead& exec);
@@ -162,6 +173,9 @@ class Executor {
   types::UseRecorder uses_;
   types::Lookups lookups_;  // of the current read or trial
   engine::Events script_events_;
+  // Both until EndTrials.
+  std::optional<engine::ClusterSettings> trial_settings_;
+  engine::Events messages_;
 };
 
 }  // namespace metastore::server

@@ -68,7 +68,7 @@ void ParkedReads::Unpark(ReadGroup* unparked, ReadGroup* permitted, int64_t now_
       ++it;
       continue;
     }
-    session->in_flight.reads_parked = false;
+    session->in_flight.reads_parked = session->in_flight.has_logged_trial = false;
     bytes_ -= group.counted_bytes();
     ready.push_back(std::move(group));
     it = parked_.erase(it);

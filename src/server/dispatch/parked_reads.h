@@ -1,6 +1,7 @@
 // ParkedReads: reads that were taken, but whose replies have no place for now, because their client
 // has many others to receive, or a large one on its way, or because a large one needs a place among
-// the streams. A client's parked reads run before anything else of it. Owning loop only.
+// the streams. Reads that follow a failed trial wait here for its reply. A client's parked reads
+// run before anything else of it. Owning loop only.
 #pragma once
 
 #include <cstddef>
@@ -23,7 +24,10 @@ class ParkedReads {
   // Whether the read is to be parked in place of running.
   static bool HoldsUp(const QueuedRead& read) {
     const Session& session = *read.session;
-    if (session.in_flight.reads_parked || session.replies.stream() != nullptr) return true;
+    if (session.in_flight.reads_parked || session.in_flight.has_logged_trial ||
+        session.replies.stream() != nullptr) {
+      return true;
+    }
     if (!session.replies.IsFirst(read.slot)) return session.replies.reply_bytes() >= kMaxReplyBytes;
     return session.replies.output().bytes() >= kMaxReplyBytes && WaitsForClient(read);
   }

@@ -13,6 +13,15 @@ void ReadGroup::Add(ReadGroup&& other, int64_t now_ns) {
     reads_.push_back({std::move(entry.read), entry.argc, args + entry.first_arg});
 }
 
+void ReadGroup::Truncate(size_t size) {
+  for (; reads_.size() > size; reads_.pop_back()) {
+    const Entry& last = reads_.back();
+    if (last.read.transaction() != nullptr) transaction_bytes_ -= last.read.transaction()->bytes();
+    ends_.resize(last.first_arg);
+  }
+  bytes_.resize(ends_.empty() ? 0 : ends_.back());
+}
+
 void ReadGroup::Clear() {
   reads_.clear();
   bytes_.clear();

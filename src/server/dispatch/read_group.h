@@ -54,6 +54,8 @@ class ReadGroup {
     return bytes_.size() + transaction_bytes_ + reads_.size() * kCommandOverheadBytes;
   }
 
+  // Forgets the reads from that one on, which must still have their transactions.
+  void Truncate(size_t size);
   // Forgets the reads and keeps the memory.
   void Clear();
   size_t memory() const { return bytes_.capacity(); }

@@ -50,8 +50,11 @@ Reads::Reads(Server* server, replica::Lane lane, const Settings* settings, const
 void Reads::Add(QueuedRead&& read, commands::Args args) {
   if (read.trial == 0) {
     read.max_staleness = AcceptedStaleness(*read.session, *read.command->spec, *settings_);
+  } else {
+    read.taken_ns = turn_->boot_ns();
+    ++read.session->in_flight.trials;
+    ++trials_;
   }
-  if (read.trial != 0 && !std::exchange(read.session->in_flight.has_trial, true)) ++trials_;
   read.seed = seeds_.Next();
   read.time_ticket = time_requested_ + 1;
   may_have_local_ |= read.max_staleness != kLinearizable;
@@ -234,12 +237,14 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
   executor_->uses().Begin(before_ns);
   const int64_t deferred_end_ns = before_ns + kStreamTurnNs;  // other clients get their turn then
   int64_t end_ns = before_ns + kMaxGroupNs;
+  bool has_trials = false;
   for (size_t i = 0; i < group.size(); ++i) {
     QueuedRead& read = group.at(i);
     Session* session = read.session;
     group.GetArgs(i, &args_);
     if (read.trial != 0) [[unlikely]] {
-      ServeTrial(*view, read, group.start_ns(), &before_ns);
+      has_trials = true;
+      ServeTrial(*view, read, &before_ns);
       continue;
     }
     if (session->closed()) {
@@ -263,6 +268,7 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
     const std::shared_ptr<const engine::View> own = read.is_deferred() ? read.own->view : nullptr;
     if (!Serve(own != nullptr ? own : view, read, &before_ns)) AwaitTime(std::move(read));
   }
+  if (has_trials) executor_->EndTrials();
   executor_->jobs().StartLoads();
   executor_->uses().Flush();
   executor_->TellMisses();
@@ -369,32 +375,6 @@ bool Reads::Serve(const std::shared_ptr<const engine::View>& view, QueuedRead& r
   return true;
 }
 
-void Reads::ServeTrial(const engine::View& view, QueuedRead& trial, int64_t since_ns,
-                       int64_t* clock_ns) {
-  Session* session = trial.session;
-  const Command& command = *trial.command;
-  // A trial is never parked.
-  const engine::SlotStates* states = engine::SlotStatesOf(view);
-  const bool runs =
-      !session->closed() && !ParkedReads::HoldsUp(trial) &&
-      (states == nullptr || slots_->CheckRead(*states, *session, command, args_).ok());
-  std::string reply;
-  const bool answered = runs && executor_->RunTrial(view, trial, args_, &reply);
-  const int64_t start_ns = std::exchange(*clock_ns, server_->clock().BootNs());
-  if (answered) {
-    executor_->Count(*session, command, args_, reply, *clock_ns - start_ns);
-    std::move(trial.slot).Fill(std::move(reply));
-    sessions_->MarkDirty(session);
-  } else {
-    if (runs) server_->idle_writes.RecordFailedTrial(trial.trial);
-    Batches::Target target = {session, std::move(trial.slot), &command};
-    target.signature = trial.trial;
-    session->usage.argument_bytes = ArgumentBytes(args_);
-    batches_->Add(args_, std::move(target), {WaitsFor::kReads, since_ns});
-  }
-  Ended(session);
-}
-
 void Reads::ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read) {
   Session* session = read.session;
   sessions_->MarkDirty(session);
@@ -446,13 +426,15 @@ void Reads::RefuseWith(QueuedRead& read, const Status& why, replica::BatchOutcom
     std::move(read.slot).Fill(std::string_view(error));
     sessions_->MarkDirty(session);
   }
-  Ended(session);
+  read.trial != 0 ? TrialEnded(session) : Ended(session);
 }
 
 void Reads::Ended(Session* session) {
   --reads_;
   --session->in_flight.reads_queued;
-  if (std::exchange(session->in_flight.has_trial, false)) --trials_;
+  if (session->in_flight.has_logged_trial) [[unlikely]] {
+    session->in_flight.has_logged_trial = session->has_reads();
+  }
 }
 
 void Reads::Recycle(ReadGroup group) {

@@ -49,6 +49,9 @@ class Reads {
   void Add(QueuedRead&& read, commands::Args args);
   // The same for a read that brings its own View.
   void AddDeferred(QueuedRead read, commands::Args args);
+  // Moves the session's trials to the log untried, if they are all its reads and have just been
+  // added. False: it still has reads.
+  bool LogTrials(Session* session);
   // Runs the reads of the turn, or asks for permission, and goes on with large replies.
   void EndOfTurn();
   void Handle(replica::ReadPermission permission);
@@ -95,11 +98,13 @@ class Reads {
   // Answers the read whose arguments are in args_, and advances *clock_ns from its start to its
   // end. False: it has to await the time, and had no effect.
   bool Serve(const std::shared_ptr<const engine::View>& view, QueuedRead& read, int64_t* clock_ns);
-  // Answers the write on trial whose arguments are in args_, or moves it to the log.
-  void ServeTrial(const engine::View& view, QueuedRead& trial, int64_t since_ns, int64_t* clock_ns);
   // The same where the reply is known to be a large one: the read becomes a stream, or is parked
   // until there is a place for that.
   void ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read);
+  // Answers the write on trial whose arguments are in args_, parks it or moves it to the log.
+  void ServeTrial(const engine::View& view, QueuedRead& trial, int64_t* clock_ns);
+  void LogTrial(QueuedRead& trial);
+  void TrialEnded(Session* session);
   void Refuse(ReadGroup group);
   void Refuse(QueuedRead& read);
   // With kNotApplied, a blocked client keeps waiting.

@@ -6,7 +6,6 @@
 
 #include "base/check.h"
 #include "base/log.h"
-#include "base/shortcuts.h"
 #include "commands/blocking.h"
 #include "commands/core/budgeted.h"
 #include "commands/core/errors.h"
@@ -33,8 +32,6 @@ constexpr int64_t kHttpWarningIntervalNs = 60'000'000'000;
 
 // What RESP adds to a request for each argument, at most.
 constexpr size_t kMaxFramingBytes = 32;
-
-constexpr size_t kMaxTrialBytes = 64 << 10;
 
 // Whether taking the command would start a write. Inside MULTI, only EXEC does.
 bool StartsWrite(const Session& session, const commands::CommandSpec& spec) {
@@ -239,6 +236,12 @@ bool Dispatcher::Reject(Session* session, Args args, const Status& refusal) {
                                                     Args args, bool is_last) {
   const commands::Handler& handler = command->spec->handler;
   if (handler.local != nullptr && (handler.is_read == nullptr || !handler.is_read(args))) {
+    // A trial may still enter the log, with the session's database, protocol and user.
+    if (session->in_flight.trials > 0 &&
+        (command->spec->categories & commands::kAclTransaction) == 0 &&
+        (is_last || !reads_.LogTrials(session))) {
+      return Postpone(session, WaitsFor::kReads);
+    }
     return TakeLocal(session, command, args);
   }
   if (const commands::Blocking* blocking = commands::BlockingOf(*command->spec)) {
@@ -247,6 +250,7 @@ bool Dispatcher::Reject(Session* session, Args args, const Status& refusal) {
     }
   }
   if (command->spec->Has(commands::Trait::kSendsSnapshot)) [[unlikely]] {
+    if (session->in_flight.trials > 0) return Postpone(session, WaitsFor::kReads);
     if (!session->sync.rdb_only) return TakeLocal(session, command, args);
     return TakeRead(session, command, SyncArguments(session->sync));
   }
@@ -373,36 +377,18 @@ bool Dispatcher::TakeBlocking(Session* session, const Command* command,
   return true;
 }
 
-bool Dispatcher::IsWorthATrial(const Session& session, IdleWrites::Signature signature, Args args) {
-  if (session.replies.has_slots() || signature == IdleWrites::kNeverIdle ||
-      !server_->idle_writes.IsLikelyIdle(signature)) {
-    return false;
-  }
-  if (!shortcuts::kTrials) return false;
-  if (late_writes_.IsCatchingUp()) return false;  // it would wait for apply, and then run late
-  if (server_->pause_mode() != PauseMode::kNone) return false;  // DrainForPause waits for trials
-  // A View knows neither maxmemory, nor the disk, nor the rules of an older state machine.
-  return !session.listening.tracking && !server_->key_profile().active() &&
-         !write_gate_.out_of_memory() && !server_->DiskNearlyFull() &&
-         ArgumentBytes(args) <= kMaxTrialBytes && !overloaded() &&
-         server_->replica().interest().machine_version() == engine::kMachineVersion;
-}
-
 bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args, bool is_last) {
   const IdleWrites::Signature signature = IdleWrites::SignatureOf(*command, session->db, args);
-  // A pipeline is cheaper as one entry, and its later writes must not wait in the input.
-  if (is_last && IsWorthATrial(*session, signature, args)) {
-    Taken(session, command, args);
-    QueuedRead trial = {session,     session->replies.AddSlot(), command,
-                        session->db, session->protocol,          false};
-    trial.trial = signature;
-    reads_.Add(std::move(trial), args);
-    session->pipeline.OnWriteWaits(/*had_replies=*/session->usage.bytes_out > 0);
-    session->pipeline.WaitFor(WaitsFor::kReads);
-    return true;
+  if (session->in_flight.in_log == 0) {
+    if (IsWorthATrial(*session, signature, ArgumentBytes(args), is_last))
+      return TakeTrial(session, command, args, signature);
+  } else if (signature == IdleWrites::kMessages && is_last && !batches_.has_open_batch() &&
+             MayTellMessages()) {
+    return Postpone(session, WaitsFor::kLog);  // in the log it would wait for a second sync
   }
   // The session's earlier reads must not see this write.
-  if (session->has_reads()) return Postpone(session, WaitsFor::kReads);
+  if (session->has_reads() && !reads_.LogTrials(session))
+    return Postpone(session, WaitsFor::kReads);
   if (LacksRoomInLog(*session)) return Postpone(session, WaitsFor::kRoomInLog);
   if ((command->spec->flags & commands::kChangesUsers) != 0) {
     return TakeUserChange(session, command, args);

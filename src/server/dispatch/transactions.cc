@@ -194,6 +194,12 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
   Verdict verdict = AbortExec(session, command, args);
   if (verdict == Verdict::kNext) verdict = CheckQueuedRights(session, args);
   if (verdict != Verdict::kNext) return true;
+  const IdleWrites::Signature signature = IdleWrites::SignatureOf(transaction);
+  if (session->in_flight.in_log == 0 &&
+      IsWorthATrial(*session, signature, transaction.bytes(), /*is_last=*/false)) {
+    return TakeTrial(session, command, args, signature);
+  }
+  if (session->in_flight.trials > 0 && transaction.writes() > 0) reads_.LogTrials(session);
   // Such a transaction is pipelined like a single read.
   const bool is_read =
       transaction.OnlyReads() && transaction.bytes() <= kMaxPipelinedTransactionBytes;
@@ -213,7 +219,7 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
   }
   ShowQueued(*session);
   Show(*session, *command, args);
-  SubmitExec(session, command, args, is_read, track);
+  SubmitExec(session, command, args, is_read, track, signature);
   return true;
 }
 
@@ -230,7 +236,7 @@ void Dispatcher::ShowQueued(const Session& session) {
 }
 
 void Dispatcher::SubmitExec(Session* session, const Command* command, Args args, bool is_read,
-                            bool track) {
+                            bool track, IdleWrites::Signature signature) {
   const Transaction& transaction = *session->transaction;
   if (is_read && session->in_flight.in_log > 0) {
     return AddPlaceholder(session, command, transactions_.Take(session), track);
@@ -249,6 +255,7 @@ void Dispatcher::SubmitExec(Session* session, const Command* command, Args args,
   }
   Batches::Target target = {session, session->replies.AddSlot(), command};
   target.track = track;
+  target.signature = signature;
   for (size_t i = 0; i < transaction.size() && server_->key_profile().active(); ++i) {
     const Transaction::Queued queued = transaction.at(i);
     if (queued.in_log()) Profile(*queued.command, queued.args, &target);

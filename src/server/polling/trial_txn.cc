@@ -6,13 +6,20 @@
 #include "commands/core/errors.h"
 #include "commands/run/run_command.h"
 #include "commands/script_watcher.h"
-#include "engine/core/cluster_settings.h"
 #include "machine/feature.h"
 
 namespace metastore::server {
 
-TrialTxn::TrialTxn(const engine::View& view, const engine::Interest& interest, uint64_t seed)
-    : view_(view, [this] { GiveUp(); }) {
+std::optional<engine::ClusterSettings> TrialTxn::SettingsOf(const engine::View& view) {
+  // Expiry is suspended whenever apply refuses writes, even those that change nothing.
+  const auto suspends = [&view](const replica::Feature* f) { return f->SuspendsExpiry(view); };
+  if (std::ranges::any_of(replica::Features(), suspends)) return std::nullopt;
+  return engine::ReadClusterSettings(view);
+}
+
+TrialTxn::TrialTxn(const engine::View& view, const engine::ClusterSettings& settings,
+                   const engine::Interest& interest, uint64_t seed, bool may_publish)
+    : view_(view, [this] { GiveUp(); }), may_publish_(may_publish) {
   ShareTimeOf(view);
   // A command may use a new ID before its first write, so none may belong to a stored collection.
   BeginEntry(kEntryAfterAll, view.now_ms(), seed);
@@ -21,6 +28,7 @@ TrialTxn::TrialTxn(const engine::View& view, const engine::Interest& interest, u
   events().AssumeSubscribers();
   events().set_origin({.lane = 0});
   commands::RulesOf(*this).recorder = this;
+  Attached<engine::ClusterSettings>() = settings;
 }
 
 void TrialTxn::GiveUp() {
@@ -29,22 +37,25 @@ void TrialTxn::GiveUp() {
 }
 
 Status TrialTxn::Record(const commands::WriteCall& call) {
-  if (!MayRun(call.spec) && (call.spec.flags & commands::kRunsScript) == 0) GiveUp();
-  return call.Run();
+  if (!MayRun(call.spec)) GiveUp();
+  if (!Publishes(call.spec)) return call.Run();
+  if (!may_publish_) GiveUp();
+  has_published_ = true;
+  const size_t before = events().size();
+  Status status = call.Run();
+  messages_ += events().size() - before;
+  if (events().bytes() > kMemoryBytes || events().needs_commit()) GiveUp();
+  return status;
 }
 
 bool TrialTxn::Try(commands::Route route, const commands::CommandSpec& spec, int db,
                    commands::Args args, resp::Writer& reply) {
-  // Expiry is suspended whenever apply refuses writes, even those that change nothing.
-  const auto suspends = [this](const replica::Feature* f) { return f->SuspendsExpiry(*this); };
-  if (std::ranges::any_of(replica::Features(), suspends)) return false;
-  engine::LoadClusterSettings(*this);
   route.kind = commands::Route::kTrial;
   route.view = route.txn = this;
   route.sender.is_own = true;
   route.memory_bytes = kMemoryBytes;
   return commands::RunCommand(route, spec, db, args, reply).status.ok() && !gave_up_ &&
-         events().size() == 0;
+         events().size() == messages_;
 }
 
 }  // namespace metastore::server

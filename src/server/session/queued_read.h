@@ -18,7 +18,7 @@ struct QueuedRead {
   struct Own {
     // Of a deferred read (machine/logged_reads.h). It runs on this View, and needs no permission.
     std::shared_ptr<const engine::View> view;
-    // Of an EXEC that does not hold up its session (Transaction::OnlyReads).
+    // Of an EXEC that does not hold up its session: a trial, or see Transaction::OnlyReads.
     std::unique_ptr<const Transaction> transaction;
   };
   bool is_deferred() const { return own != nullptr && own->view != nullptr; }
@@ -44,6 +44,7 @@ struct QueuedRead {
   bool loaded_ahead = false;   // see ReadJobs::LoadAhead
   bool lacked_memory = false;  // a job of it has given up for that reason
   uint32_t postponed = 0;      // its place among the reads that were left for a later turn
+  int64_t taken_ns = 0;        // of a trial
   int64_t ran_ns = 0;          // before its reply turned out to be large
   bool timed = false;          // a blocking read is timed when its wait ends
   uint32_t trial = 0;          // the signature of a write on trial (server/polling/idle_writes.h)

@@ -133,6 +133,7 @@ class Session {
     uint32_t in_log = 0;
     uint32_t reads_queued = 0;      // for the View at the end of this turn, and parked ones
     uint32_t reads_waiting = 0;     // for permission, since earlier turns
+    uint32_t trials = 0;            // those of its reads that are writes, and may enter the log
     uint32_t view_credit = 64;      // see Batches::TakeViewCredit
     uint64_t bytes_in_log = 0;      // what they count for
     uint64_t logged_slots_end = 0;  // no later slot has been in the log
@@ -140,7 +141,7 @@ class Session {
     uint64_t joined_in = 0;         // the last one that had a command of it
     bool reads_parked = false;      // some of reads_queued wait until replies have drained
     bool awaits_watch = false;      // one of its reads may be a WATCH
-    bool has_trial = false;         // its only read is a write that may still enter the log
+    bool has_logged_trial = false;  // so its later reads need a newer View
     uint8_t cold_score = 0;         // see ReadJobs::ExpectsDisk
     uint16_t loads_ahead = 0;       // started since `job`
     // The first parked read, while it runs on another thread, which shares it.
@@ -206,7 +207,7 @@ class Session {
   bool has_commands() const { return in_flight.in_log > 0 || has_reads(); }
   // Whether a write could run twice if the client now sent its whole pipeline again.
   bool MayHaveEffect() const {
-    return pipeline.has_effect() || in_flight.in_log > 0 || in_flight.has_trial;
+    return pipeline.has_effect() || in_flight.in_log > 0 || in_flight.trials > 0;
   }
 
   // The node drops the client, and takes no further command of it. If its pipeline has taken

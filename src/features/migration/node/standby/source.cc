@@ -89,6 +89,7 @@ Result<StandbySource::Snapshot> StandbySource::Join(Abilities abilities,
     CloseLocked(Status::InvalidArgument("a standby that needs another format has connected"));
     recording_.queue.Open(++number_);
     recording_.abilities = abilities;
+    log_.replica().intake().messages_are_recorded = true;
     recording_.id = number_;
     backlog_.emplace(directory_);
     const MutexLock id_lock(id_mutex_);
@@ -162,6 +163,7 @@ void StandbySource::Close() {
 void StandbySource::CloseLocked(Status cause) {
   if (!backlog_) return;
   recording_.id = 0;
+  log_.replica().intake().messages_are_recorded = false;
   recording_.queue.Close(number_);
   backlog_.reset();
   ended_ = std::move(cause);
