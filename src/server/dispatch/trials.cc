@@ -148,9 +148,15 @@ bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, comma
   bool is_idle = false;
   scripting_.set_limits(settings_->script.Within(TrialTxn::kMemoryBytes));
   const bool cold = !FromMemory([&] {
-    if (!trial_settings_) trial_settings_ = TrialTxn::SettingsOf(view);
-    if (!trial_settings_) return;
-    txn.emplace(view, *trial_settings_, server_->replica().interest(), trial.seed, may_publish);
+    // Reading the settings costs several times as much as a message, which depends on none.
+    static const engine::ClusterSettings kAny;
+    const bool only_publishes =
+        trial.trial == IdleWrites::kMessages &&
+        (trial.transaction() == nullptr || trial.transaction()->reads() == 0);
+    if (!only_publishes && !trial_settings_) trial_settings_ = TrialTxn::SettingsOf(view);
+    if (!only_publishes && !trial_settings_) return;
+    txn.emplace(view, only_publishes ? kAny : *trial_settings_, server_->replica().interest(),
+                trial.seed, may_publish);
     is_idle = TryAll(&*txn, trial, args, reply);
     if (is_idle && txn->events().size() > 0 && txn->has_read()) index = IndexOf(view);
   });
