@@ -577,6 +577,16 @@ bool Connection::ShouldAwaitWrite() const {
          unread_bytes() < kMaxKeptReplyBytes && !loop_->server().group_commit.holds();
 }
 
+// A client may send its commands and close at once. The replies to the first ones then draw a
+// reset, but the writes that wait behind those must still run.
+bool Connection::OutlivesItsClient() const {
+  using enum server::WaitsFor;
+  const server::WaitsFor cause = session_->pipeline.waits_for();
+  return stalled_ && (cause == kReads || cause == kLog) && session_->pipeline.has_written() &&
+         session_->replies.stream() == nullptr && !session_->in_flight.reads_parked &&
+         session_->HasLeft();
+}
+
 void Connection::ReviewKeptReplies() {
   if (!awaits_write_) return;
   const int64_t kept_ms = loop_->dispatcher().now_ms() - kept_since_ms_;
@@ -598,7 +608,11 @@ void Connection::Flush() {
   if (unread_bytes() > 0 && !held) {
     const ssize_t sent = sender_.Send(
         fd_, tls_.get(), set_aside_.empty() ? &session_->replies.output() : &set_aside_);
-    if (sent < 0) return Close();
+    if (sent < 0) {
+      if (!OutlivesItsClient()) return Close();
+      set_aside_.Clear();
+      session_->replies.output().Clear();
+    }
     if (sent > 0) {
       session_->usage.bytes_out.Add(static_cast<uint64_t>(sent));
       busy_ms_ = now_ms;

@@ -91,6 +91,7 @@ class Connection {
   void Receive();
   void ReceiveTlsEnd();
   bool ShouldAwaitWrite() const;
+  bool OutlivesItsClient() const;
   // Returns the bytes that have arrived, if any. Handles errors and the end of the input.
   std::string_view ReceiveInto(char* to, size_t room);
   void ReceiveWhileStalled();

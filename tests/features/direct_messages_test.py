@@ -5,9 +5,10 @@ import os
 import unittest
 from unittest import mock
 
+from servers import HOST
 from support.cases import ServersCase
-from support.clients import Client, info, transaction
-from support.nodes import preload_library
+from support.clients import Client, info, run, transaction
+from support.nodes import flag, launch_and_wait, preload_library
 from support.resp import Wire
 from support.waiting import until
 
@@ -45,8 +46,8 @@ class WithoutTheDiskTest(SingleNode):
         shard = self.subscriber("SSUBSCRIBE room")
         self.assertEqual(self.client("PUBLISH room alone"), 2)
         self.assertEqual(self.client("SPUBLISH room shard"), 1)
-        self.assertEqual(self.client.pipeline("PUBLISH room 1", "GET k", "PUBLISH room 2"),
-                         [2, None, 2])
+        self.assertEqual(self.client.pipeline("PUBLISH room 1", "GET k", "PING", "PUBLISH room 2"),
+                         [2, None, b"PONG", 2])
         self.assertEqual(self.client.pipeline(*transaction("PUBLISH room 3", "GET k"))[-1],
                          [2, None])
         self.assertEqual(self.client("EVAL", PUBLISHES, 0, "room", "script"), 2)
@@ -126,9 +127,44 @@ class OrderTest(SingleNode):
                                  [b"message", b"unsubscribe"])
 
 
+class BusyClientsTest(SingleNode):
+    def test_writes_behind_messages_run_although_their_client_has_closed(self):
+        for first in (["PUBLISH c m", "GET x", "SELECT 0"] * 6, ["PUBLISH c m"] * 1100):
+            self.client("DEL count")
+            for _ in range(10):
+                with Wire(self.node) as wire:
+                    wire.send([*first, "INCR count"])
+            until(lambda: self.client("GET count") == b"10")
+
+    def test_a_message_behind_unread_replies_neither_delays_a_pause_nor_passes_it(self):
+        subscriber, slow = self.subscriber(), self.connect()
+        self.client("SET large", "x" * 100_000)
+        slow.send_all([*["GET large"] * 200, "PUBLISH room late"])
+        until(lambda: "cmd=publish" in self.client("CLIENT LIST").decode())
+        self.assertEqual(self.client("CLIENT PAUSE 600000 WRITE"), b"OK")
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            replies = pool.submit(lambda: [slow.read() for _ in range(201)])
+            concurrent.futures.wait([replies], timeout=0.3)
+            has_passed = subscriber.can_read()
+            self.client("CLIENT UNPAUSE")
+            self.assertEqual((has_passed, replies.result()[-1]), (False, 1))
+        self.assertEqual(subscriber.read()[-1], b"late")
+
+
 class OtherListenersTest(SingleNode):
+    def test_a_learner_gets_messages(self):
+        url = f"http://{HOST}:{self.servers.ports(1)[0]}"
+        self.client("RAFT ADD 2", url, "LEARNER")
+        learner = launch_and_wait(self.servers, "learner", "--id", 2, "--join", "yes",
+                                  "--cluster", f"{flag(self.node, '--cluster')},{url}")
+        until(lambda: run(learner, "GET k") is None)
+        with Client(learner) as subscriber:
+            subscriber("SUBSCRIBE room")
+            self.assertEqual(self.client("PUBLISH room hello"), 1)
+            self.assertEqual(subscriber.read()[-1], b"hello")
+
     def test_a_standby_gets_messages(self):
-        standby = self.servers.redis(options=["--replicaof", "127.0.0.1", str(self.node.port)])
+        standby = self.servers.redis(options=["--replicaof", HOST, str(self.node.port)])
         until(lambda: info(standby)["master_link_status"] == "up")
         with Client(standby) as subscriber:
             subscriber("SUBSCRIBE room")

@@ -24,6 +24,7 @@ void ParkedReads::Park(QueuedRead&& read, commands::Args args, int64_t now_ns) {
   ReadGroup& group = parked_[read.session];
   read.session->in_flight.reads_parked = true;
   if (read.place == Place::kWanted) place_waiters_.push_back(read.session);
+  trials_ += read.trial != 0;
   bytes_ -= group.counted_bytes();
   group.Add(std::move(read), args, now_ns);
   bytes_ += group.counted_bytes();
@@ -35,6 +36,7 @@ void ParkedReads::Park(QueuedRead&& read, commands::Args args, int64_t now_ns) {
 bool ParkedReads::MayRun(const ReadGroup& parked) const {
   const QueuedRead& first = parked.at(0);
   const Session& session = *first.session;
+  if (holds_trials_ && session.in_flight.trials > 0) return false;
   if (session.closed()) return true;
   if (session.in_flight.job != nullptr && !session.in_flight.job->done()) return false;
   if (first.awaits_time && first.time_ticket > time_answered_) return false;
@@ -70,6 +72,7 @@ void ParkedReads::Unpark(ReadGroup* unparked, ReadGroup* permitted, int64_t now_
     }
     session->in_flight.reads_parked = session->in_flight.has_logged_trial = false;
     bytes_ -= group.counted_bytes();
+    for (size_t i = 0; trials_ > 0 && i < group.size(); ++i) trials_ -= group.at(i).trial != 0;
     ready.push_back(std::move(group));
     it = parked_.erase(it);
   }

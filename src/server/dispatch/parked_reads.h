@@ -45,6 +45,10 @@ class ParkedReads {
   uint64_t time_answered() const { return time_answered_; }
   void set_time_answered(uint64_t ticket) { time_answered_ = ticket; }
 
+  // Parked trials, which cannot enter the log. While they are held, their clients' reads stay here.
+  size_t trials() const { return trials_; }
+  void HoldTrials(bool hold) { holds_trials_ = hold; }
+
   // Whether some may run now.
   bool HasRunnable() const;
   // Moves to *group the reads of clients that have room again, and of those that are gone. Those
@@ -63,6 +67,8 @@ class ParkedReads {
   std::vector<Session*> place_waiters_;  // their first parked read wants one; first come first
   uint64_t bytes_ = 0;
   uint64_t time_answered_ = 0;
+  size_t trials_ = 0;
+  bool holds_trials_ = false;
 };
 
 }  // namespace metastore::server

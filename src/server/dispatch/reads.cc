@@ -76,6 +76,7 @@ void Reads::EndOfTurn() {
   if (!deferred_.empty()) Run(/*view=*/nullptr, std::exchange(deferred_, {}));
   const size_t added = next_.size();
   ReadGroup permitted;
+  parked_.HoldTrials(parked_.trials() > 0 && server_->pause_mode() != PauseMode::kNone);
   parked_.Unpark(&next_, &permitted, turn_->boot_ns());
   if (!permitted.empty()) Run(replica_->NewView(), std::move(permitted));
   for (size_t i = added; i < next_.size(); ++i) {
@@ -244,7 +245,7 @@ void Reads::Run(const std::shared_ptr<const engine::View>& view, ReadGroup group
     group.GetArgs(i, &args_);
     if (read.trial != 0) [[unlikely]] {
       has_trials = true;
-      ServeTrial(*view, read, &before_ns);
+      ServeTrial(*view, read, before_ns >= end_ns && i > 0, &before_ns);
       continue;
     }
     if (session->closed()) {

@@ -66,8 +66,9 @@ class Reads {
   // Some parked reads or streams may go on now.
   bool HasRunnable() const { return streams_.MayResume() || parked_.HasRunnable(); }
 
+  // Whether a trial may enter the log although clients are paused.
+  bool has_trials() const { return trials_ > parked_.trials(); }
   // Reads that are not answered, and what they count for.
-  bool has_trials() const { return trials_ > 0; }
   size_t commands() const { return reads_ + streams_.size(); }
   uint64_t counted_bytes() const {
     return next_.counted_bytes() + deferred_.counted_bytes() + waiting_bytes_ +
@@ -102,7 +103,8 @@ class Reads {
   // until there is a place for that.
   void ServeLarge(const std::shared_ptr<const engine::View>& view, QueuedRead read);
   // Answers the write on trial whose arguments are in args_, parks it or moves it to the log.
-  void ServeTrial(const engine::View& view, QueuedRead& trial, int64_t* clock_ns);
+  // `is_late`: the group has used its time.
+  void ServeTrial(const engine::View& view, QueuedRead& trial, bool is_late, int64_t* clock_ns);
   void LogTrial(QueuedRead& trial);
   void TrialEnded(Session* session);
   void Refuse(ReadGroup group);

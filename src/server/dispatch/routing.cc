@@ -55,6 +55,12 @@ uint64_t LoggedBytes(const Session& session, Args args, uint64_t max_bytes) {
   return bytes;
 }
 
+// A trial may still enter the log, with its session's database, protocol and user.
+bool MayPassTrials(const commands::CommandSpec& local) {
+  return (local.categories & commands::kAclTransaction) != 0 ||
+         (local.Has(commands::Trait::kRepeatable) && !local.Has(commands::Trait::kSelects));
+}
+
 // Whether this write shows that its client takes the node for a master. While they know none,
 // libraries send PUBLISH to a replica, and one sends scripts there too.
 bool ShowsChoice(const Session& session, const commands::CommandSpec& spec) {
@@ -236,9 +242,7 @@ bool Dispatcher::Reject(Session* session, Args args, const Status& refusal) {
                                                     Args args, bool is_last) {
   const commands::Handler& handler = command->spec->handler;
   if (handler.local != nullptr && (handler.is_read == nullptr || !handler.is_read(args))) {
-    // A trial may still enter the log, with the session's database, protocol and user.
-    if (session->in_flight.trials > 0 &&
-        (command->spec->categories & commands::kAclTransaction) == 0 &&
+    if (session->in_flight.trials > 0 && !MayPassTrials(*command->spec) &&
         (is_last || !reads_.LogTrials(session))) {
       return Postpone(session, WaitsFor::kReads);
     }

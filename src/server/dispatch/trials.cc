@@ -91,11 +91,16 @@ bool Reads::LogTrials(Session* session) {
   return !session->has_reads();
 }
 
-void Reads::ServeTrial(const engine::View& view, QueuedRead& trial, int64_t* clock_ns) {
+void Reads::ServeTrial(const engine::View& view, QueuedRead& trial, bool is_late,
+                       int64_t* clock_ns) {
   Session* session = trial.session;
   // The session's earlier reads must not see its effect.
   if (session->in_flight.reads_parked)
     return parked_.Park(std::move(trial), args_, turn_->boot_ns());
+  if (is_late && !session->closed() && !ParkedReads::HoldsUp(trial)) {
+    if (trial.postponed == 0) trial.postponed = ++postponed_;
+    return parked_.Park(std::move(trial), args_, turn_->boot_ns());
+  }
   const engine::SlotStates* states = engine::SlotStatesOf(view);
   const bool runs = !session->closed() && !ParkedReads::HoldsUp(trial) &&
                     session->pipeline.refusal() == nullptr &&
