@@ -108,6 +108,8 @@ void Connection::SetWriting(bool on) {
 void Connection::OnReadable(evutil_socket_t, short, void* self) {
   auto* connection = static_cast<Connection*>(self);
   connection->loop_->role().Assert();
+  // An UNSUBSCRIBE must not overtake a message whose publisher already has its reply.
+  if (connection->session_->listening.subscriptions() > 0) connection->loop_->TakeWaitingEvents();
   connection->Receive();
 }
 

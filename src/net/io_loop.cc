@@ -197,8 +197,6 @@ bool IoLoop::Turn(bool may_wait) {
                         (woken_here_ && dispatcher_.batches().LooksForCallers()) ||
                         dispatcher_.HasRunnableReads() ||
                         (http_ != nullptr && http_->HasRunnable());
-  // The publisher of such a message has its reply, so no later UNSUBSCRIBE may overtake it.
-  if (has_more && woken_here_ && waiting_event_bytes_ > 0) TakeMail();
   // What this thread has told itself is taken at once: replies, above all.
   if (has_more || !woken_here_) {
     CHECK_GE(event_base_loop(base_, EVLOOP_ONCE | (has_more ? EVLOOP_NONBLOCK : 0)), 0);

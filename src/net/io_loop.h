@@ -111,6 +111,11 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   bool IsMemoryNearlyFull() const;
   // With `more_bytes`, clients would hold more than so many quarters of it.
   bool IsMemoryShort(uint64_t quarters, uint64_t more_bytes) const;
+  // Delivers the events that wait in the mailbox, ahead of its wake-up.
+  void TakeWaitingEvents() {
+    role_.Assert();
+    if (waiting_event_bytes_ > 0) TakeMail();
+  }
   InputTurns& input_turns() { return *input_turns_; }
   // Pipelined requests that HTTP connections have read ahead.
   size_t& http_backlog_bytes() { return http_backlog_bytes_; }

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import os
+import threading
 import unittest
 from unittest import mock
 
@@ -128,6 +129,24 @@ class OrderTest(SingleNode):
 
 
 class BusyClientsTest(SingleNode):
+    def test_a_counted_message_arrives_before_a_later_unsubscribe(self):
+        def keep_busy(wire):
+            while not done.is_set():
+                wire.pipeline(["GET k"] * 600)
+
+        done, subscribers = threading.Event(), [self.connect() for _ in range(4)]
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            for _ in range(4):
+                pool.submit(keep_busy, self.enterContext(Wire(self.node)))
+            try:
+                for subscriber in subscribers * 25:
+                    subscriber("SUBSCRIBE room")
+                    self.assertEqual(self.client("PUBLISH room last"), 1)
+                    self.assertEqual(subscriber("UNSUBSCRIBE room")[0], b"message")
+                    subscriber.read()
+            finally:
+                done.set()
+
     def test_writes_behind_messages_run_although_their_client_has_closed(self):
         for first in (["PUBLISH c m", "GET x", "SELECT 0"] * 6, ["PUBLISH c m"] * 1100):
             self.client("DEL count")
