@@ -416,9 +416,10 @@ TEST_F(DispatcherTest, ALargeBatchIsSubmittedBetweenTwoClientsOnlyWhileSyncsAreQ
   auto first = NewSession(), second = NewSession();
   for (const bool quick : {false, true}) {
     replica_.syncs_are_quick = quick;
-    for (uint32_t i = 0; i <= kEarlyBatchItems; ++i) ASSERT_TRUE(Send(first, {"DEL", "k"}));
+    const std::string key = quick ? "b" : "a";  // or the second round would consist of trials
+    for (uint32_t i = 0; i <= kEarlyBatchItems; ++i) ASSERT_TRUE(Send(first, {"DEL", key}));
     EXPECT_EQ(replica_.submitted(), 0u);
-    ASSERT_TRUE(Send(second, {"DEL", "k"}));
+    ASSERT_TRUE(Send(second, {"DEL", key}));
     EXPECT_EQ(replica_.submitted(), quick ? 1u : 0u);
     dispatcher_->EndOfTurn();
     EXPECT_EQ(replica_.submitted(), quick ? 2u : 1u);
