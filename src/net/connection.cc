@@ -584,8 +584,9 @@ bool Connection::ShouldAwaitWrite() const {
 bool Connection::OutlivesItsClient() const {
   using enum server::WaitsFor;
   const server::WaitsFor cause = session_->pipeline.waits_for();
-  return stalled_ && (cause == kReads || cause == kLog) && session_->pipeline.has_written() &&
-         session_->replies.stream() == nullptr && !session_->in_flight.reads_parked &&
+  const bool awaits_own = cause == kReads || cause == kLog || session_->in_flight.reads_parked;
+  return (stalled_ ? awaits_own : BytesInSocket() > 0) && session_->pipeline.has_written() &&
+         session_->replies.stream() == nullptr && session_->in_flight.job == nullptr &&
          session_->HasLeft();
 }
 

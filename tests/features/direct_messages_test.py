@@ -148,11 +148,12 @@ class BusyClientsTest(SingleNode):
                 done.set()
 
     def test_writes_behind_messages_run_although_their_client_has_closed(self):
-        for first in (["PUBLISH c m", "GET x", "SELECT 0"] * 6, ["PUBLISH c m"] * 1100):
+        """Each pipeline fits in one TCP segment, because a reset discards what is still unsent."""
+        for first in (["PUBLISH c m", "GET x", "SELECT 0"] * 6, ["PUBLISH c m"] * 2000):
             self.client("DEL count")
             for _ in range(10):
                 with Wire(self.node) as wire:
-                    wire.send([*first, "INCR count"])
+                    wire.socket.sendall("\r\n".join([*first, "INCR count", ""]).encode())
             until(lambda: self.client("GET count") == b"10")
 
     def test_a_message_behind_unread_replies_neither_delays_a_pause_nor_passes_it(self):

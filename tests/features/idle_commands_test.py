@@ -48,8 +48,10 @@ def calls_of(client):
         if b"write" not in flags or {b"@dangerous", b"@blocking"} & set(categories):
             continue
         arguments = fields(client("COMMAND DOCS", name)[1]).get("arguments", [])
+        # Whether a TTL of 1 ms has passed would depend on the scheduler.
+        keys = KEYS[:1] if name in (b"pexpire", b"hpexpire") else KEYS
         lines = (" ".join([name.decode(), *itertools.chain(*(words(a, key) for a in arguments))])
-                 for key in KEYS)
+                 for key in keys)
         yield from dict.fromkeys(lines)
 
 
