@@ -226,13 +226,14 @@ class Dispatcher {
                     int64_t timeout_ms, commands::Args args);
   bool TakeWrite(Session* session, const Command* command, commands::Args args, bool is_last);
   // Whether to run the write as a read first (server/polling/trial_txn.h).
-  bool IsWorthATrial(const Session& session, IdleWrites::Signature signature, uint64_t bytes,
-                     bool is_last);
+  bool IsWorthATrial(const Session& session, IdleWrites::Signature signature, uint64_t bytes);
   // The command may be EXEC.
   bool TakeTrial(Session* session, const Command* command, commands::Args args,
                  IdleWrites::Signature signature);
-  bool MayTellMessages() const {
-    return shortcuts::kTrials && !router_.active() && server_->replica().MayTellMessages();
+  // A subscriber's own message must stand between two of its replies, which only the log arranges.
+  bool MayTellMessages(const Session& session) const {
+    return shortcuts::kTrials && session.listening.subscriptions() == 0 && !router_.active() &&
+           server_->replica().MayTellMessages();
   }
   bool TakeUserChange(Session* session, const Command* command, commands::Args args);
   bool TakeRead(Session* session, const Command* command, commands::Args args);

@@ -384,10 +384,10 @@ bool Dispatcher::TakeBlocking(Session* session, const Command* command,
 bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args, bool is_last) {
   const IdleWrites::Signature signature = IdleWrites::SignatureOf(*command, session->db, args);
   if (session->in_flight.in_log == 0) {
-    if (IsWorthATrial(*session, signature, ArgumentBytes(args), is_last))
+    if (IsWorthATrial(*session, signature, ArgumentBytes(args)))
       return TakeTrial(session, command, args, signature);
   } else if (signature == IdleWrites::kMessages && is_last && !batches_.has_open_batch() &&
-             MayTellMessages()) {
+             MayTellMessages(*session)) {
     return Postpone(session, WaitsFor::kLog);  // in the log it would wait for a second sync
   }
   // The session's earlier reads must not see this write.

@@ -195,8 +195,7 @@ bool Dispatcher::TakeExec(Session* session, const Command* command, Args args) {
   if (verdict == Verdict::kNext) verdict = CheckQueuedRights(session, args);
   if (verdict != Verdict::kNext) return true;
   const IdleWrites::Signature signature = IdleWrites::SignatureOf(transaction);
-  if (session->in_flight.in_log == 0 &&
-      IsWorthATrial(*session, signature, transaction.bytes(), /*is_last=*/false)) {
+  if (session->in_flight.in_log == 0 && IsWorthATrial(*session, signature, transaction.bytes())) {
     return TakeTrial(session, command, args, signature);
   }
   if (session->in_flight.trials > 0 && transaction.writes() > 0) reads_.LogTrials(session);

@@ -31,16 +31,14 @@ raft::Index IndexOf(const engine::View& view) {
 }  // namespace
 
 bool Dispatcher::IsWorthATrial(const Session& session, IdleWrites::Signature signature,
-                               uint64_t bytes, bool is_last) {
+                               uint64_t bytes) {
   if (signature == IdleWrites::kNeverIdle) return false;
   const bool publishes = signature == IdleWrites::kMessages;
-  if (publishes ? !MayTellMessages() : !server_->idle_writes.IsLikelyIdle(signature)) return false;
+  if (publishes ? !MayTellMessages(session) : !server_->idle_writes.IsLikelyIdle(signature))
+    return false;
   if (!shortcuts::kTrials || bytes > (publishes ? kMaxMessageBytes : kMaxTrialBytes)) return false;
   if (late_writes_.IsCatchingUp()) return false;  // it would wait for apply, and then run late
   if (server_->pause_mode() != PauseMode::kNone) return false;  // DrainForPause waits for trials
-  // Its own message must stand between this reply and the next one.
-  if (session.listening.subscriptions() > 0 && (!is_last || session.replies.has_slots()))
-    return false;
   if (server_->replica().interest().machine_version() != engine::kMachineVersion) return false;
   if (OpenTransactions::IsOpen(session) && session.transaction->reads() > 0) {
     if (NotifiesMisses(settings_)) return false;
@@ -69,7 +67,6 @@ bool Dispatcher::TakeTrial(Session* session, const Command* command, commands::A
   }
   reads_.Add(std::move(trial), args);
   session->pipeline.OnWriteWaits(/*had_replies=*/session->usage.bytes_out > 0);
-  if (session->listening.subscriptions() > 0) session->pipeline.WaitFor(WaitsFor::kReads);
   return true;
 }
 
@@ -106,7 +103,8 @@ void Reads::ServeTrial(const engine::View& view, QueuedRead& trial, bool is_late
                     session->pipeline.refusal() == nullptr &&
                     (states == nullptr || CheckSlots(*states, trial).ok());
   const bool may_publish =
-      runs && states == nullptr && replica_->MayTellMessages() &&
+      runs && states == nullptr && session->listening.subscriptions() == 0 &&
+      replica_->MayTellMessages() &&
       batches_->Refusal(*session, {WaitsFor::kReads, trial.taken_ns}) == nullptr;
   std::string reply;
   const bool answered = runs && executor_->RunTrial(view, trial, args_, may_publish, &reply);
