@@ -39,10 +39,13 @@ class PeersTest(OutageTestCase):
             nodes = filled(servers, 3)
             leader = leader_of(nodes)
             away, other = (node for node in nodes if node is not leader)
+            for node in nodes:
+                until(node, lambda: http_status(node, "/-/may-stop") == 200, "the catch-up")
             begin_outage(servers, away)
             for node in (leader, other):
                 until(node, lambda: http_status(node, "/-/may-stop") == 503, "a refusal")
-            self.assertEqual(http_status(away, "/-/may-stop"), 200)
+            # The leader's report of who is behind reaches each member at its own time.
+            until(away, lambda: http_status(away, "/-/may-stop") == 200, "the permission")
             self.assertEqual(run(leader, "RAFT TRANSFER"), b"OK")
             until(other, lambda: http_status(other, "/-/leader") == 200, "the transfer")
 
