@@ -1,6 +1,5 @@
 // PUBLISH and SPUBLISH. A message is a write command: its place in the log is its order for the
-// subscribers of every node, and it is sent when and only when it commits. A single node needs no
-// log for that, and publishes from a trial (server/polling/trial_txn.h).
+// subscribers of every node. replica/README.md explains how it avoids the wait for a sync.
 #include "commands/core/command_spec.h"
 #include "commands/core/glob_meter.h"
 #include "commands/core/published_messages.h"

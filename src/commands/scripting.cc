@@ -268,7 +268,7 @@ class Scripting::Caller final : public Host, private EnclosingScript {
   bool needs_log() const { return needs_log_; }
 
  private:
-  // See server/polling/trial_txn.h.
+  // See machine/trial_txn.h.
   bool IsTrial() const { return write_ != nullptr && !view_.in_apply(); }
 
   Route RouteOn(const engine::View* view) {

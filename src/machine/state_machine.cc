@@ -147,11 +147,7 @@ void StateMachine::Reload() {
   abandoned_.erase(abandoned_.begin(), abandoned_.upper_bound(own_seq_));
 }
 
-bool StateMachine::Abandon(uint64_t seq) {
-  if (seq <= own_seq_) return false;
-  abandoned_.insert(seq);
-  return true;
-}
+bool StateMachine::Abandon(uint64_t seq) { return seq > own_seq_ && abandoned_.insert(seq).second; }
 
 void StateMachine::Apply(const raft::Entry& entry, std::vector<LaneReply>* replies) {
   engine_->txn().digest().Entry(entry.index);
@@ -208,6 +204,7 @@ void StateMachine::ApplyEntry(const raft::Entry& entry, std::vector<LaneReply>* 
   const WorkWatch::Scope watched(gate_.watch());
   const GlobPoll glob_poll(WorkWatch::Poll);
   ApplyBatches(&reader, replies);
+  was_published_ = false;
   gate_.dropped().EndEntry(engine_->txn(), [this](const Drop& drop) { return IsPast(drop); });
   for (Feature* feature : features_) feature->EndEntry();
   types::JournalRemovals(engine_->txn());
@@ -277,6 +274,7 @@ void StateMachine::ApplyBatches(EntryReader* reader, std::vector<LaneReply>* rep
     if (header.seq != session.seq + 1) continue;
     session.seq = header.seq;
     session.ended = false;
+    was_published_ = early_.HasPublished(header);
     for (Feature* feature : features_) feature->BeginBatch(header);
     Touch(header.node);
     if (!own) {
@@ -410,7 +408,10 @@ void StateMachine::ApplyCommand(const Item& item, const commands::CommandSpec& s
   } else {
     const engine::EffectDigest& digest = engine_->txn().digest();
     const uint64_t before = digest.value();
+    engine::Events& events = engine_->txn().events();
+    const auto told = was_published_ ? std::optional(events.mark()) : std::nullopt;
     RunWrite(item, spec, own, user ? &*user : nullptr, out);
+    if (told) events.RollBack(*told);
     if (const uint64_t after = digest.value(); after != before) {
       ++totals_.changes;
       idle_polls_ += engine_->txn().Attached<commands::IdlePolls>().TakeAreAll(before, after);

@@ -22,6 +22,7 @@
 #include "machine/command_totals.h"
 #include "machine/contention.h"
 #include "machine/divergence.h"
+#include "machine/early_messages.h"
 #include "machine/feature.h"
 #include "machine/item_check.h"
 #include "machine/logged_reads.h"
@@ -58,6 +59,7 @@ struct AppliedMembership {
 };
 
 class PresenceStatus;
+class TrialTxn;
 
 struct LaneReply {
   Lane lane = 0;
@@ -119,6 +121,11 @@ class StateMachine {
   // entries come in order and that every byte of them makes sense: a replica that skipped one would
   // differ from the others.
   void Apply(const raft::Entry& entry, std::vector<LaneReply>* replies);
+  // These entries of one term hold only messages, and all voters have them (early_messages.h).
+  void AddHeldMessages(std::vector<raft::Entry> entries);
+  // Runs the next of those, if every entry before it is applied or published. Returns its messages,
+  // which may be none, or null if it ran nothing. Earlier replies must have been delivered.
+  std::shared_ptr<const engine::CommitEvents> PublishNext(std::vector<LaneReply>* replies);
   // The replies so far are their lanes' business now.
   void OnRepliesDelivered() { reply_keeper_.OnDelivered(); }
   // False only when it `may_wait` for no disk, and then nothing is visible yet (Engine::Commit).
@@ -136,8 +143,8 @@ class StateMachine {
   size_t uncommitted_bytes() const { return engine_->txn().bytes() + engine_->staged_bytes(); }
   size_t event_bytes() const { return engine_->txn().events().bytes(); }
 
-  // The client of this node's batch `seq` gets no more than kUnknown. True: tell it so, and Apply
-  // will give no reply for it. False: Apply has given the reply.
+  // The caller wants to answer this node's batch `seq` itself. True: it must, and Apply will give
+  // no reply for it. False: the batch has been answered.
   bool Abandon(uint64_t seq);
 
   // Reads its own state anew, after the engine installed a snapshot.
@@ -203,6 +210,10 @@ class StateMachine {
   // Replaces the reply that begins at `start` by the error.
   void Fail(const Status& status, size_t start, std::string* out);
 
+  // This is in early_messages.cc. False: only Apply can run the batch.
+  bool PublishBatch(const BatchHeader& header, bool own, EntryReader* reader, TrialTxn* txn,
+                    BatchReply* reply);
+
   // These are in logged_reads.cc. The first sets deferred_ if it does not answer the read.
   void RunOrDefer(const Item& item, const commands::CommandSpec& spec, std::string* out);
   bool RunIfBrief(const Item& item, const commands::CommandSpec& spec, std::string* out);
@@ -265,6 +276,8 @@ class StateMachine {
   uint64_t own_seq_ = 0;
   bool outlived_ = false;
   std::set<uint64_t> abandoned_;  // of this node's session, not applied
+  EarlyMessages early_;
+  bool was_published_ = false;  // the current batch
   bool dirty_ = false;
   std::vector<DigestPoint> digest_points_;
   Item item_;                // reused

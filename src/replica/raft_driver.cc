@@ -488,7 +488,8 @@ void RaftDriver::ProposeWaiting() {
     if (blocks_apply || is_overdue) large_index_ = 0;
   }
   // One entry write at a time: what arrives during its fsync makes up the next entry.
-  if (node_.role() != raft::Role::kLeader || writes_under_way_ > 0 || large_index_ != 0) return;
+  if (node_.role() != raft::Role::kLeader || AwaitsSync() || large_index_ != 0) return;
+  if (writes_under_way_ >= options_.limits.unsynced_writes) return;
   if (!stamper_.MayStamp(node_.term())) return;
   if (node_.membership_index() != proposers_at_) DropStrangers();
   const std::string* own = may_propose_own_ ? pending_.Next() : nullptr;
@@ -657,6 +658,7 @@ void RaftDriver::ObeyReady() {
   }
   if (ready.persist_number != 0) {
     meter_.Add(ready.entries);
+    if (!out_->OnAppended(ready.entries)) awaited_write_ = ready.persist_number;
     engine::LogWrite write;
     write.hard_state = ready.hard_state;
     write.entries = std::move(ready.entries);

@@ -41,6 +41,7 @@ struct DriverLimits {
   size_t changes = 64;                   // of the membership that are in progress
   size_t least_window_bytes = 2 << 20;   // see RaftDriver::WindowBytes
   size_t overdue_requests = kMaxOverdueRequests;
+  size_t unsynced_writes = 256;  // of a leader's entries that hold only messages
 };
 
 struct DriverOptions {
@@ -128,6 +129,8 @@ class DriverOutputs {
   // The newest version of the state machine that all members know, taking `unheard` for those
   // that have not said.
   virtual uint8_t MachineVersion(uint8_t unheard) const = 0;
+  // See HeldMessages::OnAppended.
+  virtual bool OnAppended(const std::vector<raft::Entry>& /*entries*/) { return false; }
   // See Handover::Drain.
   virtual bool DrainClients() { return true; }
 };
@@ -276,6 +279,10 @@ class RaftDriver {
   const raft::Node& node() const { return node_; }
   const Pending& pending() const { return pending_; }
   uint64_t leader_changes() const { return leader_changes_; }
+  // Whether a write in flight holds more than messages, whose publishers need not wait for it.
+  bool AwaitsSync() const {
+    return !after_sync_.empty() && after_sync_.front().first <= awaited_write_;
+  }
   // How long the sync in flight has taken so far.
   int64_t SyncingNs() const { return writes_under_way_ > 0 ? now_ns_ - sync_began_ns_ : 0; }
   int64_t grace_ns() const { return grace_ns_; }
@@ -387,7 +394,8 @@ class RaftDriver {
   int64_t forward_retry_ns_ = kForwardRetryNs;
 
   uint64_t writes_under_way_ = 0;
-  int64_t grace_ns_ = 0;  // added to timeouts while a large write is in flight
+  uint64_t awaited_write_ = 0;  // the persist number of the last one for AwaitsSync
+  int64_t grace_ns_ = 0;        // added to timeouts while a large write is in flight
   int64_t grace_until_ns_ = 0;
   std::deque<std::pair<uint64_t, std::vector<raft::Message>>> after_sync_;
   // While a snapshot is installed no Ready is taken: its write must come behind the install.

@@ -393,7 +393,9 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
 
   void Enter() override ACQUIRE(raft_.at_work_) { raft_.Enter(); }
   void Leave() override RELEASE(raft_.at_work_) {
+    const bool publishes = std::exchange(has_held_messages_, false);
     raft_.Leave();
+    if (publishes) apply_role_.TryPublish();
     Advance();
   }
 
@@ -489,13 +491,17 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   }
   void Write(uint64_t persist_number, engine::LogWrite write) override {
     apply_role_.prefetcher().OnAppended(write.entries);
-    log_role_.Write(persist_number, std::move(write));
+    log_role_.Write(persist_number, std::move(write), driver().AwaitsSync());
   }
   void Apply(std::vector<raft::Entry> entries) override {
     current_term_.term.store(driver().leader_changes() == 0 ? UINT64_MAX : driver().node().term(),
                              std::memory_order_relaxed);
     apply_role_.SetMade(driver().pending().last_seq());
     apply_role_.Apply(std::move(entries));
+  }
+  void PublishEarly(std::vector<raft::Entry> entries) override {
+    apply_role_.PublishEarly(std::move(entries));
+    has_held_messages_ = true;
   }
   void GrantRead(raft::Index index, Lane lane, uint64_t ticket) override {
     apply_role_.GrantRead(index, lane, ticket);
@@ -594,6 +600,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
                       {.engine = engine_, .interest = &interest(), .seed = options_.driver.seed})};
 
   // raft role
+  bool has_held_messages_ = false;  // they have been given to apply in this turn
   uint64_t hung_reads_ = engine::HungReads();
   SnapshotSender sender_{engine_,
                          transport_,

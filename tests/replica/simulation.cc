@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "base/coding.h"
 #include "base/log.h"
 #include "base/parse.h"
 #include "commands/core/command_spec.h"
@@ -14,6 +15,7 @@
 #include "machine/settings_item.h"
 #include "raft/membership.h"
 #include "tests/replica/import_load.h"
+#include "tests/replica/message_judge.h"
 #include "tests/replica/witness.h"
 #include "tests/support/backlog.h"
 #include "tests/support/change_audit.h"
@@ -36,6 +38,7 @@ constexpr uint64_t kChangeStreamBytes = 8 << 10;
 
 constexpr int64_t kTickNs = 10'000'000;
 constexpr int kKeys = 3;
+constexpr std::string_view kChannel = "numbered";
 constexpr int64_t kYearMs = int64_t{365} * 86'400'000;
 constexpr int kClientsPerNode = 3;
 // Collections need more commands between two faults to become large.
@@ -53,6 +56,7 @@ struct Op {
   int64_t seen_expired_ms = 0;  // the latest deadline that a read had found expired by then
   // Where set, nothing of the above counts.
   std::shared_ptr<const CollectionLoad::Operation> on_collections = nullptr;
+  bool publishes = false;  // its token
 };
 
 // One running node with its clients; gone at a crash.
@@ -77,7 +81,7 @@ class SimulatedNode : public SimulatedReplica {
   int64_t BootNs() const override;
   bool HasCapacity(raft::NodeId, wire::Channel, size_t) const override;
   void Abandon(uint64_t seq, Lane lane, BatchReply reply) override;
-  bool HasListeners() const override { return id_ % 2 == 0; }
+  bool HasListeners() const override { return listens_; }
   void Deliver(BatchReply reply) override { OnReply(reply); }
   void Deliver(ReadPermission permission) override;
 
@@ -85,6 +89,7 @@ class SimulatedNode : public SimulatedReplica {
   void SendState(raft::NodeId to, const raft::SnapshotMetadata& snapshot) override;
   void BeforeApply(const raft::Entry& entry) override;
   void OnShown() override;
+  void OnEvents(const engine::CommitEvents& events) override;
   void OnStateReplaced() override;
   void OnStateFetched(const raft::SnapshotMetadata& snapshot,
                       const testing_support::Tables& tables) override {
@@ -98,8 +103,11 @@ class SimulatedNode : public SimulatedReplica {
   void RequestRead(uint64_t ticket, Op op);
   void StartOpOnCollections(Random& random);
   void ChangeSettings(Random& random);
+  void StartMessage(Random& random);
 
   Simulation* const simulation_;
+  const bool listens_;
+  MessageJudge::Subscriber subscriber_;
   std::map<uint64_t, Op> appends_;  // by ticket
   std::map<uint64_t, Op> reads_;
   int changes_ = 0;  // unanswered
@@ -171,12 +179,23 @@ class Simulation {
         wire::DecodeRaft(taken.body)->type == raft::MessageType::kPreVote) {
       return;
     }
+    if (options_.claim_to_hold && type == wire::FrameType::kRaft) ClaimToHold(taken.body);
     // A link never repeats a frame. Raft and forwarding cope with it, but changes need not.
     const bool repeats = type == wire::FrameType::kRaft || type == wire::FrameType::kForward;
     Deliver(
         from, to,
         [from, frame = std::move(frame)](SimulatedNode& run) { run.OnFrame(from, frame); },
         repeats);
+  }
+  void ClaimToHold(std::string_view raft_frame) {
+    const raft::Message append = *wire::DecodeRaft(raft_frame);
+    if (append.entries.empty()) return;
+    std::string body;
+    PutBig64(&body, append.term);
+    PutBig64(&body, append.entries.back().index);
+    Put({append.from, append.from, 0, 0, 0, [to = append.to, body](SimulatedNode& run) {
+           run.OnFrame(to, wire::MakeFrame(wire::FrameType::kHeld, body));
+         }});
   }
   void SendSnapshot(raft::NodeId from, raft::NodeId to, const raft::SnapshotMetadata& snapshot,
                     testing_support::Tables tables) {
@@ -217,8 +236,28 @@ class Simulation {
   // --- the judge's books ---------------------------------------------------------------------
   std::string NewToken() { return "<" + std::to_string(next_token_++) + ">"; }
   size_t Floor(int key) const { return acknowledged_[static_cast<size_t>(key)]; }
+  MessageJudge& messages() { return messages_; }
+  // The subscribers of those nodes that are running.
+  std::set<MessageJudge::Subscriber> SubscribersOf(const std::vector<raft::NodeId>& ids) const {
+    std::set<MessageJudge::Subscriber> subscribers;
+    for (const raft::NodeId id : ids) {
+      if (runs_[id - 1]) subscribers.insert(runs_[id - 1]->subscriber_);
+    }
+    return subscribers;
+  }
+  void OnHeard(const SimulatedNode& run, const std::string& text, bool is_early) {
+    result_.early_messages += is_early ? 1 : 0;
+    const MessageJudge::Message& message = messages_[text];
+    if (ValueIn(run.disk_->engine.txn(), message.key).size() < message.must_hold)
+      Fail("message " + text + " overtook an acknowledged write");
+    messages_.OnHeard(run.subscriber_, text);
+  }
   void OnAppended(const Op& op, size_t length) {
     ++result_.acknowledged;
+    if (op.publishes) {
+      messages_[op.token].is_acknowledged = true;
+      return;
+    }
     placed_.push_back({op.key, op.token, length});
     if (length <= op.must_hold) Fail("append " + op.token + " went before what it must follow");
     Raise(op.key, length);
@@ -237,6 +276,7 @@ class Simulation {
       op.on_collections->done(BatchOutcome::kNotApplied, {});
       return;
     }
+    if (op.publishes) messages_[op.token].is_refused = true;
     refused_.insert(op.token);
   }
   void OnCollections(const Op& op, const CollectionLoad::Replies& replies) {
@@ -484,7 +524,7 @@ class Simulation {
 
   void Crash(int i) {
     std::unique_ptr<SimulatedNode>& run = runs_[static_cast<size_t>(i)];
-    run->LosePower(random_);
+    for (const raft::Entry& lost : run->LosePower(random_)) messages_.OnLost(lost.Data());
     for (const auto& [ticket, op] : run->appends_) OnUnknown(op);
     CountExpired(*run);
     run.reset();
@@ -806,6 +846,8 @@ class Simulation {
       }
     }
     if (options_.collections) JudgeCollections(first);
+    if (const std::string broken = messages_.Judge(SubscribersOf(members_)); !broken.empty())
+      Fail(broken);
     std::vector<std::string> finals;
     for (int key = 0; key < kKeys; ++key) finals.push_back(Value(static_cast<int>(first - 1), key));
     for (const Placed& placed : placed_) {
@@ -839,8 +881,10 @@ class Simulation {
 
  public:
   std::string Value(int node, int key) {
-    std::unique_ptr<engine::View> view = disks_[static_cast<size_t>(node)]->engine.NewView(0);
-    commands::ReadContext context(*view, 0, /*seed=*/0);
+    return ValueIn(*disks_[static_cast<size_t>(node)]->engine.NewView(0), key);
+  }
+  static std::string ValueIn(const engine::View& view, int key) {
+    commands::ReadContext context(view, 0, /*seed=*/0);
     std::string out;
     resp::Writer writer(&out, 2);
     std::string name = "key" + std::to_string(key);
@@ -870,6 +914,7 @@ class Simulation {
   std::set<raft::NodeId> damaged_;  // whether or not they know it
   uint64_t next_token_ = 1;
   std::map<raft::Index, uint64_t> digests_;
+  MessageJudge messages_{options_.changes ? 2 : options_.nodes / 2 + 1};
   CollectionLoad load_;
   ModuleLoad module_load_;
   std::optional<Witness> witness_;
@@ -881,12 +926,15 @@ class Simulation {
 };
 
 SimulatedNode::SimulatedNode(Simulation* simulation, raft::NodeId id, Disk* disk)
-    : SimulatedReplica(id, disk, FindDataCommand), simulation_(simulation) {
+    : SimulatedReplica(id, disk, FindDataCommand),
+      simulation_(simulation),
+      listens_(id % 2 == 0 || simulation->options().messages),
+      subscriber_(simulation->messages().Subscribe()) {
   // Of every other node's clients: what is gathered for them may change nothing.
   interest_.AddKeys(1);
   interest_.AddMessages(1);
   interest_.SetNotifyClasses(UINT32_MAX);
-  state_machine_.set_interest(id % 2 == 0 ? &interest_ : nullptr);
+  state_machine_.set_interest(listens_ ? &interest_ : nullptr);
   RaftRoleOptions role;
   DriverOptions& options = role.driver;
   options.script_limits = {.steps = 100'000, .memory_bytes = 8 << 20};
@@ -1009,7 +1057,9 @@ void SimulatedNode::OnReply(const BatchReply& reply) {
 
 void SimulatedNode::Work(Random& random) {
   role().ReadClock();
-  SyncSome(random);
+  // Messages are published early only while the disk is slower than the network.
+  if (!simulation_->options().messages || simulation_->healing() || random.OneIn(6))
+    SyncSome(random);
   if (!ApplySome(random) || !simulation_->options().collections) return;
   ChangeSettings(random);
   RunJobs(random, simulation_->options().free_floors ? CollectionLoad::kMaxNearMs : 0);
@@ -1021,7 +1071,17 @@ void SimulatedNode::OnShown() {
   simulation_->OnDigest(applied(), disk_->engine.txn().digest().value());
 }
 
-void SimulatedNode::OnStateReplaced() { simulation_->OnStateReplaced(id_); }
+void SimulatedNode::OnEvents(const engine::CommitEvents& events) {
+  for (size_t i = 0; i < events.size(); ++i) {
+    if (events[i].kind == engine::EventKind::kMessage && events[i].key == kChannel)
+      simulation_->OnHeard(*this, std::string(events[i].message), events.index() == 0);
+  }
+}
+
+void SimulatedNode::OnStateReplaced() {
+  subscriber_ = simulation_->messages().Subscribe();
+  simulation_->OnStateReplaced(id_);
+}
 
 bool SimulatedNode::StateIsDamaged() const {
   return SimulatedReplica::StateIsDamaged() &&
@@ -1173,6 +1233,17 @@ void SimulatedNode::StartOpOnCollections(Random& random) {
   Submit(ticket, std::move(op), builder);
 }
 
+void SimulatedNode::StartMessage(Random& random) {
+  Op op = {.token = simulation_->NewToken(), .publishes = true};
+  MessageJudge::Message& message = simulation_->messages()[op.token];
+  message.audience = simulation_->SubscribersOf(raft::Members(driver().node().membership()));
+  message.key = static_cast<int>(random.Uniform(kKeys));
+  message.must_hold = simulation_->Floor(message.key);
+  BatchBuilder builder;
+  builder.Add(ItemKind::kWrite, 2, 0, std::vector<std::string_view>{"PUBLISH", kChannel, op.token});
+  Submit(next_ticket_++, op, builder);
+}
+
 void SimulatedNode::StartOps(Random& random) {
   if (lacks_state()) return;  // it serves no clients
   if (simulation_->options().live_import) {
@@ -1195,6 +1266,7 @@ void SimulatedNode::StartOps(Random& random) {
   const bool races = simulation_->options().lease_races || simulation_->options().rejected_leaders;
   if (appends_.size() + reads_.size() >= clients && !races) return;
   if (simulation_->now_ns() < scheduler_.board().hold_writes_until_ns) return;
+  if (simulation_->options().messages && !random.OneIn(8)) return StartMessage(random);
   if (collections && !random.OneIn(8)) return StartOpOnCollections(random);
   Op op;
   op.key = static_cast<int>(random.Uniform(kKeys));

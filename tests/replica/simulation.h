@@ -53,6 +53,7 @@ struct SimulationOptions {
   int founders = 0;
   bool changes = false;   // of the membership, of all kinds, at any node
   bool presence = false;  // blocked clients and subscribers; not with collections
+  bool messages = false;  // most commands publish (message_judge.h); not with collections
   bool collections = false;
   bool live_import = false;      // instead of clients (import_load.h)
   bool modules = false;          // with collections: JSON, filters and indexes (module_load.h)
@@ -71,7 +72,8 @@ struct SimulationOptions {
   bool answer_twice = false;          // kUnknown is told without asking the state machine
   bool lose_rows = false;             // of collections, in snapshots
   bool expire_by_own_clock = false;   // reads do, instead of by the log's time
-  bool free_floors = false;  // the search for what is due begins beyond the last entry's time
+  bool free_floors = false;    // the search for what is due begins beyond the last entry's time
+  bool claim_to_hold = false;  // a leader is told that its followers hold what it has sent
   RepairFault repair_fault = RepairFault::kNone;
 };
 
@@ -83,6 +85,7 @@ struct SimulationResult {
   int unknown = 0;
   int refused = 0;
   int reads = 0;
+  int early_messages = 0;  // heard before their entries were applied
   int crashes = 0;
   int snapshots = 0;
   int leader_changes = 0;

@@ -61,6 +61,31 @@ TEST(ReplicaSimulationTest, AcknowledgedIsKeptOnceAndReadsAreNeverStale) {
   }
 }
 
+TEST(ReplicaSimulationTest, SubscribersHearEachAcknowledgedMessageOnceAndInOneOrder) {
+  int early = 0;
+  const uint64_t first = FromEnvironment("FIRST", 1);
+  for (uint64_t seed = first; seed < first + FromEnvironment("SEEDS", kSeeds); ++seed) {
+    SimulationOptions options = {.seed = seed, .nodes = seed % 4 == 0 ? 5 : 3, .messages = true};
+    options.compaction = seed % 3 == 0;
+    options.changes = seed % 8 == 0;
+    options.founders = options.changes ? 1 + static_cast<int>(seed % 3) : 0;
+    const SimulationResult result = RunSimulation(options);
+    ASSERT_TRUE(result.ok) << "seed " << seed << ": " << result.failure;
+    early += result.early_messages;
+  }
+  std::printf("%d messages were heard before they were applied\n", early);
+  EXPECT_GT(early, 100);
+}
+
+TEST(ReplicaSimulationTest, TheJudgeSeesMessagesThatNotAllVotersHeld) {
+  SimulationResult result;
+  for (uint64_t seed = 1; seed <= 200 && result.ok; ++seed) {
+    result =
+        RunSimulation({.seed = seed, .compaction = false, .messages = true, .claim_to_hold = true});
+  }
+  EXPECT_NE(result.failure.find("heard"), std::string::npos) << result.failure;
+}
+
 TEST(ReplicaSimulationTest, ALeaseOutlastsNoElectionAfterAPause) {
   for (uint64_t seed = 1; seed <= FromEnvironment("SEEDS", 10); ++seed) {
     const SimulationResult result = RunSimulation({.seed = seed, .lease_races = true});

@@ -8,8 +8,8 @@
 #include "commands/core/needs_user.h"
 #include "features/eviction/limit.h"
 #include "features/eviction/usage_table.h"
+#include "machine/trial_txn.h"
 #include "server/polling/idle_writes.h"
-#include "server/polling/trial_txn.h"
 #include "tests/routes/routes.h"
 
 namespace metastore::routes {
@@ -60,12 +60,12 @@ class Trials {
     uses.uses.clear();
     types::UseRecorder recorder(&uses);
     recorder.Begin(0);
-    const std::optional<engine::ClusterSettings> settings = server::TrialTxn::SettingsOf(*view);
+    const std::optional<engine::ClusterSettings> settings = replica::TrialTxn::SettingsOf(*view);
     if (!settings) return std::nullopt;
-    server::TrialTxn txn(*view, *settings, node_.interest(), /*seed=*/0, /*may_publish=*/false);
+    replica::TrialTxn txn(*view, *settings, node_.interest(), /*seed=*/0, /*may_publish=*/false);
     commands::Route route = {
         .kind = commands::Route::kTrial, .sender = {.scripting = &scripting_}, .uses = &recorder};
-    scripting_.set_limits(script::Limits().Within(server::TrialTxn::kMemoryBytes));
+    scripting_.set_limits(script::Limits().Within(replica::TrialTxn::kMemoryBytes));
     std::optional<commands::User> user;
     if (request.client.user && commands::NeedsUser(*call.spec)) {
       user = commands::FindUser(*view, *request.client.user, server::FindCommandSpec);

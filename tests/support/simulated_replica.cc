@@ -170,8 +170,15 @@ void SimulatedReplica::Sync(size_t count) {
   }
 }
 
-void SimulatedReplica::LosePower(Random& random) {
-  if (!writes_.empty() && random.OneIn(2)) disk_->Append(writes_.front().write);
+std::vector<raft::Entry> SimulatedReplica::LosePower(Random& random) {
+  if (!writes_.empty() && random.OneIn(2)) {
+    disk_->Append(writes_.front().write);
+    writes_.pop_front();
+  }
+  std::vector<raft::Entry> lost;
+  for (const PendingWrite& each : writes_)
+    lost.insert(lost.end(), each.write.entries.begin(), each.write.entries.end());
+  return lost;
 }
 
 void SimulatedReplica::InstallSnapshot() {
@@ -221,8 +228,19 @@ void SimulatedReplica::ApplyEntries(size_t count) {
   }
   // Replies leave before their effects are visible, as in the server, but after their events.
   if (front_ != nullptr) Show();
-  for (LaneReply& reply : replies) role_->replies().Deliver(reply.lane, std::move(reply.reply));
+  std::shared_ptr<const engine::CommitEvents> early;
+  do {
+    Tell(early);
+    for (LaneReply& reply : std::exchange(replies, {}))
+      role_->replies().Deliver(reply.lane, std::move(reply.reply));
+  } while ((early = state_machine_.PublishNext(&replies)) != nullptr);
   if (front_ != nullptr) state_machine_.OnRepliesDelivered();
+}
+
+void SimulatedReplica::Tell(const std::shared_ptr<const engine::CommitEvents>& events) {
+  if (events == nullptr) return;
+  OnEvents(*events);
+  if (front_ != nullptr) front_->Tell(events);
 }
 
 void SimulatedReplica::Show() {
@@ -232,7 +250,7 @@ void SimulatedReplica::Show() {
   if (front_ != nullptr && gathered.touches_users()) gathered.PublishUsers();
   const std::shared_ptr<const engine::CommitEvents> events = state_machine_.TakeEvents();
   shown_ = state_machine_.applied().index;
-  if (front_ != nullptr) front_->Tell(events);
+  Tell(events);
   OnShown();
   driver().OnApplied(state_machine_.applied(), state_machine_.own_seq());
   ReportState();

@@ -134,7 +134,8 @@ class SimulatedReplica : protected RaftHost,
   // Entries after `keep_after` stay in the log.
   void FlushState(raft::Index keep_after = UINT64_MAX);
   // Before a crash. A write in flight may have reached the disk, or not.
-  void LosePower(Random& random);
+  // Returns the entries that are lost.
+  std::vector<raft::Entry> LosePower(Random& random);
 
   // What ReadGate asks of the apply role.
   raft::Index shown() const { return shown_; }
@@ -153,6 +154,7 @@ class SimulatedReplica : protected RaftHost,
   virtual void SendState(raft::NodeId to, const raft::SnapshotMetadata& snapshot) = 0;
   virtual void BeforeApply(const raft::Entry& /*entry*/) {}
   virtual void OnShown() {}
+  virtual void OnEvents(const engine::CommitEvents& /*events*/) {}
   virtual void OnStateReplaced() {}
   // The node lacks its state, and is to be restarted on this one.
   virtual void OnStateFetched(const raft::SnapshotMetadata& /*snapshot*/,
@@ -235,12 +237,16 @@ class SimulatedReplica : protected RaftHost,
   void GrantRead(raft::Index index, Lane, uint64_t ticket) override {
     grants_.push_back({index, ticket});
   }
+  void PublishEarly(std::vector<raft::Entry> entries) override {
+    state_machine_.AddHeldMessages(std::move(entries));
+  }
   void SendSnapshot(raft::NodeId peer) override;
   void Compact(raft::Position upto, const raft::Membership& membership) override {
     disk_->Cut(upto, membership);
     driver().OnCompacted(upto.index);
   }
 
+  void Tell(const std::shared_ptr<const engine::CommitEvents>& events);
   void RecoverLog();
   void InstallSnapshot();
   std::shared_ptr<const ClusterState> Cluster() const;

@@ -1,6 +1,6 @@
 // IdlePolls: a poll of a consumer group that finds nothing still writes the time at which the
 // consumer was seen. This tells such writes from others, so that most polls can stay out of the log
-// (server/polling/trial_txn.h). It is attached to the Txn, and no replicated state depends on it.
+// (machine/trial_txn.h). It is attached to the Txn, and no replicated state depends on it.
 #pragma once
 
 #include <cstdint>

@@ -59,6 +59,7 @@ enum class FrameType : uint8_t {
   kProbe = 29,
   kAbsences = 30,
   kSecrets = 31,  // the body is from net::PeerGuard::Share
+  kHeld = 32,     // the body is term:be64 index:be64 (replica/held_messages.h)
 };
 
 // A whole frame around `body`.

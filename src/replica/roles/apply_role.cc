@@ -25,7 +25,7 @@ namespace {
 // One turn is committed at the latest when it has gathered this much.
 constexpr size_t kMaxTurnBytes = 4 << 20;
 // The role's own thread has a batch of this size written in the background.
-constexpr size_t kStagedBytes = 64 << 10;
+const size_t kStagedBytes = getenv("STAGE") ? atoi(getenv("STAGE")) : 64 << 10;
 // What another thread than the role's applies.
 constexpr size_t kBriefBytes = 8 << 10;
 constexpr size_t kBriefEventBytes = 64 << 10;  // until the role's thread waits for room again
@@ -153,6 +153,10 @@ void ApplyRole::Apply(std::vector<raft::Entry> entries) {
   backlog_.OnCommitted(entries);
   strand_.Add(std::move(entries));
 }
+void ApplyRole::PublishEarly(std::vector<raft::Entry> entries) {
+  if (entries.back().index > applied() + kMaxEarlyEntries) return;
+  strand_.Add(PublishTask{std::move(entries)});
+}
 void ApplyRole::GrantRead(raft::Index index, Lane lane, uint64_t ticket) {
   const bool overtakes_script = index > shown() && index <= readable();
   if (overtakes_script || (lane < lanes_.size() && !backlog_.OnGrant(index, lane, ticket))) {
@@ -253,6 +257,9 @@ bool ApplyRole::TryTurn(bool with_entries) {
           if (!with_entries || prefetcher_.active()) return false;
           for (const raft::Entry& entry : *entries) bytes += entry.Size();
         }
+        if (const auto* held = std::get_if<PublishTask>(&task)) {
+          for (const raft::Entry& entry : held->entries) bytes += entry.Size();
+        }
         return bytes <= kBriefBytes && unawaited_event_bytes_ < kBriefEventBytes && was_quick_ &&
                IsBrief(task);
       },
@@ -267,7 +274,7 @@ bool ApplyRole::IsBrief(const Task& task) const {
     });
   }
   return std::holds_alternative<GrantTask>(task) || std::holds_alternative<AbandonTask>(task) ||
-         std::holds_alternative<ShowTask>(task);
+         std::holds_alternative<ShowTask>(task) || std::holds_alternative<PublishTask>(task);
 }
 
 void ApplyRole::Do(std::vector<Task>& tasks) {
@@ -277,6 +284,7 @@ void ApplyRole::Do(std::vector<Task>& tasks) {
     std::visit([this](auto& t) { Do(t); }, task);
   }
   FinishTurn();
+  PublishHeldMessages();
   working_since_ns_.store(INT64_MAX, std::memory_order_relaxed);
   const int64_t took_ns = clock_->BootNs() - began_ns;
   was_quick_ = took_ns < kBriefNs;
@@ -446,6 +454,15 @@ void ApplyRole::FinishTurn() {
     outputs_->Deliver(grant.lane, ReadPermission{grant.ticket, true});
     return true;
   });
+}
+
+void ApplyRole::PublishHeldMessages() {
+  if (abandoned_ || !replies_.empty() || told() < applied()) return;
+  while (const auto events = state_machine_.PublishNext(&replies_)) {
+    DeliverEvents(events->size() > 0 ? events : nullptr);
+    DeliverReplies();
+    AwaitRoomForEvents();
+  }
 }
 
 // A node that is killed and starts again serves clients while it applies the end of its log once

@@ -83,6 +83,7 @@ class ApplyRole {
   void SetMade(uint64_t seq) { made_seq_.store(seq, std::memory_order_release); }
   // Entries, grants and answers are done after the next TryApply or Call.
   void Apply(std::vector<raft::Entry> entries);
+  void PublishEarly(std::vector<raft::Entry> entries);  // see StateMachine::AddHeldMessages
   void GrantRead(raft::Index index, Lane lane, uint64_t ticket);
   void Abandon(uint64_t seq, Lane lane, BatchReply reply);
   void Install(const raft::SnapshotMetadata& snapshot);
@@ -106,6 +107,8 @@ class ApplyRole {
   // Applies what waits in this thread, if that is brief, reads have not been slow and nobody else
   // is at it. True: it did. An entry may still read from the disk, under the caller's DiskWait.
   bool TryApply() { return TryTurn(/*with_entries=*/true); }
+  // The same, unless a committed entry waits. It never reads from the disk.
+  bool TryPublish() { return TryTurn(/*with_entries=*/false); }
   // Has the role's thread do what waits.
   void Call() { strand_.CallIfWaiting(); }
 
@@ -143,7 +146,10 @@ class ApplyRole {
     BatchReply reply;
   };
   struct ShowTask {};
-  using Task = std::variant<std::vector<raft::Entry>, GrantTask, AbandonTask, ShowTask,
+  struct PublishTask {
+    std::vector<raft::Entry> entries;
+  };
+  using Task = std::variant<std::vector<raft::Entry>, GrantTask, AbandonTask, ShowTask, PublishTask,
                             raft::SnapshotMetadata, std::function<void()>>;
 
   void Main();
@@ -155,11 +161,13 @@ class ApplyRole {
   void Do(GrantTask& grant) { grants_.push_back(grant); }
   void Do(AbandonTask& task);
   void Do(ShowTask&) { must_show_ = true; }
+  void Do(PublishTask& task) { state_machine_.AddHeldMessages(std::move(task.entries)); }
   void Do(raft::SnapshotMetadata& snapshot);
   void Do(std::function<void()>& work);
   bool MustShowBefore(const raft::Entry& entry) const;
   void StageIfLarge();
   void FinishTurn();
+  void PublishHeldMessages();
   void CheckOwnSession() const;
   void SetShown(raft::Index index);
   bool HasNews() const;

@@ -66,8 +66,8 @@ void LogRole::Stop() {
   log_->WaitOnFullDisk(nullptr);
 }
 
-void LogRole::Write(uint64_t persist_number, engine::LogWrite write) {
-  strand_.Add(WriteTask{persist_number, std::move(write)});
+void LogRole::Write(uint64_t persist_number, engine::LogWrite write, bool is_awaited) {
+  strand_.Add(WriteTask{persist_number, std::move(write), is_awaited});
 }
 void LogRole::Compact(raft::Position upto, const raft::Membership& membership) {
   strand_.Put(CompactTask{upto, membership});
@@ -89,7 +89,8 @@ bool LogRole::TryWrite() {
       [this, may, &bytes](const Task& task) {
         const WriteTask* write = std::get_if<WriteTask>(&task);
         if (write != nullptr) bytes += BytesOf(write->write);
-        return may && !waits_for_room() && write != nullptr && bytes <= kLittleBytes;
+        return may && !waits_for_room() && write != nullptr && write->is_awaited &&
+               bytes <= kLittleBytes;
       },
       [this](std::vector<Task>& tasks) { Do(tasks); });
 }

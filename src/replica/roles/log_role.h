@@ -41,8 +41,8 @@ class LogRole {
   void Stop();
 
   // --- raft role -------------------------------------------------------------------------------
-  // Done after the next TryWrite or Call.
-  void Write(uint64_t persist_number, engine::LogWrite write);
+  // Done after the next TryWrite or Call. TryWrite takes only a write that `is_awaited` by clients.
+  void Write(uint64_t persist_number, engine::LogWrite write, bool is_awaited = true);
   void Compact(raft::Position upto, const raft::Membership& membership);
   void PutRecord(std::string name, std::string value);
   void ReleaseSpares() {
@@ -70,6 +70,7 @@ class LogRole {
   struct WriteTask {
     uint64_t persist_number;
     engine::LogWrite write;
+    bool is_awaited;
   };
   struct CompactTask {
     raft::Position upto;

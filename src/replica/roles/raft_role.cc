@@ -78,6 +78,9 @@ RaftRole::RaftRole(const RaftRoleOptions& options, const Clock* clock, Transport
   peers_.Handle({kAbsences}, [this](auto from, const wire::Frame& frame) {
     return absences_->OnFrame(from, frame.body, clock_->BootNs());
   });
+  peers_.Handle({kHeld}, [this](auto from, const wire::Frame& frame) {
+    return held_messages_.OnFrame(driver_->node(), from, frame.body);
+  });
   peers_.Handle({kProbe}, [this](auto from, const wire::Frame& frame) {
     return fitness_.probes().OnProbe(from, frame.body, driver_->node().leader(), clock_->BootNs());
   });
@@ -139,6 +142,7 @@ void RaftRole::Turn() {
   driver_->set_state_is_damaged(host_->StateIsDamaged());
   driver_->Pump();
   if (fitness_.OnTurn(driver_.get(), now_ns_)) driver_->Pump();
+  PassOnHeldMessages();
   absences_->OnTurn(now_ns_);
   handover_.OnTurn(*driver_, now_ns_);
   const raft::Node& node = driver_->node();
@@ -157,6 +161,12 @@ void RaftRole::Turn() {
     host_->PutRecord(kPromiseRecord, std::move(*record));
   }
   PlanSleep();
+}
+
+void RaftRole::PassOnHeldMessages() {
+  std::vector<raft::Entry> held = held_messages_.TakeHeldByAll(driver_->node());
+  if (held.empty() || options_.driver.raft.lacks_state) return;
+  if (driver_->pending().size() > 0 || host_->HasListeners()) host_->PublishEarly(std::move(held));
 }
 
 void RaftRole::PlanSleep() {
@@ -218,6 +228,7 @@ void RaftRole::WatchApply() {
 void RaftRole::TurnBriefly() {
   thread_.Bind();
   driver_->PumpBriefly();
+  PassOnHeldMessages();
   transport_->Flush();
   if (idle_until_ns_ == 0) return;
   if (driver_->IdleUntilNs() != 0 && driver_->node().last_index() == busy_index_) return;

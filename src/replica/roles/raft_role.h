@@ -15,6 +15,7 @@
 #include "base/thread_role.h"
 #include "replica/failover.h"
 #include "replica/fitness/fitness_watch.h"
+#include "replica/held_messages.h"
 #include "replica/intake/absence_watch.h"
 #include "replica/intake/handover.h"
 #include "replica/lease_promise.h"
@@ -69,6 +70,8 @@ class RaftHost : public WorkOutputs {
   virtual int64_t ApplyCpuNs() = 0;
   // Apply is inside a long script, and cannot leave it before a later entry is committed.
   virtual bool AwaitsVerdict() const { return false; }
+  // See StateMachine::AddHeldMessages.
+  virtual void PublishEarly(std::vector<raft::Entry> entries) = 0;
   virtual void OnLeadership(bool leads) = 0;
   // The host adds what only it knows.
   virtual void BeforePublish(PublishedInfo& info) = 0;
@@ -159,6 +162,9 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   }
   void PublishLease(int64_t lease_until_ns) override { gate_.PublishLease(lease_until_ns); }
   void OnMembership() override;
+  bool OnAppended(const std::vector<raft::Entry>& entries) override {
+    return held_messages_.OnAppended(driver_->node(), entries);
+  }
   bool DrainClients() override { return handover_.Drain(now_ns_, round_ns()); }
   void OnRoleChange(raft::Role role, raft::Term term, raft::NodeId leader) override;
   uint8_t MachineVersion(uint8_t unheard) const override {
@@ -169,6 +175,7 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   void SetPeers() { transport_->SetPeers(known_peers_.UpdateAddresses(membership())); }
   void RecordAddition() { known_peers_.RecordAddition(driver_->added(), driver_->has_entered()); }
   void OnRemoved();
+  void PassOnHeldMessages();
   void ProposeTopology();
   void MeasurePace();
   void WatchApply();
@@ -194,6 +201,7 @@ class RaftRole final : public TransportHandler, private DriverOutputs {
   HistoryWatch history_watch_;
   TopologyWatch topology_watch_{options_.topology};
   JoinResponder joins_;
+  HeldMessages held_messages_{options_.find_command, transport_};
   std::unique_ptr<RaftDriver> driver_;
   std::unique_ptr<AbsenceWatch> absences_;
   Handover handover_{intake_, options_.driver.request_timeout_ns};

@@ -99,8 +99,10 @@ void BatchReplies::HandleApplied(Batches::Batch& batch, replica::BatchReply& rep
     const replica::BatchReply::End& end = *next_end++;
     CHECK_GE(end.at, begin);
     CHECK_LE(end.at, reply.bytes.size());
-    const std::string_view bytes(reply.bytes.data() + begin, end.at - begin);
+    std::string_view bytes(reply.bytes.data() + begin, end.at - begin);
     begin = end.at;
+    const bool has_own_reply = target.reply != nullptr && bytes.starts_with('*');
+    if (has_own_reply) bytes = *target.reply;
     if (end.routed == replica::Routed::kDeferred) {
       Defer(&target, bytes, std::move(*view++));
     } else if (end.routed == replica::Routed::kHeld) [[unlikely]] {
@@ -120,7 +122,7 @@ void BatchReplies::HandleApplied(Batches::Batch& batch, replica::BatchReply& rep
       session->NoteRefusal(end.refusal);
       if (end.wakes && !bytes.empty()) presence_->AwaitRounds(session);
       Answer(target, reply, bytes, batch.is_write ? Cause::kNone : Refusal::OfCode(bytes).cause,
-             whole);
+             has_own_reply ? nullptr : whole);
     }
   }
 }

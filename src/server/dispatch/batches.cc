@@ -99,6 +99,13 @@ void Batches::Add(const Transaction& transaction, Target&& target, Delay delay) 
   Added(transaction.bytes(), std::move(target));
 }
 
+void Batches::AddMessages(replica::BatchBuilder* messages, Target&& target, Delay delay) {
+  const uint64_t bytes = messages->bytes() + target.reply->size();
+  if (!Open(bytes, &target, delay)) return;
+  builder_.AddTransaction(target.session->protocol, {}, messages);
+  Added(bytes, std::move(target));
+}
+
 void Batches::AddPlaceholder(Target&& target) {
   const Transaction& reads = *target.reads;
   std::vector<std::string_view> args = {replica::kPlaceholderCommand, "", ""};
@@ -263,7 +270,9 @@ void Batches::Submit(replica::BatchBuilder* items, bool vouches) {
   std::string body = items->Take();
   replica::BatchBuilder first;
   if (batch.is_write && has_round()) routing::AddRound(round_, &first);
-  if (!wait_ids_->empty()) {
+  // Messages serve no blocked client, and a report among them would make them wait for the disk.
+  const auto publishes = [](const Target& each) { return each.signature == IdleWrites::kMessages; };
+  if (!wait_ids_->empty() && !(batch.is_write && std::ranges::all_of(batch.targets, publishes))) {
     const QueuedWaitIds::Cancellations cancellations = wait_ids_->ForBatch(vouches);
     const auto op = vouches ? replica::PresenceOp::kVouch : replica::PresenceOp::kCancel;
     AddReport(replica::EncodeReport(op, cancellations.ids), &first);

@@ -64,6 +64,7 @@ class Batches {
     std::unique_ptr<commands::SlowCommand> asked = {};  // from Ask, for the command logs
     uint64_t counted_bytes = 0;
     IdleWrites::Signature signature = IdleWrites::kNeverIdle;
+    std::unique_ptr<std::string> reply = {};  // see AddMessages
   };
   struct Batch {
     uint64_t ticket = 0;
@@ -102,6 +103,8 @@ class Batches {
   void Add(commands::Args args, Target&& target, Delay delay = {});
   // Of the transaction's commands those that run in the log, as one item.
   void Add(const Transaction& transaction, Target&& target, Delay delay = {});
+  // The messages that a trial has published, as one item. The command's answer is target.reply.
+  void AddMessages(replica::BatchBuilder* messages, Target&& target, Delay delay);
   // A placeholder for target.reads (machine/logged_reads.h).
   void AddPlaceholder(Target&& target);
   // The try of a blocked client that may join the replicated queues.

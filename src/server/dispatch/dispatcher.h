@@ -225,7 +225,7 @@ class Dispatcher {
   bool TakeBlocking(Session* session, const Command* command, const commands::Blocking& blocking,
                     int64_t timeout_ms, commands::Args args);
   bool TakeWrite(Session* session, const Command* command, commands::Args args, bool is_last);
-  // Whether to run the write as a read first (server/polling/trial_txn.h).
+  // Whether to run the write as a read first (machine/trial_txn.h).
   bool IsWorthATrial(const Session& session, IdleWrites::Signature signature, uint64_t bytes);
   // The command may be EXEC.
   bool TakeTrial(Session* session, const Command* command, commands::Args args,

@@ -15,6 +15,7 @@
 #include "config/settings.h"
 #include "engine/core/events.h"
 #include "engine/core/view.h"
+#include "machine/trial_txn.h"
 #include "server/dispatch/batches.h"
 #include "server/dispatch/local_context.h"
 #include "server/dispatch/pushes.h"
@@ -31,7 +32,6 @@
 namespace metastore::server {
 
 class ReplyStream;
-class TrialTxn;
 
 class Executor {
  public:
@@ -71,10 +71,10 @@ class Executor {
   // The same for a read, also for EXEC. Unless kReplied, *out is as it was.
   Outcome Run(const engine::View& view, QueuedRead& read, commands::Args args, bool time_is_logged,
               std::string* out);
-  // Runs a write or a transaction as a read (server/polling/trial_txn.h). False: it must enter the
-  // log.
+  // Runs a write or a transaction as a read (machine/trial_txn.h). False: it must enter the
+  // log. If `for_log` is given, its messages are added to that and not delivered.
   bool RunTrial(const engine::View& view, const QueuedRead& trial, commands::Args args,
-                bool may_publish, std::string* reply);
+                bool may_publish, replica::BatchBuilder* for_log, std::string* reply);
   // Delivers the messages of the trials so far. It must precede any other View, and any write that
   // enters the log.
   void EndTrials();
@@ -137,12 +137,13 @@ class Executor {
   bool RunShort(const engine::View& view, const QueuedRead& read, commands::Args args,
                 std::string* out);
   commands::Route RouteOf(const engine::View& view, const QueuedRead& read);
-  bool TryCommand(TrialTxn* txn, const QueuedRead& trial, const Transaction::Queued& command,
-                  std::string* reply);
-  bool TryAll(TrialTxn* txn, const QueuedRead& trial, commands::Args args, std::string* reply);
+  bool TryCommand(replica::TrialTxn* txn, const QueuedRead& trial,
+                  const Transaction::Queued& command, std::string* reply);
+  bool TryAll(replica::TrialTxn* txn, const QueuedRead& trial, commands::Args args,
+              std::string* reply);
   // Passes on the messages of a trial that depend on the state at `index`, if any. False: they
   // have to take the log.
-  bool Publish(TrialTxn* txn, std::optional<raft::Index> index);
+  bool Publish(replica::TrialTxn* txn, std::optional<raft::Index> index);
   // After a run on this thread: starts a job if the run was `cold` or its script too slow.
   bool MoveToJob(const QueuedRead& read, commands::Args args, bool cold);
   ReadResults RunQueuedReads(const engine::View& view, const QueuedRead& exec);

@@ -1,5 +1,5 @@
 // The parts of Dispatcher, Reads and Executor that choose, order and run trials
-// (server/polling/trial_txn.h).
+// (machine/trial_txn.h).
 #include <memory>
 #include <optional>
 #include <string>
@@ -10,11 +10,11 @@
 #include "commands/core/idle_polls.h"
 #include "commands/core/needs_user.h"
 #include "engine/core/system_keys.h"
+#include "machine/trial_txn.h"
 #include "resp/value.h"
 #include "resp/writer.h"
 #include "server/dispatch/dispatcher.h"
 #include "server/offload/disk_task.h"
-#include "server/polling/trial_txn.h"
 
 namespace metastore::server {
 namespace {
@@ -104,14 +104,25 @@ void Reads::ServeTrial(const engine::View& view, QueuedRead& trial, bool is_late
                     (states == nullptr || CheckSlots(*states, trial).ok());
   const bool may_publish =
       runs && states == nullptr && session->listening.subscriptions() == 0 &&
-      replica_->MayTellMessages() &&
       batches_->Refusal(*session, {WaitsFor::kReads, trial.taken_ns}) == nullptr;
   std::string reply;
-  const bool answered = runs && executor_->RunTrial(view, trial, args_, may_publish, &reply);
+  replica::BatchBuilder messages;
+  const bool answered =
+      runs && executor_->RunTrial(view, trial, args_, may_publish,
+                                  replica_->MayTellMessages() ? nullptr : &messages, &reply);
   const int64_t start_ns = std::exchange(*clock_ns, server_->clock().BootNs());
   if (!answered) {
     executor_->EndTrials();
     return LogTrial(trial);
+  }
+  if (messages.count() > 0) {
+    executor_->EndTrials();
+    Batches::Target target = {session, std::move(trial.slot), trial.command};
+    target.signature = IdleWrites::kMessages;
+    target.reply = std::make_unique<std::string>(std::move(reply));
+    batches_->AddMessages(&messages, std::move(target), {WaitsFor::kReads, trial.taken_ns});
+    session->in_flight.has_logged_trial = true;
+    return TrialEnded(session);
   }
   executor_->Count(*session, *trial.command, args_, reply, *clock_ns - start_ns);
   std::move(trial.slot).Fill(std::move(reply));
@@ -141,25 +152,26 @@ void Reads::TrialEnded(Session* session) {
 }
 
 bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, commands::Args args,
-                        bool may_publish, std::string* reply) {
+                        bool may_publish, replica::BatchBuilder* for_log, std::string* reply) {
   view.TakeMetOverdue();
   uses_.Mark();
   lookups_.counts = {};
   slice_.Reset();
-  std::optional<TrialTxn> txn;
+  std::optional<replica::TrialTxn> txn;
   std::optional<raft::Index> index;
   bool is_idle = false;
-  scripting_.set_limits(settings_->script.Within(TrialTxn::kMemoryBytes));
+  scripting_.set_limits(settings_->script.Within(replica::TrialTxn::kMemoryBytes));
   const bool cold = !FromMemory([&] {
     // Reading the settings costs several times as much as a message, which depends on none.
     static const engine::ClusterSettings kAny;
     const bool only_publishes =
         trial.trial == IdleWrites::kMessages &&
         (trial.transaction() == nullptr || trial.transaction()->reads() == 0);
-    if (!only_publishes && !trial_settings_) trial_settings_ = TrialTxn::SettingsOf(view);
+    if (!only_publishes && !trial_settings_) trial_settings_ = replica::TrialTxn::SettingsOf(view);
     if (!only_publishes && !trial_settings_) return;
     txn.emplace(view, only_publishes ? kAny : *trial_settings_, server_->replica().interest(),
                 trial.seed, may_publish);
+    txn->CopyMessagesTo(for_log);
     is_idle = TryAll(&*txn, trial, args, reply);
     if (is_idle && txn->events().size() > 0 && txn->has_read()) index = IndexOf(view);
   });
@@ -167,13 +179,17 @@ bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, comma
   ReadResults trace;
   TakeTrace(view, &trace);
   is_idle = is_idle && !cold && !trace.met_overdue && !slice_.expired();
+  // The data may change before the messages reach the log. In cluster mode, only apply can count
+  // the subscribers of all nodes for a script.
+  const bool logs_messages = is_idle && for_log != nullptr && for_log->count() > 0;
+  if (logs_messages && (txn->has_read() || settings_->cluster_enabled)) is_idle = false;
   if (!is_idle && !(txn && txn->Attached<commands::IdlePolls>().is_due))
     server_->idle_writes.RecordFailedTrial(trial.trial);
-  if (!is_idle || !Publish(&*txn, index)) {
+  if (!is_idle || (!logs_messages && !Publish(&*txn, index))) {
     uses_.Retract();
     return false;
   }
-  if (txn->has_published()) trial.session->pipeline.OnEffect();
+  if (txn->has_published() && !logs_messages) trial.session->pipeline.OnEffect();
   EndTrace(trial, trace);
   CountLookups(lookups_.counts);
   std::string_view replies = *reply;
@@ -184,7 +200,7 @@ bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, comma
   return true;
 }
 
-bool Executor::TryAll(TrialTxn* txn, const QueuedRead& trial, commands::Args args,
+bool Executor::TryAll(replica::TrialTxn* txn, const QueuedRead& trial, commands::Args args,
                       std::string* reply) {
   const Transaction* const transaction = trial.transaction();
   if (transaction == nullptr)
@@ -197,7 +213,7 @@ bool Executor::TryAll(TrialTxn* txn, const QueuedRead& trial, commands::Args arg
   return true;
 }
 
-bool Executor::TryCommand(TrialTxn* txn, const QueuedRead& trial,
+bool Executor::TryCommand(replica::TrialTxn* txn, const QueuedRead& trial,
                           const Transaction::Queued& command, std::string* reply) {
   const commands::CommandSpec& spec = *command.command->spec;
   commands::Route route = RouteOf(*txn, trial);
@@ -214,10 +230,10 @@ bool Executor::TryCommand(TrialTxn* txn, const QueuedRead& trial,
   resp::Writer writer(reply, trial.protocol);
   // An error may come from a limit that only trials have.
   return txn->Try(route, spec, command.db, command.args, writer) && (*reply)[start] != '-' &&
-         reply->size() <= TrialTxn::kMemoryBytes;
+         reply->size() <= replica::TrialTxn::kMemoryBytes;
 }
 
-bool Executor::Publish(TrialTxn* txn, std::optional<raft::Index> index) {
+bool Executor::Publish(replica::TrialTxn* txn, std::optional<raft::Index> index) {
   const std::shared_ptr<const engine::CommitEvents> events = txn->events().TakeGathered(0);
   if (events == nullptr) return true;
   if (index) {

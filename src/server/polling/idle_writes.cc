@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "server/polling/trial_txn.h"
+#include "machine/trial_txn.h"
 #include "server/session/transaction.h"
 
 namespace metastore::server {
@@ -12,8 +12,8 @@ namespace metastore::server {
 IdleWrites::Signature IdleWrites::SignatureOf(const Command& command, int db, commands::Args args) {
   constexpr size_t kHashedBytes = 1024;
   const commands::CommandSpec& spec = *command.spec;
-  if (!TrialTxn::MayRun(spec)) return kNeverIdle;
-  if (TrialTxn::Publishes(spec)) return kMessages;
+  if (!replica::TrialTxn::MayRun(spec)) return kNeverIdle;
+  if (replica::TrialTxn::Publishes(spec)) return kMessages;
   // Where the first key has no fixed place, as in EVAL and LMPOP, it is among three arguments.
   const auto first = static_cast<size_t>(std::max(spec.keys.first, 1));
   const size_t end = std::min(args.size(), first + (spec.keys.first > 0 ? 1 : 3));
@@ -30,8 +30,8 @@ IdleWrites::Signature IdleWrites::SignatureOf(const Transaction& transaction) {
   Signature all = kMessages;
   for (size_t i = 0; i < transaction.size(); ++i) {
     const commands::CommandSpec& spec = *transaction.command(i).spec;
-    if (!TrialTxn::MayRun(spec)) return kNeverIdle;
-    if (spec.handler.write == nullptr || TrialTxn::Publishes(spec)) continue;
+    if (!replica::TrialTxn::MayRun(spec)) return kNeverIdle;
+    if (spec.handler.write == nullptr || replica::TrialTxn::Publishes(spec)) continue;
     const Transaction::Queued queued = transaction.at(i);
     const Signature own = SignatureOf(*queued.command, queued.db, queued.args);
     all = FromHash(XXH3_64bits_withSeed(&own, sizeof own, all));

@@ -184,17 +184,15 @@ size_t PubSub::DropShardChannels(const std::function<bool(std::string_view chann
     writer.Bulk("sunsubscribe");
     writer.Bulk(name);
     writer.Integer(session->listening.shard_channels);
-    bytes += Push(session, engine::Origin(), push, push);
+    bytes += Push(session, engine::Origin(), push);
   }
   return bytes;
 }
 
 size_t PubSub::Push(Session* session, const engine::Origin& origin,
-                    const std::shared_ptr<const std::string>& resp2,
-                    const std::shared_ptr<const std::string>& resp3) {
+                    const std::shared_ptr<const std::string>& bytes) {
   // It has missed something: what would come now must not look as if it had not.
   if (session->cut_off || session->is_closing()) return 0;
-  const std::shared_ptr<const std::string>& bytes = session->protocol == 3 ? resp3 : resp2;
   push_(session, origin, bytes);
   // Here and not when it is sent: a turn may bring any number of messages.
   const uint64_t most = settings_->client_output_buffer_limit.pubsub.hard_bytes;
@@ -204,11 +202,14 @@ size_t PubSub::Push(Session* session, const engine::Origin& origin,
 
 size_t PubSub::SendTo(const Channel& channel, const Event& event,
                       std::initializer_list<std::string_view> parts) {
-  const std::shared_ptr<const std::string> resp2 = Encode(2, parts), resp3 = Encode(3, parts);
+  std::shared_ptr<const std::string> resp2, resp3;
   size_t bytes = 0;
   for (const Subscription* subscription : channel.subscriptions) {
     if (subscription->from_report > reached_report_) continue;
-    bytes += Push(subscription->session, event.origin, resp2, resp3);
+    Session* const session = subscription->session;
+    std::shared_ptr<const std::string>& encoded = session->protocol == 3 ? resp3 : resp2;
+    if (encoded == nullptr) encoded = Encode(session->protocol, parts);
+    bytes += Push(session, event.origin, encoded);
   }
   return bytes;
 }

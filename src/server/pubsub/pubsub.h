@@ -96,8 +96,7 @@ class PubSub : public EventListener {
   size_t SendTo(const Channel& channel, const engine::Event& event,
                 std::initializer_list<std::string_view> parts);
   size_t Push(Session* session, const engine::Origin& origin,
-              const std::shared_ptr<const std::string>& resp2,
-              const std::shared_ptr<const std::string>& resp3);
+              const std::shared_ptr<const std::string>& bytes);
   void Remove(ChannelKind kind, const Subscription& subscription);
   void Publish(Session* session, const Client& client);
   void CloseAll();

@@ -88,6 +88,7 @@ class RaftRoleTest : public testing::Test, public RaftHost, public Transport, ra
   void PutRecord(std::string, std::string) override {}
   bool OwnDiskNearlyFull() const override { return false; }
   int64_t ApplyCpuNs() override { return 0; }
+  void PublishEarly(std::vector<raft::Entry> /*entries*/) override {}
   void OnLeadership(bool) override {}
   void BeforePublish(PublishedInfo&) override {}
   void GrantRead(raft::Index, Lane, uint64_t) override {}

@@ -1,4 +1,4 @@
-// A trial runs a write command on a View, on an I/O thread. If the command ends without having
+// A trial runs a write command on a View, outside the log. If the command ends without having
 // tried to change anything, it was a read, and its reply is linearizable if the View is. Otherwise
 // the trial fails without any effect, and the command goes into the log. If the caller can deliver
 // messages itself, a trial may also publish.
@@ -16,8 +16,9 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/metered_view.h"
 #include "engine/core/txn.h"
+#include "machine/batch.h"
 
-namespace metastore::server {
+namespace metastore::replica {
 
 // The Txn of one trial. It gives up at the first write, and after ReadPoll::kReads reads.
 class TrialTxn final : public engine::Txn, private commands::WriteRecorder {
@@ -55,6 +56,8 @@ class TrialTxn final : public engine::Txn, private commands::WriteRecorder {
            resp::Writer& reply);
   // After a success, events() holds the messages if anybody listens, and nothing else.
   bool has_published() const { return has_published_; }
+  // Adds each PUBLISH and SPUBLISH to `commands` too, whether or not anybody listens here.
+  void CopyMessagesTo(BatchBuilder* commands) { copies_ = commands; }
   // Whether the commands have looked at the data, so that their messages may depend on it.
   bool has_read() const { return has_read_; }
 
@@ -109,10 +112,11 @@ class TrialTxn final : public engine::Txn, private commands::WriteRecorder {
 
   const engine::MeteredView view_;
   const bool may_publish_;
+  BatchBuilder* copies_ = nullptr;
   bool has_published_ = false;
   size_t messages_ = 0;  // the events that PUBLISH and SPUBLISH have added
   mutable bool has_read_ = false;
   bool gave_up_ = false;  // a script may have caught the exception
 };
 
-}  // namespace metastore::server
+}  // namespace metastore::replica

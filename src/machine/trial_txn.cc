@@ -1,4 +1,4 @@
-#include "server/polling/trial_txn.h"
+#include "machine/trial_txn.h"
 
 #include <algorithm>
 
@@ -8,12 +8,12 @@
 #include "commands/script_watcher.h"
 #include "machine/feature.h"
 
-namespace metastore::server {
+namespace metastore::replica {
 
 std::optional<engine::ClusterSettings> TrialTxn::SettingsOf(const engine::View& view) {
   // Expiry is suspended whenever apply refuses writes, even those that change nothing.
-  const auto suspends = [&view](const replica::Feature* f) { return f->SuspendsExpiry(view); };
-  if (std::ranges::any_of(replica::Features(), suspends)) return std::nullopt;
+  const auto suspends = [&view](const Feature* f) { return f->SuspendsExpiry(view); };
+  if (std::ranges::any_of(Features(), suspends)) return std::nullopt;
   return engine::ReadClusterSettings(view);
 }
 
@@ -41,6 +41,10 @@ Status TrialTxn::Record(const commands::WriteCall& call) {
   if (!Publishes(call.spec)) return call.Run();
   if (!may_publish_) GiveUp();
   has_published_ = true;
+  if (copies_ != nullptr) {
+    copies_->Add(ItemKind::kWrite, 2, 0, call.args);
+    if (copies_->bytes() > kMemoryBytes) GiveUp();
+  }
   const size_t before = events().size();
   Status status = call.Run();
   messages_ += events().size() - before;
@@ -58,4 +62,4 @@ bool TrialTxn::Try(commands::Route route, const commands::CommandSpec& spec, int
          events().size() == messages_;
 }
 
-}  // namespace metastore::server
+}  // namespace metastore::replica
