@@ -8,11 +8,11 @@ figures are stored separately (see parts.py).
 
 from typing import Any
 
-from sections import (applications, broad_queries, callers, commands, cpu, data_types, failover,
-                      features, fixed_rate, http_commands, idle_workers, large_data, latency,
-                      majority, memory, modules, outliers, partition, prefixes, queues, restart,
-                      shards, sick_members, slow_disk, slow_sync, standby, text, vector_churn,
-                      vectors)
+from sections import (applications, broad_queries, callers, commands, cpu, data_types,
+                      every_feature, failover, features, fixed_rate, http_commands, idle_workers,
+                      large_data, latency, majority, memory, modules, outliers, partition, prefixes,
+                      queues, restart, shards, sick_members, slow_disk, slow_sync, standby, text,
+                      vector_churn, vectors)
 
 SECTIONS: dict[str, Any] = {
     "applications": applications, "callers": callers, "majority": majority, "types": data_types,
@@ -23,7 +23,7 @@ SECTIONS: dict[str, Any] = {
     "features": features, "prefixes": prefixes, "http": http_commands,
     "standby": standby, "shards": shards,
     "modules": modules, "broad": broad_queries, "text": text, "vectors": vectors,
-    "churn": vector_churn}
+    "churn": vector_churn, "interfaces": every_feature}
 # These help a user to decide or to size a cluster, and each release measures them in one run.
 PUBLISHED = ("applications", "callers", "majority", "types", "queues", "slow-reads", "memory",
              "latency", "fixed-rate", "failover", "partition", "restart")
