@@ -18,6 +18,7 @@
 #include "engine/flush/stamps.h"
 #include "engine/generation.h"
 #include "engine/manifest_check.h"
+#include "engine/pages/page_cache.h"
 #include "engine/pages/page_store.h"
 #include "engine/rocks.h"
 #include "engine/table_check.h"
@@ -27,6 +28,7 @@ namespace {
 
 constexpr size_t kMaxIdentityBytes = 8192;
 constexpr size_t kReadaheadBytes = 2 << 20;
+constexpr size_t kPageCacheBytes = 64 << 20;
 constexpr int kMaxOpenTables = 64;
 constexpr uint64_t kProgressBytes = 256 << 20;
 constexpr uint64_t kProgressRecords = 5'000'000;
@@ -153,6 +155,13 @@ class StoppedView final : public View {
                                         std::string_view upper) const override {
     return std::make_unique<StoppedIterator>(*rocks_, findings_, family, lower, upper);
   }
+  // A check looks up each member of a sorted set, and would decode a path of pages for each.
+  PageRef GetPage(const PageId& id) const override {
+    if (PageRef cached = pages_.Get(id, /*commit=*/0)) return cached;
+    PageRef page = View::GetPage(id);
+    if (page != nullptr) pages_.Fill(id, {std::const_pointer_cast<Page>(page)}, /*commit=*/0);
+    return page;
+  }
   const DatabaseMap& databases() const override { return databases_; }
   KeyCounts Counts(uint8_t) const override { return {}; }
 
@@ -160,6 +169,7 @@ class StoppedView final : public View {
   const ReadOnlyRocks* const rocks_;
   Findings* const findings_;
   const DatabaseMap databases_;
+  mutable PageCache pages_{kPageCacheBytes};
 };
 
 class StoppedNodeImpl final : public StoppedNode {

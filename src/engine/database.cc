@@ -308,6 +308,9 @@ class DatabaseIterator : public Iterator {
   void Open() {
     read_error_ = rocksdb::Status::OK();
     const ReadWatch watch(&read_error_);
+    const VisibleThrough visible(options_.snapshot != nullptr
+                                     ? options_.snapshot->GetSequenceNumber()
+                                     : database_->db()->GetLatestSequenceNumber());
     iterator_.reset(database_->db()->NewIterator(options_, database_->family(family_)));
   }
   const std::string* KeepPosition() {

@@ -312,6 +312,7 @@ class EngineImpl final : public Engine {
     writer_.Start();
   }
   size_t staged_bytes() const override { return staged_bytes_; }
+  size_t edit_bytes() const override { return std::min(txn_.edit_bytes(), txn_.bytes()); }
 
   void StopWaitingForRoom() override { database()->StopWaitingForRoom(); }
 

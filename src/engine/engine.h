@@ -150,6 +150,8 @@ class Engine {
   virtual void Stage() {}
   // What was staged since the last successful Commit. Apply role.
   virtual size_t staged_bytes() const { return 0; }
+  // About how much of Txn::bytes is edits of pages. Apply role.
+  virtual size_t edit_bytes() const { return 0; }
 };
 
 }  // namespace metastore::engine

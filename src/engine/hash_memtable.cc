@@ -27,7 +27,8 @@ constexpr size_t kFetched = 64;
 constexpr int kFetchedDepth = 3;  // entries of each list
 
 thread_local std::span<const std::string_view> announced;
-thread_local size_t fetched = 0;  // of the announced ones, from the first on
+thread_local size_t fetched = 0;        // of the announced ones, from the first on
+thread_local uint64_t visible_end = 0;  // the first sequence number that may be invisible
 
 using Entry = MemTableEntry;
 using Key = MemTableKey;
@@ -333,7 +334,18 @@ class HashMemTable::SlotCursor final : public Cursor {
   bool Valid() const override { return at_ != nullptr; }
   const char* key() const override { return at_; }
   void Next() override {
+    const Key here = KeyOf(at_);
     at_ = NextOf(at_).load(std::memory_order_acquire);
+    const auto is_hidden = [&] {
+      return at_ != nullptr && here.tag >> 8 < visible_end_ && KeyOf(at_).user == here.user;
+    };
+    for (int steps = 0; is_hidden(); ++steps) {
+      if (steps == kStepsBeforeSeek) {
+        at_ = table_->AtOrBehind({here.user, 0}, &slot_);
+        return;
+      }
+      at_ = NextOf(at_).load(std::memory_order_acquire);
+    }
     if (at_ != nullptr) return;
     First(slot_ + 1);
     if (at_ != nullptr && (slot_ >= fetched_end_ || slot_ < fetched_begin_)) FetchAhead();
@@ -377,7 +389,10 @@ class HashMemTable::SlotCursor final : public Cursor {
     }
   }
 
+  static constexpr int kStepsBeforeSeek = 4;
+
   const HashMemTable* const table_;
+  const uint64_t visible_end_ = visible_end;
   Entry at_ = nullptr;
   int64_t slot_ = 0;
   int64_t fetched_begin_ = 0;
@@ -411,6 +426,9 @@ std::shared_ptr<rocksdb::MemTableRepFactory> NewHashMemTableFactory(size_t write
   const int bits = std::bit_width(write_buffer_bytes / kBytesPerSlot) - 1;
   return std::make_shared<Factory>(std::clamp(bits, kMinSlotBits, kMaxSlotBits));
 }
+
+VisibleThrough::VisibleThrough(uint64_t sequence) { visible_end = sequence + 1; }
+VisibleThrough::~VisibleThrough() { visible_end = 0; }
 
 void AnnounceInserts(std::span<const std::string_view> keys) {
   announced = keys;

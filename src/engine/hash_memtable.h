@@ -14,6 +14,7 @@
 
 #include <rocksdb/memtablerep.h>
 
+#include <cstdint>
 #include <memory>
 #include <span>
 #include <string_view>
@@ -28,5 +29,15 @@ std::shared_ptr<rocksdb::MemTableRepFactory> NewHashMemTableFactory(size_t write
 // into the processor's caches together, where insertions would wait for memory one after the other.
 // The keys must last until they are inserted or another call follows.
 void AnnounceInserts(std::span<const std::string_view> keys);
+
+// Iterators that this thread opens in its scope are read at that sequence number or a later one.
+// They jump over the versions of a key that a visible one hides, which RocksDB would step through.
+class VisibleThrough {
+ public:
+  explicit VisibleThrough(uint64_t sequence);
+  ~VisibleThrough();
+  VisibleThrough(const VisibleThrough&) = delete;
+  VisibleThrough& operator=(const VisibleThrough&) = delete;
+};
 
 }  // namespace metastore::engine

@@ -1,10 +1,13 @@
 #include "engine/tree_memtable.h"
 
+#include <xxhash.h>
+
 #include <algorithm>
-#include <array>
 #include <atomic>
 #include <cstdint>
 #include <new>
+#include <utility>
+#include <vector>
 
 #include "base/check.h"
 #include "engine/memtable.h"
@@ -18,6 +21,8 @@ using Key = MemTableKey;
 constexpr int kSlots = 14;
 constexpr int kMaxHeight = 16;
 constexpr size_t kNodesAtOnce = 16;
+// The hints take at most 16 bytes per entry, and 1 MB.
+constexpr size_t kFirstHints = 64, kMaxHints = 64 << 10, kEntriesPerHint = 4;
 
 // Before all entries: an empty key with a higher number than any has.
 constexpr char kFirstEntry[] = "\x08\xff\xff\xff\xff\xff\xff\xff\xff";
@@ -153,17 +158,19 @@ class TreeMemTable final : public OwnMemTable {
   void Insert(rocksdb::KeyHandle handle) override {
     const Entry entry = static_cast<Entry>(handle);
     const Key key = KeyOf(entry);
-    Newest& newest = newest_[(TagOf(key.user, 0) >> 8) % newest_.size()];
-    if (newest.IsOf(key) && newest.changes == changes_) {
-      Node* const leaf = newest.path.nodes[newest.path.height - 1];
-      newest.path.places[newest.path.height - 1] = CountBefore(leaf, leaf->LoadOrder(), key);
-    } else {
-      newest.path.height = 0;
-      Find(key, &newest.path);
-      newest.changes = changes_;
+    if (++entries_ > kEntriesPerHint * hints_.size() && hints_.size() < kMaxHints)
+      hints_.assign(4 * hints_.size(), {});
+    const uint64_t hash = XXH3_64bits(key.user.data(), key.user.size());
+    Hint& hint = hints_[hash & (hints_.size() - 1)];
+    const Tagged last = std::exchange(hint.entry, Tagged(static_cast<uint16_t>(hash >> 48), entry));
+    if (hint.leaf != nullptr && last.tag() == hint.entry.tag()) {
+      hint.leaf = InsertBefore(last.pointer<const char>(), hint.leaf, entry);
+      if (hint.leaf != nullptr) return;
     }
-    newest.entry = entry;
-    Add(&newest.path, newest.path.height - 1, entry, entry);
+    Path path;
+    Find(key, &path);
+    Add(&path, path.height - 1, entry, entry);
+    hint.leaf = path.nodes[path.height - 1];
   }
 
   bool Contains(const char* entry) const override {
@@ -221,17 +228,31 @@ class TreeMemTable final : public OwnMemTable {
     int places[kMaxHeight];
   };
 
-  // An entry and the way to its leaf. Each commit writes the same few records anew, such as the
-  // applied index, and their next versions go right before the last ones: nothing need be searched.
-  struct Newest {
-    Entry entry = kFirstEntry;
-    uint64_t changes = 0;  // when the way was taken
-    Path path;
-    bool IsOf(const Key& key) const {
-      const Key own = KeyOf(entry);
-      return own.user == key.user && own.tag < key.tag;
-    }
+  // The newest entry of a key, and the leaf that it was put into. Commits write the same pages
+  // again and again, and a new version belongs directly before the last one, so it needs no search.
+  struct Hint {
+    Tagged entry;  // with 16 bits of the key's hash
+    Node* leaf = nullptr;
   };
+
+  // Returns the leaf that has taken the entry, or null if that needs a path from the root. A leaf
+  // that Renew has replaced is always marked as seen.
+  static Node* InsertBefore(Entry last, Node* leaf, Entry entry) {
+    const Key old_key = KeyOf(last), key = KeyOf(entry);
+    if (old_key.user != key.user || old_key.tag >= key.tag) return nullptr;
+    // A split may have moved the old entry to the right.
+    for (int tries = 0; tries < 2 && leaf != nullptr; ++tries, leaf = leaf->Right()) {
+      const Order order = leaf->LoadOrder();
+      for (int place = 1; place < order.count(); ++place) {
+        if (leaf->Item(order, place).pointer<const char>() != last) continue;
+        if (order.seen() || order.count() == kSlots) return nullptr;
+        const Order longer = InsertAt(place, leaf, order, entry, entry);
+        leaf->order.store(longer.bits(), std::memory_order_release);
+        return leaf;
+      }
+    }
+    return nullptr;
+  }
 
   // Between the last entry before the key and the first one that is not.
   Gap Find(const Key& key, Path* path = nullptr) const {
@@ -296,7 +317,6 @@ class TreeMemTable final : public OwnMemTable {
     const int at = path->places[level];
     const Order order = node->LoadOrder();
     if (order.count() < kSlots) return Put(path, level, first, item);
-    ++changes_;
     // What comes in order fills its nodes: a new last item takes only the one before it along.
     // Once: of pairs that come each below the last one, every one would have a node of its own.
     const int cut = at == kSlots && !order.was_cut() ? kSlots - 1 : kSlots / 2;
@@ -338,7 +358,6 @@ class TreeMemTable final : public OwnMemTable {
   // Puts a copy with slots of its own in the node's place. Readers that are still at the old one
   // find in it, and to its right, all that was there when they came.
   void Renew(Path* path, int level) {
-    ++changes_;
     const Node* const old = path->nodes[level];
     const Order order = old->LoadOrder();
     Node* const copy = NewNode(order.leaf(), static_cast<uint16_t>(old->shared()), old->Right());
@@ -398,8 +417,8 @@ class TreeMemTable final : public OwnMemTable {
   }
 
   std::atomic<Node*> root_;
-  uint64_t changes_ = 0;  // of which items and nodes belong to which node above
-  std::array<Newest, 4> newest_;
+  size_t entries_ = 0;
+  std::vector<Hint> hints_ = std::vector<Hint>(kFirstHints);
   mutable std::atomic<uint32_t> readers_ = 0;
   Node* next_ = nullptr;  // memory for so many nodes
   size_t spare_ = 0;

@@ -311,8 +311,10 @@ size_t TxnImpl::StoreEdit(const PageId& id, const PageEdit& edit) {
   constexpr size_t kChangedPageBytes = 48;  // its key and header in the batch and the memtable
   const size_t pages_before = pages_.size();
   const size_t page_bytes = pages_.Edit(id, edit);
-  bytes_ += static_cast<int64_t>(kEditHeaderBytes + edit.data.size() +
-                                 kChangedPageBytes * (pages_.size() - pages_before));
+  const size_t bytes =
+      kEditHeaderBytes + edit.data.size() + kChangedPageBytes * (pages_.size() - pages_before);
+  bytes_ += static_cast<int64_t>(bytes);
+  edit_bytes_ += bytes;
   return page_bytes;
 }
 
@@ -457,6 +459,7 @@ void TxnImpl::Clear() {
   if (any_counts_changed_) counts_changed_ = {};
   any_counts_changed_ = false;
   bytes_ = 0;
+  edit_bytes_ = 0;
 }
 
 }  // namespace metastore::engine

@@ -63,6 +63,7 @@ class TxnImpl final : public Txn {
   bool empty() const;
   bool databases_changed() const { return databases_changed_; }
   const Overlay& records() const { return overlay(Family::kMeta); }
+  size_t edit_bytes() const { return edit_bytes_; }  // including those that were rolled back
   bool changes_pages() const { return !pages_.empty(); }
   // Adds what has changed since the last call. There is one history from each Seal to the next.
   void AddChangesTo(TxnHistory* history);
@@ -115,6 +116,7 @@ class TxnImpl final : public Txn {
   std::array<bool, 256> counts_changed_{};
   bool any_counts_changed_ = false;
   int64_t bytes_ = 0;
+  size_t edit_bytes_ = 0;
   uint64_t committed_revision_ = kFirstRevision;
 
   // What is no write of an overlay, as it was.

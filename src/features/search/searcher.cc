@@ -72,6 +72,7 @@ class Searcher : public QueryRun {
       total = CountWithPostings(total);
     } else if (total) {
       total = CorrectForExpiry(*total);
+      if (total && has_choice) PrepareSparseWalk(*total);
     }
     if (!total) return std::nullopt;
     PageWalk page{.skip = request_.offset,
@@ -79,6 +80,21 @@ class Searcher : public QueryRun {
                   .tests_left = plan_.candidates().rows};
     if (!WalkInOrder(*total, &page)) return std::nullopt;
     return Matches{*total, std::move(page.keys)};
+  }
+
+  // A walk in the order of another field passes many documents for each match. With a table it need
+  // not read them. The steps of a query in the log must not change, so that one goes without.
+  void PrepareSparseWalk(uint64_t total) {
+    if (view_.in_apply() || due_ > 0 || total == 0 || !order_.field() || RangeOfOrder() != nullptr)
+      return;
+    const uint64_t wanted = std::min(request_.offset + request_.count, total);
+    const uint64_t rows = wanted * (trees_.documents().size() / total);
+    PostingTable table(view_, trees_, plan_, due_);
+    const uint64_t tests = std::min(rows, plan_.candidates().rows);
+    if (table.cost() / kPostingsPerDocument + rows / kPostingsPerDocument >= tests / 2) return;
+    const auto none_is_due = [](std::string_view) { return false; };
+    if (table.Count([this] { return Step(); }, none_is_due) && table.is_whole())
+      table_.emplace(std::move(table));
   }
 
   std::optional<Matches> WalkWithoutTotal() {

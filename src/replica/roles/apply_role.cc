@@ -25,7 +25,9 @@ namespace {
 // One turn is committed at the latest when it has gathered this much.
 constexpr size_t kMaxTurnBytes = 4 << 20;
 // The role's own thread has a batch of this size written in the background.
-const size_t kStagedBytes = getenv("STAGE") ? atoi(getenv("STAGE")) : 64 << 10;
+constexpr size_t kStagedBytes = 64 << 10;
+// All edits of a page in one batch become one row, so they are gathered for longer.
+constexpr size_t kStagedEditBytes = 1 << 20;
 // What another thread than the role's applies.
 constexpr size_t kBriefBytes = 8 << 10;
 constexpr size_t kBriefEventBytes = 64 << 10;  // until the role's thread waits for room again
@@ -268,6 +270,7 @@ bool ApplyRole::TryTurn(bool with_entries) {
 
 bool ApplyRole::IsBrief(const Task& task) const {
   if (engine_->staged_bytes() > 0) return false;  // writing them may wait for the disk
+  if (engine_->edit_bytes() > kMaxHiddenBytes) return false;
   if (const auto* entries = std::get_if<std::vector<raft::Entry>>(&task)) {
     return std::all_of(entries->begin(), entries->end(), [this](const raft::Entry& entry) {
       return replica::IsBrief(entry, options_.find_command);
@@ -405,7 +408,9 @@ void ApplyRole::DeliverReplies() {
 
 void ApplyRole::StageIfLarge() {
   // The prefetcher's Views cannot fill the caches with what staged batches may have changed.
-  if (engine_->txn().bytes() < kStagedBytes || prefetcher_.active()) return;
+  if (prefetcher_.active()) return;
+  const size_t edits = engine_->edit_bytes();
+  if (engine_->txn().bytes() - edits < kStagedBytes && edits < kStagedEditBytes) return;
   if (own_thread_.IsHere()) state_machine_.Stage();
 }
 

@@ -3,7 +3,9 @@
 #include <xxhash.h>
 
 #include <algorithm>
+#include <array>
 #include <bit>
+#include <numeric>
 #include <set>
 #include <tuple>
 #include <utility>
@@ -237,6 +239,25 @@ void Elements::PickDistinct(uint64_t limit, Random& random, const VisitElement& 
   });
 }
 
+// Hashes are spread evenly, so ordering them by their first byte leaves few to compare. Numbers
+// share that byte, but are stored in order.
+template <class Packed>
+static void SortByPlace(std::vector<Packed>* all) {
+  std::array<uint32_t, 257> starts{};
+  for (const Packed& each : *all) ++starts[(each.place >> 56) + 1];
+  std::partial_sum(starts.begin(), starts.end(), starts.begin());
+  std::vector<Packed> sorted(all->size());
+  for (const Packed& each : *all) sorted[starts[each.place >> 56]++] = each;
+  const auto precedes = [](const Packed& a, const Packed& b) {
+    return a.place != b.place ? a.place < b.place : a.element.name < b.element.name;
+  };
+  for (size_t end = 1; end < sorted.size(); ++end) {
+    for (size_t i = end; i > 0 && precedes(sorted[i], sorted[i - 1]); --i)
+      std::swap(sorted[i], sorted[i - 1]);
+  }
+  *all = std::move(sorted);
+}
+
 // In a dry run a miss ends only this cursor, so that a merge finds the misses of its other inputs.
 template <class Function>
 bool ElementCursor::Move(const Function& move) {
@@ -260,9 +281,7 @@ ElementCursor::ElementCursor(const Elements& elements, PlaceOf place_of) {
       packed_.push_back(
           {place_of != nullptr ? place_of(element.name) : HashOf(element.name), element});
     }
-    std::sort(packed_.begin(), packed_.end(), [](const Packed& a, const Packed& b) {
-      return std::tie(a.place, a.element.name) < std::tie(b.place, b.element.name);
-    });
+    SortByPlace(&packed_);
   }
   Load();
 }
