@@ -7,6 +7,7 @@
 #include <atomic>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -163,7 +164,13 @@ void Walk(Pair* pair, const rocksdb::Snapshot* snapshot, Random& random) {
   rocksdb::ReadOptions options;
   options.snapshot = snapshot;
   std::unique_ptr<rocksdb::Iterator> list(pair->db()->NewIterator(options, pair->list()));
+  std::optional<VisibleThrough> visible;
+  if (random.OneIn(2)) {
+    visible.emplace(snapshot != nullptr ? snapshot->GetSequenceNumber()
+                                        : pair->db()->GetLatestSequenceNumber());
+  }
   std::unique_ptr<rocksdb::Iterator> own(pair->db()->NewIterator(options, pair->own()));
+  visible.reset();
   auto both = [&](auto move) {
     move(list.get());
     move(own.get());
