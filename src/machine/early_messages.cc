@@ -114,7 +114,7 @@ bool StateMachine::PublishBatch(const BatchHeader& header, bool own, EntryReader
     resp::Writer writer(&replies, command.protocol);
     ++count;
     if (!CheckItem(command, find_command_).ok() ||
-        !txn->Try({.kind = commands::Route::kTrial}, spec, command.db, command.args, writer)) {
+        !txn->Try({.kind = commands::Route::kTrial}, spec, command.db, command.args, writer, own)) {
       return false;
     }
     if (own) timer.EndCommand(spec, command.args, /*reply_bytes=*/0, own_clients_);

@@ -121,6 +121,12 @@ class StateMachine {
   // entries come in order and that every byte of them makes sense: a replica that skipped one would
   // differ from the others.
   void Apply(const raft::Entry& entry, std::vector<LaneReply>* replies);
+  bool has_held_messages() const { return !early_.waiting.empty(); }
+  // The last entry that is applied, or whose messages are published.
+  raft::Index answered_index() const {
+    return std::max(applied_.index,
+                    early_.published.term == applied_.term ? early_.published.index : 0);
+  }
   // These entries of one term hold only messages, and all voters have them (early_messages.h).
   void AddHeldMessages(std::vector<raft::Entry> entries);
   // Runs the next of those, if every entry before it is applied or published. Returns its messages,

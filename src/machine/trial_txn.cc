@@ -53,10 +53,10 @@ Status TrialTxn::Record(const commands::WriteCall& call) {
 }
 
 bool TrialTxn::Try(commands::Route route, const commands::CommandSpec& spec, int db,
-                   commands::Args args, resp::Writer& reply) {
+                   commands::Args args, resp::Writer& reply, bool is_own) {
   route.kind = commands::Route::kTrial;
   route.view = route.txn = this;
-  route.sender.is_own = true;
+  route.sender.is_own = is_own;
   route.memory_bytes = kMemoryBytes;
   return commands::RunCommand(route, spec, db, args, reply).status.ok() && !gave_up_ &&
          events().size() == messages_;

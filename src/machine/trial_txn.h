@@ -53,7 +53,7 @@ class TrialTxn final : public engine::Txn, private commands::WriteRecorder {
   // Runs the command on this Txn, as the client of `route` would in the log. False: the trial has
   // failed, and the caller discards the reply. It may throw unwind::WouldWait.
   bool Try(commands::Route route, const commands::CommandSpec& spec, int db, commands::Args args,
-           resp::Writer& reply);
+           resp::Writer& reply, bool is_own = true);
   // After a success, events() holds the messages if anybody listens, and nothing else.
   bool has_published() const { return has_published_; }
   // Adds each PUBLISH and SPUBLISH to `commands` too, whether or not anybody listens here.

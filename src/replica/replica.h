@@ -89,6 +89,7 @@ struct ReplicaInfo {
   bool has_lease = false;  // it leads, and most of the others have said so lately
   raft::Index commit_index = 0;
   raft::Index applied_index = 0;
+  raft::Index unapplied_messages = 0;  // entries after it whose messages are published already
   raft::Index log_first = 0;
   raft::Index log_last = 0;
   uint64_t pending_batches = 0;

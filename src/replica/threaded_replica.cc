@@ -191,6 +191,7 @@ class ThreadedReplica : public OwnedReplica, private RaftHost, private ApplyOutp
   ReplicaInfo Info() const override {
     ReplicaInfo info = role_.Info();
     info.applied_index = apply_role_.applied();
+    info.unapplied_messages = apply_role_.answered() - info.applied_index;
     if (info.applied_index < options_.driver.raft.hard_state.commit_index) info.loading = true;
     log_role_.sync_latency().AddTo(&info.log_sync_latency);
     if (std::optional<Alarm> alarm = scripts_.CurrentAlarm()) info.alarms.push_back(*alarm);

@@ -57,6 +57,24 @@ class SlowDisksTest(ServersCase):
                     self.assert_heard(str(number), "a")
                 self.assertLess(syncs() - before, MESSAGES / 2)
 
+    def test_waitaof_covers_a_message(self):
+        with Client(self.leader) as client:
+            for number in range(5):
+                self.assertEqual(client("PUBLISH room", number), 3)
+                last = info(self.leader, "raft")["raft_last_index"]
+                self.assertEqual(client("WAITAOF 1 2 0"), [1, 2])
+                self.assertGreaterEqual(info(self.leader, "raft")["raft_commit_index"], last)
+
+    def test_a_message_that_is_slow_to_match_does_not_stop_the_heartbeats(self):
+        with Client(self.first) as listener, Client(self.leader) as client:
+            listener.send("PSUBSCRIBE", *(f"*:user:{n}:*" for n in range(20000)))
+            self.assertEqual([listener.read()[-1] for _ in range(20000)][-1], 20000)
+            term = info(self.leader, "raft")["raft_term"]
+            self.assertEqual(client("PUBLISH room quick"), 3)
+            client.send_all([("PUBLISH", "c" * 3500, "slow")] * 2)
+            self.assertEqual([client.read(), client.read()], [0, 0])
+            self.assertEqual(info(self.leader, "raft")["raft_term"], term)
+
     def test_a_message_follows_the_writes_of_its_connection_and_a_script_keeps_its_reply(self):
         with Client(self.first) as client, Client(self.second) as reader:
             for number in map(str, range(6)):

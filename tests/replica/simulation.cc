@@ -960,6 +960,7 @@ SimulatedNode::SimulatedNode(Simulation* simulation, raft::NodeId id, Disk* disk
   role.on_removed = [this] { removed_ = true; };
   role.topology.own = {id, std::string(kNodeNameSize, static_cast<char>('a' + id)), "host",
                        static_cast<uint16_t>(1 + disk->runs % 3), false};
+  disk->engine.txn().events().Take(0);  // The engine outlives a crash, but its events must not.
   Start(role);
 }
 

@@ -241,7 +241,7 @@ const commands::CommandSpec* FindDataCommand(std::string_view name) {
         commands::SortedSetCommands(), commands::StreamCommands(), commands::GeoCommands(),
         commands::SortCommands(), commands::DumpCommands(), migration::TransferCommands(),
         commands::GenericCommands(), commands::ScriptCommands(), commands::FunctionCommands(),
-        coordination::CoordinationCommands(), server::AclCommands()}) {
+        commands::PublishCommands(), coordination::CoordinationCommands(), server::AclCommands()}) {
     for (const commands::CommandSpec& spec : group) {
       if (EqualsIgnoreCase(spec.name, name)) return &spec;
     }

@@ -97,6 +97,9 @@ class Interest {
   int64_t Receivers(bool shard, std::string_view channel) const {
     return receiver_count_ ? receiver_count_(shard, channel) : 0;
   }
+  // Whether that count has to match patterns, which can take any time.
+  void SetPatternTest(std::function<bool()> test) { pattern_test_ = std::move(test); }
+  bool HasPatterns() const { return pattern_test_ && pattern_test_(); }
 
   // Hears of the stored options between two commands, whenever they may have changed. Set before
   // the replica starts; apply calls it.
@@ -139,6 +142,7 @@ class Interest {
   mutable ChangedUsers changed_users_ GUARDED_BY(changed_users_mutex_);
   mutable std::atomic<uint8_t> machine_version_{kMachineVersion};
   ReceiverCount receiver_count_;
+  std::function<bool()> pattern_test_;
   SettingsListener settings_listener_;
   mutable SentinelDirectory sentinels_;
   ByType shared_;

@@ -65,6 +65,13 @@ int64_t SubscriberCounts::Subscribers(ChannelKind kind, std::string_view name,
   return sum;
 }
 
+bool SubscriberCounts::HasPatterns() const {
+  const MutexLock lock(mutex_);
+  return std::ranges::any_of(nodes_, [](const auto& node) {
+    return !node.second[static_cast<size_t>(ChannelKind::kPattern)].clients.empty();
+  });
+}
+
 int64_t SubscriberCounts::Receivers(bool shard, std::string_view channel, uint64_t except) const {
   if (shard) return Subscribers(ChannelKind::kShard, channel, except);
   int64_t sum = Subscribers(ChannelKind::kPlain, channel, except);

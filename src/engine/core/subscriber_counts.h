@@ -38,6 +38,7 @@ class SubscriberCounts {
   std::vector<ChannelCount> Remove(uint64_t node);
   void Clear();
   bool Has(uint64_t node) const;
+  bool HasPatterns() const;
 
   // The queries leave out the node `except`.
   int64_t Subscribers(ChannelKind kind, std::string_view name, uint64_t except = 0) const;

@@ -87,10 +87,12 @@ class Searcher : public QueryRun {
   void PrepareSparseWalk(uint64_t total) {
     if (view_.in_apply() || due_ > 0 || total == 0 || !order_.field() || RangeOfOrder() != nullptr)
       return;
+    if (request_.offset >= total || request_.count == 0) return;
     const uint64_t wanted = std::min(request_.offset + request_.count, total);
     const uint64_t rows = wanted * (trees_.documents().size() / total);
     PostingTable table(view_, trees_, plan_, due_);
     const uint64_t tests = std::min(rows, plan_.candidates().rows);
+    if (!table.is_whole()) return;
     if (table.cost() / kPostingsPerDocument + rows / kPostingsPerDocument >= tests / 2) return;
     const auto none_is_due = [](std::string_view) { return false; };
     if (table.Count([this] { return Step(); }, none_is_due) && table.is_whole())

@@ -462,8 +462,20 @@ void ApplyRole::FinishTurn() {
 }
 
 void ApplyRole::PublishHeldMessages() {
+  constexpr int kBriefEntries = 8;
   if (abandoned_ || !replies_.empty() || told() < applied()) return;
-  while (const auto events = state_machine_.PublishNext(&replies_)) {
+  published_.store(state_machine_.answered_index(), std::memory_order_release);
+  const engine::Interest* const interest = engine_->txn().events().listeners();
+  for (int entries = 0; state_machine_.has_held_messages(); ++entries) {
+    // Another thread may be the one that sends the heartbeats.
+    if (!own_thread_.IsHere() &&
+        (entries == kBriefEntries || unawaited_event_bytes_ >= kBriefEventBytes ||
+         (interest != nullptr && interest->HasPatterns()))) {
+      return strand_.Put([] {});
+    }
+    const auto events = state_machine_.PublishNext(&replies_);
+    if (events == nullptr) return;
+    published_.store(state_machine_.answered_index(), std::memory_order_release);
     DeliverEvents(events->size() > 0 ? events : nullptr);
     DeliverReplies();
     AwaitRoomForEvents();

@@ -109,6 +109,8 @@ class ApplyRole {
   bool TryApply() { return TryTurn(/*with_entries=*/true); }
   // The same, unless a committed entry waits. It never reads from the disk.
   bool TryPublish() { return TryTurn(/*with_entries=*/false); }
+  // See StateMachine::answered_index. Any thread.
+  raft::Index answered() const { return std::max(applied(), published_.load()); }
   // Has the role's thread do what waits.
   void Call() { strand_.CallIfWaiting(); }
 
@@ -200,7 +202,8 @@ class ApplyRole {
   raft::Index told_membership_ = 0;
   uint64_t told_epoch_ = 0;
   size_t unawaited_event_bytes_ = 0;  // delivered since AwaitRoomForEvents
-  bool was_quick_ = true;             // the last turn
+  std::atomic<raft::Index> published_{0};
+  bool was_quick_ = true;  // the last turn
 
   std::atomic<uint64_t> made_seq_{UINT64_MAX};  // until it is told
   std::atomic<raft::Index> applied_{0};

@@ -20,7 +20,7 @@ Status Start(LocalContext& ctx, CopiesWait wait, Writer& reply) {
     return Status::Ok();
   }
   const replica::ReplicaInfo info = ctx.replica().Info();
-  wait.index = info.applied_index;
+  wait.index = info.applied_index + info.unapplied_messages;
   wait.WriteReply(info, reply);
   return Status::Ok();
 }

@@ -58,7 +58,7 @@ void Waits::ReviewPipelined(Session* session, std::deque<PipelinedWait>* waits) 
   const auto has_index = [](const PipelinedWait& each) { return each.has_index; };
   for (auto it = std::ranges::partition_point(*waits, has_index); it != waits->end(); ++it) {
     if (it->logged_slots_end > 0 && !session->replies.IsFilled(it->logged_slots_end - 1)) break;
-    it->wait.index = Cluster().applied_index;
+    it->wait.index = Cluster().applied_index + Cluster().unapplied_messages;
     it->has_index = true;
   }
   for (; !waits->empty() && session->replies.IsFirst(waits->front().slot); waits->pop_front()) {

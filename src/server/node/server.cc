@@ -113,6 +113,11 @@ Server::Server(replica::Replica* replica, Config* config, const Clock* clock,
     }
     return *cluster_enabled ? own : own + others;
   });
+  interest.SetPatternTest([this] {
+    const replica::PresenceStatus* const logged = replica_->presence();
+    return subscriptions_.Count(ChannelKind::kPattern) > 0 ||
+           (logged != nullptr && logged->subscribers().HasPatterns());
+  });
 }
 
 Server::~Server() = default;
