@@ -51,6 +51,7 @@ def run(lab: Lab, seed: int, size: int) -> tuple[dict[str, float], dict[str, flo
 
     time_ours("status", f"http://{servers.HOST}:{node.leader.http_port}")
     time_ours("doctor", url(node), codes=(0, 1))
+    time_ours("space", url(node))
     time_ours("export", "--url", url(node), "--output", here / "ours.rdb")
     time_ours("backup", "--url", url(node), "--output", here / "ours.msb")
     time_ours("compare", url(redis), url(node))

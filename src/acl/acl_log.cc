@@ -12,7 +12,7 @@ namespace {
 constexpr int64_t kGroupMs = 60'000;
 constexpr size_t kGroupSearch = 10;
 
-constexpr std::string_view kReasons[] = {"auth", "command", "key", "channel"};
+constexpr std::string_view kReasons[] = {"auth", "command", "key", "channel", "database"};
 
 size_t IndexOf(std::string_view reason) {
   const auto found = std::find(std::begin(kReasons), std::end(kReasons), reason);

@@ -18,7 +18,7 @@ namespace metastore::server {
 inline constexpr size_t kMaxAclObjectBytes = 1024;
 
 struct AclLogEntry {
-  std::string reason;   // "command", "key", "channel", "auth"
+  std::string reason;   // "command", "database", "key", "channel", "auth"
   std::string context;  // "toplevel", "multi", "lua"
   std::string object;   // which command, key or channel
   std::string user;
@@ -40,7 +40,7 @@ class AclLog {
   uint64_t Refused(std::string_view reason) const;
 
  private:
-  std::array<std::atomic<uint64_t>, 4> refused_{};
+  std::array<std::atomic<uint64_t>, 5> refused_{};
   mutable Mutex mutex_;
   std::deque<AclLogEntry> entries_ GUARDED_BY(mutex_);
   uint64_t next_id_ GUARDED_BY(mutex_) = 0;

@@ -40,6 +40,8 @@ uint8_t MachineVersionOfRule(std::string_view rule, CommandFinder find) {
     const std::string_view word = rule.substr(0, rule.find(' '));
     rule.remove_prefix(std::min(word.size() + 1, rule.size()));
     if (EqualsIgnoreCase(word, "alldbs")) version = std::max(version, engine::kMigration);
+    if (EqualsIgnoreCase(word, "resetdbs") || EqualsIgnoreCase(word.substr(0, 3), "db="))
+      version = std::max(version, engine::kSharedClusters);
     if (word.starts_with('+') || word.starts_with('-')) {
       version = std::max(version, MachineVersionOfName(word.substr(1), word[0] == '+', find));
     }

@@ -1,6 +1,9 @@
 #include "acl/selector.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
+#include <charconv>
 #include <utility>
 
 #include "acl/foreign_names.h"
@@ -8,6 +11,7 @@
 #include "base/parse.h"
 #include "commands/core/categories.h"
 #include "commands/core/keys.h"
+#include "commands/core/named_databases.h"
 
 namespace metastore::commands {
 namespace {
@@ -59,6 +63,14 @@ std::vector<KeyUse> KeysToCheck(const CommandSpec& spec, Args args) {
   return keys;
 }
 
+bool UsesCurrentDatabase(const CommandSpec& spec) {
+  constexpr uint32_t kOnData = kAclKeyspace | kAclRead | kAclWrite | kAclSearch;
+  const uint32_t categories = CategoriesOf(spec);
+  if ((categories & kAclPubsub) != 0 || spec.Has(Trait::kSelects)) return false;
+  if (spec.Has(Trait::kReplacesDatabase) && spec.Has(Trait::kNeedsOneGroup)) return false;
+  return (categories & kOnData) != 0 || spec.keys.step != 0 || spec.Has(Trait::kCallsScript);
+}
+
 constexpr auto kReadsAnyKey = [](const auto& rule) {
   return rule.pattern == "*" && (rule.access & kMayRead) != 0;
 };
@@ -71,6 +83,7 @@ std::string NamedCommand::FullName() const {
 }
 
 std::string_view ReasonOf(const Verdict& verdict) {
+  if (verdict.denial == Denial::kDatabase) return "database";
   if (verdict.denial == Denial::kKey) return "key";
   return verdict.denial == Denial::kChannel ? "channel" : "command";
 }
@@ -88,7 +101,11 @@ Status Selector::SetRule(std::string_view rule, CommandFinder find) {
     all_keys_ = !is("resetkeys");
     keys_.clear();
   } else if (is("alldbs")) {
-    // Valkey's rule for what always holds here.
+    databases_.reset();
+  } else if (is("resetdbs")) {
+    databases_.emplace();
+  } else if (EqualsIgnoreCase(rule.substr(0, 3), "db=")) {
+    return SetDatabaseRule(rule.substr(3));
   } else if (is("allchannels") || is("&*") || is("resetchannels")) {
     all_channels_ = !is("resetchannels");
     channels_.clear();
@@ -152,6 +169,23 @@ Status Selector::SetChannelRule(std::string_view channel) {
   return Status::Ok();
 }
 
+// "1,2" replaces the databases that were allowed before.
+Status Selector::SetDatabaseRule(std::string_view list) {
+  std::set<int64_t> databases;
+  for (size_t begin = 0; begin <= list.size();) {
+    std::string_view word = list.substr(begin, list.find(',', begin) - begin);
+    begin += word.size() + 1;
+    if (word.starts_with('+')) word.remove_prefix(1);
+    int64_t db = -1;
+    const auto parsed = std::from_chars(word.data(), word.data() + word.size(), db);
+    if (word.empty() || parsed.ptr != word.data() + word.size()) return BadSyntax();
+    if (db < 0 || db > INT32_MAX) return Bad("The provided database ID is out of range");
+    databases.insert(db);
+  }
+  databases_ = std::move(databases);
+  return Status::Ok();
+}
+
 Result<Selector::CommandRule> Selector::ParseCommandRule(std::string_view rule,
                                                          CommandFinder find) {
   CommandRule parsed;
@@ -205,6 +239,7 @@ std::vector<std::string> Selector::Rules() const {
   }
   if (all_channels_) rules.push_back("&*");
   for (const std::string& channel : channels_) rules.push_back("&" + channel);
+  if (databases_) rules.push_back(DescribeDatabases());
   if (all_commands_) rules.push_back("+@all");
   for (const CommandRule& rule : commands_) rules.push_back((rule.allows ? "+" : "-") + rule.text);
   return rules;
@@ -231,6 +266,11 @@ std::string Selector::DescribeChannels() const {
   return text;
 }
 
+std::string Selector::DescribeDatabases() const {
+  if (!databases_) return "";
+  return databases_->empty() ? "resetdbs" : fmt::format("db={}", fmt::join(*databases_, ","));
+}
+
 std::string Selector::DescribeCommands() const {
   std::string text = all_commands_ ? "+@all" : "-@all";
   for (const CommandRule& rule : commands_) text += (rule.allows ? " +" : " -") + rule.text;
@@ -243,14 +283,47 @@ std::string Selector::Describe() const {
   if (!all_channels_) text += "resetchannels ";
   const std::string channels = DescribeChannels();
   if (!channels.empty()) text += channels + " ";
+  if (databases_) text += DescribeDatabases() + " ";
   return text + DescribeCommands();
 }
 
 // --- what is allowed -------------------------------------------------------------------------
 
 bool Selector::AllowsEverything() const {
-  return all_keys_ && all_channels_ && all_commands_ &&
+  return all_keys_ && all_channels_ && all_commands_ && !databases_ &&
          std::ranges::all_of(commands_, &CommandRule::allows);
+}
+
+bool Selector::AllowsDatabase(int db) const {
+  return !databases_ || db == CommandPlace::kAnyDatabase || databases_->contains(db);
+}
+
+bool Selector::AllowsAllDatabases() const {
+  for (int db = 0; db < engine::kDatabases; ++db) {
+    if (!AllowsDatabase(db)) return false;
+  }
+  return true;
+}
+
+Verdict Selector::CheckDatabases(const NamedCommand& command, Args args, CommandPlace place) const {
+  const CommandSpec& spec = *command.spec;
+  if (place.db == CommandPlace::kAnyDatabase || AllowsAllDatabases()) return {};
+  if (spec.Has(Trait::kSpansDatabases) || spec.Has(Trait::kSendsSnapshot) ||
+      (command.container != nullptr && command.container->Has(Trait::kImportsKeys))) {
+    return {Denial::kDatabase};
+  }
+  const bool has_arguments = ArityFits(spec, args);
+  for (const NamedDatabase& named : NamedDatabases(spec, has_arguments ? args : Args())) {
+    if (!AllowsDatabase(named.db)) return {Denial::kDatabase, named.position};
+  }
+  if (!UsesCurrentDatabase(spec)) return {};
+  if (!AllowsDatabase(place.db)) return {Denial::kDatabase};
+  if (place.db != 0 || place.change_stream.empty() || !has_arguments) return {};
+  for (const KeyUse& key : KeysToCheck(spec, args)) {
+    if (args[static_cast<size_t>(key.position)] == place.change_stream)
+      return {Denial::kKey, key.position};
+  }
+  return {};
 }
 
 bool Selector::AllowsCommand(const NamedCommand& command, Args args) const {
@@ -289,8 +362,11 @@ bool Selector::AllowsChannel(std::string_view channel, bool is_pattern) const {
   });
 }
 
-Verdict Selector::Check(const NamedCommand& command, Args args) const {
+Verdict Selector::Check(const NamedCommand& command, Args args, CommandPlace place) const {
   if (!AllowsCommand(command, args)) return {Denial::kCommand};
+  if (databases_) {
+    if (const Verdict verdict = CheckDatabases(command, args, place); !verdict.ok()) return verdict;
+  }
   if (!ArityFits(*command.spec, args)) return {};
   if (!all_keys_) {
     // SYNC and IMPORT access keys that their arguments do not name.
@@ -314,8 +390,9 @@ Verdict Selector::Check(const NamedCommand& command, Args args) const {
   return {};
 }
 
-bool Selector::AllowsWithAnyKey(const NamedCommand& command, Args args) const {
-  return (all_keys_ || std::ranges::any_of(keys_, kReadsAnyKey)) && Check(command, args).ok();
+bool Selector::AllowsWithAnyKey(const NamedCommand& command, Args args, CommandPlace place) const {
+  return (all_keys_ || std::ranges::any_of(keys_, kReadsAnyKey)) &&
+         Check(command, args, place).ok();
 }
 
 }  // namespace metastore::commands

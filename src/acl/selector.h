@@ -6,6 +6,8 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -22,15 +24,24 @@ struct NamedCommand {
   uint32_t later_categories = 0;  // those that it lacked in the version of a script's log entry
   std::string FullName() const;   // "get", "client|list"
 };
-enum class Denial : uint8_t { kNone, kCommand, kKey, kChannel, kSortBy, kSortGet };
+enum class Denial : uint8_t { kNone, kCommand, kDatabase, kKey, kChannel, kSortBy, kSortGet };
 struct Verdict {
   Denial denial = Denial::kNone;
-  int position = 0;  // of the key or channel, in args
+  int position = 0;  // of the database, key or channel, in args
   bool ok() const { return denial == Denial::kNone; }
 };
-// For ACL LOG: "command", "key" or "channel", and which one.
+// For ACL LOG: "command", "database", "key" or "channel", and which one.
 std::string_view ReasonOf(const Verdict& verdict);
 std::string ObjectOf(const Verdict& verdict, const NamedCommand& command, Args args);
+
+// Where a command runs.
+struct CommandPlace {
+  static constexpr int kAnyDatabase = -1;
+
+  int db = 0;
+  // The key in database 0 that shows the changes of every database; empty: there is none.
+  std::string_view change_stream = {};
+};
 
 class Selector {
  public:
@@ -46,15 +57,18 @@ class Selector {
   // As ACL GETUSER and ACL LIST show them.
   std::string DescribeKeys() const;
   std::string DescribeChannels() const;
+  std::string DescribeDatabases() const;  // empty if it allows all
   std::string DescribeCommands() const;
   std::string Describe() const;
 
-  // Any command, now and in later versions, with any key and channel.
+  // Any command, now and in later versions, with any database, key and channel.
   bool AllowsEverything() const;
+  bool AllowsDatabase(int db) const;
+  bool AllowsAllDatabases() const;
   // What has too few arguments to run names no key and no channel.
-  Verdict Check(const NamedCommand& command, Args args) const;
+  Verdict Check(const NamedCommand& command, Args args, CommandPlace place) const;
   // The same for a command that reads keys which its arguments do not name.
-  bool AllowsWithAnyKey(const NamedCommand& command, Args args) const;
+  bool AllowsWithAnyKey(const NamedCommand& command, Args args, CommandPlace place) const;
   // A pattern must be one that was given, letter by letter.
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;
 
@@ -75,13 +89,16 @@ class Selector {
   static Result<CommandRule> ParseCommandRule(std::string_view rule, CommandFinder find);
   Status SetKeyRule(std::string_view rule);
   Status SetChannelRule(std::string_view channel);
+  Status SetDatabaseRule(std::string_view list);
   void AddCommandRule(CommandRule rule);
   bool AllowsCommand(const NamedCommand& command, Args args) const;
+  Verdict CheckDatabases(const NamedCommand& command, Args args, CommandPlace place) const;
   bool AllowsKey(std::string_view key, uint8_t effects) const;
 
   bool all_keys_ = false;
   bool all_channels_ = false;
   bool all_commands_ = false;
+  std::optional<std::set<int64_t>> databases_;  // nothing: all
   std::vector<KeyRule> keys_;
   std::vector<std::string> channels_;
   std::vector<CommandRule> commands_;

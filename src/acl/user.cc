@@ -221,17 +221,21 @@ bool User::MayDoEverything() const {
   return std::ranges::any_of(selectors_, &Selector::AllowsEverything);
 }
 
+bool User::IsConfined() const {
+  return !std::ranges::all_of(selectors_, &Selector::AllowsAllDatabases);
+}
+
 bool User::AllowsChannel(std::string_view channel, bool is_pattern) const {
   return std::any_of(selectors_.begin(), selectors_.end(), [&](const Selector& selector) {
     return selector.AllowsChannel(channel, is_pattern);
   });
 }
 
-Verdict User::Check(const NamedCommand& command, Args args) const {
+Verdict User::Check(const NamedCommand& command, Args args, CommandPlace place) const {
   Verdict relevant{Denial::kCommand};
   bool allowed = false;
   for (const Selector& selector : selectors_) {
-    const Verdict verdict = selector.Check(command, args);
+    const Verdict verdict = selector.Check(command, args, place);
     if (verdict.ok()) {
       allowed = true;
       break;
@@ -248,7 +252,7 @@ Verdict User::Check(const NamedCommand& command, Args args) const {
   if (denial == Denial::kNone) return {};
   const bool reads_all = std::any_of(
       selectors_.begin(), selectors_.end(),
-      [&](const Selector& selector) { return selector.AllowsWithAnyKey(command, args); });
+      [&](const Selector& selector) { return selector.AllowsWithAnyKey(command, args, place); });
   return reads_all ? Verdict() : Verdict{denial};
 }
 
@@ -261,6 +265,9 @@ std::string User::Explain(const Verdict& verdict, const NamedCommand& command, A
       break;
     case Denial::kCommand:
       return user + "run the '" + command.FullName() + "' command";
+    case Denial::kDatabase:
+      if (!names_all) return "No permissions to access database";
+      return user + "access database " + std::string(args[static_cast<size_t>(verdict.position)]);
     case Denial::kKey:
       return names_all ? user + "access the " + named + "key" : "No permissions to access a key";
     case Denial::kChannel:

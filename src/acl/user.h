@@ -54,8 +54,10 @@ class User {
   std::string Describe() const;
 
   bool MayDoEverything() const;
+  // Whether some selector leaves out a database.
+  bool IsConfined() const;
   // Some selector must allow all of the command.
-  Verdict Check(const NamedCommand& command, Args args) const;
+  Verdict Check(const NamedCommand& command, Args args, CommandPlace place) const;
   bool AllowsChannel(std::string_view channel, bool is_pattern) const;
   // Why it may not, as Redis says it: "User x has no permissions to run the 'get' command".
   // `names_all`: with the key or the channel, which only those learn who look into the rules.

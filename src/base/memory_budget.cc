@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <atomic>
 
+#include "base/large_reads.h"
 #include "base/read_turn.h"
 #include "base/unwind.h"
 
@@ -82,10 +83,9 @@ bool MemoryBudget::IsPageFull(uint64_t page_bytes) {
 }
 
 bool MemoryBudget::GivesWay() {
-  if (this_run.budget == nullptr || !this_run.budget->pooled_ ||
-      this_run.budget->granted_bytes_ < kLargeBytes || !ReadsHoldTooMuch()) {
-    return false;
-  }
+  if (this_run.budget == nullptr || !this_run.budget->pooled_) return false;
+  const bool blocks_write = this_run.budget->granted_bytes_ >= kLargeBytes && ReadsHoldTooMuch();
+  if (!blocks_write && !large_reads::MustStop(this_run.budget)) return false;
   this_run.budget->wanted_bytes_ = this_run.budget->granted_bytes_ + large_write_bytes;
   return true;
 }
@@ -136,20 +136,33 @@ bool MemoryBudget::DrawFromPool(uint64_t bytes, bool may_pause) {
   ReadTurn* const turn = ReadTurn::current();
   // The other half is for the read that has the turn, and for those on the I/O threads.
   const uint64_t shared = std::min<uint64_t>(read_pool_bytes, most_read_bytes / 2);
-  uint64_t drawn = drawn_bytes;
-  do {
+  if (large_reads::MustStop(this)) return false;
+  for (uint64_t drawn = drawn_bytes;; drawn = drawn_bytes) {
     if (turn != nullptr && drawn + ReadTurn::KeptBytes() + bytes > shared) {
       if (!turn->Admit(may_pause)) return false;
       drawn = drawn_bytes;
     }
     const uint64_t pool = PresentPoolBytes();
-    if (bytes > pool - std::min(pool, drawn)) return false;
-  } while (!drawn_bytes.compare_exchange_weak(drawn, drawn + bytes));
+    if (bytes <= pool - std::min(pool, drawn)) {
+      if (drawn_bytes.compare_exchange_weak(drawn, drawn + bytes)) break;
+      continue;
+    }
+    // A read that wants far more than any other holds is itself the cause.
+    const uint64_t own = granted_bytes_ - kReadStepBytes;
+    if (bytes > pool - std::min(pool, own)) return false;
+    const bool has_stopped_one =
+        large_reads::StopLargerThan(std::max(granted_bytes_, (own + bytes) / 2));
+    if (!has_stopped_one && drawn_bytes >= drawn) return false;
+  }
   limit_bytes_ = granted_bytes_ += bytes;
+  if (granted_bytes_ >= large_reads::kMinBytes) large_reads::Hold(this, granted_bytes_);
   return true;
 }
 
-void MemoryBudget::ReturnToPool() const { drawn_bytes -= granted_bytes_ - kReadStepBytes; }
+void MemoryBudget::ReturnToPool() const {
+  drawn_bytes -= granted_bytes_ - kReadStepBytes;
+  if (granted_bytes_ >= large_reads::kMinBytes) large_reads::End(this);
+}
 
 void MemoryBudget::SetReadPoolBytes(uint64_t bytes, uint64_t most_bytes) {
   read_pool_bytes = bytes;

@@ -83,8 +83,8 @@ class MemoryBudget {
   // In its scope no page is full. It is for a command whose client does not see the page before
   // the next command acts on it.
   using WholePages = RunningScope<&Running::needs_whole_pages>;
-  // For a read that may run long without a charge. If it holds memory that a large write now needs,
-  // its budget counts as exceeded and it must stop.
+  // For a read that may run long without a charge. If it holds memory that a large write or a
+  // smaller read now needs, its budget counts as exceeded and it must stop.
   static bool GivesWay();
   // For memory that is freed before the next charge.
   static void Require(uint64_t bytes) {

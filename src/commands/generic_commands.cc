@@ -478,7 +478,7 @@ constexpr CommandSpec kTable[] = {
         .Sends(StandbyForm::kUnchanged),
     Row("flushall [flush-type(ASYNC@4.0.0|SYNC@6.2.0)]", -1, kWrite, kAclKeyspace | kAclDangerous,
         FlushAll, "server", "1.0.0", kFlushComplexity, "Empties every database.")
-        .With(Trait::kAudited)
+        .With(Trait::kAudited, Trait::kSpansDatabases)
         .With(Trait::kReplacesDatabase, Trait::kChangesAllSlots)
         .Tips("request_policy:all_shards response_policy:all_succeeded")
         .Sends(StandbyForm::kUnchanged),

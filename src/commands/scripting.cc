@@ -82,9 +82,9 @@ constexpr std::string_view kWriteInReadOnly =
     "ERR Can not execute a script with write flag using *_ro command.";
 
 // The refusal is a status and not a reply, so that ONCE can tell it from a script's own error.
-Status CheckSpace(const engine::Txn& txn, const auto& flags) {
+Status CheckSpace(const engine::Txn& txn, int db, const auto& flags) {
   if (!flags.declared || flags.no_writes || flags.allow_oom) return Status::Ok();
-  if (RulesOf(txn).out_of_memory) return resp::kOverMaxMemory.ToStatus();
+  RETURN_IF_ERROR(RulesOf(txn).CheckRoom(db));
   return RulesOf(txn).low_disk ? resp::kDiskFull.ToStatus(Code::kLimit) : Status::Ok();
 }
 
@@ -254,7 +254,7 @@ class Scripting::Caller final : public Host, private EnclosingScript {
     const engine::UnpaidWork unpaid(view_);  // no poll may throw through Lua
     const NamedCommand asked = Find(args);
     if (asked.spec == nullptr) return Status::NotFound();
-    return user_ == nullptr || user_->Check(asked, args).ok();
+    return user_ == nullptr || user_->Check(asked, args, {db_}).ok();
   }
 
   void Log(int level, std::string_view line) override {
@@ -618,7 +618,7 @@ Status Scripting::Eval(WriteContext& ctx, const types::ScriptId& id, const std::
   } else if (!keeps && !(*compiled)->was_kept) {
     Keep(std::string(id.data(), id.size()), *compiled);
   }
-  RETURN_IF_ERROR(CheckSpace(ctx.txn(), flags));
+  RETURN_IF_ERROR(CheckSpace(ctx.txn(), ctx.db(), flags));
   return RunInLog(ctx, **compiled,
                   {.name = (*compiled)->name,
                    .is_function = false,
@@ -750,7 +750,7 @@ Status Scripting::CallFunction(WriteContext& ctx, Args args, resp::Writer& reply
   const Result<CompiledRef> library =
       FindLibrary(ctx.txn(), *place, {.reads = CompilerWatcher(ctx)});
   if (!library.ok()) return library.status();
-  RETURN_IF_ERROR(CheckSpace(ctx.txn(), flags));
+  RETURN_IF_ERROR(CheckSpace(ctx.txn(), ctx.db(), flags));
   return RunInLog(ctx, **library,
                   {.name = place->name,
                    .is_function = true,

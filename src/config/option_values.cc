@@ -72,10 +72,6 @@ bool ParseQuantity(std::string_view text, std::span<const Unit> units, uint64_t*
   return true;
 }
 
-bool ParseSize(std::string_view text, uint64_t* bytes) {
-  return ParseMemorySize(text, bytes) || ParseQuantity(text, kByteUnits, bytes);
-}
-
 // A number in `unit`. If that is a unit of time, `text` may name another.
 Result<int64_t> ParseInteger(std::string_view text, std::string_view unit) {
   int64_t number = 0;
@@ -230,6 +226,10 @@ Status SetNumber(const OptionSpec& option, int64_t number, Settings* settings) {
 }
 
 }  // namespace
+
+bool ParseSize(std::string_view text, uint64_t* bytes) {
+  return ParseMemorySize(text, bytes) || ParseQuantity(text, kByteUnits, bytes);
+}
 
 bool ParseBool(std::string_view text, bool* value) {
   const bool yes = IsOneOf("yes true on 1", text);

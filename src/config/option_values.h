@@ -12,6 +12,9 @@ namespace metastore::server {
 // yes, true, on or 1; no, false, off or 0.
 bool ParseBool(std::string_view text, bool* value);
 
+// "1048576", "1mb" or "1.5Gi".
+bool ParseSize(std::string_view text, uint64_t* bytes);
+
 // The messages are those of Redis's CONFIG SET.
 Status SetValue(const OptionSpec& option, std::string_view text, Settings* settings);
 

@@ -97,6 +97,10 @@ Status CheckTogether(const Settings& s) {
   if (!s.cluster_announce_ip.empty() && !replica::IsClientHost(s.cluster_announce_ip)) {
     refuse("cluster-announce-ip: '" + s.cluster_announce_ip + "' is not a valid host");
   }
+  if (!ParseNamedLimits(s.user_max_connections, ParseUint64))
+    refuse("user-max-connections: write USER=NUMBER for each user, as in shop=100 mail=20");
+  if (!ParseNamedLimits(s.user_max_rate, ParseUint64))
+    refuse("user-max-rate: write USER=NUMBER for each user, as in shop=5000 mail=200");
   for (const FeatureSpec* spec : FeatureSpecs()) {
     if (spec->options == nullptr || spec->options->check == nullptr) continue;
     if (const std::string_view why = spec->options->check(s); !why.empty())
@@ -152,6 +156,11 @@ Settings Derive(Settings settings) {
     settings.cluster_announce_tls_port = settings.tls_port;
   }
   settings.encoding = EncodingLimitsOf(settings);
+  const auto limits_of = [](const std::vector<std::string>& words) {
+    return ParseNamedLimits(words, ParseUint64).value_or(NamedLimits());
+  };
+  settings.connections_of_users = limits_of(settings.user_max_connections);
+  settings.rates_of_users = limits_of(settings.user_max_rate);
   settings.script = script::Limits{static_cast<uint64_t>(settings.script_steps),
                                    static_cast<uint64_t>(settings.script_memory_bytes)}
                         .Within(static_cast<uint64_t>(settings.command_memory_bytes));

@@ -10,6 +10,7 @@
 
 #include "base/status.h"
 #include "base/values_by_type.h"
+#include "config/named_limits.h"
 #include "config/output_limit.h"
 #include "config/staleness.h"
 #include "engine/core/cluster_settings.h"
@@ -77,6 +78,8 @@ struct Settings : engine::ClusterSettings {
   ValuesByType of_features;
   // The sizes that were given as `auto` or a percentage, as written, by the name of their option.
   std::map<std::string_view, std::string> relative_sizes;
+  // Derived from user-max-connections and user-max-rate.
+  NamedLimits connections_of_users, rates_of_users;
   bool id_is_set = false;  // otherwise the node finds its id at start
 
   bool joins() const { return !join.empty() && join != "no"; }

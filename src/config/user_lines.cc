@@ -33,8 +33,6 @@ Status SetRules(std::span<const std::string> words, UserLine* line) {
   size_t number = 0;
   for (std::string& rule : *rules) {
     ++number;
-    // Valkey saves this rule for a user who may use every database, as all users may here.
-    if (rule == "alldbs") continue;
     if (rule.starts_with('>') || rule.starts_with('<')) {
       rule = (rule[0] == '>' ? '#' : '!') + commands::HashPassword(rule.substr(1));
     }

@@ -17,6 +17,7 @@
   FEATURE(backup)                                                   \
   FEATURE(discovery)                                                \
   FEATURE(migration, backup, coordination, json)                    \
+  FEATURE(space, migration)                                         \
   FEATURE(sharding, backup, changes, coordination, json, discovery) \
   /* The features start and stop in this order. */
 // clang-format on

@@ -225,7 +225,7 @@ class StateMachine {
   bool RunIfBrief(const Item& item, const commands::CommandSpec& spec, std::string* out);
 
   // These are in transactions.cc.
-  bool HasCommandWith(uint32_t flag, const Item& transaction) const;
+  uint32_t DatabasesOfCommandsWith(uint32_t flag, const Item& transaction) const;  // as bits
   void RunTransaction(const Item& item, bool own, std::string* out);
   bool WatchesHold(std::string_view keys);
   // After an error, all commands are rolled back.

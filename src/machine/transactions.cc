@@ -3,6 +3,7 @@
 // From state machine 12, a command that reaches one of our limits undoes its whole transaction.
 // Replicas can agree on that only if all of them run the reads too, although only the client's node
 // keeps their replies.
+#include <bit>
 #include <string>
 
 #include "base/memory_budget.h"
@@ -36,15 +37,16 @@ std::string_view ReplicatedFormOf(const commands::CommandSpec& spec) {
 
 }  // namespace
 
-bool StateMachine::HasCommandWith(uint32_t flag, const Item& transaction) const {
+uint32_t StateMachine::DatabasesOfCommandsWith(uint32_t flag, const Item& transaction) const {
+  uint32_t databases = 0;
   std::string_view items = transaction.args[1];
   for (Item item; TakeItem(&items, &item).ok();) {
     commands::Args args = item.args;
     const commands::CommandSpec* spec = SkipPrefixes(&args, find_command_);
     spec = commands::FindSubcommand(spec, args);
-    if (spec != nullptr && (spec->flags & flag) != 0) return true;
+    if (spec != nullptr && (spec->flags & flag) != 0) databases |= 1U << item.db;
   }
-  return false;
+  return databases;
 }
 
 void StateMachine::RunTransaction(const Item& transaction, bool own, std::string* out) {
@@ -56,12 +58,16 @@ void StateMachine::RunTransaction(const Item& transaction, bool own, std::string
     refusal_ = resp::Cause::kEntryTooLarge;
     return commands::WriteError(commands::errors::EntryTooLarge(), reply);
   }
-  if (commands::RulesOf(txn).follows_source && HasCommandWith(commands::kWrite, transaction)) {
+  const commands::WriteRules& rules = commands::RulesOf(txn);
+  if (rules.follows_source && DatabasesOfCommandsWith(commands::kWrite, transaction) != 0) {
     refusal_ = resp::Cause::kReadOnlyAtExec;
     return reply.Error(std::string(kDiscarded) + commands::errors::ReadOnly().message());
   }
-  if (commands::RulesOf(txn).out_of_memory && HasCommandWith(commands::kDenyOom, transaction)) {
-    return reply.Error(std::string(kDiscarded) + resp::kOverMaxMemory.Line());
+  if (const uint32_t full = rules.out_of_memory ? UINT32_MAX : rules.full_databases; full != 0) {
+    const uint32_t refused = full & DatabasesOfCommandsWith(commands::kDenyOom, transaction);
+    if (refused != 0)
+      return reply.Error(std::string(kDiscarded) +
+                         rules.CheckRoom(std::countr_zero(refused)).message());
   }
   if (!WatchesHold(transaction.args[0])) return reply.NullArray();
   const CommandTotals before = totals_;

@@ -497,6 +497,7 @@ size_t Connection::Parse(std::string_view bytes) {
           Stall();
           return done;
         }
+        session_->account.work->bytes_in.Add(consumed);
         done += consumed;
         break;
     }
@@ -618,6 +619,7 @@ void Connection::Flush() {
     }
     if (sent > 0) {
       session_->usage.bytes_out.Add(static_cast<uint64_t>(sent));
+      session_->account.work->bytes_out.Add(static_cast<uint64_t>(sent));
       busy_ms_ = now_ms;
       input_full_since_ms_ = -1;
     }

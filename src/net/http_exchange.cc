@@ -364,6 +364,7 @@ void HttpExchange::Offer() {
   if (session_ == nullptr) OpenSession();
   server::Dispatcher& dispatcher = loop_->dispatcher();
   if (dispatcher.MayServe(session_.get()) && dispatcher.Dispatch(session_.get(), command_)) {
+    session_->account.work->bytes_in.Add(server::ArgumentBytes(command_));
     command_.clear();
     // The write makes further copies of a large value, which need this memory.
     if (step_ == Step::kWrite && is_put() && http_->IsMemoryShort() && !http_->IsSplit()) {
@@ -412,6 +413,7 @@ void HttpExchange::OnReply() {
   if (step_ == Step::kInRoute) return Advance();
   if (session_->replies.has_slots() || session_->replies.output().empty()) return;
   deadline_ms_ = INT64_MAX;
+  session_->account.work->bytes_out.Add(session_->replies.output().bytes());
   Handle(session_->replies.output().TakeAll());
   // A read on another thread may bring a large value too.
   if (after_read_ == nullptr && std::exchange(holds_get_slot_, false)) http_->ReleaseGetSlot(this);

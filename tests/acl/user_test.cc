@@ -33,11 +33,11 @@ std::string ErrorOf(const std::vector<std::string>& rules) {
   return last.message();
 }
 
-Verdict Check(const User& user, const std::vector<std::string>& words) {
+Verdict Check(const User& user, const std::vector<std::string>& words, int db = 0) {
   const std::vector<std::string_view> args(words.begin(), words.end());
   const CommandSpec* container = FindCommand(args[0]);
   const CommandSpec* spec = FindSubcommand(container, args);
-  return user.Check({spec, spec == container ? nullptr : container}, args);
+  return user.Check({spec, spec == container ? nullptr : container}, args, {db});
 }
 bool May(const User& user, const std::vector<std::string>& words) {
   return Check(user, words).ok();
@@ -227,7 +227,7 @@ TEST(UserTest, OneSelectorMustAllowAllOfACommand) {
   EXPECT_FALSE(May(user, {"set", "a", "v"}));
   const std::vector<std::string_view> args = {"set", "a", "v"};
   const NamedCommand set{FindCommand("set"), nullptr};
-  const Verdict verdict = user.Check(set, args);
+  const Verdict verdict = user.Check(set, args, {});
   EXPECT_EQ(user.Explain(verdict, set, args), "No permissions to access a key");
   EXPECT_EQ(user.Explain(verdict, set, args, true),
             "User u has no permissions to access the 'a' key");

@@ -135,6 +135,17 @@ std::optional<Row> RowOf(WaitsFor cause) {
             const auto resume = [&] { cell.cluster.front().intake().open_until_ns = 1; };
             cell.Alone(resume, {{"CONFIG GET maxclients", {"maxclients"}}}, reached);
           });
+    case WaitsFor::kRate:
+      return Postponed("user above its rate", cause, [](Cell& cell, Reached reached) {
+        const auto delay = [&] {
+          server::Server& server = cell.cluster.front().server();
+          server.clients().Visit(cell.client_id(), [&](Session* session, auto* /*waker*/) {
+            session->account.cleared = 0;
+            session->account.due_ns = server.clock().BootNs() + kWaitNs;
+          });
+        };
+        cell.Alone(delay, {cell.Write()}, reached);
+      });
     case WaitsFor::kRace:
       return Postponed("EXEC that yields", cause, [](Cell& cell, Reached reached) {
         auto& contention = cell.cluster.front().interest().Shared<replica::Contention>();

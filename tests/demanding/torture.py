@@ -38,8 +38,7 @@ CHOICES = {
     "output-memory": ("64mb", "128mb"),
     "maxmemory-clients": ("128mb", "1gb"),
     "command-memory": ("64mb", "256mb"),
-    # Reads share command-memory, so a hungry read-only script must leave room for a large GET.
-    "script-memory": ("8mb", "32mb"),
+    "script-memory": ("8mb", "64mb"),
     "script-timeout": (1000, 2000),
     "once-max-bytes": ("1mb", "256mb"),
     "search-memory": ("0",),

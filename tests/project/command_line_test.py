@@ -16,7 +16,7 @@ from support.programs import checked_tool
 
 SUBCOMMANDS = {"backup", "check", "check-config", "compare", "export", "help", "import", "log",
                "new-cluster", "restore", "status", "init", "doctor", "migrate", "shard", "rotate",
-               "renew"}
+               "renew", "space"}
 HELP_OPTION = r"(?m)^  --([\w-]+)  \("
 REFERENCE_OPTION = r"(?m)^\| `([\w-]+)` .* \| (?:node|cluster)(?:, at start)? \| "
 

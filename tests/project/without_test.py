@@ -34,6 +34,7 @@ EFFECTS = {
     "changes": lambda client: client.exists("changes"),
     "eviction": lambda client: "evicted_keys" in client.info("stats"),
     "http_commands": lambda client: client.config_get("http-commands"),
+    "space": lambda client: b"Usage: metaStore space" in binary_of(client),
     # A lone node has no follower to warm.
     "warming": lambda client: b"WarmingService" in binary_of(client),
 }

@@ -1132,6 +1132,12 @@ void SimulatedNode::ChangeSettings(Random& random) {
   if (simulation_->options().seed % 4 < 2 || version < engine::kCurrentRedis) return;
   if (eviction_.limit_bytes > 0) {
     set({{"maxmemory", "0"}});
+  } else if (engine::ReadClusterSettings(*view).limited_databases != 0) {
+    set({{"maxmemory-databases", ""}});
+  } else if (!simulation_->healing() && version >= engine::kSharedClusters && random.OneIn(3)) {
+    const int64_t bytes = types::DatabaseCounts(*view, 1).bytes * 99 / 100;
+    set({{"maxmemory-databases", "1=" + std::to_string(bytes)},
+         {"maxmemory-policy", "allkeys-random"}});
   } else if (!simulation_->healing()) {
     set({{"maxmemory", std::to_string(types::LogicalBytes(*view) * 99 / 100)},
          {"maxmemory-policy", "allkeys-random"}});

@@ -33,6 +33,7 @@ enum class Trait : uint8_t {
   kLookup,          // Sentinel clients need it, so the Sentinel port's own login allows it
   kInternalToHttp,  // HTTP sends it for its clients, which need no permission for it
   kImportsKeys,     // a container whose subcommands write keys that their arguments do not name
+  kSpansDatabases,  // changes every database
   kReadsByPattern,  // reads keys through BY and GET patterns
   kReadsByIndex,    // reads keys through an index, and checks the user's key patterns itself
   kNamesChannels,   // its first argument is a channel, or all are if their number varies

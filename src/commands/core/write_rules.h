@@ -1,11 +1,13 @@
 // WriteRules: the conditions that the state machine sets for the commands that run on a Txn.
 #pragma once
 
+#include <string>
 #include <string_view>
 
 #include "commands/core/command_spec.h"
 #include "commands/core/keys.h"
 #include "engine/core/txn.h"
+#include "resp/refusal.h"
 
 namespace metastore::commands {
 
@@ -42,6 +44,16 @@ class WriteRecorder {
 };
 
 struct WriteRules {
+  // For a command that may add data to the database.
+  Status CheckRoom(int db) const {
+    if (out_of_memory) return resp::kOverMaxMemory.ToStatus();
+    if ((full_databases >> db & 1) == 0) return Status::Ok();
+    const std::string reason =
+        "command not allowed when used memory > 'maxmemory-databases' in database " +
+        std::to_string(db) + ".";
+    return resp::Refusal{resp::Cause::kMaxMemory, reason}.ToStatus();
+  }
+
   // unwind::CommandStopped may be thrown. Background work must make progress instead.
   bool limits_work = false;
   // The steps that features have spent on following the writes of the running command.
@@ -50,10 +62,12 @@ struct WriteRules {
   bool follows_source = false;
   // The data exceeded maxmemory, with nothing to evict, when the current item began.
   bool out_of_memory = false;
+  // The same for the limits of single databases, with a bit for each.
+  uint32_t full_databases = 0;
   // The node that sent the current batch was below disk-reserve. It has refused other commands
   // itself, so this concerns only scripts.
   bool low_disk = false;
-  // One of those two has refused a call of the last script, which has not run any write.
+  // One of those has refused a call of the last script, which has not run any write.
   bool refused_script = false;
   // With low_disk: the log is about to stop, so no script may leave more data than it found.
   bool near_floor = false;

@@ -14,8 +14,8 @@ inline bool IsReadOnlyFor(const engine::Txn& txn, const CommandSpec& spec) {
 }
 
 // For a write of kLog or kReplay.
-Status AdmitWrite(const Route& route, const CommandSpec& spec);
+Status AdmitWrite(const Route& route, const CommandSpec& spec, int db, Args args);
 // For any command of kScript.
-Status AdmitScriptCall(const Route& route, Args args);
+Status AdmitScriptCall(const Route& route, int db, Args args);
 
 }  // namespace metastore::commands

@@ -178,9 +178,10 @@ class Attempt {
   std::optional<script::HeapLoan> heap_;  // is charged to budget_
 };
 
-Status Admit(const Route& route, const CommandSpec& spec, Args args) {
-  if (route.kind == Route::kScript) return AdmitScriptCall(route, args);
-  return route.entry != nullptr && route.txn != nullptr ? AdmitWrite(route, spec) : Status::Ok();
+Status Admit(const Route& route, const CommandSpec& spec, int db, Args args) {
+  if (route.kind == Route::kScript) return AdmitScriptCall(route, db, args);
+  return route.entry != nullptr && route.txn != nullptr ? AdmitWrite(route, spec, db, args)
+                                                        : Status::Ok();
 }
 
 }  // namespace
@@ -190,7 +191,7 @@ Status WriteCall::Run() const { return spec.handler.write(context, args, reply);
 Outcome RunCommand(const Route& route, const CommandSpec& spec, int db, Args args,
                    resp::Writer& reply) {
   const size_t start = reply.out()->size();
-  Status refusal = Admit(route, spec, args);
+  Status refusal = Admit(route, spec, db, args);
   Outcome outcome =
       refusal.ok() ? Attempt(route, spec, db, args, reply).Run() : Outcome{std::move(refusal)};
   if (!outcome.status.ok()) [[unlikely]] {

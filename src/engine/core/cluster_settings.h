@@ -9,6 +9,7 @@
 //   Family::kSystem 'e' := (name:bytes value:bytes)*      sorted; values as CONFIG GET shows them
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -44,6 +45,10 @@ inline constexpr std::string_view kStreamKeyError =
 struct ClusterSettings {
   int64_t maxmemory_bytes = 0;
   std::string maxmemory_policy = "noeviction";
+  std::vector<std::string> maxmemory_databases;
+  // What that list says, but only in settings that are read from the state.
+  std::array<int64_t, kDatabases> database_limit_bytes = {};
+  uint32_t limited_databases = 0;  // a bit for each
   int64_t stream_idmp_duration_seconds = 100;
   int64_t stream_idmp_maxsize = 100;
   std::string change_stream;  // empty: off

@@ -32,6 +32,8 @@ inline constexpr uint8_t kJsonEncodingErrors = kOneConfiguration;
 inline constexpr uint8_t kNamedCauses = kOneConfiguration;
 // An index holds whole documents, and queries keep the type and the text of values.
 inline constexpr uint8_t kWholeValues = kOneConfiguration;
+// Users can be confined to databases, and databases and users can have limits.
+inline constexpr uint8_t kSharedClusters = kOneConfiguration;
 
 inline constexpr uint8_t kNewestVersion = kOneConfiguration;
 

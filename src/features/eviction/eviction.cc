@@ -33,6 +33,7 @@ void Eviction::Apply(const replica::Item& item, bool /*own*/, std::string* /*rep
 void Eviction::Load() {
   expired_first_ = {};
   commands::RulesOf(txn()).out_of_memory = false;
+  commands::RulesOf(txn()).full_databases = 0;
   if (node_ != nullptr) {
     node_->usage.NoteGap(host().clock.BootNs() / 1'000'000);
     node_->writes.Close();
@@ -48,7 +49,8 @@ void Eviction::OnSettingsChanged() {
 
 void Eviction::BeginEntry() {
   expired_first_.BeginEntry(txn());
-  if (engine::SettingsOf(txn()).maxmemory_bytes != 0) WatchItems();
+  const engine::ClusterSettings& settings = engine::SettingsOf(txn());
+  if (settings.maxmemory_bytes != 0 || settings.limited_databases != 0) WatchItems();
   if (node_ == nullptr) return;
   databases_ = txn().databases();
   uses_.Begin(host().clock.BootNs());
@@ -56,8 +58,12 @@ void Eviction::BeginEntry() {
 }
 
 void Eviction::BeforeItem(const replica::Item& item) {
-  if (!IsOutOfMemory(txn())) return;
-  commands::RulesOf(txn()).out_of_memory = true;
+  commands::WriteRules& rules = commands::RulesOf(txn());
+  rules.out_of_memory = IsOutOfMemory(txn());
+  rules.full_databases = FullDatabases(txn());
+  // The clients of other databases do not pay for a full one.
+  const uint32_t used = item.kind == ItemKind::kTransaction ? UINT32_MAX : 1U << item.db;
+  if (!rules.out_of_memory && (rules.full_databases & used) == 0) return;
   if (item.kind == ItemKind::kWrite || item.kind == ItemKind::kTransaction ||
       item.kind == ItemKind::kWait) {
     DeleteExpiredFirst();
@@ -67,6 +73,7 @@ void Eviction::BeforeItem(const replica::Item& item) {
 // Only one node runs a read, so the flag must not outlast an item.
 bool Eviction::AfterItem() {
   commands::RulesOf(txn()).out_of_memory = false;
+  commands::RulesOf(txn()).full_databases = 0;
   return false;
 }
 
@@ -94,6 +101,7 @@ bool Eviction::DeleteExpiredFirst() {
   host().statistics.expired_fields += outcome.fields;
   if (node_ != nullptr) node_->expired_for_space += outcome.keys + outcome.fields;
   commands::RulesOf(txn()).out_of_memory = !outcome.incomplete && IsOutOfMemory(txn());
+  commands::RulesOf(txn()).full_databases = outcome.incomplete ? 0 : FullDatabases(txn());
   return !outcome.incomplete;
 }
 

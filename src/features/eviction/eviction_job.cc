@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "features/eviction/eviction.h"
+#include "features/eviction/limit.h"
 #include "features/eviction/victims.h"
 
 namespace metastore::eviction {
@@ -33,14 +34,18 @@ class EvictionJob final : public replica::jobs::Job {
       planned_ns_ = round.node.now_ns;
       pool_.Clear();
     }
-    const int64_t excess_bytes = std::max<int64_t>(1, state_->used_bytes - state_->limit_bytes);
+    const int64_t limit = state_->limit_bytes;
+    const int64_t excess_bytes = std::max<int64_t>(1, limit == 0 ? 0 : state_->used_bytes - limit);
     return {state_->must_shrink ? static_cast<uint64_t>(excess_bytes) : 0, state_->progress()};
   }
 
   Step Plan(const Round& round, uint64_t /*shares*/, bool stuck) override {
     planned_ns_ = round.node.now_ns;
+    const int db = NextDatabase();
+    const int64_t used_bytes =
+        db == kAllDatabases ? state_->used_bytes : state_->database_bytes[static_cast<size_t>(db)];
     const std::vector<std::string> victims =
-        pool_.Choose(round.view, state_->used_bytes, stuck, round.node.now_ns / 1'000'000);
+        pool_.Choose(round.view, used_bytes, stuck, round.node.now_ns / 1'000'000, db);
     Step step;
     if (victims.empty()) return step;
     step.items.Add(replica::ItemKind::kEvict, 2, 0,
@@ -49,10 +54,23 @@ class EvictionJob final : public replica::jobs::Job {
   }
 
  private:
+  // The databases above their own limits take turns with maxmemory.
+  int NextDatabase() {
+    const uint32_t shrinking = state_->shrinking_databases;
+    if (shrinking == 0) return kAllDatabases;
+    const bool all_must_shrink = state_->limit_bytes > 0 && !state_->out_of_memory &&
+                                 state_->used_bytes > state_->limit_bytes;
+    do {
+      db_ = db_ + 1 == engine::kDatabases ? kAllDatabases : db_ + 1;
+    } while (db_ == kAllDatabases ? !all_must_shrink : (shrinking >> db_ & 1) == 0);
+    return db_;
+  }
+
   NodeState* const state_;
   WriteFeed no_writes_;  // never opens, so the pool scans
   VictimPool pool_;
   int64_t planned_ns_ = 0;
+  int db_ = kAllDatabases;
 };
 
 }  // namespace

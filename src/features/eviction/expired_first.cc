@@ -44,7 +44,6 @@ void ExpiredFirst::FollowWrites() {
 ExpiredFirst::Outcome ExpiredFirst::MakeSpace(engine::Txn& txn) {
   Outcome outcome;
   if (txn.machine_version() < engine::kBoundedWork || !IsOverLimit(txn)) return outcome;
-  const engine::ClusterSettings& settings = engine::SettingsOf(txn);
   txn.observers().Add(this);
   do {
     FollowWrites();
@@ -74,7 +73,7 @@ ExpiredFirst::Outcome ExpiredFirst::MakeSpace(engine::Txn& txn) {
       removed_ += std::max<size_t>(fields, 1);
       key_bytes_ += hash.meta_key.size();
     }
-  } while (UsedBytes(txn, settings) > TargetBytes(settings.maxmemory_bytes));
+  } while (IsOverTarget(txn));
   return outcome;
 }
 

@@ -3,6 +3,7 @@
 
 #include "config/config.h"
 #include "features/eviction/eviction.h"
+#include "features/eviction/node/database_report.h"
 #include "features/eviction/node/options.h"
 #include "features/eviction/usage_exchange.h"
 #include "features/eviction/usage_file.h"
@@ -75,6 +76,7 @@ std::unique_ptr<server::NodeService> MakeService(const server::NodeParts& parts)
 
 void Describe(server::Server& server, server::Report* out) {
   const NodeState& state = StateOf(server);
+  DescribeDatabases(server, out);
   if (out->Begin("memory")) {
     out->Field("mem_usage_table", state.usage.memory_bytes()).Holds("usage-table", "Usage of keys");
   }
@@ -89,6 +91,7 @@ void Describe(server::Server& server, server::Report* out) {
 extern constinit const FeatureSpec kFeature = {.add_state = AddState,
                                                .options = &kOptionGroup,
                                                .make_service = MakeService,
-                                               .describe = Describe};
+                                               .describe = Describe,
+                                               .info_section = "Databases"};
 
 }  // namespace metastore::eviction

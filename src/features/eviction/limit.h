@@ -24,8 +24,20 @@ inline constexpr size_t kMaxVictimsPerItem = 4096;
 // Eviction continues to slightly below the limit, so that one entry makes space for many writes.
 int64_t TargetBytes(int64_t maxmemory_bytes);
 
+// In the place of a database: maxmemory.
+inline constexpr int kAllDatabases = -1;
+// 0: there is none.
+int64_t LimitBytes(const engine::ClusterSettings& settings, int db);
+int64_t UsedBytes(const engine::View& view, const engine::ClusterSettings& settings, int db);
+bool CanEvict(const engine::View& view, const engine::ClusterSettings& settings, int db);
+
+// A bit for each database that exceeds its own limit, and in which the policy has nothing to evict.
+uint32_t FullDatabases(const engine::Txn& txn);
+
+// Both concern maxmemory and the limits of all databases.
 bool IsOverLimit(const engine::Txn& txn);
-// Whether the data exceeds the limit and the policy has nothing to evict.
+bool IsOverTarget(const engine::Txn& txn);
+// Whether the data exceeds maxmemory and the policy has nothing to evict.
 bool IsOutOfMemory(const engine::Txn& txn);
 
 Status CheckEvictItem(std::span<const std::string_view> args);

@@ -1,6 +1,7 @@
 // What the threads of one node share about maxmemory. None of it is replicated.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -39,6 +40,15 @@ struct NodeState final : replica::SpaceLimit {
   std::atomic<uint64_t> expired_for_space{0};  // keys and fields
   std::atomic<uint64_t> evicted_keys{0};
   std::atomic<uint64_t> evicted_keys_at_reset{0};  // CONFIG RESETSTAT
+  // A bit for each database that has to shrink to its own limit, and the sizes of those with one.
+  std::atomic<uint32_t> shrinking_databases{0};
+  std::array<std::atomic<int64_t>, engine::kDatabases> database_bytes = {};
+
+ private:
+  // True if the policy can evict from some database with a limit.
+  bool PublishDatabases(const engine::Txn& txn, bool rebased);
+
+  std::array<int64_t, engine::kDatabases> database_ceilings_ = {};  // like ceiling_bytes
 };
 
 }  // namespace metastore::eviction

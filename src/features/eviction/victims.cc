@@ -39,20 +39,21 @@ int64_t EligibleKeys(const engine::View& view, int db, engine::EvictionPolicy po
 }  // namespace
 
 std::vector<std::string> VictimPool::Choose(const engine::View& view, int64_t used_bytes,
-                                            bool insist, int64_t now_ms) {
+                                            bool insist, int64_t now_ms, int db) {
+  TurnTo(db);
   settings_ = engine::ReadClusterSettings(view);
   const engine::EvictionPolicy policy = engine::EvictionPolicy::Named(settings_.maxmemory_policy);
   if (std::exchange(policy_, policy) != policy) {
     medians_.clear();
     Clear();
   }
-  const int64_t limit = settings_.maxmemory_bytes;
+  const int64_t limit = LimitBytes(settings_, db);
   if (!policy.evicts() || limit == 0 || used_bytes <= limit) return {};
   int64_t excess_bytes = used_bytes - TargetBytes(limit);
   const bool fresh = insist || candidates_.empty() || now_ms - filled_ms_ > kMaxPoolAgeMs;
   // `used_bytes` can include an entry that the view lacks. If that entry brought much of the data,
   // a sample without it may hold only hot keys, so the choice is left to the next round.
-  if (fresh && UsedBytes(view, settings_) < limit - limit / kUnseenRatio) return {};
+  if (fresh && UsedBytes(view, settings_, db) < limit - limit / kUnseenRatio) return {};
   if (fresh)
     Refill(view, static_cast<double>(excess_bytes) / static_cast<double>(used_bytes), now_ms);
   std::vector<std::string> args;
@@ -66,10 +67,22 @@ std::vector<std::string> VictimPool::Choose(const engine::View& view, int64_t us
     excess_bytes -= candidate.bytes;
     item_bytes += candidate.key_size;
   }
-  return args.empty() && !fresh ? Choose(view, used_bytes, insist, now_ms) : args;
+  return args.empty() && !fresh ? Choose(view, used_bytes, insist, now_ms, db) : args;
+}
+
+void VictimPool::TurnTo(int db) {
+  if (db == db_) return;
+  for (const int each : {std::exchange(db_, db), db}) {
+    Parked& parked = parked_[each];
+    candidates_.swap(parked.candidates);
+    keys_.swap(parked.keys);
+    std::swap(filled_ms_, parked.filled_ms);
+    medians_.swap(parked.medians);
+  }
 }
 
 void VictimPool::Clear() {
+  parked_.clear();
   directory_.Clear();
   std::vector<Candidate>().swap(candidates_);
   std::string().swap(keys_);
@@ -79,13 +92,14 @@ void VictimPool::Refill(const engine::View& view, double share, int64_t now_ms) 
   candidates_.clear();
   keys_.clear();
   filled_ms_ = now_ms;
-  int64_t total = 0;
-  for (int db = 0; db < engine::kDatabases; ++db) total += EligibleKeys(view, db, policy_);
-  const bool listed = directory_.Load(view);
+  int64_t total = 0, of_others = 0;
+  for (int db = 0; db < engine::kDatabases; ++db)
+    (Covers(db) ? total : of_others) += EligibleKeys(view, db, policy_);
+  const bool listed = of_others / kSparseRatio <= total + window_keys_ && directory_.Load(view);
   if (listed) SampleDirectory(view);
   for (int db = 0; db < engine::kDatabases && !listed; ++db) {
     const int64_t keys = EligibleKeys(view, db, policy_);
-    if (keys > 0) Scan(view, db, std::min(keys, keys * window_keys_ / total + 1));
+    if (keys > 0 && Covers(db)) Scan(view, db, std::min(keys, keys * window_keys_ / total + 1));
   }
   if (candidates_.empty()) return;
   if (policy_.needs_usage()) RateByUsage(now_ms);
@@ -144,6 +158,8 @@ void VictimPool::Scan(const engine::View& view, int db, int64_t wanted) {
 
 bool VictimPool::Add(const engine::View& view, std::string_view meta_key, const KeyFacts& facts) {
   if (policy_.only_volatile && facts.deadline_ms == 0) return false;
+  if (db_ != kAllDatabases && static_cast<uint8_t>(meta_key[0]) != types::PrefixOf(view, db_))
+    return true;
   if (!types::IsWritableMetaKey(view, meta_key)) return true;
   if (IsExempt(settings_, 0, types::UserKeyOf(meta_key)) &&
       static_cast<uint8_t>(meta_key[0]) == types::PrefixOf(view, 0)) {

@@ -9,6 +9,7 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -18,6 +19,7 @@
 #include "engine/core/cluster_settings.h"
 #include "engine/core/eviction_policy.h"
 #include "features/eviction/key_directory.h"
+#include "features/eviction/limit.h"
 #include "features/eviction/usage_table.h"
 
 namespace metastore::eviction {
@@ -31,9 +33,10 @@ class VictimPool {
 
   // The arguments of an eviction item (limit.h) that brings `used_bytes` down to the target, or a
   // part of the way. `insist` is for the round after one that evicted nothing: a key that is
-  // written all the time would otherwise never go.
+  // written all the time would otherwise never go. With a `db`, the size, the limit and the victims
+  // are those of that database.
   std::vector<std::string> Choose(const engine::View& view, int64_t used_bytes, bool insist,
-                                  int64_t now_ms);
+                                  int64_t now_ms, int db = kAllDatabases);
   // Frees the pool's memory.
   void Clear();
 
@@ -46,6 +49,16 @@ class VictimPool {
     size_t key_offset, key_size;  // in keys_
   };
 
+  // The candidates for a limit whose turn it is not.
+  struct Parked {
+    std::vector<Candidate> candidates;
+    std::string keys;
+    int64_t filled_ms = 0;
+    std::deque<Coldness> medians;
+  };
+
+  void TurnTo(int db);
+  bool Covers(int db) const { return db_ == kAllDatabases || db_ == db; }
   std::string_view KeyOf(const Candidate& candidate) const {
     return std::string_view(keys_).substr(candidate.key_offset, candidate.key_size);
   }
@@ -71,6 +84,8 @@ class VictimPool {
   std::string keys_;
   int64_t filled_ms_ = 0;
   std::deque<Coldness> medians_;  // of the latest windows
+  int db_ = kAllDatabases;
+  std::map<int, Parked> parked_;
 };
 
 }  // namespace metastore::eviction

@@ -59,7 +59,7 @@ bool HasSmallRecords(const engine::Txn& txn, int db, int64_t keys) {
 void DemandIndex(const commands::WriteContext& ctx, std::string_view prefix) {
   const engine::NodeLocalWork local;
   const std::string_view args[] = {"del", prefix};
-  if (ctx.user() == nullptr || ctx.user()->Check(Del(), args).ok()) {
+  if (ctx.user() == nullptr || ctx.user()->Check(Del(), args, {ctx.db()}).ok()) {
     types::IndexLedger::Add(&types::index_ledger.demands, 1);
   }
 }
@@ -112,7 +112,7 @@ Status CheckAccess(commands::WriteContext& ctx, const std::vector<std::string>& 
   const commands::GlobMeter meter(&ctx.txn());
   for (const std::string& key : keys) {
     const std::string_view args[] = {"del", key};
-    const commands::Verdict verdict = ctx.user()->Check(Del(), args);
+    const commands::Verdict verdict = ctx.user()->Check(Del(), args, {ctx.db()});
     if (verdict.ok()) continue;
     if (ctx.own()) {
       ctx.events().Deny(ObjectOf(verdict, Del(), args), ReasonOf(verdict), ctx.in_script());

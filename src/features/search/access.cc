@@ -53,7 +53,9 @@ Status CheckAccess(const commands::User* user, const commands::CommandSpec& comm
                    commands::Args args, const Definition& definition, Access access) {
   if (user == nullptr) return Status::Ok();
   for (const commands::Selector& selector : user->selectors()) {
-    if (selector.Check({&command}, args).ok() && GrantsPrefixes(selector, definition, access)) {
+    // Indexes cover database 0, whichever the client has selected.
+    if (selector.Check({&command}, args, {.db = 0}).ok() &&
+        GrantsPrefixes(selector, definition, access)) {
       return Status::Ok();
     }
   }

@@ -92,7 +92,6 @@ class Searcher : public QueryRun {
     const uint64_t rows = wanted * (trees_.documents().size() / total);
     PostingTable table(view_, trees_, plan_, due_);
     const uint64_t tests = std::min(rows, plan_.candidates().rows);
-    if (!table.is_whole()) return;
     if (table.cost() / kPostingsPerDocument + rows / kPostingsPerDocument >= tests / 2) return;
     const auto none_is_due = [](std::string_view) { return false; };
     if (table.Count([this] { return Step(); }, none_is_due) && table.is_whole())

@@ -264,7 +264,9 @@ std::optional<std::string> Presence::RunQueued(const Wait& wait, const WaitQueue
     return {};
   Item command = {.protocol = wait.protocol, .db = wait.db, .args = wait.Args()};
   ApplyVariation(*wait.spec, wait.variation, &command.args);
-  commands::RulesOf(txn()).out_of_memory = false;  // it was admitted when it began to wait
+  // It was admitted when it began to wait.
+  commands::RulesOf(txn()).out_of_memory = false;
+  commands::RulesOf(txn()).full_databases = 0;
   const CommandTotals before = host().totals;
   engine::SavePoint save_point(&txn());
   std::string reply;

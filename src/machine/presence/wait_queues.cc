@@ -409,7 +409,9 @@ bool WaitQueues::IsPermitted(const Wait& wait) {
     if (!user) return false;
     cached = users_.emplace(wait.user, std::move(*user)).first;
   }
-  return cached->second.Check({wait.spec, nullptr}, wait.Args()).ok();
+  return cached->second
+      .Check({wait.spec, nullptr}, wait.Args(), {wait.db, engine::SettingsOf(txn()).change_stream})
+      .ok();
 }
 
 void WaitQueues::StoreRound(Queue* queue) {

@@ -6,6 +6,7 @@
 
 #include "base/algorithms/crc16.h"
 #include "commands/core/command_table.h"
+#include "engine/core/cluster_settings.h"
 #include "engine/core/slot_states.h"
 #include "net/keys/json.h"
 #include "net/keys/watch.h"
@@ -97,7 +98,9 @@ uint64_t AddPreview(const engine::View& view, const commands::User& user, std::s
   const commands::NamedCommand read = {server::CommandTable::All().Find(outline.command)->spec};
   std::vector<std::string_view> args(std::abs(read.spec->arity), key);
   args[0] = outline.command;
-  if (!user.Check(read, args).ok()) return 0;
+  const std::string stream =
+      user.IsConfined() ? engine::ReadClusterSettings(view).change_stream : "";
+  if (!user.Check(read, args, {0, stream}).ok()) return 0;
   BoundedView bounded(view);
   // This hides a hash's overdue fields. If the key itself is overdue, the listing is repeated.
   if (record->header().deadline_ms.value_or(INT64_MAX) > view.now_ms()) bounded.ExpireByEstimate();
@@ -212,7 +215,7 @@ KeyPage ListKeys(const engine::View& view, const commands::User& user, const Key
 bool MaySee(const commands::User& user, std::string_view key) {
   static const commands::NamedCommand kGet = {server::CommandTable::All().Find("get")->spec};
   const std::string_view args[] = {"get", key};
-  return user.MayDoEverything() || user.Check(kGet, args).ok();
+  return user.MayDoEverything() || user.Check(kGet, args, {}).ok();
 }
 
 }  // namespace metastore::net

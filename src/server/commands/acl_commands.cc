@@ -168,10 +168,15 @@ Status AclList(LocalContext& ctx, Args, Writer& reply) {
   return Status::Ok();
 }
 
+// The field of the databases is Valkey's, and libraries for Redis do not expect it.
+size_t CountRules(const Selector& selector) { return selector.DescribeDatabases().empty() ? 3 : 4; }
+
 void WriteRules(const Selector& selector, Writer& reply) {
   WriteField("commands", selector.DescribeCommands(), reply);
   WriteField("keys", selector.DescribeKeys(), reply);
   WriteField("channels", selector.DescribeChannels(), reply);
+  if (const std::string databases = selector.DescribeDatabases(); !databases.empty())
+    WriteField("databases", databases.starts_with("db=") ? databases : "", reply);
 }
 
 Status AclGetUser(LocalContext& ctx, Args args, Writer& reply) {
@@ -181,7 +186,7 @@ Status AclGetUser(LocalContext& ctx, Args args, Writer& reply) {
     return Status::Ok();
   }
   const User& user = *found;
-  reply.Map(6);
+  reply.Map(3 + CountRules(user.selectors()[0]));
   reply.Bulk("flags");
   const std::vector<std::string_view> flags = user.Flags();
   reply.Set(flags.size());
@@ -192,7 +197,7 @@ Status AclGetUser(LocalContext& ctx, Args args, Writer& reply) {
   reply.Bulk("selectors");
   reply.Array(user.selectors().size() - 1);
   for (size_t i = 1; i < user.selectors().size(); ++i) {
-    reply.Map(3);
+    reply.Map(CountRules(user.selectors()[i]));
     WriteRules(user.selectors()[i], reply);
   }
   return Status::Ok();
@@ -209,7 +214,8 @@ Status AclDryRun(LocalContext& ctx, Args args, Writer& reply) {
   }
   const NamedCommand command{spec, spec == container ? nullptr : container};
   if (!ArityFits(*spec, inner)) return errors::WrongArity(command.FullName());
-  const Verdict verdict = user->Check(command, inner);
+  const Verdict verdict =
+      user->Check(command, inner, {ctx.db(), ctx.server().settings()->change_stream});
   if (verdict.ok() && !replica::InnerArgs(*spec, inner).empty()) {
     RETURN_IF_ERROR(replica::CheckPrefix(*spec, inner, FindCommandSpec));
     std::vector<std::string_view> unprefixed(args.begin(), args.end());

@@ -48,6 +48,7 @@ Status Authenticate(LocalContext& ctx, std::string_view command, std::string_vie
     if (server.LacksUsers()) return kLacksUsers.ToStatus();
     return Error("WRONGPASS invalid username-password pair or user is disabled.");
   }
+  RETURN_IF_ERROR(server.accounts.Connect(&ctx.session(), user->name(), *server.settings()));
   LogIn(&ctx.server(), &ctx.session(), std::move(user));
   return Status::Ok();
 }

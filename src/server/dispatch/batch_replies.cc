@@ -181,7 +181,8 @@ void BatchReplies::Refuse(Batches::Target& target, const replica::BatchReply& ba
                           std::string_view error, Cause cause) {
   std::string line;
   resp::Writer(&line, 2).Error(error);
-  if (!IsTry(*target.session, target.slot)) executor_->CountRejected(*target.command, line);
+  if (!IsTry(*target.session, target.slot))
+    executor_->CountRejected(*target.session, *target.command, line);
   Answer(target, batch, line, cause);
 }
 

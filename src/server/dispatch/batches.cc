@@ -213,12 +213,14 @@ void Batches::Added(uint64_t bytes, Target&& target) {
   Session::InFlight& in_flight = target.session->in_flight;
   joined_ += in_flight.heard_in == open_number_ &&
              std::exchange(in_flight.joined_in, open_number_) != open_number_;
+  target.session->account.work->logged_bytes.Add(bytes);
   Count(bytes, std::move(target), &open_);
   if (builder_.bytes() >= kMaxBatchBytes || builder_.count() >= kMaxBatchItems) Close();
 }
 
 void Batches::Count(uint64_t bytes, Target&& target, Batch* batch) {
   ++target.session->in_flight.in_log;
+  target.session->account.work->in_log.Add(1);
   ++commands_;
   reads_ += target.read;
   batch->writes += !target.read;
@@ -371,6 +373,7 @@ void Batches::Answered(const Target& target) {
         std::min(target.session->in_flight.view_credit + 3, kMaxViewCredit);
   }
   --target.session->in_flight.in_log;
+  target.session->account.work->in_log.Add(-uint64_t{1});
   target.session->in_flight.bytes_in_log -= target.counted_bytes;
   --commands_;
   reads_ -= target.read;

@@ -35,7 +35,7 @@ Dispatcher::Dispatcher(Server* server, replica::Lane lane, LoopStats* stats)
             pushes_.PushMessage(session, origin, bytes);
           }),
       tracking_(&pushes_, server, &server->replica().interest(), &settings_),
-      permissions_(server, lane, &sessions_, &batches_, &pubsub_,
+      permissions_(server, &settings_, lane, &sessions_, &batches_, &pubsub_,
                    [this] { return reads_.RequestPermission(); }),
       versions_(&server->replica(), lane, &server->clock()),
       admission_(server, &settings_, &permissions_, &versions_, stats),
@@ -114,6 +114,7 @@ void Dispatcher::EndOfTurn() {
   permissions_.EndOfTurn(turn_.boot_ns());
   waits_.EndOfTurn();
   races_.EndOfTurn();
+  limits_.EndOfTurn();
   if (late_writes_.phase() != LateWrites::Phase::kHolding) {
     for (const Waiter* waiter : waits_.TakeReady()) Try(*waiter);
   }
@@ -200,6 +201,7 @@ bool Dispatcher::Handle(const engine::CommitEvents& events, size_t* next) {
 
 void Dispatcher::Unregister(Session* session) {
   server_->clients().Remove(session);
+  server_->accounts.Disconnect(session);
   if (session->listening.monitor) server_->monitors().Remove(session->id());
   if (session->pipeline.Resume() == WaitsFor::kPause) {
     server_->blocked_clients.fetch_sub(1);

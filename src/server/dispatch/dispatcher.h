@@ -40,6 +40,7 @@
 #include "server/dispatch/races.h"
 #include "server/dispatch/reads.h"
 #include "server/dispatch/slot_router.h"
+#include "server/dispatch/user_limits.h"
 #include "server/dispatch/waits.h"
 #include "server/dispatch/write_gate.h"
 #include "server/node/server.h"
@@ -86,9 +87,11 @@ class Dispatcher {
   bool MayServe(Session* session);
   // No command enters the log: too many bytes are in flight there. Falls with answers.
   bool overloaded() { return IsOverLimit(&bytes_in_log_, batches_.counted_bytes()); }
-  // The same, or this session pipelines more than the cluster delivers (Replica::WindowBytes).
+  // The same, or this session pipelines more than the cluster delivers (Replica::WindowBytes), or
+  // its user has more than its share there.
   bool LacksRoomInLog(const Session& session) {
-    return overloaded() || (session.in_flight.bytes_in_log >= kUnpacedBytes && IsWindowFull());
+    return overloaded() || limits_.ExceedsShare(session) ||
+           (session.in_flight.bytes_in_log >= kUnpacedBytes && IsWindowFull());
   }
   // While many replies are on disk, a read waits for its client's writes instead of following them
   // into the log, where its reply is made whether or not the client reads.
@@ -115,7 +118,7 @@ class Dispatcher {
   int64_t next_deadline_ns() const {
     return std::min({waits_.next_deadline_ns(), batches_.held_until_ns(),
                      write_gate_.deadline_ns(turn_.boot_ns()), router_.next_deadline_ns(),
-                     races_.next_deadline_ns(), permissions_.deadline_ns(),
+                     races_.next_deadline_ns(), permissions_.deadline_ns(), limits_.deadline_ns(),
                      turn_.boot_ns() < window_poll_ns_ ? window_poll_ns_ : INT64_MAX});
   }
   // CLIENT UNBLOCK was said of the session.
@@ -188,6 +191,7 @@ class Dispatcher {
   enum class Verdict : uint8_t { kPostponed, kTaken, kNext };
   static Verdict End(bool is_taken) { return is_taken ? Verdict::kTaken : Verdict::kPostponed; }
   Verdict RefuseLate(Session* session, const Command& command, bool writes);
+  Verdict CheckLimits(Session* session, const Command& command);
   Verdict CheckSlot(Session* session, const Command& command, commands::Args args);
   Verdict CheckIntake(Session* session, const Command& command, commands::Args args, bool writes);
   Verdict CheckOrder(Session* session, const Command& command, commands::Args args);
@@ -214,7 +218,10 @@ class Dispatcher {
   // The command is not taken while CLIENT PAUSE holds.
   bool HoldBack(Session* session);
   void DrainForPause();
-  bool AwaitsSpace() { return write_gate_.HoldsWrites(batches_.counted_bytes(), turn_.boot_ns()); }
+  bool AwaitsSpace(const Session& session) {
+    return write_gate_.HoldsWrites(batches_.counted_bytes(), turn_.boot_ns()) ||
+           write_gate_.HoldsWritesTo(session.db, turn_.boot_ns());
+  }
   // For a command that SlotRouter does not let through. False: it has to wait.
   bool Reroute(Session* session, const Command& command, const Status& routed);
   // Closes the connection of a client that speaks HTTP, without a word.
@@ -239,7 +246,7 @@ class Dispatcher {
   bool TakeRead(Session* session, const Command* command, commands::Args args);
   // Every client may have one read in flight, so the parked reads of others cannot hold it up.
   bool LacksRoomForRead(const Session& session) {
-    return session.in_flight.reads_queued >= kMaxReadsQueued ||
+    return session.in_flight.reads_queued >= kMaxReadsQueued || limits_.ExceedsReadShare(session) ||
            (session.has_reads() && IsOverLimit(&bytes_of_reads_, reads_.counted_bytes()));
   }
   // Whether a read may follow its session's writes into the log now.
@@ -305,6 +312,7 @@ class Dispatcher {
   WriteGate write_gate_{&server_->replica().space_limit(), &server_->replica().job_board(),
                         &server_->replica()};
   LateWrites late_writes_{&server_->replica(), &turn_};
+  UserLimits limits_{server_, &settings_, &settings_version_, &turn_, stats_};
   LoopSessions sessions_;
   Batches batches_;
   Races races_{&server_->replica(), &turn_, &batches_};

@@ -88,7 +88,7 @@ void Executor::Run(LocalContext* context, const Command& command, Args args, std
        out->size() - start);
   if (out->size() > start && (*out)[start] == '-') {
     counters.failed.Add(1);
-    stats_->CountError(std::string_view(*out).substr(start));
+    stats_->CountError(context->session().account.work, std::string_view(*out).substr(start));
   }
 }
 
@@ -122,6 +122,7 @@ void Executor::Await(LocalContext* context, const Command& command, Args args, D
 void Executor::Took(const Session& session, const Command& command, Args args, int64_t ns,
                     size_t reply_bytes) {
   stats_->command(command.index).Took(static_cast<uint64_t>(ns));
+  session.account.work->io_ns.Add(static_cast<uint64_t>(ns));
   server_->slow_log().Took(session, command, args, ns);
   server_->Ran(command, ns);
   server_->large_replies().Took(session, command, args, static_cast<int64_t>(reply_bytes));
@@ -133,14 +134,16 @@ void Executor::Took(const Session& session, const Command& command, Args args, i
 
 void Executor::Count(const Session& session, const Command& command, Args args,
                      std::string_view reply, int64_t ns) {
-  stats_->Count(command, reply);
+  stats_->Count(session.account.work, command, reply);
   Took(session, command, args, ns, reply.size());
 }
 
 void Executor::CountLogged(Batches::Target& target, const replica::BatchReply::End* end,
                            std::string_view reply, int64_t elapsed_ns) {
-  stats_->Count(*target.command, reply);
+  UserWork* const user = target.session->account.work;
+  stats_->Count(user, *target.command, reply);
   if (end != nullptr) {
+    user->apply_ns.Add(static_cast<uint64_t>(end->ns));
     stats_->CountLookups(end->lookups);
     stats_->command(target.command->index).Took(static_cast<uint64_t>(end->ns));
     server_->Ran(*target.command, end->ns);
@@ -153,7 +156,8 @@ void Executor::CountLogged(Batches::Target& target, const replica::BatchReply::E
     AddToLogs(*target.session, std::move(*target.asked));
   }
   if (target.queued.empty() || !EnterReplies(&reply)) return;
-  for (const Command* queued : target.queued) stats_->Count(*queued, resp::TakeEncoded(&reply));
+  for (const Command* queued : target.queued)
+    stats_->Count(user, *queued, resp::TakeEncoded(&reply));
 }
 
 void Executor::AddToLogs(const Session& session, commands::SlowCommand command) {
@@ -169,14 +173,16 @@ void Executor::CountStream(const ReplyStream& stream) {
   if (!stream.read().timed) {
     return Took(session, stream.command(), stream.args(), stream.ran_ns(), stream.reply_bytes());
   }
+  session.account.work->io_ns.Add(static_cast<uint64_t>(stream.ran_ns()));
   stats_->command(stream.command().index).ns.Add(static_cast<uint64_t>(stream.ran_ns()));
   server_->large_replies().Took(session, stream.command(), stream.args(),
                                 static_cast<int64_t>(stream.reply_bytes()));
 }
 
-void Executor::CountRejected(const Command& command, std::string_view error) {
+void Executor::CountRejected(const Session& session, const Command& command,
+                             std::string_view error) {
   stats_->command(command.index).rejected.Add(1);
-  stats_->CountError(error);
+  stats_->CountError(session.account.work, error);
 }
 
 void Executor::CountWrites(size_t count, int64_t ns) {
@@ -243,7 +249,7 @@ Executor::Outcome Executor::Run(const engine::View& view, QueuedRead& read, Args
     read.session->waiter->lookups = lookups_.counts;
   } else {
     // What a large reply begins with is enough for the statistics.
-    stats_->Count(*read.command, std::string_view(*out).substr(start));
+    stats_->Count(read.session->account.work, *read.command, std::string_view(*out).substr(start));
     CountLookups(lookups_.counts);
   }
   if (!complete) out->resize(start);
@@ -278,7 +284,7 @@ void Executor::RunHere(LocalContext* context, const Transaction::Queued& queued,
   const size_t start = out->size();
   resp::Writer writer(out, context->session().protocol);
   commands::WriteError(RefuseAtExec(server_, context->session(), queued), writer);
-  stats_->CountError(std::string_view(*out).substr(start));
+  stats_->CountError(context->session().account.work, std::string_view(*out).substr(start));
 }
 
 ReadResults Executor::RunQueuedReads(const engine::View& view, const QueuedRead& exec) {
@@ -381,7 +387,7 @@ Executor::Outcome Executor::RunTransaction(const engine::View& view, QueuedRead&
 }
 
 void Executor::BeforeStream(const engine::View& view, const QueuedRead& exec) {
-  stats_->Count(*exec.command, /*reply=*/"");
+  stats_->Count(exec.session->account.work, *exec.command, /*reply=*/"");
   for (size_t i = 0; i < exec.transaction()->size(); ++i) {
     const Transaction::Queued queued = exec.transaction()->at(i);
     Count(*exec.session, *queued.command, queued.args, /*reply=*/"", /*ns=*/0);

@@ -101,9 +101,9 @@ class Executor {
   void AddToLogs(const Session& session, commands::SlowCommand command);
   void CountStream(const ReplyStream& stream);
   // For a command that has not run, and for a read that has failed without running.
-  void CountRejected(const Command& command, std::string_view error);
-  void CountFailed(const Command& command, std::string_view error) {
-    stats_->Count(command, error);
+  void CountRejected(const Session& session, const Command& command, std::string_view error);
+  void CountFailed(const Session& session, const Command& command, std::string_view error) {
+    stats_->Count(session.account.work, command, error);
   }
   // So many commands have been answered together after this time.
   void CountWrites(size_t count, int64_t ns);

@@ -93,6 +93,7 @@ void LogInByCertificate(Server* server, Session* session, const Users& users, bo
 void LogIn(Server* server, Session* session, UserRef user) {
   session->login.certified_names.clear();
   server->clients().SetUser(session, user->name());
+  session->account.Reopen();
   session->login.user = std::move(user);
   session->login.users_version = 0;
   session->login.cleared = 0;
@@ -103,6 +104,8 @@ void LogIn(Server* server, Session* session, UserRef user) {
 
 void LogOut(Server* server, Session* session) {
   server->clients().SetUser(session, commands::kDefaultUser);
+  server->accounts.Disconnect(session);
+  session->account.Reopen();
   session->login.user = nullptr;
   session->login.cleared = 0;
   session->login.came_early = !server->knows_users;
@@ -117,7 +120,7 @@ bool MayNeedNoLogin(Server& server, const Session& session) {
 }
 
 bool MayRun(const commands::User& user, const Command& command, Args args) {
-  return user.Check(Named(command), args).ok();
+  return user.Check(Named(command), args, {}).ok();
 }
 
 Status RefuseAtExec(Server* server, const Session& session, const Transaction::Queued& queued) {
@@ -126,6 +129,7 @@ Status RefuseAtExec(Server* server, const Session& session, const Transaction::Q
                         session.login.user->name());
   const Denial denial = queued.verdict.denial;
   std::string_view why = "no permission to execute the command or subcommand";
+  if (denial == Denial::kDatabase) why = "no permission to access the database";
   if (denial == Denial::kKey) why = "no permission to touch the specified keys";
   if (denial == Denial::kChannel) {
     why = "no permission to access one of the channels used as arguments";
@@ -137,9 +141,11 @@ Status RefuseAtExec(Server* server, const Session& session, const Transaction::Q
           std::string(why));
 }
 
-Permissions::Permissions(Server* server, replica::Lane lane, LoopSessions* sessions,
-                         Batches* batches, PubSub* pubsub, std::function<uint64_t()> request_read)
+Permissions::Permissions(Server* server, const Settings* settings, replica::Lane lane,
+                         LoopSessions* sessions, Batches* batches, PubSub* pubsub,
+                         std::function<uint64_t()> request_read)
     : server_(server),
+      settings_(settings),
       lane_(lane),
       sessions_(sessions),
       batches_(batches),
@@ -307,7 +313,10 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
     if (knows_users) session->login.cleared = users_->version();
     return Status::Ok();
   }
-  const Verdict verdict = session->login.user->Check(Named(command), args);
+  const int db =
+      OpenTransactions::IsOpen(*session) ? session->transaction->db() : session->db.get();
+  const Verdict verdict =
+      session->login.user->Check(Named(command), args, {db, settings_->change_stream});
   if (verdict.ok() || IsInternalToHttp(*session, command)) return Status::Ok();
   Record(*session, ReasonOf(verdict), OpenTransactions::IsOpen(*session) ? "multi" : "toplevel",
          ObjectOf(verdict, Named(command), args));
@@ -316,16 +325,16 @@ Status Permissions::Check(Session* session, const Command& command, Args args) {
   return of_sort ? errors::Custom("ERR " + why) : errors::Refused(resp::Cause::kNoPermission, why);
 }
 
-Verdict Permissions::CheckQueued(Session* session, const Command& command, Args args) {
+Verdict Permissions::CheckQueued(Session* session, const Command& command, Args args, int db) {
   // Who is gone may do nothing.
   if (!TakeUser(session)) return {Denial::kCommand};
   if (const Args inner = replica::InnerArgs(*command.spec, args); !inner.empty()) {
     const Command* next = server_->commands().Find(inner[0]);
     if (!next->subcommands.empty()) next = next->FindSubcommand(inner[1]);
-    const Verdict verdict = CheckQueued(session, *next, inner);
+    const Verdict verdict = CheckQueued(session, *next, inner, db);
     if (!verdict.ok()) return {verdict.denial, verdict.position + command.spec->inner_at};
   }
-  return session->login.user->Check(Named(command), args);
+  return session->login.user->Check(Named(command), args, {db, settings_->change_stream});
 }
 
 void Permissions::Record(const Session& session, std::string_view reason, std::string_view context,

@@ -36,8 +36,8 @@ Status RefuseAtExec(Server* server, const Session& session, const Transaction::Q
 class Permissions : public EventListener {
  public:
   // The pointers outlive the object.
-  Permissions(Server* server, replica::Lane lane, LoopSessions* sessions, Batches* batches,
-              PubSub* pubsub, std::function<uint64_t()> request_read);
+  Permissions(Server* server, const Settings* settings, replica::Lane lane, LoopSessions* sessions,
+              Batches* batches, PubSub* pubsub, std::function<uint64_t()> request_read);
 
   bool MayDoEverything(const Session& session) const {
     return session.login.cleared == interest_->users_version();
@@ -47,7 +47,8 @@ class Permissions : public EventListener {
   Status Check(Session* session, const Command& command, commands::Args args);
   // At EXEC, for a command that was allowed when it was queued. Nothing is recorded: it may be that
   // none of them runs.
-  commands::Verdict CheckQueued(Session* session, const Command& command, commands::Args args);
+  commands::Verdict CheckQueued(Session* session, const Command& command, commands::Args args,
+                                int db);
 
   // Whether this node may judge what is to run in the cluster (Server::knows_users). If not it asks
   // how far that is.
@@ -85,6 +86,7 @@ class Permissions : public EventListener {
   void Close(Session* session);
 
   Server* const server_;
+  const Settings* const settings_;
   const replica::Lane lane_;
   LoopSessions* const sessions_;
   Batches* const batches_;
@@ -112,7 +114,7 @@ void LogOut(Server* server, Session* session);
 // command is then not held to the size limits of anonymous clients.
 bool MayNeedNoLogin(Server& server, const Session& session);
 
-// For what a client may do beside saying commands, such as an HTTP request.
+// For what a client may do beside saying commands, such as an HTTP request. It uses database 0.
 bool MayRun(const commands::User& user, const Command& command, commands::Args args);
 
 }  // namespace metastore::server

@@ -416,7 +416,7 @@ void Reads::RefuseWith(QueuedRead& read, const Status& why, replica::BatchOutcom
   if (read.place == Place::kTaken) streams_.GivePlaceBack();
   session->in_flight.job.reset();
   const bool is_try = IsTry(*session, read.slot);
-  if (!is_try) executor_->CountFailed(*read.command, error);
+  if (!is_try) executor_->CountFailed(*session, *read.command, error);
   if ((read.command->spec->flags & commands::kExecutes) != 0 && read.transaction() == nullptr) {
     executor_->DropTransaction(session);
   }

@@ -101,8 +101,13 @@ bool Dispatcher::MustWait(Session* session) {
     case WaitsFor::kReads:
       return session->has_reads();
     case WaitsFor::kSpace:
-      return AwaitsSpace();
+      return AwaitsSpace(*session);
+    case WaitsFor::kRate:
+      BeginTurn();
+      limits_.Open(session);
+      return limits_.IsEarly(*session);
     case WaitsFor::kRoomInLog:
+      limits_.OfferTurn(session);
       return LacksRoomInLog(*session);
     case WaitsFor::kSettings:
       return session->in_flight.in_log > 0 ||
@@ -158,6 +163,13 @@ Dispatcher::Verdict Dispatcher::RefuseLate(Session* session, const Command& comm
           : !session->pipeline.has_written() && session->identity.Has(Quirk::kRetriesAfterLoading);
   if (is_worker && server_->was_cut_off) refusal = &resp::kWorkerCutOff;
   return End(Reroute(session, command, refusal->ToStatus()));
+}
+
+Dispatcher::Verdict Dispatcher::CheckLimits(Session* session, const Command& command) {
+  const Status allowed = limits_.Check(session, *command.spec);
+  if (allowed.ok()) return Verdict::kNext;
+  if (allowed.code() == Code::kBusy) return End(Postpone(session, WaitsFor::kRate));
+  return End(Reroute(session, command, allowed));
 }
 
 bool Dispatcher::Reject(Session* session, Args args, const Status& refusal) {
@@ -271,6 +283,9 @@ bool Dispatcher::Dispatch(Session* session, Args args, bool is_last) {
     ReplyError(session, resp::PartialPipeline(session->pipeline.dismissal()).ToStatus());
     return true;
   }
+  const bool has_limits = !limits_.IsCleared(*session);
+  if (has_limits) [[unlikely]]
+    limits_.Open(session);
   Status refusal;
   const Command* command = admission_.Find(session, args, &refusal);
   if (command == nullptr) return Reject(session, args, refusal);
@@ -281,6 +296,8 @@ bool Dispatcher::Dispatch(Session* session, Args args, bool is_last) {
   if (batches_.Refusal(*session) != nullptr) [[unlikely]] {
     verdict = RefuseLate(session, *command, writes);
   }
+  if (has_limits && verdict == kNext) [[unlikely]]
+    verdict = CheckLimits(session, *command);
   if (verdict == kNext) verdict = CheckSlot(session, *command, args);
   if (verdict == kNext) verdict = CheckIntake(session, *command, args, writes);
   if (verdict == kNext) verdict = CheckOrder(session, *command, args);
@@ -312,6 +329,7 @@ bool Dispatcher::Taken(Session* session, const Command* command, Args args) {
   session->usage.commands.Add(1);
   session->usage.argument_bytes = ArgumentBytes(args);
   stats_->commands_processed.Add(1);
+  session->account.work->commands.Add(1);
   if (router_.active()) router_.CountViolation(*session, *command, args);
   SlowLog& large = server_->large_requests();
   const auto most_bytes =
@@ -397,7 +415,8 @@ bool Dispatcher::TakeWrite(Session* session, const Command* command, Args args, 
   if ((command->spec->flags & commands::kChangesUsers) != 0) {
     return TakeUserChange(session, command, args);
   }
-  if ((command->spec->flags & (commands::kWrite | commands::kRunsScript)) != 0 && AwaitsSpace()) {
+  if ((command->spec->flags & (commands::kWrite | commands::kRunsScript)) != 0 &&
+      AwaitsSpace(*session)) {
     return Postpone(session, WaitsFor::kSpace);
   }
   const bool track = Taken(session, command, args);
@@ -524,6 +543,7 @@ void Dispatcher::AddPlaceholder(Session* session, const Command* command,
 }
 
 void Dispatcher::AddRead(Session* session, const Command* command, Args args, bool track) {
+  if (session->kind() == SessionKind::kResp) session->account.work->reads.Add(1);
   reads_.Add({session, session->replies.AddSlot(), command, session->db, session->protocol, track},
              args);
 }
@@ -561,7 +581,7 @@ void Dispatcher::ReplyError(Session* session, const Status& status) {
   std::string line;
   resp::Writer writer(&line, session->protocol);
   commands::WriteError(status, writer);
-  stats_->CountError(line);
+  stats_->CountError(session->account.work, line);
   session->NoteRefusal(status);
   session->pipeline.RefuseWritesAfter(resp::Refusal::Of(status));
   Answer(session, line);

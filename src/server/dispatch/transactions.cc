@@ -156,7 +156,7 @@ Dispatcher::Verdict Dispatcher::CheckQueuedRights(Session* session, Args args) {
     const Transaction::Queued queued = transaction.at(i);
     if (queued.kind == Transaction::Kind::kRefused) continue;  // EXEC has had to wait
     const commands::Verdict verdict =
-        permissions_.CheckQueued(session, *queued.command, queued.args);
+        permissions_.CheckQueued(session, *queued.command, queued.args, queued.db);
     if (verdict.ok()) continue;
     session->transaction->Refuse(i, verdict);
     // The other commands must not run without a guard, nor under the token of the whole.
@@ -180,7 +180,7 @@ Dispatcher::Verdict Dispatcher::PostponeExec(Session* session, bool is_read) {
                                                 : session->has_reads()) {
     return End(Postpone(session, WaitsFor::kReads));
   }
-  if (writes && AwaitsSpace()) return End(Postpone(session, WaitsFor::kSpace));
+  if (writes && AwaitsSpace(*session)) return End(Postpone(session, WaitsFor::kSpace));
   if (writes && LacksRoomInLog(*session)) return End(Postpone(session, WaitsFor::kRoomInLog));
   if (!writes && session->in_flight.in_log > 0 &&
       !(is_read && MayLogRead(session, /*is_large=*/true))) {

@@ -195,7 +195,8 @@ bool Executor::RunTrial(const engine::View& view, const QueuedRead& trial, comma
   std::string_view replies = *reply;
   if (trial.transaction() == nullptr || !EnterReplies(&replies)) return true;
   for (size_t i = 0; i < trial.transaction()->size(); ++i) {
-    stats_->Count(trial.transaction()->command(i), resp::TakeEncoded(&replies));
+    stats_->Count(trial.session->account.work, trial.transaction()->command(i),
+                  resp::TakeEncoded(&replies));
   }
   return true;
 }

@@ -26,17 +26,13 @@ class WriteGate {
   // `inflight_bytes` are those of this loop's unanswered writes.
   bool HoldsWrites(uint64_t inflight_bytes, int64_t now_ns) {
     if (jobs_ != nullptr && now_ns < jobs_->hold_writes_until_ns) return Poll(now_ns);
-    if (state_->used_bytes + static_cast<int64_t>(inflight_bytes) <= state_->ceiling_bytes) {
-      holding_ = false;
-      return false;
-    }
-    if (const uint64_t progress = state_->progress(); !holding_ || progress != progress_) {
-      holding_ = true;
-      progress_ = progress;
-      progress_ns_ = now_ns;
-    }
-    // Without a quorum nothing is deleted, and the writes must get their errors.
-    return now_ns - progress_ns_ < kMaxStallNs + RoundsNs() && Poll(now_ns);
+    const bool is_over =
+        state_->used_bytes + static_cast<int64_t>(inflight_bytes) > state_->ceiling_bytes;
+    return Holds(is_over, &of_all_, now_ns);
+  }
+  bool HoldsWritesTo(int db, int64_t now_ns) {
+    const uint32_t held = state_->held_databases;
+    return Holds(held != 0, &of_databases_, now_ns) && (held >> db & 1) != 0;
   }
   // A client that has lowered the limit expects its next command to see the effect.
   bool HoldsAfterChange(int64_t waited_ms, int64_t now_ns) {
@@ -55,6 +51,19 @@ class WriteGate {
   static constexpr int64_t kPollNs = 250'000;
   static constexpr int64_t kPollForNs = 20'000'000;
 
+  struct Hold {
+    bool is_on = false;
+    uint64_t progress = 0;
+    int64_t progress_ns = 0;
+  };
+
+  bool Holds(bool is_over, Hold* hold, int64_t now_ns) {
+    if (!is_over) return hold->is_on = false;
+    if (const uint64_t progress = state_->progress(); !hold->is_on || progress != hold->progress)
+      *hold = {true, progress, now_ns};
+    // Without a quorum nothing is deleted, and the writes must get their errors.
+    return now_ns - hold->progress_ns < kMaxStallNs + RoundsNs() && Poll(now_ns);
+  }
   int64_t RoundsNs() const { return replica_ == nullptr ? 0 : replica::PatienceNs(*replica_, 0); }
   bool Poll(int64_t now_ns) {
     poll_until_ns_ = now_ns + kPollForNs;
@@ -64,9 +73,7 @@ class WriteGate {
   const replica::SpaceLimit* const state_;
   const replica::jobs::Board* const jobs_;
   const replica::Replica* const replica_;
-  bool holding_ = false;
-  uint64_t progress_ = 0;
-  int64_t progress_ns_ = 0;
+  Hold of_all_, of_databases_;
   int64_t poll_until_ns_ = 0;
 };
 

@@ -28,6 +28,7 @@
 #include "server/node/slow_log.h"
 #include "server/node/stats.h"
 #include "server/node/subscriptions.h"
+#include "server/node/user_accounts.h"
 #include "server/node/users.h"
 #include "server/node/write_drain.h"
 #include "server/polling/idle_writes.h"
@@ -111,6 +112,7 @@ class Server {
   std::atomic<raft::Index> trusts_users_from{0};
   bool LacksUsers();
   HeldWrites held_writes;
+  UserAccounts accounts;
   DeclaredUsers* declared_users = nullptr;        // set before the loops start; null in tests
   DeclaredSettings* declared_settings = nullptr;  // likewise
   std::vector<NodeService*> services;             // likewise

@@ -35,9 +35,13 @@ std::unique_ptr<commands::SlowCommand> SlowLog::Redacted(const Command& command,
 }
 
 void SlowLog::Add(const Session& session, commands::SlowCommand command) {
+  // Libraries cannot read an entry with a further element, and a client's name has no spaces.
+  std::string name = session.identity.name;
+  if (const auto& user = session.login.user; user && user->name() != commands::kDefaultUser)
+    name += (name.empty() ? "user=" : " user=") + user->name();
   MutexLock lock(mutex_);
   entries_.push_front({next_id_++, clock_->WallMs() / 1000, std::move(command),
-                       session.identity.peer_address, session.identity.name});
+                       session.identity.peer_address, std::move(name)});
   if (entries_.size() > length_) entries_.pop_back();
 }
 

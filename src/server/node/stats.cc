@@ -57,7 +57,8 @@ void LoopStats::MeasureRates(int64_t now_ns) {
   measured_ns_ = now_ns;
 }
 
-void LoopStats::CountError(std::string_view reply) {
+void LoopStats::CountError(UserWork* user, std::string_view reply) {
+  user->errors.Add(1);
   error_replies.Add(1);
   const std::string kind = KindOf(reply);
   MutexLock lock(errors_mutex_);
@@ -115,12 +116,12 @@ void LoopStats::AddTo(StatsSnapshot* sum) const {
   if (!refusal_.line.empty() && refusal_.boot_ns >= sum->refusal.boot_ns) sum->refusal = refusal_;
 }
 
-void LoopStats::Count(const Command& command, std::string_view reply) {
+void LoopStats::Count(UserWork* user, const Command& command, std::string_view reply) {
   PerCommand& counters = this->command(command.index);
   counters.calls.Add(1);
   if (!reply.starts_with('-')) return;
   counters.failed.Add(1);
-  CountError(reply);
+  CountError(user, reply);
 }
 
 }  // namespace metastore::server

@@ -12,6 +12,7 @@
 #include "base/histogram.h"
 #include "base/mutex.h"
 #include "base/published.h"
+#include "server/session/account.h"
 #include "types/core/lookups.h"
 
 namespace metastore::server {
@@ -103,13 +104,13 @@ class LoopStats {
   }
 
   // A command that ran on this loop or in the log.
-  void Count(const Command& command, std::string_view reply);
+  void Count(UserWork* user, const Command& command, std::string_view reply);
   void CountLookups(types::LookupCounts lookups) {
     keyspace_hits.Add(lookups.hits);
     keyspace_misses.Add(lookups.misses);
   }
   // An error that is replied: its line.
-  void CountError(std::string_view reply);
+  void CountError(UserWork* user, std::string_view reply);
   void CountHttpResponse(int status);
   // To be called about once a second: the rates are those since the last call.
   void MeasureRates(int64_t now_ns);

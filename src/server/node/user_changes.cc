@@ -36,17 +36,22 @@ bool Covers(std::string_view wide, std::string_view narrow) {
 
 // False also where that is hard to tell, as with most glob patterns.
 bool IsWithin(const Selector& narrow, const Selector& wide) {
+  for (int db = 0; db < engine::kDatabases; ++db) {
+    if (narrow.AllowsDatabase(db) && !wide.AllowsDatabase(db)) return false;
+  }
   const Rules wide_rules = wide.Rules();
   for (const std::string& rule : narrow.Rules()) {
     const auto covers = [&rule](const std::string& other) { return Covers(other, rule); };
-    if (rule[0] != '+' && rule[0] != '-' && std::ranges::none_of(wide_rules, covers)) return false;
+    if (rule.find_first_of("~%&") == 0 && std::ranges::none_of(wide_rules, covers)) return false;
   }
   const CommandTable& table = CommandTable::All();
   for (uint32_t i = 0; i < table.size(); ++i) {
     const Command& command = table.at(i);
     const commands::NamedCommand named = {command.spec,
                                           command.parent ? command.parent->spec : nullptr};
-    if (narrow.Check(named, {}).ok() && !wide.Check(named, {}).ok()) return false;
+    constexpr commands::CommandPlace kAnywhere = {commands::CommandPlace::kAnyDatabase};
+    if (narrow.Check(named, {}, kAnywhere).ok() && !wide.Check(named, {}, kAnywhere).ok())
+      return false;
   }
   return true;
 }

@@ -33,6 +33,7 @@ constexpr Section kSections[] = {
     {"commandstats", "Commandstats", false, CommandStatsSection},
     {"errorstats", "Errorstats", true, ErrorStatsSection},
     {"latencystats", "Latencystats", false, LatencyStatsSection},
+    {"userstats", "Userstats", false, UserStatsSection},
     {"cluster", "Cluster", true, ClusterSection},
     {"keyspace", "Keyspace", true, KeyspaceSection},
     {"diagnosis", "Diagnosis", false, DiagnosisSection, false},

@@ -82,6 +82,7 @@ void StorageMetrics(const Overview& overview, Metrics& text) {
   };
   by_database("keys", "Keys by database.", &engine::KeyCounts::keys);
   by_database("expiring_keys", "Keys with a TTL by database.", &engine::KeyCounts::expiring);
+  by_database("database_bytes", "Logical size by database.", &engine::KeyCounts::bytes);
   if (overview.disk_size_bytes != 0) {
     text.Gauge("disk_size_bytes", "Size of the data volume.", overview.disk_size_bytes);
     text.Gauge("disk_free_bytes", "Available space on the data volume.", overview.disk_free_bytes);

@@ -12,7 +12,7 @@
 
 namespace metastore::server {
 
-// Values come from the server, never from clients, and need no escaping.
+// The value must need no escaping.
 template <class Value>
 std::string Label(std::string_view name, const Value& value) {
   return fmt::format("{{{}=\"{}\"}}", name, value);

@@ -200,7 +200,7 @@ Overview CollectOverview(Server& server) {
   AddNodeAlarms(&overview);
   AddUserAlarms(server, &overview.alarms);
   for (const auto section : {ServerSection, StatsSection, ClientsSection, MemorySection,
-                             PersistenceSection, RaftSection}) {
+                             PersistenceSection, RaftSection, UserStatsSection}) {
     section(overview, &overview.report);
   }
   overview.report.AskFeatures(server);

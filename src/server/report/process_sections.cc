@@ -157,6 +157,7 @@ void StatsSection(const Source& s, Report* out) {
     out->Field("acl_access_denied_" + std::string(reason),
                s.server.acl_log().Refused(reason == "cmd" ? "command" : reason));
   }
+  out->Field("acl_access_denied_db", s.server.acl_log().Refused("database"));
   out->Field("client_query_buffer_limit_disconnections", stats.query_limit_disconnections);
   out->Field("client_output_buffer_limit_disconnections", stats.output_limit_disconnections);
   out->Field("total_http_requests", stats.http_requests)

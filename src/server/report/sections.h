@@ -40,6 +40,7 @@ void ScriptsSection(const Source& s, Report* out);
 void CpuSection(const Source& s, Report* out);
 void ModulesSection(const Source& s, Report* out);
 void CommandStatsSection(const Source& s, Report* out);
+void UserStatsSection(const Source& s, Report* out);
 void ErrorStatsSection(const Source& s, Report* out);
 void LatencyStatsSection(const Source& s, Report* out);
 void ClusterSection(const Source& s, Report* out);

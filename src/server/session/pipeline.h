@@ -26,7 +26,8 @@ enum class WaitsFor : uint8_t {
   kSlots,
   kIntake,
   kResumption,
-  kRace
+  kRace,
+  kRate
 };
 
 // Set by HeldReplies: nothing is sent to the client, and with kAll no command is taken either.

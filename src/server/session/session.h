@@ -20,6 +20,7 @@
 #include "config/staleness.h"
 #include "engine/core/events.h"
 #include "resp/refusal.h"
+#include "server/session/account.h"
 #include "server/session/client_port.h"
 #include "server/session/pipeline.h"
 #include "server/session/queued_read.h"
@@ -252,6 +253,7 @@ class Session {
   InFlight in_flight;
   Identity identity;
   Login login;
+  Account account;
   Listening listening;
   Usage usage;
   Signals signals;

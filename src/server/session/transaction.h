@@ -35,6 +35,8 @@ class Transaction {
     open_ = true;
     db_ = db;
   }
+  // The database of the next command that is queued.
+  int db() const { return db_; }
   // A command was refused when it was to be queued: EXEC will refuse them all.
   void Break() { broken_ = true; }
   bool broken() const { return broken_; }

@@ -354,6 +354,45 @@ TEST_F(DispatcherTest, NothingEntersTheLogWhileTooManyBytesAreUnderWay) {
   EXPECT_TRUE(Send(other, {"SET", "k", "v"}));
 }
 
+TEST_F(DispatcherTest, AUserHasAShareOfTheLogOnlyWhileAnotherIsActive) {
+  auto flood = NewSession();
+  auto waiting = NewSession();
+  auto quiet = NewSession();
+  Send(quiet, {"PING"});
+  quiet->account.work = server_->accounts.WorkOf("quiet", this, *server_->settings());
+  const auto pour = [&](const std::unique_ptr<Session>& session) {
+    int taken = 0;
+    while (taken < 1000 && Send(session, {"SET", "k", "v"})) ++taken;
+    return taken;
+  };
+  const auto answer = [&](int64_t after_ms) {
+    dispatcher_->EndOfTurn();
+    clock_.Advance(after_ms);
+    replica_.ApplyAll();
+    dispatcher_->EndOfTurn();
+  };
+  EXPECT_EQ(pour(flood), 1000);
+  ASSERT_TRUE(Send(quiet, {"SET", "q", "v"}));
+  answer(30);
+  const int share = pour(flood);
+  EXPECT_LT(share, 200);
+  EXPECT_EQ(pour(waiting), 0);
+  EXPECT_TRUE(Send(quiet, {"SET", "q", "v"}));
+  answer(1);
+  ASSERT_TRUE(dispatcher_->MayServe(&*waiting));
+  auto fresh = NewSession();
+  EXPECT_EQ(pour(fresh), 0) << "it would overtake those that wait";
+  EXPECT_EQ(pour(waiting), share);
+  answer(1);
+  int reads = 0;
+  for (const auto* session : {&flood, &waiting, &fresh}) {
+    while (Send(*session, {"GET", "k"})) ++reads;
+  }
+  EXPECT_LT(reads, 300);
+  answer(3000);
+  EXPECT_EQ(pour(flood), 1000);
+}
+
 TEST_F(DispatcherTest, OneLoopMayUseWhatTheOthersLeaveOfTheBytesUnderWay) {
   Settings settings = test::LoopSettings();
   settings.max_inflight_bytes = 1 << 20;
@@ -575,10 +614,10 @@ TEST_F(DispatcherTest, StatisticsCountCallsErrorsAndMisses) {
 // Scripts may reply errors of any name.
 TEST_F(DispatcherTest, KindsOfErrorsAreBounded) {
   for (size_t i = 0; i < kMaxErrorKinds + 5; ++i) {
-    stats_->CountError("-KIND" + std::to_string(i) + " of error\r\n");
+    stats_->CountError(&Account::of_nobody, "-KIND" + std::to_string(i) + " of error\r\n");
   }
-  stats_->CountError("-KIND0 of error\r\n");
-  stats_->CountError("-a:b#c d\r\n");
+  stats_->CountError(&Account::of_nobody, "-KIND0 of error\r\n");
+  stats_->CountError(&Account::of_nobody, "-a:b#c d\r\n");
   const std::map<std::string, uint64_t> errors = server_->Stats().errors;
   EXPECT_EQ(errors.size(), kMaxErrorKinds + 1);
   EXPECT_EQ(errors.at("KIND0"), 2u);

@@ -192,8 +192,8 @@ TEST_F(InfoTest, TimesAndErrorsOfCommandsAreShown) {
   EXPECT_EQ(Info({"latencystats"}),
             "# Latencystats\r\n"
             "latency_percentiles_usec_get:p50=3.020,p99=768.000,p99.9=998.400\r\n");
-  loop->CountError("-WRONGTYPE Operation against a key\r\n");
-  loop->CountError("-oops\r\n");
+  loop->CountError(&Account::of_nobody, "-WRONGTYPE Operation against a key\r\n");
+  loop->CountError(&Account::of_nobody, "-oops\r\n");
   EXPECT_EQ(Info({"errorstats"}),
             "# Errorstats\r\nerrorstat_ERR:count=1\r\nerrorstat_WRONGTYPE:count=1\r\n");
 }

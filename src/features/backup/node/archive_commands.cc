@@ -60,12 +60,12 @@ Status CheckMayReadAllKeys(server::LocalContext& ctx, commands::Args args) {
   const CommandSpec* container = server::FindCommandSpec("archive");
   const commands::NamedCommand command{commands::FindSubcommand(container, args), container};
   const auto allows = [&](const commands::Selector& selector) {
-    return selector.AllowsWithAnyKey(command, args);
+    return selector.AllowsAllDatabases() && selector.AllowsWithAnyKey(command, args, {});
   };
   if (std::any_of(user->selectors().begin(), user->selectors().end(), allows)) return Status::Ok();
   ctx.server().RecordRefusal(ctx.session(), "key", "toplevel", "*", user->name());
-  return commands::errors::Refused(resp::Cause::kNoPermission,
-                                   "a backup needs read access to all keys (%R~*)");
+  return commands::errors::Refused(
+      resp::Cause::kNoPermission, "a backup needs read access to all keys (%R~*) of all databases");
 }
 
 Status ArchiveBegin(server::LocalContext& ctx, commands::Args args, resp::Writer&) {

@@ -277,6 +277,7 @@ void CommandRequest::Send() {
     } else if (!dispatcher.Dispatch(session_, args, /*is_last=*/sent_ + 1 == CommandsToSend())) {
       return;
     }
+    session_->account.work->bytes_in.Add(server::ArgumentBytes(args));
   }
   phase_ = Phase::kWaiting;
 }
@@ -294,6 +295,7 @@ void CommandRequest::Gather() {
   }
   if (!Count(queue.output().bytes())) return;
   if (!queue.output().empty()) {
+    session_->account.work->bytes_out.Add(queue.output().bytes());
     replies_.front() += queue.output().TakeAll();
     if (phase_ == Phase::kSending) http_.RunAgain();
   }
