@@ -2,6 +2,7 @@
 // stands for no limit. None of it is replicated. Any thread.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -36,8 +37,10 @@ struct SpaceLimit {
   // Writes wait while they would take the size above this. After the limit is lowered it sinks by
   // half of what is deleted, so that clients keep half of the throughput.
   std::atomic<int64_t> ceiling_bytes{INT64_MAX};
-  // A bit for each database whose writes wait, because eviction within it is behind.
-  std::atomic<uint32_t> held_databases{0};
+  // A bit for each database in which the policy evicts at its own limit, and how far those are
+  // below their ceilings.
+  std::atomic<uint32_t> evicting_databases{0};
+  std::array<std::atomic<int64_t>, engine::kDatabases> room_bytes = {};
   std::atomic<bool> must_shrink{false};
   std::atomic<bool> out_of_memory{false};
   // Called when must_shrink becomes true. Set before apply starts.

@@ -9,6 +9,7 @@
 #include "base/memory_budget.h"
 #include "commands/core/errors.h"
 #include "commands/core/in_transaction.h"
+#include "commands/core/named_databases.h"
 #include "commands/core/notify.h"
 #include "commands/core/write_rules.h"
 #include "commands/run/run_command.h"
@@ -44,7 +45,9 @@ uint32_t StateMachine::DatabasesOfCommandsWith(uint32_t flag, const Item& transa
     commands::Args args = item.args;
     const commands::CommandSpec* spec = SkipPrefixes(&args, find_command_);
     spec = commands::FindSubcommand(spec, args);
-    if (spec != nullptr && (spec->flags & flag) != 0) databases |= 1U << item.db;
+    if (spec == nullptr || (spec->flags & flag) == 0) continue;
+    const std::vector<commands::NamedDatabase> named = commands::NamedDatabases(*spec, args);
+    databases |= 1U << (named.empty() ? item.db : named.back().db);
   }
   return databases;
 }

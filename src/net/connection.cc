@@ -62,6 +62,14 @@ constexpr size_t kMaxKeptReplyBytes = 32 << 10;
 
 bool ShouldRetry() { return errno == EAGAIN || errno == EINTR; }
 
+constexpr int64_t kLongRateWaitNs = 500'000'000;
+
+bool WaitsForNode(const server::Session& session) {
+  using enum server::WaitsFor;
+  const server::WaitsFor cause = session.pipeline.waits_for();
+  return cause == kIntake || cause == kRate || cause == kSpace || cause == kRoomInLog;
+}
+
 bool RunsScript(const server::Session& session) {
   return session.in_flight.job != nullptr && session.in_flight.job->runs_script();
 }
@@ -731,6 +739,12 @@ void Connection::Sweep(int64_t now_ms) {
     if (input_ended_ || os::HasHungUp(fd_)) return Close();
     WatchInput();
   }
+  // Clients that time out and try again would otherwise use up their user's rate and connections.
+  if (session_->pipeline.waits_for() == server::WaitsFor::kRate &&
+      session_->account.due_ns - loop_->server().clock().BootNs() > kLongRateWaitNs &&
+      (input_ended_ || os::HasHungUp(fd_))) {
+    return Close();
+  }
   if (RunsScript(*session_)) {
     // A client that has stopped sending may still read, so its script runs until others need the
     // thread.
@@ -760,7 +774,7 @@ void Connection::Sweep(int64_t now_ms) {
   // Whoever waits for a reply, for messages or for what MONITOR shows has nothing to say.
   if (session_->replies.has_slots() || session_->listening.subscriptions() > 0 ||
       session_->listening.monitor || session_->sync.is_streaming || sender_.waits_for_disk() ||
-      awaits_turn_ || session_->pipeline.waits_for() == server::WaitsFor::kIntake) {
+      awaits_turn_ || WaitsForNode(*session_)) {
     busy_ms_ = now_ms;
   }
   const int64_t silent_since_ms = std::max<int64_t>(session_->usage.last_command_ms, busy_ms_);

@@ -39,8 +39,8 @@ class Case(ServersCase):
         (self.node,) = self.servers.metastore()
 
     def add_user(self, name, *rules):
-        self.assertEqual(run(self.node, "ACL SETUSER", name, "on", ">secret", "~*", "+@all", *rules),
-                         b"OK")
+        made = run(self.node, "ACL SETUSER", name, "on", ">secret", "~*", "+@all", *rules)
+        self.assertEqual(made, b"OK")
 
     def login(self, name, db=0):
         return self.enterContext(Client(self.node, errors_as_text=True, username=name,
@@ -184,6 +184,8 @@ class LimitsTest(Case):
         for command in (("MOVE k400 1",), ("COPY k400 copy DB 1",),
                         ("EVAL", "redis.call('SELECT', 1) redis.call('SET', 'k', 1)", 0)):
             self.assertIn("in database 1", other(*command))
+        self.assertIn("in database 1", other.transaction("SET z 1", "COPY k400 copy DB 1"))
+        self.assertEqual(shop.transaction("COPY k1 out DB 3"), [1])
         self.assertEqual(shop.pipeline("MOVE k1 3", "DEL k2 k3", "SET k1 v"), [1, 2, b"OK"])
 
     def test_databases_evict_within_themselves(self):
@@ -197,6 +199,22 @@ class LimitsTest(Case):
         self.assertGreater(self.size_of(1), 900_000)
         self.assertEqual(run(self.node, "DBSIZE"), 2000)
         self.assertNotIn("database_nearly_full", curl(self.node, "/-/metrics"))
+
+    def test_the_excess_of_one_database_costs_the_others_nothing(self):
+        self.configure("maxmemory", "4mb", "maxmemory-databases", "2=1mb",
+                       "maxmemory-policy", "allkeys-lru")
+        pipeline(self.node, sets("kept", 2400))
+        pipeline(self.node, ["SELECT 2", *sets("k", 20000)])
+        self.assertEqual(run(self.node, "DBSIZE"), 2400)
+
+    def test_a_client_that_waits_for_its_rate_is_not_idle_and_may_leave(self):
+        self.add_user("shop")
+        self.configure("user-max-rate", "shop=1", "timeout", 1)
+        clients = [self.login("shop").send_all(["INCR n"]) for _ in range(4)]
+        for _ in range(300):
+            self.login("shop").send_all(["PING"]).close()
+        self.assertEqual(sorted(client.read() for client in clients), [1, 2, 3, 4])
+        until(lambda: self.work_of("shop")["connections"] <= 4)
 
     def test_connections_beyond_the_limit_are_refused(self):
         self.add_user("shop")

@@ -54,15 +54,14 @@ class EvictionJob final : public replica::jobs::Job {
   }
 
  private:
-  // The databases above their own limits take turns with maxmemory.
+  // The databases above their own limits take turns. They come before maxmemory, so that their
+  // excess does not cost the others any keys.
   int NextDatabase() {
     const uint32_t shrinking = state_->shrinking_databases;
     if (shrinking == 0) return kAllDatabases;
-    const bool all_must_shrink = state_->limit_bytes > 0 && !state_->out_of_memory &&
-                                 state_->used_bytes > state_->limit_bytes;
     do {
-      db_ = db_ + 1 == engine::kDatabases ? kAllDatabases : db_ + 1;
-    } while (db_ == kAllDatabases ? !all_must_shrink : (shrinking >> db_ & 1) == 0);
+      db_ = (db_ + 1) % engine::kDatabases;
+    } while ((shrinking >> db_ & 1) == 0);
     return db_;
   }
 
@@ -70,7 +69,7 @@ class EvictionJob final : public replica::jobs::Job {
   WriteFeed no_writes_;  // never opens, so the pool scans
   VictimPool pool_;
   int64_t planned_ns_ = 0;
-  int db_ = kAllDatabases;
+  int db_ = 0;
 };
 
 }  // namespace

@@ -40,7 +40,7 @@ void NodeState::Publish(const engine::Txn& txn, bool rebased) {
 
 bool NodeState::PublishDatabases(const engine::Txn& txn, bool rebased) {
   const engine::ClusterSettings& settings = engine::SettingsOf(txn);
-  uint32_t evicting = 0, shrinking = 0, held = 0;
+  uint32_t evicting = 0, shrinking = 0;
   for (int db = 0; settings.limited_databases >> db != 0; ++db) {
     const int64_t limit = LimitBytes(settings, db);
     if (limit == 0) continue;
@@ -53,10 +53,10 @@ bool NodeState::PublishDatabases(const engine::Txn& txn, bool rebased) {
     if (commands::RulesOf(txn).follows_source || !CanEvict(txn, settings, db)) continue;
     evicting |= 1U << db;
     shrinking |= used > limit ? 1U << db : 0;
-    held |= used > ceiling ? 1U << db : 0;
+    room_bytes[static_cast<size_t>(db)] = ceiling - used;
   }
   shrinking_databases = shrinking;
-  held_databases = held;
+  evicting_databases = evicting;
   return evicting != 0;
 }
 

@@ -228,6 +228,8 @@ void Batches::Count(uint64_t bytes, Target&& target, Batch* batch) {
   batch->counted_bytes += counted;
   bytes_ += counted;
   target.counted_bytes = counted;
+  target.counted_db = static_cast<uint8_t>(target.session->db);
+  bytes_by_database_[target.counted_db] += counted;
   target.session->in_flight.bytes_in_log += counted;
   target.session->in_flight.logged_slots_end =
       std::max(target.session->in_flight.logged_slots_end, target.slot.number() + 1);
@@ -375,6 +377,7 @@ void Batches::Answered(const Target& target) {
   --target.session->in_flight.in_log;
   target.session->account.work->in_log.Add(-uint64_t{1});
   target.session->in_flight.bytes_in_log -= target.counted_bytes;
+  bytes_by_database_[target.counted_db] -= target.counted_bytes;
   --commands_;
   reads_ -= target.read;
 }

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -65,6 +66,7 @@ class Batches {
     uint64_t counted_bytes = 0;
     IdleWrites::Signature signature = IdleWrites::kNeverIdle;
     std::unique_ptr<std::string> reply = {};  // see AddMessages
+    uint8_t counted_db = 0;
   };
   struct Batch {
     uint64_t ticket = 0;
@@ -189,6 +191,7 @@ class Batches {
   // Commands that are not answered, and what they count for.
   size_t commands() const { return commands_; }
   uint64_t counted_bytes() const { return bytes_; }
+  uint64_t counted_bytes(int db) const { return bytes_by_database_[static_cast<size_t>(db)]; }
 
   // The batch that an answer has come for; it is there until Answered(&batch).
   Batch& Find(uint64_t ticket);
@@ -246,6 +249,7 @@ class Batches {
   uint32_t reads_ = 0;
   size_t commands_ = 0;
   uint64_t bytes_ = 0;
+  std::array<uint64_t, engine::kDatabases> bytes_by_database_ = {};
 };
 
 }  // namespace metastore::server

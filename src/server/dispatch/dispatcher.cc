@@ -201,7 +201,7 @@ bool Dispatcher::Handle(const engine::CommitEvents& events, size_t* next) {
 
 void Dispatcher::Unregister(Session* session) {
   server_->clients().Remove(session);
-  server_->accounts.Disconnect(session);
+  limits_.Close(session);
   if (session->listening.monitor) server_->monitors().Remove(session->id());
   if (session->pipeline.Resume() == WaitsFor::kPause) {
     server_->blocked_clients.fetch_sub(1);

@@ -219,8 +219,9 @@ class Dispatcher {
   bool HoldBack(Session* session);
   void DrainForPause();
   bool AwaitsSpace(const Session& session) {
+    const int db = session.db;
     return write_gate_.HoldsWrites(batches_.counted_bytes(), turn_.boot_ns()) ||
-           write_gate_.HoldsWritesTo(session.db, turn_.boot_ns());
+           write_gate_.HoldsWritesTo(db, batches_.counted_bytes(db), turn_.boot_ns());
   }
   // For a command that SlotRouter does not let through. False: it has to wait.
   bool Reroute(Session* session, const Command& command, const Status& routed);

@@ -72,6 +72,13 @@ Status UserLimits::Check(Session* session, const commands::CommandSpec& spec) {
   return Status::Ok();
 }
 
+void UserLimits::Close(Session* session) {
+  server_->accounts.Disconnect(session);
+  Account& account = session->account;
+  if (account.pace != nullptr && IsEarly(*session)) account.pace->next_ns -= account.interval_ns;
+  account.due_ns = 0;
+}
+
 uint64_t UserLimits::Share(UserWork* work) {
   const int64_t now_ns = turn_->boot_ns();
   if (now_ns - work->looked_ns >= kLookIntervalNs) {

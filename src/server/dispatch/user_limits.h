@@ -31,6 +31,8 @@ class UserLimits {
   // Ok, or why the command may not run. kBusy: offer it again when it is no longer IsEarly.
   Status Check(Session* session, const commands::CommandSpec& spec);
   bool IsEarly(const Session& session) const { return session.account.due_ns > turn_->boot_ns(); }
+  // Gives back its connection, and the time of a command that will not run.
+  void Close(Session* session);
   void EndOfTurn() {
     if (!wakeups_.empty()) wakeups_.erase(wakeups_.begin(), wakeups_.upper_bound(turn_->boot_ns()));
   }

@@ -2,6 +2,7 @@
 // maxmemory, and while the scheduler throttles them. Held writes have no timeout. I/O role.
 #pragma once
 
+#include <array>
 #include <cstdint>
 
 #include "machine/space_limit.h"
@@ -30,9 +31,12 @@ class WriteGate {
         state_->used_bytes + static_cast<int64_t>(inflight_bytes) > state_->ceiling_bytes;
     return Holds(is_over, &of_all_, now_ns);
   }
-  bool HoldsWritesTo(int db, int64_t now_ns) {
-    const uint32_t held = state_->held_databases;
-    return Holds(held != 0, &of_databases_, now_ns) && (held >> db & 1) != 0;
+  // The same for a database's own limit, with the unanswered writes to that database.
+  bool HoldsWritesTo(int db, uint64_t inflight_bytes, int64_t now_ns) {
+    if ((state_->evicting_databases >> db & 1) == 0) return false;
+    const auto index = static_cast<size_t>(db);
+    const bool is_over = static_cast<int64_t>(inflight_bytes) > state_->room_bytes[index];
+    return Holds(is_over, &of_databases_[index], now_ns);
   }
   // A client that has lowered the limit expects its next command to see the effect.
   bool HoldsAfterChange(int64_t waited_ms, int64_t now_ns) {
@@ -73,7 +77,8 @@ class WriteGate {
   const replica::SpaceLimit* const state_;
   const replica::jobs::Board* const jobs_;
   const replica::Replica* const replica_;
-  Hold of_all_, of_databases_;
+  Hold of_all_;
+  std::array<Hold, engine::kDatabases> of_databases_;
   int64_t poll_until_ns_ = 0;
 };
 

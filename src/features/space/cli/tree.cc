@@ -19,8 +19,9 @@ using Keys = std::span<const SampledKey>;
 constexpr double kMinShare = 0.01;
 constexpr size_t kMaxBranches = 12;
 constexpr size_t kMaxNameBytes = 80;
-// A sampled key that would stand for more of the bytes is a rare one, and stands for itself.
+// A sampled key that stands for more of the bytes is too rare for its weight to be trusted.
 constexpr double kMaxShareOfKey = 0.05;
+constexpr double kSeveralKeys = 1.5;
 constexpr double kMinMissedShare = 0.1;
 
 struct Branch {
@@ -66,10 +67,11 @@ void PrintBranches(const Database& database, const TreeOptions& options, Keys ke
   Totals rest;
   size_t shown = 0;
   for (const Branch& branch : branches) {
-    const bool is_key = branch.keys.size() == 1;
+    // A sampled key that stands for several is shown by its prefix.
+    const bool is_key = branch.keys.size() == 1 && branch.keys[0].weight < kSeveralKeys;
     const bool is_large = branch.totals.bytes >= kMinShare * database.exact.bytes ||
                           (!is_key && branch.totals.keys >= kMinShare * database.exact.keys);
-    if (!is_large || shown == kMaxBranches || (is_key && branch.keys[0].weight > 1)) {
+    if (!is_large || shown == kMaxBranches) {
       Add(branch.keys, &rest);
       continue;
     }
@@ -77,11 +79,25 @@ void PrintBranches(const Database& database, const TreeOptions& options, Keys ke
     const std::string name =
         PrintableAscii(is_key ? branch.keys[0].name : branch.name, kMaxNameBytes);
     PrintRow(branch.totals, database.is_estimate && !is_key, level, is_key ? name : name + "*");
-    if (!is_key && level < options.depth)
+    if (branch.keys.size() > 1 && level < options.depth)
       PrintBranches(database, options, branch.keys, branch.name.size(), level + 1);
   }
   if (rest.keys > 0 && (shown > 0 || level == 1))
     PrintRow(rest, database.is_estimate, level, "(other keys)");
+}
+
+// Gives the large keys no more weight than the exact size leaves for them.
+void FitLargeKeys(Database* database) {
+  const auto is_large = [database](const SampledKey& key) {
+    return key.weight * static_cast<double>(key.bytes) > kMaxShareOfKey * database->exact.bytes;
+  };
+  Totals small, large;
+  for (const SampledKey& key : database->sample) Add({&key, 1}, is_large(key) ? &large : &small);
+  const double left_bytes = database->exact.bytes - small.bytes;
+  for (SampledKey& key : database->sample) {
+    if (is_large(key) && large.bytes > left_bytes)
+      key.weight = std::max(1.0, key.weight * left_bytes / large.bytes);
+  }
 }
 
 }  // namespace
@@ -92,10 +108,7 @@ void PrintHeading() {
 
 void PrintTree(int db, Database database, const TreeOptions& options) {
   PrintRow(database.exact, /*is_estimate=*/false, 0, fmt::format("database {}", db));
-  for (SampledKey& key : database.sample) {
-    if (key.weight * static_cast<double>(key.bytes) > kMaxShareOfKey * database.exact.bytes)
-      key.weight = 1;
-  }
+  FitLargeKeys(&database);
   std::ranges::sort(database.sample, {}, &SampledKey::name);
   if (options.depth > 0) PrintBranches(database, options, database.sample, 0, 1);
   Totals found;
