@@ -52,6 +52,7 @@ TEST(ConfigTest, GetTakesPatternsAndAnswersEachOptionOnce) {
       {"maxclients", "10000"},
       {"maxmemory", "0"},
       {"maxmemory-clients", std::to_string(config.settings()->client_memory_bytes)},
+      {"maxmemory-databases", ""},
       {"maxmemory-policy", "noeviction"},
       {"maxmemory-samples", "5"},
       {"save", ""}};

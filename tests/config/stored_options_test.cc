@@ -35,7 +35,8 @@ TEST(StoredOptionsTest, BothUseTheSameMemberAndDefault) {
     const auto shown = [&] { return FormatValue(option, shared); };
     EXPECT_EQ(shown(), FormatValue(option, Defaults()));
     const bool is_switch = option.type == OptionType::kBool;
-    const std::string other = !is_switch ? "12345" : shown() == "no" ? "yes" : "no";
+    const std::string number = option.type == OptionType::kList ? "1=2345" : "12345";
+    const std::string other = !is_switch ? number : shown() == "no" ? "yes" : "no";
     ASSERT_TRUE(shared.Set(option.name, other));
     EXPECT_EQ(shown(), other);
   }

@@ -60,10 +60,10 @@ class SlowDisksTest(ServersCase):
     def test_waitaof_covers_a_message(self):
         with Client(self.leader) as client:
             for number in range(5):
-                before = info(self.leader, "raft")["raft_commit_index"]
+                began = time.monotonic()
                 self.assertEqual(client("PUBLISH room", number), 3)
                 self.assertEqual(client("WAITAOF 1 2 0"), [1, 2])
-                self.assertGreater(info(self.leader, "raft")["raft_commit_index"], before)
+                self.assertGreater(time.monotonic() - began, 0.045, "no sync was awaited")
 
     def test_a_message_that_is_slow_to_match_does_not_stop_the_heartbeats(self):
         with Client(self.first) as listener, Client(self.leader) as client:
