@@ -34,8 +34,12 @@ bool ForEachMessage(const Item& item, CommandFinder find_command, const Visit& v
 
 bool HoldsOnlyMessages(const raft::Entry& entry, CommandFinder find_command) {
   if (entry.type != raft::EntryType::kNormal || entry.Size() > kMaxEarlyEntryBytes) return false;
+  // Most entries hold no message, and are not worth parsing.
+  constexpr size_t kFirstCommandWithinBytes = 192;
+  const std::string_view head = std::string_view(entry.Data()).substr(0, kFirstCommandWithinBytes);
+  if (head.find("UBLISH") == head.npos && head.find("ublish") == head.npos) return false;
   EntryReader reader(entry.Data());
-  if (entry.Data().empty() || !reader.ReadHeader().ok()) return false;
+  if (!reader.ReadHeader().ok()) return false;
   if (reader.version() != engine::kMachineVersion) return false;
   const auto accept = [](const commands::CommandSpec&, const Item&) { return true; };
   Item item;

@@ -77,7 +77,9 @@ const std::set<std::string> kOnlyOverResp = {
     "EXEC whose reads need the log", "EXEC with a local command that answers later", "WAIT",
     "WATCH behind a write",
     // A request waits for them before it has a session.
-    "unknown users"};
+    "unknown users",
+    // The row delays the session of a connection. shared_cluster_test.py delays a request.
+    "user above its rate"};
 
 // A request is interrupted in flight, or when it has come to wait. Each row takes other variants,
 // and further ones until it has been in its state.
