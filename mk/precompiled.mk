@@ -34,7 +34,7 @@ PROFILE_FLAGS = $(FLAGS_$(CONFIG)_$(PROFILE))
 # includes the edited file.
 HEADERS_hot := algorithm array atomic charconv chrono cmath cstdint cstring deque filesystem fstream functional \
 	future map memory mutex optional random set span sstream string string_view thread unordered_map utility \
-	unordered_set variant vector condition_variable fmt/core.h spdlog/fmt/fmt.h xxhash.h
+	unordered_set variant vector condition_variable fmt/format.h spdlog/fmt/fmt.h xxhash.h
 HEADERS_cold := $(HEADERS_hot)
 HEADERS_test := $(HEADERS_hot) gtest/gtest.h
 HEADERS_simulation := $(HEADERS_test)

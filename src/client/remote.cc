@@ -1,6 +1,6 @@
 #include "client/remote.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "resp/refusal.h"
 

@@ -1,6 +1,6 @@
 #include "config/memory_total.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <string>

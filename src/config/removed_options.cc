@@ -1,6 +1,6 @@
 #include "config/removed_options.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "base/parse.h"
 #include "config/option_values.h"

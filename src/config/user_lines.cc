@@ -1,6 +1,6 @@
 #include "config/user_lines.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <iterator>

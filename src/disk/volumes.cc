@@ -1,7 +1,7 @@
 // VOLUMES := state:(0|1) log:(0|1) "\n"      1: the part has a volume of its own
 #include "disk/volumes.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <sys/stat.h>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "net/http_conditions.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <xxhash.h>
 
 #include <algorithm>

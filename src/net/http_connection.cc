@@ -1,6 +1,6 @@
 #include "net/http_connection.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <sys/socket.h>
 #include <unistd.h>
 

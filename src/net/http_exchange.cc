@@ -1,6 +1,6 @@
 #include "net/http_exchange.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

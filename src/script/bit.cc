@@ -1,6 +1,6 @@
 // bit: the interface of the library of that name in Redis's scripts. Its operands are 32-bit words,
 // and its results are signed. Each entry of the table lifts an operation on words into Lua.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <bit>

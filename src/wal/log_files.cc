@@ -1,6 +1,6 @@
 #include "wal/log_files.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <charconv>

@@ -1,6 +1,6 @@
 // Runs every command that apply can run on its inputs in worst_inputs.txt, under a small
 // command-memory and with empty caches. It bounds the allocations, the steps and the serial reads.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 #ifdef __APPLE__
 #include <malloc/malloc.h>

@@ -1,6 +1,6 @@
 #include "tests/crossing/cell.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <span>

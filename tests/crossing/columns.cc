@@ -1,5 +1,5 @@
 // What can interrupt a command.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "tests/crossing/cell.h"
 

@@ -1,6 +1,6 @@
 // Crosses every way in which a command can wait or run with everything that can interrupt it
 // (cell.h). ROW=text selects rows and shows the logs. VARIANTS=16 runs every cell in all variants.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <cstdlib>

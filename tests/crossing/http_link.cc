@@ -1,6 +1,6 @@
 #include "tests/crossing/http_link.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>

@@ -1,6 +1,6 @@
 // The ways in which a command can wait or run. Each enumeration of the server has a function here
 // that must name every value, so a new value without a row does not compile.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "base/memory_budget.h"
 #include "machine/contention.h"

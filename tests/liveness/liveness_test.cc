@@ -1,6 +1,6 @@
 #include "tests/liveness/liveness.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <cstdlib>

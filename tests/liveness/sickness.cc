@@ -1,6 +1,6 @@
 #include "tests/liveness/sickness.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <iterator>

@@ -1,6 +1,6 @@
 // Replicas may abandon a script at different points, so a rollback must leave no trace: in the
 // stored bytes, in the digest, or in the result of any later command of the same entry.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <map>

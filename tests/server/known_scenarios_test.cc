@@ -1,7 +1,7 @@
 // Applies each log of tests/server/scenarios in every state-machine version, and compares the
 // digest, the work and the replies of each entry with a recording. The README there describes the
 // format. A recording of a released version is never replaced.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 #include <xxhash.h>
 

@@ -2,7 +2,7 @@
 // A script without a verdict is committed.
 #pragma once
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <string>
 #include <string_view>

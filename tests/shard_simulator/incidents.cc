@@ -1,6 +1,6 @@
 #include "tests/shard_simulator/incidents.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <map>

@@ -1,6 +1,6 @@
 #include "tests/shard_simulator/ledger.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <utility>
 

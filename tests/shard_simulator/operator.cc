@@ -1,6 +1,6 @@
 #include "tests/shard_simulator/operator.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <memory>

@@ -1,6 +1,6 @@
 #include "tests/shard_simulator/shard_node.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <set>
 #include <utility>

@@ -1,6 +1,6 @@
 // Slot moves between real replicas in the simulator (world.h). SEEDS and FIRST choose the runs, and
 // SHARDS the size of the large cluster.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 

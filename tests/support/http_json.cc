@@ -1,6 +1,6 @@
 #include "tests/support/http_json.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <rapidjson/document.h>
 
 #include "base/check.h"

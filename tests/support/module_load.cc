@@ -1,6 +1,6 @@
 #include "tests/support/module_load.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <set>
 #include <utility>

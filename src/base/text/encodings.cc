@@ -1,6 +1,6 @@
 #include "base/text/encodings.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <openssl/evp.h>
 
 #include <bit>

@@ -1,6 +1,6 @@
 #include "cli/init/node_files.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "acl/user.h"
 #include "cli/init/certificates.h"

@@ -1,5 +1,5 @@
 // The command line of `metaStore doctor`; doctor/survey.h and doctor/checks.h do the work.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "base/text/encodings.h"
 #include "cli/doctor/checks.h"

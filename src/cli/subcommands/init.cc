@@ -1,5 +1,5 @@
 // The command line of `metaStore init`; init/bundle.h does the work.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <array>
 

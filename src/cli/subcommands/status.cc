@@ -1,5 +1,5 @@
 // `metaStore status`: fetches /-/status.txt from a running node and prints it.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <csignal>

@@ -1,6 +1,6 @@
 #include "cli/subcommands/table.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <string_view>

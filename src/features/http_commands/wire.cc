@@ -1,6 +1,6 @@
 #include "features/http_commands/wire.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <rapidjson/memorystream.h>
 #include <rapidjson/reader.h>
 

@@ -1,5 +1,5 @@
 // The key index: its option, its statistics and its line in `metaStore doctor`.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <memory>
 #include <string>

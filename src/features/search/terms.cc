@@ -1,6 +1,6 @@
 #include "features/search/terms.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <xxhash.h>
 
 #include <algorithm>

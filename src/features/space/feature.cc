@@ -1,5 +1,5 @@
 // `metaStore space`: what fills a cluster, by database and prefix.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cstdlib>
 #include <map>

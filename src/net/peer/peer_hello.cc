@@ -1,6 +1,6 @@
 #include "net/peer/peer_hello.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <openssl/crypto.h>
 
 #include <algorithm>

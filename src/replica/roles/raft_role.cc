@@ -1,6 +1,6 @@
 #include "replica/roles/raft_role.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

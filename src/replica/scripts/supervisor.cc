@@ -1,6 +1,6 @@
 #include "replica/scripts/supervisor.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

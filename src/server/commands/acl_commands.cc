@@ -1,6 +1,6 @@
 // ACL: users and what they may do. SETUSER and DELUSER run in the log; the others tell what holds
 // on this node. Passwords go into the log as SHA-256 only (SealSetUser).
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <random>

@@ -1,5 +1,5 @@
 // The part of Dispatcher that queues commands after MULTI and submits them at EXEC.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <string>

@@ -1,7 +1,7 @@
 // INFO diagnosis: what `metaStore doctor` reads from each node.
 
 #include <fcntl.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 // The text of the Prometheus metrics.
 #pragma once
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cstdint>
 #include <string>

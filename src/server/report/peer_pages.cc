@@ -1,6 +1,6 @@
 #include "server/report/peer_pages.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "base/parse.h"
 #include "config/config.h"

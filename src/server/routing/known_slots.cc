@@ -1,6 +1,6 @@
 #include "server/routing/known_slots.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,5 +1,5 @@
 // The values, counts and functions of FT.AGGREGATE, and FT.HYBRID.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "engine/core/machine_version.h"

@@ -1,6 +1,6 @@
 #include "features/search/search.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <string>

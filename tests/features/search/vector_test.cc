@@ -1,5 +1,5 @@
 // The arithmetic of distances, and how many of the true neighbours an HNSW field finds.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>

@@ -1,5 +1,5 @@
 // How text beyond ASCII is split and folded, and the options that choose fields and dialects.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "tests/features/search/follow.h"

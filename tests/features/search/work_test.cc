@@ -1,5 +1,5 @@
 // What queries, builds and the follower cost. The tests count reads and steps, never time.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <algorithm>

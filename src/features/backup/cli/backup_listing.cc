@@ -1,6 +1,6 @@
 #include "features/backup/cli/backup_listing.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <tuple>

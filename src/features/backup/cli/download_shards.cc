@@ -1,7 +1,7 @@
 #include "features/backup/cli/download_shards.h"
 
 #include <fcntl.h>
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <sys/file.h>
 #include <unistd.h>
 

@@ -1,6 +1,6 @@
 #include "features/backup/cli/replay.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <utility>
 #include <vector>

@@ -1,6 +1,6 @@
 #include "features/backup/cli/restore.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "base/coding.h"
 #include "disk/data_directory.h"

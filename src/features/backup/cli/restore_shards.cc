@@ -1,6 +1,6 @@
 #include "features/backup/cli/restore_shards.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <iterator>

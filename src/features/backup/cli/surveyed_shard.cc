@@ -1,6 +1,6 @@
 #include "features/backup/cli/surveyed_shard.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <openssl/rand.h>
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "features/backup/node/repository.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstdlib>

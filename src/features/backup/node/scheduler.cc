@@ -1,6 +1,6 @@
 #include "features/backup/node/scheduler.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <sys/stat.h>
 
 #include <algorithm>

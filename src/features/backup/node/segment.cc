@@ -1,6 +1,6 @@
 #include "features/backup/node/segment.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cinttypes>
 #include <cstdio>

@@ -1,6 +1,6 @@
 #include "features/backup/node/shard_set.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

@@ -1,6 +1,6 @@
 #include "features/changes/node/events.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "features/changes/stream_settings.h"
 #include "net/keys/json.h"

@@ -1,6 +1,6 @@
 #include "features/changes/node/watchers.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <optional>

@@ -1,6 +1,6 @@
 #include "features/coordination/state/token_moves.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <string>
 

@@ -1,6 +1,6 @@
 #include "features/http_commands/node/request.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>

@@ -1,6 +1,6 @@
 // The command line of `metaStore compare`; features/migration/cli/compare/comparison.h does the
 // work.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <cstdio>

@@ -1,6 +1,6 @@
 #include "features/migration/cli/load_at_start.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -1,6 +1,6 @@
 // The command line of `metaStore migrate`; features/migration/cli/cutover/procedure.h does the
 // work.
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <csignal>

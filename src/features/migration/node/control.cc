@@ -1,6 +1,6 @@
 #include "features/migration/node/control.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <chrono>

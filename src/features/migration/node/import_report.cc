@@ -1,6 +1,6 @@
 // Describes a live import for operators. Its state is replicated, so every node reports the same.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 #include "features/migration/node/migrate.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <map>

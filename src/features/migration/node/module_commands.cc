@@ -1,6 +1,6 @@
 #include "features/migration/node/module_commands.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstdlib>

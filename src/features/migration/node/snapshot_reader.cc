@@ -1,6 +1,6 @@
 #include "features/migration/node/snapshot_reader.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "base/log.h"
 #include "base/parse.h"

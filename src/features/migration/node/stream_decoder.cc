@@ -1,6 +1,6 @@
 #include "features/migration/node/stream_decoder.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <set>
 

@@ -1,6 +1,6 @@
 #include "features/migration/state/requests.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

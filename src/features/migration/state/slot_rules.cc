@@ -1,6 +1,6 @@
 #include "features/migration/state/slot_rules.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <vector>

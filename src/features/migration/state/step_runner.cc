@@ -1,6 +1,6 @@
 #include "features/migration/state/step_runner.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "base/log.h"
 #include "base/parse.h"

@@ -1,6 +1,6 @@
 // `metaStore shard add` carries the steps of features/sharding/node/administration.h between a
 // cluster and an empty group.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <memory>

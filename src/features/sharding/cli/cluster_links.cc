@@ -1,6 +1,6 @@
 #include "features/sharding/cli/cluster_links.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,5 +1,5 @@
 // `metaStore shard status` prints a table of the shards, and their moves.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <map>
 #include <string>

@@ -1,5 +1,5 @@
 // The actions of `metaStore shard` that give orders: rebalance, remove, move and cancel.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <map>

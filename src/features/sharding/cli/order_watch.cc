@@ -1,6 +1,6 @@
 #include "features/sharding/cli/order_watch.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <chrono>

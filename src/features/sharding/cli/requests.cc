@@ -1,6 +1,6 @@
 #include "features/sharding/cli/requests.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <chrono>
 #include <string_view>

@@ -1,6 +1,6 @@
 // `metaStore rotate link-secret` takes the steps of features/sharding/state/link_secret.h. It sends
 // each step to every node, because the reply shows that this node has applied it.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <chrono>

@@ -1,5 +1,5 @@
 // `metaStore shard` and the list of its actions. A new one adds a row to kShardActions.
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <cstdio>
 #include <string>

@@ -1,6 +1,6 @@
 #include "features/sharding/cli/shard_checks.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <map>

@@ -1,6 +1,6 @@
 #include "features/sharding/node/administration.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <openssl/rand.h>
 
 #include <algorithm>

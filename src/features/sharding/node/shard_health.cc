@@ -1,7 +1,7 @@
 // What monitoring says about a node's shard. All of it follows from the node's own state, so it
 // needs neither a quorum nor the other shards. An unsharded cluster is shard 0.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <optional>

@@ -1,6 +1,6 @@
 #include "features/sharding/state/directory_edits.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <utility>

@@ -1,6 +1,6 @@
 #include "features/sharding/state/link_secret.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <optional>
 

@@ -1,6 +1,6 @@
 #include "features/space/cli/tree.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cmath>

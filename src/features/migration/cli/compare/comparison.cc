@@ -1,6 +1,6 @@
 #include "features/migration/cli/compare/comparison.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <chrono>
 #include <thread>

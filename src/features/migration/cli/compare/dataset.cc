@@ -1,6 +1,6 @@
 #include "features/migration/cli/compare/dataset.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <sstream>
 

@@ -1,6 +1,6 @@
 #include "features/migration/cli/compare/documents.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <rapidjson/reader.h>
 
 #include <algorithm>

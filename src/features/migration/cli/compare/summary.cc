@@ -1,6 +1,6 @@
 #include "features/migration/cli/compare/summary.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <bit>

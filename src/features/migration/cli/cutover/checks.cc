@@ -1,6 +1,6 @@
 #include "features/migration/cli/cutover/checks.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <set>
 #include <string>

@@ -1,6 +1,6 @@
 #include "features/migration/cli/cutover/info_text.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "base/parse.h"
 #include "client/server_info.h"

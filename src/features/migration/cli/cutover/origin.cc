@@ -1,6 +1,6 @@
 #include "features/migration/cli/cutover/origin.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 #include "features/migration/cli/cutover/procedure.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <set>

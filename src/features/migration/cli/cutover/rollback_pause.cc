@@ -1,6 +1,6 @@
 #include "features/migration/cli/cutover/rollback_pause.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <thread>

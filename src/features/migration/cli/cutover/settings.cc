@@ -1,6 +1,6 @@
 #include "features/migration/cli/cutover/settings.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "base/parse.h"
 #include "cli/subcommands/progress.h"

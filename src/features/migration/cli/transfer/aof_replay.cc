@@ -1,6 +1,6 @@
 #include "features/migration/cli/transfer/aof_replay.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <chrono>
 #include <filesystem>

@@ -1,6 +1,6 @@
 #include "features/migration/cli/transfer/first_state.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <random>
 

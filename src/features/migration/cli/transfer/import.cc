@@ -1,6 +1,6 @@
 #include "features/migration/cli/transfer/import.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <cstdio>

@@ -1,6 +1,6 @@
 #include "features/migration/cli/transfer/inventory.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include "cli/subcommands/progress.h"
 #include "features/migration/node/module_commands.h"

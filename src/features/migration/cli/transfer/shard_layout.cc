@@ -1,6 +1,6 @@
 #include "features/migration/cli/transfer/shard_layout.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <chrono>

@@ -1,6 +1,6 @@
 #include "features/sharding/node/commands/migration_commands.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>

@@ -1,6 +1,6 @@
 #include "features/sharding/node/commands/shard_commands.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <memory>
 #include <optional>

@@ -1,6 +1,6 @@
 #include "features/sharding/node/http/forwarder.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <memory>

@@ -1,6 +1,6 @@
 #include "features/sharding/node/http/merged_watchers.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <vector>

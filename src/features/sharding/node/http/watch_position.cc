@@ -1,6 +1,6 @@
 #include "features/sharding/node/http/watch_position.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 

@@ -1,6 +1,6 @@
 #include "features/sharding/node/links/connection.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <array>

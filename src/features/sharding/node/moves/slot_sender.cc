@@ -1,6 +1,6 @@
 #include "features/sharding/node/moves/slot_sender.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <deque>
 #include <optional>

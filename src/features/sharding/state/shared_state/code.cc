@@ -1,6 +1,6 @@
 #include "features/sharding/state/shared_state/code.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <optional>

@@ -1,6 +1,6 @@
 #include "features/sharding/state/slot_copy/step_runner.h"
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <optional>
