@@ -49,8 +49,11 @@ $(BUILD)/%.o: src/%.cc $(PRECOMPILED) | $(PROTO_HEADERS)
 	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(PROFILE_FLAGS) -MMD -MP -c -o $@ $<
 
 # The files of the status page and the API description become string literals.
-PAGE_INCLUDES := $(patsubst %,$(BUILD)/net/status_page.%.inc,html css js) $(BUILD)/net/keys/openapi.json.inc
-$(PAGE_INCLUDES): $(BUILD)/%.inc: src/%
+PAGE_INCLUDES := $(BUILD)/net/page.inc $(BUILD)/net/keys/openapi.json.inc
+$(BUILD)/net/page.inc: $(sort $(wildcard src/net/page/*))
+	@mkdir -p $(@D)
+	@for file in $^; do printf '{"/%s", R"asset(' $${file##*/}; cat $$file; echo ')asset"},'; done > $@
+$(BUILD)/%.json.inc: src/%.json
 	@mkdir -p $(@D)
 	@{ printf 'R"asset('; cat $<; echo ')asset"'; } > $@
 # Whatever compiles or lints a source waits for the protobuf headers, and so for these.

@@ -1,13 +1,17 @@
 # Checks of the status page and deploy/monitoring that need more than `make test-all` installs.
 
 .PHONY: browser-test alerts-test
-## browser-test: Checks the status page in Chromium. SCREENSHOT=docs/status.png also renews its
-##   picture.
+AXE := build/axe/node_modules/axe-core/axe.min.js
+$(AXE):
+	npm install --silent --no-save --prefix build/axe axe-core@4.10.3
+## browser-test: Checks the status page in Chromium, also with axe-core. SCREENSHOTS=docs renews the
+##   manual's pictures.
 browser-test: deps
 	$(call install_packages,chromium chromium-driver python3-selenium python3-redis redis-tools \
-	  $(if $(SCREENSHOT),pngquant))
-	+@$(AGAIN) $(BUILD)/metaStore
+	  $(if $(shell command -v npm),,npm) $(if $(SCREENSHOTS),pngquant))
+	+@$(AGAIN) $(BUILD)/metaStore $(AXE)
 	$(PYTHON_TEST) tests/project/status_page_test.py
+	$(PYTHON_TEST) tests/project/key_browser_test.py
 
 # The package is only unpacked, because installing it would start a Prometheus server.
 UNPACKED_PROMTOOL := $(abspath build/prometheus/usr/bin/promtool)

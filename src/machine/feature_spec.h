@@ -9,6 +9,7 @@
 
 namespace metastore {
 
+class JsonObject;
 class StartupWait;
 class Status;
 namespace engine {
@@ -35,6 +36,7 @@ class HttpExtension;
 class HttpServer;
 class IoLoop;
 struct EventSource;
+struct Viewer;
 }  // namespace net
 namespace cli {
 struct Subcommand;
@@ -70,6 +72,8 @@ struct FeatureSpec {
   std::unique_ptr<net::HttpExtension> (*make_http)(net::IoLoop* loop,
                                                    net::HttpServer* http) = nullptr;
   const net::EventSource* events = nullptr;
+  // Adds to an opened key what else has its name. False: nothing that the viewer may see.
+  bool (*show_name)(const net::Viewer& viewer, std::string_view name, JsonObject* json) = nullptr;
 
   // One with the name of a subcommand of the centre replaces that.
   std::span<const cli::Subcommand* const> subcommands = {};

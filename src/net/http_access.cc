@@ -169,6 +169,7 @@ HttpAccess CheckAccess(server::Server& server, const HttpPeer& peer, const HttpR
     return Refuse(403, server::kProtectedModeError);
   }
   if (is_health) return {};
+  if (access.refusal && request.no_challenge) access.refusal->headers.clear();
   // If the node has a password of its own, a browser needs the 401 to ask for it.
   if (access.refusal && users->are_own() &&
       (!access.is_anonymous || !users->HasDefaultPassword())) {
@@ -184,12 +185,18 @@ void AuditRefusal(server::Server& server, const HttpPeer& peer, const HttpAccess
 }
 
 std::optional<HttpResponse> CheckPermission(const commands::User& user,
-                                            std::initializer_list<std::string_view> args) {
+                                            std::initializer_list<std::string_view> args, int db) {
   const server::Command* command = server::CommandTable::All().Find(*args.begin());
   CHECK(command != nullptr);
   if (!command->subcommands.empty()) command = command->FindSubcommand(args.begin()[1]);
   CHECK(command != nullptr);
-  if (server::MayRun(user, *command, {args.begin(), args.size()})) return std::nullopt;
+  const commands::NamedCommand named = {command->spec,
+                                        command->parent ? command->parent->spec : nullptr};
+  const commands::Verdict verdict = user.Check(named, {args.begin(), args.size()}, {db});
+  if (verdict.ok()) return std::nullopt;
+  if (verdict.denial == commands::Denial::kDatabase) {
+    return HttpResponse::Text(403, "this user may not use database " + std::to_string(db));
+  }
   return HttpResponse::Text(403,
                             "this user has no permissions to run '" + command->full_name + "'");
 }

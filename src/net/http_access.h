@@ -44,6 +44,7 @@ void AuditRefusal(server::Server& server, const HttpPeer& peer, const HttpAccess
 
 // A 403 unless the user may run this command.
 std::optional<HttpResponse> CheckPermission(const commands::User& user,
-                                            std::initializer_list<std::string_view> args);
+                                            std::initializer_list<std::string_view> args,
+                                            int db = 0);
 
 }  // namespace metastore::net

@@ -33,7 +33,7 @@ std::optional<BodyRule> RuleWithoutPermission(IoLoop* loop, const HttpPeer& peer
                                                 ""};
   const commands::NamedCommand command = {server::FindCommandSpec(args[0]), nullptr};
   if (command.spec == nullptr || !loop->dispatcher().KnowsUsers()) return std::nullopt;
-  const commands::Verdict verdict = user->Check(command, args, {});
+  const commands::Verdict verdict = user->Check(command, args, {query->db});
   if (verdict.ok()) return std::nullopt;
   return BodyRule{
       0, [=, &peer, object = ObjectOf(verdict, command, args),

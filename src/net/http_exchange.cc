@@ -33,10 +33,11 @@ constexpr std::string_view kMoved = "-MOVED ";
 constexpr std::string_view kWrongType = "-WRONGTYPE";
 constexpr std::string_view kConditionFailed = "the key does not satisfy If-Match or If-None-Match";
 
-// For other clients, "/" is an empty key and an error.
-bool IsBrowserAtRoot(const HttpRequest& request, const HttpTarget& target) {
-  return target.path == "/" && request.is_read() && request.accept &&
-         request.accept->find("text/html") != std::string::npos;
+// For other clients than browsers, "/" is an empty key and an error.
+bool AsksForStatusPage(const HttpRequest& request, const HttpTarget& target) {
+  const bool is_browser = request.accept && request.accept->find("text/html") != std::string::npos;
+  return request.is_read() && ((target.path == "/" && is_browser) || target.route() == "/-/" ||
+                               target.route() == "/-/status/");
 }
 
 std::string_view WithoutQuotes(std::string_view text) {
@@ -81,7 +82,7 @@ void HttpExchange::Route() {
     constexpr resp::Refusal kStop = {resp::Cause::kClusterDown, "shutting down", "nothing was run"};
     return Finish(503, target.is_commands() ? kStop.Line() : std::string(kStop.reason));
   }
-  if (IsBrowserAtRoot(request_, target)) return Finish(RedirectToStatusPage());
+  if (AsksForStatusPage(request_, target)) return Finish(RedirectToStatusPage());
   server::Dispatcher& dispatcher = loop_->dispatcher();
   const bool needs_users = !target.is_status() && !caller_->peer().lacks_certificate;
   max_staleness_ = RequestedStaleness(target);
@@ -146,6 +147,8 @@ void HttpExchange::RouteStatus(std::string_view route) {
     return Finish(503, "wait: another member is down or catching up: " + reason);
   }
   if (route.starts_with(kStatusRoute)) {
+    // The page also serves users who may only read keys.
+    if (std::optional<HttpResponse> file = PageFile(route)) return Finish(std::move(*file));
     if (!Require({"info"})) return;
     return FinishWithState(
         [server = &loop_->server(), user = access_.user, page = std::string(route)] {
@@ -179,11 +182,14 @@ void HttpExchange::RouteKeysApi(std::string_view path, std::string_view query) {
   Result<KeysQuery> parsed = KeysQuery::Parse(request_.method, has_key, wants_events, query);
   if (!parsed.ok()) return Finish(400, parsed.status().message());
   query_ = std::move(*parsed);
+  if (db() != 0 && loop_->dispatcher().settings().cluster_enabled) {
+    return Finish(400, "with cluster-enabled there is only database 0");
+  }
   if (query_->ttl_ms != 0) ttl_ms_ = std::to_string(query_->ttl_ms);
   if (has_key) return RouteKey(path);
   if (!request_.is_read()) return DeletePrefix();
   if (query_->watch) return RouteWatch();
-  if (!Require({"scan", "0"})) return;
+  if (!query_->key && !Require({"scan", "0"})) return;
   BeginList();
 }
 
@@ -277,8 +283,9 @@ void HttpExchange::RouteKey(std::string_view path) {
   if (request_.is_read()) {
     if (query_) {
       // Without a stamp, the value is read again together with the headers.
-      server::FromMemory(
-          [&] { stamp_before_get_ = KeyStamp::Of(*loop_->server().replica().NewView(), key_); });
+      server::FromMemory([&] {
+        stamp_before_get_ = KeyStamp::Of(*loop_->server().replica().NewView(), db(), key_);
+      });
     }
     return Run(Step::kGet, {"GET", key_});
   }
@@ -384,6 +391,7 @@ server::Session& HttpExchange::OpenSession() {
       loop_->server().clients().NextId(), server::SessionKind::kHttp, loop_->dispatcher().now_ms());
   session_->set_owner(caller_);
   session_->login.user = access_.user;
+  session_->db = db();
   session_->pipeline.OnPresent(caller_->absences);
   session_->identity.fd = caller_->fd();
   session_->identity.has_hung_up = &os::HasHungUp;
@@ -485,7 +493,13 @@ void HttpExchange::List() {
 void HttpExchange::OnListed(KeyPage page) {
   if (page.is_elsewhere) return LeaveShard(FirstListedSlot(*query_));
   if (!page.overdue_key || ++attempts_ > 1) {
-    HttpResponse response = HttpResponse::Json(std::move(page.json));
+    if (!page.denied_command.empty()) {
+      AuditDenial(page.denied_command);
+      return Finish(403, fmt::format("this user has no permissions to run '{}' on this key",
+                                     page.denied_command));
+    }
+    HttpResponse response = page.json.empty() ? HttpResponse::Text(404, "no such key")
+                                              : HttpResponse::Json(std::move(page.json));
     AddStalenessHeader(&response);
     return Finish(std::move(response));
   }
@@ -536,20 +550,20 @@ void HttpExchange::OnValueWithHeaders(std::string reply) {
   const bool is_large = reply.size() > server::kShortReplyBytes;
   bool is_current = !is_large;
   if (is_large)
-    server::FromMemory([&] { is_current = stamp_before_get_ == KeyStamp::Of(*view, key_); });
+    server::FromMemory([&] { is_current = stamp_before_get_ == KeyStamp::Of(*view, db(), key_); });
   if (!is_current) std::string().swap(reply);
-  auto find = [view, key = key_, ids = EventIdsOf(KeySlot(key_)),
+  auto find = [view, db = db(), key = key_, ids = EventIdsOf(KeySlot(key_)),
                before = reply.starts_with('$') ? stamp_before_get_ : KeyStamp()] {
     Found found;
     const engine::SlotStates* const states = engine::SlotStatesOf(*view);
     found.is_elsewhere = states != nullptr && !IsReadable(states->OfKey(key));
     if (found.is_elsewhere) return found;
-    if (before.version == 0 || before != KeyStamp::Of(*view, key)) {
-      found.newer_reply = DocumentReplyOn(*view, key);
+    if (before.version == 0 || before != KeyStamp::Of(*view, db, key)) {
+      found.newer_reply = DocumentReplyOn(*view, db, key);
       found.is_document = found.newer_reply.has_value();
-      if (!found.is_document) found.newer_reply = GetReplyOn(*view, key);
+      if (!found.is_document) found.newer_reply = GetReplyOn(*view, db, key);
     }
-    AddKeyHeaders(*view, key, ids, &found.with_headers);
+    AddKeyHeaders(*view, db, key, ids, &found.with_headers);
     return found;
   };
   auto respond = [this, reply = std::move(reply)](Found found) mutable {
@@ -637,7 +651,7 @@ void HttpExchange::FinishWithError(std::string_view reply) {
 }
 
 bool HttpExchange::Require(std::initializer_list<std::string_view> command) {
-  response_ = CheckPermission(*access_.user, command);
+  response_ = CheckPermission(*access_.user, command, db());
   if (response_) AuditDenial(*command.begin());
   return !response_;
 }

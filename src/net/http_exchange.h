@@ -146,6 +146,7 @@ class HttpExchange {
   // False: the response is a 403.
   bool Require(std::initializer_list<std::string_view> command);
   void FinishProbe(bool read_succeeded);
+  int db() const { return query_ ? query_->db : 0; }
   bool is_put() const { return request_.method == "PUT"; }
   bool puts_document() const { return query_ && query_->is_document; }
   std::string_view WriteCommand() const;

@@ -22,14 +22,14 @@ constexpr char kOpenApi[] = {
 
 HttpResponse OpenApiResponse() { return HttpResponse::Json(kOpenApi); }
 
-KeyStamp KeyStamp::Of(const engine::View& view, std::string_view key) {
-  return {types::VersionOf(view, 0, key), types::DatabaseRevision(view, 0)};
+KeyStamp KeyStamp::Of(const engine::View& view, int db, std::string_view key) {
+  return {types::VersionOf(view, db, key), types::DatabaseRevision(view, db)};
 }
 
-std::string GetReplyOn(const engine::View& view, std::string_view key) {
+std::string GetReplyOn(const engine::View& view, int db, std::string_view key) {
   std::string reply;
   resp::Writer writer(&reply, 2);
-  Result<types::String> value = types::String::Find(view, 0, key);
+  Result<types::String> value = types::String::Find(view, db, key);
   if (value.ok()) {
     writer.Bulk(value->Read());
   } else if (value.code() == Code::kNotFound) {
@@ -40,8 +40,8 @@ std::string GetReplyOn(const engine::View& view, std::string_view key) {
   return reply;
 }
 
-std::optional<std::string> DocumentReplyOn(const engine::View& view, std::string_view key) {
-  const std::optional<types::Record> record = types::Peek(view, 0, key);
+std::optional<std::string> DocumentReplyOn(const engine::View& view, int db, std::string_view key) {
+  const std::optional<types::Record> record = types::Peek(view, db, key);
   const types::ModuleType* type = record ? types::FindModuleType(record->header().type) : nullptr;
   const std::optional<std::string> text = type ? type->AsJson(view, *record) : std::nullopt;
   if (!text) return std::nullopt;
@@ -50,15 +50,15 @@ std::optional<std::string> DocumentReplyOn(const engine::View& view, std::string
   return reply;
 }
 
-void AddKeyHeaders(const engine::View& view, std::string_view key, const EventIdFormat& event_id,
-                   HttpResponse* response) {
-  if (const auto last_id = EventSource::Get().last_id(view)) {
+void AddKeyHeaders(const engine::View& view, int db, std::string_view key,
+                   const EventIdFormat& event_id, HttpResponse* response) {
+  if (const auto last_id = EventSource::Get().last_id(view); last_id && db == 0) {
     response->AddHeader("MetaStore-Event-ID", event_id(*last_id));
   }
-  const std::optional<types::Record> record = types::Find(view, 0, key);
+  const std::optional<types::Record> record = types::Find(view, db, key);
   if (!record) return;
   if (engine::ReadEntrySettings(view).machine_version >= engine::kCoordination) {
-    response->AddHeader("MetaStore-Revision", std::to_string(types::RevisionOf(view, 0, key)));
+    response->AddHeader("MetaStore-Revision", std::to_string(types::RevisionOf(view, db, key)));
   }
   if (const std::optional<int64_t> deadline_ms = record->header().deadline_ms) {
     const int64_t ttl_ms = std::max<int64_t>(0, *deadline_ms - view.now_ms());

@@ -18,19 +18,19 @@ HttpResponse OpenApiResponse();
 
 // If two stamps are equal and have a version, the key did not change between their Views.
 struct KeyStamp {
-  static KeyStamp Of(const engine::View& view, std::string_view key);
+  static KeyStamp Of(const engine::View& view, int db, std::string_view key);
   friend bool operator==(const KeyStamp&, const KeyStamp&) = default;
 
   uint64_t version = 0;  // 0: the key does not exist
   uint64_t database_revision = 0;
 };
 // What GET would reply on this View.
-std::string GetReplyOn(const engine::View& view, std::string_view key);
+std::string GetReplyOn(const engine::View& view, int db, std::string_view key);
 // What JSON.GET would reply on this View, if the key holds a document.
-std::optional<std::string> DocumentReplyOn(const engine::View& view, std::string_view key);
+std::optional<std::string> DocumentReplyOn(const engine::View& view, int db, std::string_view key);
 // Adds the key's revision and TTL, and the event ID from which to watch it.
-void AddKeyHeaders(const engine::View& view, std::string_view key, const EventIdFormat& event_id,
-                   HttpResponse* response);
+void AddKeyHeaders(const engine::View& view, int db, std::string_view key,
+                   const EventIdFormat& event_id, HttpResponse* response);
 
 // A 403 unless the user may read the key, or list keys.
 std::optional<HttpResponse> CheckWatchPermission(const commands::User& user,

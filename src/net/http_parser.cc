@@ -26,6 +26,7 @@ constexpr KnownField kKnownFields[] = {
     {"if-match", &HttpRequest::if_match, true},
     {"if-none-match", &HttpRequest::if_none_match, true},
     {"last-event-id", &HttpRequest::last_event_id, false},
+    {"metastore-no-challenge", &HttpRequest::no_challenge, true},
     {"origin", &HttpRequest::origin, false},
     {"transfer-encoding", &HttpRequest::transfer_encoding, true},
     {"upstash-encoding", &HttpRequest::upstash_encoding, true},

@@ -42,6 +42,8 @@ struct HttpRequest {
   Field if_match;
   Field if_none_match;
   Field last_event_id;
+  // The status page asks for a new login itself. A challenge would open a dialog at each poll.
+  Field no_challenge;
   Field origin;
   Field transfer_encoding;
   Field upstash_encoding;

@@ -1,5 +1,6 @@
 #include "net/http_status.h"
 
+#include <algorithm>
 #include <string>
 #include <vector>
 
@@ -12,14 +13,12 @@ namespace {
 
 constexpr size_t kMaxSlowCommands = 10;
 
-constexpr char kHtml[] = {
-#include "net/status_page.html.inc"
+struct File {
+  std::string_view name;
+  std::string_view text;
 };
-constexpr char kStyle[] = {
-#include "net/status_page.css.inc"
-};
-constexpr char kScript[] = {
-#include "net/status_page.js.inc"
+constexpr File kFiles[] = {
+#include "net/page.inc"
 };
 
 // Stored values share this origin, but their content type and nosniff keep them from running.
@@ -51,12 +50,20 @@ std::vector<server::SlowLog::Entry> SlowCommandsFor(server::Server& server,
 
 }  // namespace
 
+std::optional<HttpResponse> PageFile(std::string_view route) {
+  const std::string_view name =
+      route == kStatusRoute ? "/status.html" : route.substr(kStatusRoute.size());
+  const File* file = std::ranges::find(kFiles, name, &File::name);
+  // At another address, the page would not find its files.
+  if (file == std::end(kFiles) || route.ends_with(".html")) return std::nullopt;
+  if (name.ends_with(".js")) return Content("text/javascript; charset=utf-8", file->text);
+  return Content(name.ends_with(".css") ? "text/css; charset=utf-8" : "text/html; charset=utf-8",
+                 file->text);
+}
+
 HttpResponse StatusResponse(server::Server& server, const commands::User& user,
                             std::string_view route) {
   const std::string_view extension = route.substr(kStatusRoute.size());
-  if (extension.empty()) return Content("text/html; charset=utf-8", kHtml);
-  if (extension == ".css") return Content("text/css; charset=utf-8", kStyle);
-  if (extension == ".js") return Content("text/javascript; charset=utf-8", kScript);
   if (extension != ".json" && extension != ".txt") return HttpResponse::Text(404);
 
   const server::Overview overview = server::CollectOverview(server);

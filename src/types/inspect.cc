@@ -212,41 +212,6 @@ uint64_t StoredBytes(const engine::View& view, std::string_view key, const Recor
   return bytes;
 }
 
-Outline OutlineOf(const Record& record) {
-  const Type type = record.header().type;
-  if (type == Type::kString) return {"get", StringSize(record), "bytes"};
-  if (type == Type::kList) return {"lrange", HeaderOf(record).count, "elements"};
-  if (type == Type::kSet) return {"smembers", HeaderOf(record).count, "members"};
-  if (type == Type::kZset) return {"zrange", HeaderOf(record).count, "members"};
-  if (type == Type::kHash) return {"hgetall", HeaderOf(record).count, "fields"};
-  if (type == Type::kStream) return {"xrange", HeaderOf(record).count, "entries"};
-  return ModuleTypeOf(type).OutlineOf(record);
-}
-
-void VisitFirst(const engine::View& view, int db, std::string_view key, const Record& record,
-                size_t enough_bytes, const VisitElement& visit) {
-  const auto unnamed = [&](std::string_view value) { return visit({}, value); };
-  const auto scored = [&](std::string_view member, double score) {
-    char digits[kMaxShortestChars];
-    return visit(member, {digits, FormatShortest(score, digits)});
-  };
-  const auto entry = [&](StreamId id, StreamFields fields) {
-    std::string text;
-    for (size_t i = 0; i < fields.size() && text.size() < enough_bytes; ++i) {
-      text.append(i == 0 ? "" : i % 2 == 0 ? " " : "=").append(fields[i]);
-    }
-    return visit(id.ToString(), text);
-  };
-  const Type type = record.header().type;
-  if (type == Type::kString) return void(unnamed(String(view, record).Read(0, enough_bytes)));
-  if (type == Type::kList) return Get<List>(view, db, key).ForEach(0, UINT64_MAX, false, unnamed);
-  if (type == Type::kSet) return Get<Set>(view, db, key).ForEach(unnamed);
-  if (type == Type::kZset) return Get<SortedSet>(view, db, key).ForEach(scored);
-  if (type == Type::kHash) return Get<Hash>(view, db, key).ForEach(visit);
-  if (type == Type::kStream) return Get<Stream>(view, db, key).ForEach({}, kMaxStreamId, entry);
-  ModuleTypeOf(type).VisitFirst(view, record, visit);
-}
-
 DataDigest DigestOfValue(const engine::View& view, int db, std::string_view key,
                          const Record& record) {
   DataDigest digest{};

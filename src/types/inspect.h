@@ -22,12 +22,6 @@ std::string_view EncodingName(const Record& record, const EncodingLimits& limits
 uint64_t StoredBytes(const engine::View& view, std::string_view key, const Record& record,
                      uint64_t samples);
 
-Outline OutlineOf(const Record& record);
-// Visits the first elements. Those of a list, set or string have no name; a string is one element.
-// Only strings and stream entries end soon after `enough_bytes`, so `view` must bound other reads.
-void VisitFirst(const engine::View& view, int db, std::string_view key, const Record& record,
-                size_t enough_bytes, const VisitElement& visit);
-
 // Redis's digests (DEBUG DIGEST-VALUE and DEBUG DIGEST): equal data gives equal ones there and
 // here. They read everything.
 using DataDigest = std::array<unsigned char, 20>;

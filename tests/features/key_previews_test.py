@@ -94,13 +94,14 @@ class PreviewTest(KeysApi):
                      "wide": wide, "array": list(range(5000)), "text": "x" * 20_000}
         for key, document in documents.items():
             self.client.execute_command("JSON.SET", key, "$", json.dumps(document))
-        found = {key: [list(element.values()) for element in each["elements"]]
+        found = {key: [[value for name, value in element.items() if name != "part"]
+                       for element in each["elements"]]
                  for key, each in self.previews().items()}
         self.assertEqual(found, {
             "nested": [["a", "[…]"], ["b", "{…}"], ["c", '"…"'], ["d", "[1]"]],
             "wide": [[f"m{i:05}", str(i)] for i in range(10)],
             "array": [[str(i)] for i in range(10)],
-            "text": [["x" * 1024]]})
+            "text": [["x" * 1024, 16384], ["x" * 1024, 20_000 - 16384]]})
 
     def test_text_is_truncated_between_characters_and_other_bytes_are_base64(self):
         self.client.mset({"text": "€" * 100_000, "row": "v" * 100_000, "binary": b"\x80" * 2000})
@@ -115,17 +116,21 @@ class PreviewTest(KeysApi):
         self.assertEqual(found["hash"]["elements"],
                          [{"name_base64": "/w==", "value_base64": "/g=="}])
 
-    def test_a_collection_with_a_huge_element_shows_only_its_size(self):
-        huge = "v" * (2 << 20)
-        self.client.rpush("list", huge)
+    def test_a_large_element_is_truncated(self):
+        large = "v" * (2 << 20)
+        self.client.rpush("list", "a", large, "b")
+        self.client.sadd("set", large)
+        self.client.hset("hash", large, large)
+        start = {"value": "v" * 1024, "value_length": len(large)}
+        self.assertEqual({key: each["elements"] for key, each in self.previews().items()}, {
+            "list": [{"value": "a"}, start, {"value": "b"}], "set": [start],
+            "hash": [{"name": "v" * 1024, "name_length": len(large), **start}]})
+
+    def test_a_set_with_a_huge_member_shows_only_its_size(self):
+        huge = "v" * (9 << 20)
         self.client.sadd("set", huge)
         self.client.zadd("zset", {huge: 1})
-        self.client.hset("field", huge, "v")
-        self.client.hset("value", "f", huge)
-        self.client.xadd("stream", {"f": huge})
-        found = self.previews()
-        self.assertEqual([(each["size"], each["elements"], each["has_more"])
-                          for each in found.values()], [(1, [], True)] * 6)
+        self.assertEqual(list(self.previews().values()), [preview(1, "members", has_more=True)] * 2)
 
     def test_an_empty_name_is_shown(self):
         self.client.hset("hash", "", "v")
@@ -133,11 +138,11 @@ class PreviewTest(KeysApi):
         self.assertEqual(self.previews(), {"hash": preview(1, "fields", ("", "v")),
                                            "zset": preview(1, "members", ("", "1"))})
 
-    def test_what_previews_read_ends_the_preview_and_the_page(self):
+    def test_what_previews_read_ends_the_page(self):
         for key in "abc":
             self.client.rpush(key, *["v" * 300_000] * 10)
         (key,) = self.call(200, "GET /-/keys?preview").json["keys"]
-        self.assertEqual(key["preview"], preview(10, "elements", *["v" * 1024] * 3, has_more=True))
+        self.assertEqual(len(key["preview"]["elements"]), 10)
         self.assertEqual(self.previews().keys(), set("abc"))
 
     def test_expired_fields_are_hidden_and_skipped_with_bounded_work(self):

@@ -1,4 +1,4 @@
-// The bytes that a listing's previews load from the store.
+// The bytes that previews and opened keys load from the store.
 #include "net/keys/listing.h"
 
 #include <gtest/gtest.h>
@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "net/keys/contents.h"
 #include "tests/support/command_harness.h"
 
 namespace metastore::net {
@@ -47,11 +48,10 @@ class ListingTest : public test::CommandTest {
 };
 
 TEST_F(ListingTest, APreviewLoadsNoHugeElement) {
-  const std::string huge(2 * kMaxPageBytes, 'v');
+  const std::string huge(2 * kMaxLoadedBytes, 'v');
   Run({"RPUSH", "list", "small", huge});
   Run({"SADD", "set", huge});
   Run({"ZADD", "zset", "1", huge});
-  Run({"HSET", "field", huge, "v"});
   Run({"HSET", "value", "f", huge});
   Run({"XADD", "stream", "1-1", "f", huge});
   Run({"SET", "string", huge});
@@ -71,6 +71,36 @@ TEST_F(ListingTest, APreviewLoadsOnlyTheStartOfALongCollection) {
     Run({"JSON.SET", "json", "$." + name, "1"});
   }
   EXPECT_LT(BytesLoadedByPreviews(), 128 << 10);
+}
+
+TEST_F(ListingTest, AnyPageOfALongKeyLoadsOnlyWhatItShows) {
+  constexpr uint64_t kElements = 20'000;
+  Run({"JSON.SET", "json", "$", "[]"});
+  for (uint64_t i = 1; i <= kElements; ++i) {
+    const std::string number = std::to_string(i), name = number + std::string(100, 'x');
+    Run({"RPUSH", "list", name});
+    Run({"SADD", "set", name});
+    Run({"ZADD", "zset", number, name});
+    Run({"HSET", "hash", name, "v"});
+    Run({"XADD", "stream", "0-" + number, name, "v"});
+    Run({"JSON.ARRAPPEND", "json", "$", '"' + name + '"'});
+    Run({"APPEND", "string", name});
+  }
+  for (const std::string key : {"list", "set", "zset", "hash", "stream", "json", "string"}) {
+    const bool is_scanned = key == "set" || key == "hash";
+    const types::BrowsePlace late = is_scanned ? types::BrowsePlace{.start = 12'345}
+                                               : types::BrowsePlace{.offset = kElements - 100};
+    for (const types::BrowsePlace& place : {types::BrowsePlace(), late}) {
+      const LoadCountingView view(txn_);
+      KeysQuery query;
+      query.key = key;
+      query.place = place;
+      EXPECT_NE(ListKeys(view, commands::User::Default(), query).json.find("xxx"),
+                std::string::npos)
+          << key;
+      EXPECT_LT(view.loaded_bytes(), 48 << 10) << key;
+    }
+  }
 }
 
 }  // namespace

@@ -1,77 +1,21 @@
-"""Uses the status page in Chromium. SCREENSHOT names a picture to save."""
+"""Uses the status page in Chromium."""
 
-import json
-import os
-import shutil
 import subprocess
 import unittest
 import urllib.request
 
 import redis
-from selenium import webdriver
-from selenium.webdriver.chrome.service import Service
-from selenium.webdriver.common.by import By
-from selenium.webdriver.common.keys import Keys
-from selenium.webdriver.support.ui import WebDriverWait
+
 import servers
-from support.cases import ServersCase
+from support.browser import KEY, PASSWORD, SCREENSHOTS, BrowserCase, add_examples
 from support.programs import spawn
 from support.shards import SLOTS, Sharded
 from support.waiting import by_role
 
-PASSWORD = "secret"
-KEY = "</td><script>window.injected=1</script><img src=x onerror='window.injected=1'>\"&amp;"
 CLIENT_NAME = "<svg/onload=window.injected=1><b>name</b>"
-SCREENSHOT = os.environ.get("SCREENSHOT")
 
 
-def start_browser():
-    options = webdriver.ChromeOptions()
-    options.binary_location = shutil.which("chromium")
-    for flag in ("headless", "disable-gpu", "disable-quic", "no-first-run", "disable-sync",
-                 "disable-background-networking", "disable-component-update",
-                 "disable-dev-shm-usage", "hide-scrollbars"):
-        options.add_argument("--" + flag)
-    if os.geteuid() == 0:
-        options.add_argument("--no-sandbox")
-    options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
-    return webdriver.Chrome(service=Service(shutil.which("chromedriver")), options=options)
-
-
-def add_examples(client):
-    client.set("shop:banner", "Read-only until the migration ends", ex=2700)
-    client.hset("shop:cart:7", mapping={"coffee": 2, "mug": 1})
-    client.xadd("shop:orders", {"order": 1042, "state": "paid"}, id="1700000000000-0")
-    client.rpush("shop:outbox", *(f"mail-{i}" for i in range(2500)))
-    client.zadd("shop:sales", {"coffee": 52.5, "mug": 17})
-    client.execute_command("BF.MADD shop:seen a b c")
-    client.execute_command("JSON.SET", "shop:settings", "$", '{"currency": "EUR", "retries": 3}')
-    client.sadd("shop:tags", "new", "sale")
-
-
-class StatusPageTest(ServersCase):
-    def setUp(self):
-        super().setUp()
-        self.browser = self.enterContext(start_browser())
-        self.resize(1280, 900)
-
-    def resize(self, width, height):
-        self.browser.execute_cdp_cmd("Emulation.setDeviceMetricsOverride", {
-            "width": width, "height": height, "deviceScaleFactor": 1, "mobile": False})
-
-    def evaluate(self, expression, *arguments):
-        return self.browser.execute_script("return " + expression, *arguments)
-
-    def texts(self, selector):
-        return self.evaluate(
-            "[...document.querySelectorAll(arguments[0])].map((e) => e.textContent)", selector)
-
-    def wait(self, condition):
-        WebDriverWait(self.browser, 90, 0.1).until(lambda _: condition())
-
-    def wait_for_text(self, selector, text):
-        self.wait(lambda: text in "".join(self.texts(selector)))
-
+class StatusPageTest(BrowserCase):
     def wait_for_samples(self, count):
         line = "document.querySelector('#throughput-plot polyline.write')"
         self.wait(lambda: self.evaluate(f"{line}?.points.length ?? 0") > count)
@@ -80,43 +24,8 @@ class StatusPageTest(ServersCase):
         spawn(self, ["redis-benchmark", "-h", servers.HOST, "-p", str(node.port), "-l", "-r",
                      "50000", *command], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
 
-    def open_page(self, node, credentials=""):
-        self.browser.get(f"http://{credentials}{servers.HOST}:{node.http_port}/-/status")
-        self.wait_for_text("#members", "this node")
-
     def links(self):
         return self.evaluate("[...document.querySelectorAll('#members a')].map((a) => a.href)")
-
-    def listed(self):
-        """Waits for the key browser, and returns its rows."""
-        self.wait(lambda: self.texts("#key-note") != ["Listing…"])
-        cells = self.texts("#key-list td")
-        return [cells[i:i + 5] for i in range(0, len(cells), 5)]
-
-    def search(self, prefix):
-        field = self.browser.find_element(By.ID, "prefix")
-        field.clear()
-        field.send_keys(prefix, Keys.ENTER)
-        return self.listed()
-
-    def more(self):
-        self.evaluate("document.getElementById('more').click()")
-        return self.listed()
-
-    def has_more(self):
-        return self.browser.find_element(By.ID, "more").is_displayed()
-
-    def answer_listings(self, body, status=200):
-        """Replaces the server's answer to /-/keys, and counts the requests in `listings`."""
-        self.browser.execute_script("""
-            const [body, status] = arguments;
-            const real = (window.realFetch ??= fetch);
-            window.listings = 0;
-            window.fetch = async (url, options) => {
-              if (url.pathname !== "/-/keys") return real(url, options);
-              window.listings++;
-              return new Response(body, { status });
-            };""", body, status)
 
     def test_an_idle_leader_plots_the_load_of_a_follower(self):
         nodes = self.servers.metastore(3)
@@ -186,107 +95,68 @@ class StatusPageTest(ServersCase):
         for title, size, pixels in parts:
             self.assertAlmostEqual(pixels, width * size / total, delta=len(parts), msg=title)
 
-    def test_the_key_browser_shows_any_key_as_text(self):
+    def test_a_full_or_paused_cluster_says_so(self):
         (node,) = self.servers.metastore()
         client = redis.Redis(servers.HOST, node.port)
-        client.mset({"k:" + KEY: KEY, b"k:binary\xff": b"\x00\xfe<b>", "k:empty": "",
-                     "k:huge": "v" * 70_000, "k:long": "v" * 201, "k:text": "é\n\u202e",
-                     "k:" + "z" * 200_000: "v", "a&b=c #+%?é": "v", "other": "v"})
-        client.hset("k:hash", KEY, b"\xff" + KEY.encode())
-        client.expire("k:hash", 100 * 86400)
-        self.open_page(node)
-        self.assertEqual(self.search("k:"), [
-            ["k:" + KEY, "string", "none", f"{len(KEY)} bytes", KEY],
-            [r"k:binary\xff", "string", "none", "5 bytes", r"\x00\xfe<b>"],
-            ["k:empty", "string", "none", "0 bytes", ""],
-            ["k:hash", "hash", "100 days", "1 field", f"{KEY} \\xff{KEY}"],
-            ["k:huge", "string", "none", "70,000 bytes", "v" * 200 + "…"],
-            ["k:long", "string", "none", "201 bytes", "v" * 200 + "…"],
-            ["k:text", "string", "none", "6 bytes", r"é\x0a\u{202e}"],
-            ["k:" + "z" * 198 + "… (200002 bytes)", "string", "none", "1 byte", "v"]])
-        self.assertEqual(self.texts("#key-list td :not(span, .element > b:first-child)"), [])
-        self.assertIsNone(self.evaluate("window.injected"))
-        self.resize(380, 800)
-        self.assertEqual(self.evaluate("document.documentElement.scrollWidth"), 380)
-        self.assertEqual([row[0] for row in self.search("a&b=c #+%?é")], ["a&b=c #+%?é"])
-        self.assertEqual(self.search("missing"), [])
-        self.assertEqual(self.texts("#key-note"), ["0 keys."])
-        self.assertEqual(self.browser.get_log("browser"), [])
+        client.set("large", "v" * (2 << 20))
+        self.browser.get(f"http://{servers.HOST}:{node.http_port}/-/")
+        self.wait_for_text("#verdict", "Healthy")
+        self.assertIn(["Data (no limit)", "2.0 MiB"], self.rows("#summary"))
+        client.config_set("maxmemory", "1mb")
+        self.wait_for_text("#verdict", "Writes refused")
+        self.assertIn("raise maxmemory", self.texts("#alarms")[0])
+        self.assertIn(["Data", "2.0 MiB of 1.0 MiB"], self.rows("#summary"))
+        self.assert_accessible()
+        client.config_set("maxmemory", 0)
+        client.client_pause(600_000, all=False)
+        self.wait_for_text("#verdict", "Writes paused")
+        client.client_unpause()
+        self.wait_for_text("#verdict", "Healthy")
+        self.servers.kill(node)
+        self.wait_for_text("#verdict", "Unreachable")
+        self.assert_accessible()
 
-    def test_the_key_browser_shows_every_type(self):
+    def test_the_busiest_user_comes_first(self):
         (node,) = self.servers.metastore()
         client = redis.Redis(servers.HOST, node.port)
-        add_examples(client)
-        client.rpush("shop:huge", "v" * (2 << 20))
+        client.execute_command("ACL SETUSER busy on >b ~* +@all")
+        client.eval("for i = 1, 1000000 do end", 0)
         self.open_page(node)
-        self.assertEqual([row[3:] for row in self.search("shop:")], [
-            ["34 bytes", "Read-only until the migration ends"],
-            ["2 fields", "coffee 2mug 1"],
-            ["1 element", "too large to preview"],
-            ["1 entry", "1700000000000-0 order=1042 state=paid"],
-            ["2,500 elements", "".join(f"mail-{i}" for i in range(10)) + "…"],
-            ["2 members", "mug 17coffee 52.5"],
-            ["3 items", ""],
-            ["30 bytes", '{"currency":"EUR","retries":3}'],
-            ["2 members", "newsale"]])
-        self.resize(380, 800)
-        self.assertEqual(self.evaluate("document.documentElement.scrollWidth"), 380)
+        self.start_load(node, "--user", "busy", "-a", "b", "-c", "1", "GET", "key")
+        self.wait(lambda: any(user == "busy" and rate != "0"
+                              for user, rate, *_ in self.rows("#users")[:1]))
 
-    def test_the_key_browser_lists_while_the_user_types(self):
+    def test_space_is_shown_by_database_and_prefix(self):
         (node,) = self.servers.metastore()
-        redis.Redis(servers.HOST, node.port).mset({"one": 1, "other": 2})
+        client = redis.Redis(servers.HOST, node.port, db=3)
+        client.mset({f"page:home:{i}": "v" * 500 for i in range(10_000)})
+        client.mset({f"{KEY}:{i}": "v" for i in range(20_000)})
         self.open_page(node)
-        self.browser.find_element(By.ID, "prefix").send_keys("on")
-        self.wait(lambda: self.texts("#key-list td:first-child") == ["one"])
+        self.assertEqual(self.rows("#databases")[0][:3], ["3", "30,000", "0"])
+        self.click("#databases button")
+        self.wait_for_text("#prefixes", "A sample")
+        rows = self.rows("#prefixes")
+        self.assertEqual([row[0] for row in rows], ["page:*", "page:home:*", KEY + ":*"])
+        self.assertAlmostEqual(int(rows[0][1][1:].replace(",", "")), 10_000, delta=700)
+        self.assertRegex(rows[0][3], r"~[45]\.\d MiB")
+        self.assert_accessible()
+        self.click("#prefixes a")
+        self.assertTrue(self.settle()[0][0].startswith("page:home:"))
 
-    def test_the_key_browser_lists_in_bounded_steps(self):
-        (node,) = self.servers.metastore()
-        names = [f"k:{i:04}" for i in range(1050)]
-        redis.Redis(servers.HOST, node.port).mset(dict.fromkeys(names, "v"))
-        self.open_page(node)
-        pages = [self.search("k:")]
-        self.assertEqual(self.texts("#more"), ["Next page"])
-        while self.has_more():
-            pages.append(self.more())
-        self.assertEqual([len(page) for page in pages], [100] * 10 + [50])
-        self.assertEqual(sorted(row[0] for page in pages for row in page), names)
-        self.assertEqual(self.texts("#key-note"), ["50 keys after the first 1000."])
-
-        self.answer_listings(json.dumps({"keys": [], "cursor": "1"}))
-        self.search("")
-        before = self.evaluate("listings")
-        self.more()
-        self.assertEqual(self.evaluate("listings") - before, 20)
-        self.assertTrue(self.has_more())
-
-    def test_the_key_browser_has_the_permissions_of_the_viewer(self):
+    def test_a_changed_password_asks_for_a_login(self):
         (node,) = self.servers.metastore()
         client = redis.Redis(servers.HOST, node.port)
-        client.mset({"app:color": "blue", "private:token": "hidden"})
-        client.hset("app:user", "password", "hidden")
-        client.execute_command("ACL SETUSER viewer on >v ~app:* +info +scan +get")
         client.config_set("requirepass", PASSWORD)
-        self.open_page(node, "viewer:v@")
-        self.assertEqual(self.search(""), [["app:color", "string", "none", "4 bytes", "blue"],
-                                           ["app:user", "hash", "none", "", "no permission"]])
-        self.assertEqual(self.search("private:"), [])
-        admin = redis.Redis(servers.HOST, node.port, password=PASSWORD)
-        admin.execute_command("ACL SETUSER viewer -scan")
-        self.assertEqual(self.search("app:"), [])
-        self.assertRegex(self.texts("#key-note")[0], "HTTP 403: this user has no .* 'scan'")
-        # A real 401 would open the browser's password dialog.
-        self.answer_listings("this needs the password\n", 401)
-        self.search("app:")
-        self.assertIn("HTTP 401: this needs the password", self.texts("#key-note")[0])
-
-    def test_the_key_browser_reports_a_lost_quorum(self):
-        first, *others = self.servers.metastore(3)
-        self.open_page(first)
-        for node in others:
-            self.servers.kill(node)
-        self.wait_for_text("#verdict", "No leader")
-        self.assertEqual(self.search(""), [])
-        self.assertIn("HTTP 503", self.texts("#key-note")[0])
+        self.open_page(node, f"default:{PASSWORD}@", "#prefix=a")
+        self.wait_for_text("#verdict", "Healthy")
+        client.config_set("requirepass", "new")
+        self.wait_for_text("#verdict", "Logged out")
+        self.assertEqual(self.texts("#error a"), ["Log in"])
+        self.assert_accessible()
+        client.config_set("requirepass", "")
+        self.click("#error a")
+        self.wait_for_text("#verdict", "Healthy")
+        self.assertTrue(self.browser.current_url.endswith("#prefix=a"))
 
     def test_the_page_follows_a_failover(self):
         nodes = self.servers.metastore(3)
@@ -302,7 +172,7 @@ class StatusPageTest(ServersCase):
         self.start_load(watched, "-c", "20", "SET", "user:__rand_int__", "v" * 200)
         self.start_load(watched, "-c", "20", "GET", "user:__rand_int__")
         self.start_load(other, "-c", "8", "GET", "user:__rand_int__")
-        self.wait_for_samples(35 if SCREENSHOT else 3)
+        self.wait_for_samples(35 if SCREENSHOTS else 3)
         self.assertRegex(self.texts("#throughput-plot .legend .write")[0], r"write: [1-9]")
         self.assertRegex(self.texts("#latency-plot .legend .fsync")[0], r"fsync: [1-9]")
 
@@ -315,11 +185,11 @@ class StatusPageTest(ServersCase):
         self.wait_for_text("#summary", "at least")
         self.assertTrue(self.evaluate("""[...document.querySelectorAll("#summary td")].every(
             (cell) => cell.scrollWidth <= cell.clientWidth)"""))
-        if SCREENSHOT:
-            self.save_screenshot(watched)
+        if SCREENSHOTS:
+            self.take_the_manuals_picture(watched)
         self.assertEqual(self.browser.get_log("browser"), [])
         for url in self.evaluate("performance.getEntriesByType('resource').map((e) => e.name)"):
-            self.assertTrue(url.startswith((origin + "/-/status.", origin + "/-/keys?")), url)
+            self.assertTrue(url.startswith((origin + "/-/status", origin + "/-/keys?")), url)
 
         self.servers.kill(other)
         self.wait_for_text("#verdict", "No leader")
@@ -330,19 +200,16 @@ class StatusPageTest(ServersCase):
         self.wait_for_text("#verdict", "Healthy")
         self.assertEqual(self.texts(states), ["up"] * 3)
 
-    def save_screenshot(self, node):
+    def take_the_manuals_picture(self, node):
         client = redis.Redis(servers.HOST, node.port, client_name="nightly-report")
         add_examples(client)
         client.save()
         self.search("shop:")
-        self.evaluate("document.activeElement.blur()")
         client.config_set("slowlog-max-len", 1)
         self.wait_for_samples(55)
         client.scan(match="user:*42", count=50_000)
         self.wait_for_samples(57)
-        self.resize(1280, self.evaluate("document.body.scrollHeight"))
-        subprocess.run(["pngquant", "--force", "--nofs", "--output", SCREENSHOT, "128", "-"],
-                       input=self.browser.get_screenshot_as_png(), check=True)
+        self.save_screenshot("status")
 
     def test_markup_stays_text_on_a_page_with_a_password(self):
         (node,) = self.servers.metastore()

@@ -21,7 +21,7 @@ from .schedule import Job, Load, Schedule
 SLOWEST_TESTS = 20
 CLUSTER_SHARDS = 12
 # These need more than `make test-all` installs, or builds of their own. `make test` has the last.
-OTHER_PROJECT_TESTS = ("pgo", "status_page", "without", "smoke")
+OTHER_PROJECT_TESTS = ("pgo", "status_page", "key_browser", "without", "smoke")
 UPGRADE_TESTS = ("*fixtures", "wedged", "killed_once", "sharding", "hold_version")
 # Without these two, the reference is Debian's redis-server.
 COMPAT = ("REDIS_SERVER=${REDIS_SERVER:-$(ls build/peers/redis/bin/redis-server 2>/dev/null || :)} "

@@ -11,6 +11,7 @@
 #include "base/text/url.h"
 #include "config/options.h"
 #include "machine/feature_spec.h"
+#include "server/report/verdict.h"
 
 namespace metastore::doctor {
 namespace {
@@ -64,8 +65,12 @@ Verdict CheckAlarms(const Nodes& nodes) {
   Verdict verdict = {"alarms", "none"};
   for (const Node& node : nodes) {
     for (const auto& [field, message] : node.fields) {
+      if (!field.starts_with(kPrefix)) continue;
+      std::string name = field.substr(kPrefix.size());
+      const std::string_view effect = server::EffectOfAlarm(name);
+      if (!effect.empty()) name += fmt::format(" ({})", effect);
       // An alarm's message includes its remedy.
-      if (field.starts_with(kPrefix)) Report(node, field.substr(kPrefix.size()), message, &verdict);
+      Report(node, name, message, &verdict);
     }
   }
   return verdict;

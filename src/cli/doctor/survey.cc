@@ -69,13 +69,21 @@ bool ServesAnonymousClients(client::Endpoint endpoint) {
   return size.ok() || resp::Refusal::OfRemote(size.status()).is_cluster_down();
 }
 
+// The node has accepted the connection, so its Redis port may be held although it is sound.
+Status Explained(const Status& failure) {
+  const std::string& text = failure.message();
+  if (!text.starts_with("cannot read from") || text.find("timed out") == text.npos) return failure;
+  return Status::IoError(
+      text + "; the node hangs or CLIENT PAUSE ALL holds it, which metaStore status shows");
+}
+
 Result<Node> Examine(const client::Endpoint& endpoint) {
   Node node;
   node.endpoint = endpoint;
   node.address = endpoint.Name();
   auto connection = client::Client::Connect(endpoint, nullptr, kMaxSurveyReplyBytes);
-  RETURN_IF_ERROR(connection.status());
-  RETURN_IF_ERROR(ReadDiagnosis(connection->get(), &node));
+  RETURN_IF_ERROR(Explained(connection.status()));
+  RETURN_IF_ERROR(Explained(ReadDiagnosis(connection->get(), &node)));
   RETURN_IF_ERROR(ReadOptions(connection->get(), &node));
   RETURN_IF_ERROR(ReadWallClock(connection->get(), &node));
   node.id = node.fields["node_id"];

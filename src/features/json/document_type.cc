@@ -123,20 +123,31 @@ class JsonType final : public types::ModuleType {
     return {"json.get", DocumentBytes(record.payload()), "bytes"};
   }
 
-  // Visits the root's rows as they are stored, because insertion order needs all of an object's.
-  void VisitFirst(const engine::View& view, const types::Record& record,
-                  const types::VisitElement& visit) const override {
+  // Visits a container's rows as they are stored, because insertion order needs all of an object's.
+  //   part := prefix tag
+  void Browse(const engine::View& view, const types::Record& record, std::string_view part,
+              uint64_t skip, const types::VisitShown& visit) const override {
     constexpr std::string_view kSplitByTag[] = {"", "\"…\"", "[…]", "{…}"};
     std::string_view rest = record.payload();
     const types::CollectionHeader header = types::CollectionHeader::Take(&rest);
-    if (!header.spread()) return void(visit({}, rest));
+    if (!header.spread()) {
+      return void(skip == 0 && visit({.name = {}, .value = rest, .form = "document"}));
+    }
+    if (part.empty()) part = rest;
+    const bool is_object = KindOfTag(part.back()) == Kind::kObject;
+    const std::string prefix(part.substr(0, part.size() - 1)), first = ChildKey(prefix);
     const types::Tree tree(view, header.id, types::TreeKind::kElements);
-    for (auto row = tree.At(1); row.Valid() && row.key().starts_with('\0'); row.Next()) {
+    for (auto row = tree.At(tree.Rank(first) + std::min(skip, tree.size()));
+         row.Valid() && row.key().starts_with(first); row.Next()) {
       std::string_view slot = row.value();
-      uint64_t order = 0;
-      if (KindOfTag(rest[0]) == Kind::kObject) CHECK(TakeVarint(&slot, &order));
-      if (!slot.empty() && IsTag(slot[0])) slot = kSplitByTag[static_cast<uint8_t>(slot[0])];
-      if (!visit(row.key().substr(1), slot) || KindOfTag(rest[0]) == Kind::kString) return;
+      if (uint64_t order = 0; is_object && !TakeVarint(&slot, &order)) return;
+      const bool is_split = !slot.empty() && IsTag(slot[0]);
+      const std::string child = is_split ? prefix + std::string(slot.substr(1)) + slot[0] : "";
+      types::ShownElement element = {{}, is_split ? kSplitByTag[size_t(slot[0])] : slot};
+      if (is_object) element.name = row.key().substr(first.size());
+      if (KindOfTag(part.back()) == Kind::kString) element.form = "text";
+      element.part = child;
+      if (!visit(element)) return;
     }
   }
 

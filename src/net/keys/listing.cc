@@ -6,8 +6,9 @@
 
 #include "base/algorithms/crc16.h"
 #include "commands/core/command_table.h"
-#include "engine/core/cluster_settings.h"
 #include "engine/core/slot_states.h"
+#include "machine/feature_spec.h"
+#include "net/keys/contents.h"
 #include "net/keys/json.h"
 #include "net/keys/watch.h"
 #include "types/core/key_query.h"
@@ -30,118 +31,103 @@ std::pair<uint64_t, uint64_t> CursorRange(std::string_view prefix) {
   return {first, first + kCursorsPerSlot};
 }
 
-// The first slot from `slot` on that this shard does not serve, or kSlots.
-int EndOfServedSlots(const engine::View& view, int slot) {
+// The first slot from `slot` on that this shard does not serve, or `end`.
+int EndOfServedSlots(const engine::View& view, int slot, int end) {
   const engine::SlotStates* const states = engine::SlotStatesOf(view);
-  if (states == nullptr) return kSlots;
-  while (slot < kSlots && IsReadable(states->Of(slot))) ++slot;
+  if (states == nullptr) return end;
+  while (slot < end && IsReadable(states->Of(slot))) ++slot;
   return slot;
 }
 
-// Throws LimitReached once it has read kMaxPageBytes. A leaf knows the sizes of the values that are
-// stored outside it, so a larger value is refused before it is loaded.
-class BoundedView final : public engine::View {
- public:
-  explicit BoundedView(const View& base) : base_(base) { ShareTimeOf(base); }
-  uint64_t read_bytes() const { return read_bytes_; }
+using VisitKey = std::function<bool(std::string_view key, const types::Header& header)>;
 
-  bool Get(engine::Family family, std::string_view key, std::string* value) const override {
-    return base_.Get(family, key, value) && (Charge(value->size()), true);
-  }
-  engine::PageRef GetPage(const engine::PageId& id) const override {
-    engine::PageRef page = base_.GetPage(id);
-    if (page != nullptr) Charge(page->bytes());
-    for (size_t i = 0; page != nullptr && page->leaf() && i < page->size(); ++i) {
-      if ((*page)[i].weight() > kMaxPageBytes) throw unwind::LimitReached();
-    }
-    return page;
-  }
-  // Only an unpaged collection needs one, and its rows may have any size.
-  std::unique_ptr<engine::Iterator> NewIterator(engine::Family, std::string_view,
-                                                std::string_view) const override {
-    throw unwind::LimitReached();
-  }
-  const engine::DatabaseMap& databases() const override { return base_.databases(); }
-  engine::KeyCounts Counts(uint8_t prefix) const override { return base_.Counts(prefix); }
-
- private:
-  void Charge(uint64_t bytes) const {
-    if ((read_bytes_ += bytes) > kMaxPageBytes) throw unwind::LimitReached();
-  }
-
-  const View& base_;
-  mutable uint64_t read_bytes_ = 0;
-};
-
-// Fields and members are stored inside pages, whose size is unknown until they are loaded.
-bool MayHaveHugePages(const types::Record& record) {
-  const types::Type type = record.header().type;
-  std::string_view payload = record.payload();
-  return type != types::Type::kString && type != types::Type::kList &&
-         types::CollectionHeader::Take(&payload).peak_bytes > kMaxPageBytes;
-}
-
-// Does not split a UTF-8 character, which would make the whole text binary.
-std::string_view StartOf(std::string_view bytes) {
-  size_t end = kMaxPreviewTextBytes;
-  while (end < bytes.size() && end + 3 > kMaxPreviewTextBytes && (bytes[end] & 0xc0) == 0x80) --end;
-  return bytes.substr(0, end);
-}
-
-// Returns the bytes that it has read.
-uint64_t AddPreview(const engine::View& view, const commands::User& user, std::string_view key,
-                    JsonObject* entry) {
-  const std::optional<types::Record> record = types::Peek(view, 0, key);
-  if (!record) return 0;
-  const types::Outline outline = types::OutlineOf(*record);
-  // The ACL checks no key patterns unless the number of arguments fits the command.
-  const commands::NamedCommand read = {server::CommandTable::All().Find(outline.command)->spec};
-  std::vector<std::string_view> args(std::abs(read.spec->arity), key);
-  args[0] = outline.command;
-  const std::string stream =
-      user.IsConfined() ? engine::ReadClusterSettings(view).change_stream : "";
-  if (!user.Check(read, args, {0, stream}).ok()) return 0;
-  BoundedView bounded(view);
-  // This hides a hash's overdue fields. If the key itself is overdue, the listing is repeated.
-  if (record->header().deadline_ms.value_or(INT64_MAX) > view.now_ms()) bounded.ExpireByEstimate();
-  std::vector<std::string> elements;
-  bool has_more = MayHaveHugePages(*record);
-  const types::Type type = record->header().type;
-  const bool has_names = type == types::Type::kHash || type == types::Type::kZset;
-  const auto add = [&](std::string_view name, std::string_view value) {
-    has_more = elements.size() == kMaxPreviewElements;
-    JsonObject element;
-    if (has_names || !name.empty()) element.AddBytes("name", StartOf(name));
-    element.AddBytes("value", StartOf(value));
-    if (!has_more) elements.push_back(element.Finish());
-    return !has_more;
+// Visits the keys in the first part of each slot, which is also fair to many keys with one hash
+// tag. Returns the next cursor, or 0 at `end`.
+uint64_t VisitSample(const Viewer& viewer, const KeysQuery& query, uint64_t cursor, uint64_t end,
+                     const VisitKey& visit) {
+  const auto is_sampled = [width = kCursorsPerSlot / query.sample](uint64_t place) {
+    return place % kCursorsPerSlot < width;
   };
-  try {
-    if (!has_more) types::VisitFirst(bounded, 0, key, *record, kMaxPreviewTextBytes + 1, add);
-  } catch (const unwind::LimitReached&) {
-    has_more = true;
-  }
-  JsonObject preview;
-  preview.AddNumber("size", outline.size);
-  preview.AddText("unit", outline.unit);
-  preview.AddJson("elements", JsonArray(elements, std::identity()));
-  preview.AddJson("has_more", has_more ? "true" : "false");
-  entry->AddJson("preview", preview.Finish());
-  return record->payload().size() + bounded.read_bytes();
+  uint64_t examined = 0;
+  bool wants_more = true;
+  const auto examine = [&](std::string_view key, const types::Header& header) {
+    const uint64_t place = types::KeyHash(key) >> types::kCursorShift;
+    if (place < end && is_sampled(place) && key.starts_with(query.prefix) &&
+        MaySee(viewer.user, key, viewer.db)) {
+      wants_more = visit(key, header);
+    }
+  };
+  do {
+    constexpr uint64_t kKeysPerScan = 4;
+    cursor = types::Scan(viewer.view, viewer.db, cursor, kKeysPerScan, examine);
+    examined += kKeysPerScan;
+    if (!is_sampled(cursor)) cursor += kCursorsPerSlot - cursor % kCursorsPerSlot;
+  } while (cursor != 0 && cursor < end && wants_more && examined < kMaxExaminedKeys);
+  return cursor < end ? cursor : 0;
 }
 
 JsonObject Describe(const engine::View& view, std::string_view key, const types::Header& header,
-                    const types::RevisionFloor& floor, bool with_value) {
+                    const types::RevisionFloor& floor) {
   JsonObject json;
   AddKey(key, &json);
   json.AddText("type", types::TypeName(header.type));
   json.AddNumber("revision", static_cast<int64_t>(floor.RevisionOf(key, header)));
   if (header.deadline_ms) json.AddNumber("expires_at_ms", view.ToWallClock(*header.deadline_ms));
-  if (with_value) {
-    Result<types::String> value = types::String::Find(view, 0, key);
-    if (value.ok() && value->size() <= kMaxListedValueBytes) json.AddBytes("value", value->Read());
-  }
   return json;
+}
+
+bool MayRead(const Viewer& viewer, std::string_view key, const types::Record& record) {
+  return viewer.May(types::OutlineOf(record).command, "", key);
+}
+
+void AddStoredBytes(const Viewer& viewer, std::string_view key, const types::Record& record,
+                    JsonObject* entry) {
+  constexpr uint64_t kSampledElements = 5;  // the default of MEMORY USAGE
+  if (viewer.May("memory", "usage", key))
+    entry->AddNumber("bytes", types::StoredBytes(viewer.view, key, record, kSampledElements));
+}
+
+// Adds what the query asks for. Returns the bytes that a preview has read.
+uint64_t AddDetails(const Viewer& viewer, const KeysQuery& query, std::string_view key,
+                    JsonObject* entry) {
+  if (query.values) {
+    Result<types::String> value = types::String::Find(viewer.view, viewer.db, key);
+    if (value.ok() && value->size() <= kMaxListedValueBytes)
+      entry->AddBytes("value", value->Read());
+  }
+  if (!query.preview && query.sample == 0) return 0;
+  const std::optional<types::Record> record = types::Peek(viewer.view, viewer.db, key);
+  if (!record) return 0;
+  if (query.sample != 0) AddStoredBytes(viewer, key, *record, entry);
+  if (!query.preview || !MayRead(viewer, key, *record)) return 0;
+  return AddPreview(viewer, key, *record, entry);
+}
+
+// A user who may not GET the key does not learn whether it exists.
+KeyPage OpenKey(const Viewer& viewer, const std::string& key, const types::BrowsePlace& place) {
+  const engine::View& view = viewer.view;
+  const std::optional<types::Record> record = types::Peek(view, viewer.db, key);
+  KeyPage page;
+  bool is_shown = record && MayRead(viewer, key, *record);
+  const types::RevisionFloor floor(view, viewer.db);
+  JsonObject json = is_shown ? Describe(view, key, record->header(), floor) : JsonObject();
+  if (is_shown) {
+    AddStoredBytes(viewer, key, *record, &json);
+    AddContents(viewer, key, *record, place, &json);
+  }
+  if (record && record->header().deadline_ms.value_or(INT64_MAX) <= view.now_ms())
+    page.overdue_key = key;
+  for (const FeatureSpec* spec : FeatureSpecs()) {
+    if (spec->show_name != nullptr && spec->show_name(viewer, key, &json)) is_shown = true;
+  }
+  if (is_shown) {
+    page.json = json.Finish();
+  } else if (!MaySee(viewer.user, key, viewer.db)) {
+    page.denied_command = "get";
+  } else if (record) {
+    page.denied_command = types::OutlineOf(*record).command;
+  }
+  return page;
 }
 
 }  // namespace
@@ -154,19 +140,22 @@ std::optional<int> SlotOfPrefix(std::string_view prefix) {
 }
 
 int FirstListedSlot(const KeysQuery& query) {
+  if (query.key) return KeySlot(*query.key);
   const auto [begin, end] = CursorRange(query.prefix);
   return static_cast<int>(std::clamp(query.cursor, begin, end - 1) / kCursorsPerSlot);
 }
 
 KeyPage ListKeys(const engine::View& view, const commands::User& user, const KeysQuery& query,
                  const EventIdFormat& event_id) {
-  KeyPage page;
+  const Viewer viewer = {view, user, query.db};
   const int first_slot = FirstListedSlot(query);
-  const int end_slot = EndOfServedSlots(view, first_slot);
+  const int end_slot = EndOfServedSlots(view, first_slot, query.key ? first_slot + 1 : kSlots);
+  KeyPage page;
   page.is_elsewhere = end_slot == first_slot;
   if (page.is_elsewhere) return page;
+  if (query.key) return OpenKey(viewer, *query.key, query.place);
   const uint64_t served_end = static_cast<uint64_t>(end_slot) * kCursorsPerSlot;
-  const types::RevisionFloor floor(view, 0);
+  const types::RevisionFloor floor(view, query.db);
   std::vector<std::pair<std::string, std::string>> listed;  // names and their descriptions
   uint64_t bytes = 0, last_place = 0, first_unlisted = 0;
   const auto visit = [&](std::string_view key, const types::Header& header) {
@@ -178,23 +167,26 @@ KeyPage ListKeys(const engine::View& view, const commands::User& user, const Key
       return false;
     }
     last_place = place;
-    JsonObject entry = Describe(view, key, header, floor, query.values);
-    if (query.preview) bytes += AddPreview(view, user, key, &entry);
+    JsonObject entry = Describe(view, key, header, floor);
+    bytes += AddDetails(viewer, query, key, &entry);
     bytes += listed.emplace_back(key, entry.Finish()).second.size();
     if (header.deadline_ms && *header.deadline_ms <= view.now_ms()) page.overdue_key = key;
     return true;
   };
 
   const auto [begin, end] = CursorRange(query.prefix);
-  uint64_t cursor =
-      types::QueryKeys(view, 0,
-                       {.prefixes = {&query.prefix, 1},
-                        .matches = [&user](std::string_view key) { return MaySee(user, key); },
-                        .cursor = std::max(query.cursor, begin),
-                        .end_slot = static_cast<int>(std::min(end, served_end) / kCursorsPerSlot),
-                        .effort = kMaxExaminedKeys,
-                        .visited_keys = query.limit},
-                       visit);
+  const uint64_t first = std::max(query.cursor, begin), last = std::min(end, served_end);
+  const auto may_see = [&](std::string_view key) { return MaySee(user, key, query.db); };
+  uint64_t cursor = query.sample != 0
+                        ? VisitSample(viewer, query, first, last, visit)
+                        : types::QueryKeys(view, query.db,
+                                           {.prefixes = {&query.prefix, 1},
+                                            .matches = may_see,
+                                            .cursor = first,
+                                            .end_slot = static_cast<int>(last / kCursorsPerSlot),
+                                            .effort = kMaxExaminedKeys,
+                                            .visited_keys = query.limit},
+                                           visit);
   if (first_unlisted != 0) cursor = first_unlisted;
   if (cursor == 0 && served_end < end) cursor = served_end;
 
@@ -204,7 +196,9 @@ KeyPage ListKeys(const engine::View& view, const commands::User& user, const Key
   JsonObject json;
   json.AddJson("keys", keys + ']');
   if (cursor != 0) json.AddText("cursor", std::to_string(cursor));
-  if (const auto last_id = EventSource::Get().last_id(view)) {
+  // No pattern covers this name unless it covers every name with the prefix.
+  if (query.preview && !may_see(query.prefix + "\x01\xfe")) json.AddJson("is_filtered", "true");
+  if (const auto last_id = EventSource::Get().last_id(view); last_id && query.db == 0) {
     const std::string id = event_id(*last_id);
     if (!id.empty()) json.AddText("event_id", id);
   }
@@ -212,10 +206,10 @@ KeyPage ListKeys(const engine::View& view, const commands::User& user, const Key
   return page;
 }
 
-bool MaySee(const commands::User& user, std::string_view key) {
+bool MaySee(const commands::User& user, std::string_view key, int db) {
   static const commands::NamedCommand kGet = {server::CommandTable::All().Find("get")->spec};
   const std::string_view args[] = {"get", key};
-  return user.MayDoEverything() || user.Check(kGet, args, {}).ok();
+  return user.MayDoEverything() || user.Check(kGet, args, {db}).ok();
 }
 
 }  // namespace metastore::net

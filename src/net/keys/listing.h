@@ -1,5 +1,5 @@
-// One page of the keys with a prefix. Pages follow each other in hash order, and each is sorted by
-// name.
+// One page of the keys with a prefix, or of one opened key. The pages of a listing follow each
+// other in hash order.
 #pragma once
 
 #include <cstddef>
@@ -15,18 +15,16 @@
 
 namespace metastore::net {
 
-// A page ends at either of these. Without the key index, it may still be empty at the first.
+// A page ends at either of these. What previews read counts toward its bytes. Without the key
+// index, it may still be empty at the first.
 inline constexpr uint64_t kMaxExaminedKeys = 10'000;
 inline constexpr size_t kMaxPageBytes = 1 << 20;
 // Longer values are left out.
 inline constexpr uint64_t kMaxListedValueBytes = 64 << 10;
-// A preview ends at this many elements, or when it has read kMaxPageBytes. What it reads also
-// counts toward the page's bytes.
-inline constexpr size_t kMaxPreviewElements = 10;
-inline constexpr size_t kMaxPreviewTextBytes = 1 << 10;  // of each name and value
 
 struct KeyPage {
-  std::string json;
+  std::string json;  // empty if the opened key is missing or denied
+  std::string_view denied_command;
   // A listed key whose expiry time has passed, but not yet in the log (View::TakeMetOverdue).
   std::optional<std::string> overdue_key;
   bool is_elsewhere = false;  // another shard has the first slot, and nothing was listed
@@ -44,6 +42,6 @@ int FirstListedSlot(const KeysQuery& query);
 std::optional<int> SlotOfPrefix(std::string_view prefix);
 
 // Listings and watches show a key only to users who may GET it.
-bool MaySee(const commands::User& user, std::string_view key);
+bool MaySee(const commands::User& user, std::string_view key, int db = 0);
 
 }  // namespace metastore::net

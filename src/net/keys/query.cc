@@ -15,6 +15,7 @@ namespace {
 // Keeps expiry times exact in JSON numbers.
 constexpr uint64_t kMaxTtlSeconds = 1'000'000'000'000;
 constexpr uint64_t kMaxCursor = (uint64_t{1} << 53) - 1;
+constexpr uint64_t kMaxSampleRatio = 1'000'000'000;
 
 // Each Take removes a parameter, if it is present. The first error is kept.
 class Parameters {
@@ -101,10 +102,22 @@ void TakeConsistency(Parameters& parameters, KeysQuery* query) {
   }
 }
 
+void TakePlace(Parameters& parameters, types::BrowsePlace* place) {
+  const Result<types::StreamId> from = ParseEventId(parameters.Take("from").value_or("0-0"));
+  if (!from.ok()) return parameters.Fail("from must be the member next of the previous page");
+  *place = {from->ms, from->seq, DecodeBase64(parameters.Take("part").value_or(""))};
+}
+
 void TakeReadOptions(Parameters& parameters, bool has_key, KeysQuery* query) {
+  if (!has_key && !query->watch) query->key = parameters.Take("key");
+  if (query->key) {
+    TakePlace(parameters, &query->place);
+    return TakeConsistency(parameters, query);
+  }
   parameters.TakeFlag("watch", &query->watch);
   if (!has_key) query->prefix = parameters.Take("prefix").value_or("");
   if (query->watch) {
+    if (query->db != 0) parameters.Fail("only keys of database 0 can be watched");
     const std::optional<std::string> after = parameters.Take("after");
     if (!after) return;
     if (const Status set = query->SetAfter(*after); !set.ok())
@@ -114,6 +127,7 @@ void TakeReadOptions(Parameters& parameters, bool has_key, KeysQuery* query) {
     parameters.TakeNumber("limit", 1, kMaxListedKeys, &query->limit);
     parameters.TakeFlag("values", &query->values);
     parameters.TakeFlag("preview", &query->preview);
+    parameters.TakeNumber("sample", 1, kMaxSampleRatio, &query->sample);
   }
   if (!query->watch) TakeConsistency(parameters, query);
 }
@@ -124,6 +138,9 @@ Result<KeysQuery> KeysQuery::Parse(std::string_view method, bool has_key, bool w
                                    std::string_view text) {
   Parameters parameters{std::string(text)};
   KeysQuery query;
+  uint64_t db = 0;
+  parameters.TakeNumber("db", 0, engine::kDatabases - 1, &db);
+  query.db = static_cast<int>(db);
   if (method == "PUT") {
     TakeTtl(parameters, &query);
     TakeType(parameters, &query);

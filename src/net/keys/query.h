@@ -9,6 +9,7 @@
 
 #include "base/status.h"
 #include "config/staleness.h"
+#include "types/browse.h"
 #include "types/stream.h"
 
 namespace metastore::net {
@@ -23,6 +24,7 @@ struct KeysQuery {
   // Sets `after` or `position`, and clears the other.
   Status SetAfter(std::string_view event_id);
 
+  int db = 0;
   uint64_t ttl_ms = 0;       // 0: none
   bool is_document = false;  // of a PUT: the body is stored as JSON instead of as a string
   std::string prefix;
@@ -30,6 +32,9 @@ struct KeysQuery {
   uint64_t limit = kDefaultListedKeys;
   bool values = false;
   bool preview = false;
+  uint64_t sample = 0;             // list one key in so many; 0: list all
+  std::optional<std::string> key;  // open this key instead of listing any
+  types::BrowsePlace place;        // within that key
   bool watch = false;
   std::optional<types::StreamId> after;
   std::string position;                               // see WatchRequest

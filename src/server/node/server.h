@@ -138,6 +138,7 @@ class Server {
   void Pause(PauseMode mode, int64_t until_wall_ms);
   void Unpause();
   PauseMode pause_mode() const;
+  int64_t pause_until_wall_ms() const { return pause_until_ms_.load(); }
 
   // --- SHUTDOWN --------------------------------------------------------------------------------
   // Main sets what a request does (it wakes the main thread); the first request counts.

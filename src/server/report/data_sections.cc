@@ -38,6 +38,9 @@ void MemorySection(const Source& s, Report* out) {
   out->Size("used_memory", shared.maxmemory_bytes > 0 ? logical : memory.allocated_bytes);
   out->Size("used_memory_logical", logical)
       .Gauge("Logical size of the data, which maxmemory bounds.", "logical_bytes");
+  const auto limit = static_cast<uint64_t>(shared.maxmemory_bytes);
+  const Cell size = limit > 0 ? Usage(logical, limit) : Cell{Bytes(logical)};
+  out->tables.push_back({"summary", "", {}, {Row{{limit > 0 ? "Data" : "Data (no limit)"}, size}}});
   // The version must come from the same View, because apply announces it before its commit.
   out->Field("used_memory_logical_complete",
              int{engine::ReadEntrySettings(*view).machine_version >= engine::kCurrentRedis &&

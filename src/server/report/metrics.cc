@@ -6,6 +6,7 @@
 #include "config/config.h"
 #include "config/memory_total.h"
 #include "server/report/overview.h"
+#include "server/report/verdict.h"
 
 namespace metastore::server {
 namespace {
@@ -22,6 +23,9 @@ void NodeMetrics(const Overview& overview, Metrics& text) {
                "Earliest expiry in the chain of the loaded certificate.",
                static_cast<uint64_t>(overview.certificate_expiry_s));
   }
+  const ServiceVerdict verdict = VerdictOf(overview.alarms);
+  text.Type("serving", "gauge", "0 while ordinary reads or writes are refused or held.");
+  text.Sample("serving", Label("verdict", verdict.text), uint64_t{verdict.serves});
   text.Type("alarm", "gauge", "1 for each alarm that the status page shows.");
   for (const replica::Alarm& alarm : overview.alarms) {
     text.Sample("alarm", Label("name", alarm.name), uint64_t{1});

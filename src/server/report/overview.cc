@@ -1,13 +1,16 @@
 #include "server/report/overview.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sys/statvfs.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "base/text/encodings.h"
 #include "config/config.h"
 #include "disk/volumes.h"
+#include "machine/shards/published.h"
 #include "replica/catch_up.h"
 #include "server/node/declared_users.h"
 #include "server/report/probe_alarms.h"
@@ -125,6 +128,34 @@ void AddUserAlarms(Server& server, std::vector<replica::Alarm>* alarms) {
   }
 }
 
+// Reads or writes are refused or held although the node is sound.
+void AddAdmissionAlarms(const Settings& settings, Server& server,
+                        std::vector<replica::Alarm>* alarms) {
+  if (const PauseMode pause = server.pause_mode(); pause != PauseMode::kNone) {
+    const std::string rest =
+        fmt::format(" for another {}.",
+                    Period((server.pause_until_wall_ms() - server.clock().WallMs()) / 1000 + 1));
+    if (pause == PauseMode::kAll) {
+      alarms->push_back({"clients_paused", "CLIENT PAUSE holds all commands" + rest +
+                                               " Wait until then, or restart the node."});
+    } else {
+      alarms->push_back({"writes_paused", "CLIENT PAUSE holds writes" + rest +
+                                              " Wait until then, or run CLIENT UNPAUSE."});
+    }
+  }
+  if (std::cmp_greater_equal(server.clients().count(), settings.maxclients)) {
+    alarms->push_back({"maxclients_reached",
+                       "New connections are refused. Raise maxclients or shrink the pools."});
+  }
+  if (settings.needs_shard_map &&
+      shards::PublishedOf(server.replica().interest()).map() == nullptr &&
+      std::ranges::count(*alarms, "not_a_shard", &replica::Alarm::name) == 0) {
+    alarms->push_back({"awaits_slots",
+                       "This group has cluster-slots assigned, and refuses all keys until it is a "
+                       "shard. Add it with metaStore shard add."});
+  }
+}
+
 void AddNodeAlarms(Overview* overview) {
   std::vector<replica::Alarm>& alarms = overview->alarms;
   if (overview->server.DiskNearlyFull()) {
@@ -198,6 +229,7 @@ Overview CollectOverview(Server& server) {
   overview.alarms = InfoForProbes(server).alarms;
   AddClusterAlarms(*settings, &overview);
   AddNodeAlarms(&overview);
+  AddAdmissionAlarms(*settings, server, &overview.alarms);
   AddUserAlarms(server, &overview.alarms);
   for (const auto section : {ServerSection, StatsSection, ClientsSection, MemorySection,
                              PersistenceSection, RaftSection, UserStatsSection}) {

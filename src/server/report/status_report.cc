@@ -12,6 +12,7 @@
 #include "config/memory_total.h"
 #include "server/node/topology.h"
 #include "server/report/peer_pages.h"
+#include "server/report/verdict.h"
 
 namespace metastore::server {
 namespace {
@@ -266,7 +267,8 @@ std::string MemoryPartJson(const MemoryPart& part) {
 }  // namespace
 
 std::string StatusText(const Overview& overview, std::span<const SlowLog::Entry> slow) {
-  std::string text = fmt::format("metaStore {}\n", Headline(overview));
+  std::string text = fmt::format("metaStore {}\nVerdict: {}\n", Headline(overview),
+                                 VerdictOf(overview.alarms).text);
   for (const Table& table : TablesOf(overview, slow)) text += TableText(table);
   return text;
 }
@@ -274,13 +276,14 @@ std::string StatusText(const Overview& overview, std::span<const SlowLog::Entry>
 std::string StatusJson(const Overview& overview, std::span<const SlowLog::Entry> slow) {
   return fmt::format(
       R"({{"headline":{},"id":{},"leader":{},"term":{},"alarms":{},"tables":{},)"
-      R"("now_ms":{},"members":{},"memory":{},)"
+      R"("verdict":{},"now_ms":{},"members":{},"memory":{},)"
       R"("histograms":{{"read":{},"write":{},"fsync":{}}}}})",
       Quoted(Headline(overview)), overview.replica.id, overview.replica.leader,
       overview.replica.term, overview.alarms.size(), JsonArray(TablesOf(overview, slow), TableJson),
-      overview.server.clock().WallMs(), MembersJson(overview),
-      JsonArray(overview.report.memory, MemoryPartJson), BucketsJson(overview.stats().read_latency),
-      BucketsJson(overview.stats().write_latency), BucketsJson(overview.replica.log_sync_latency));
+      Quoted(VerdictOf(overview.alarms).text), overview.server.clock().WallMs(),
+      MembersJson(overview), JsonArray(overview.report.memory, MemoryPartJson),
+      BucketsJson(overview.stats().read_latency), BucketsJson(overview.stats().write_latency),
+      BucketsJson(overview.replica.log_sync_latency));
 }
 
 }  // namespace metastore::server

@@ -1,4 +1,5 @@
 // Each user's work on this node since its start, in INFO, the metrics and the status page.
+#include <algorithm>
 #include <array>
 #include <cctype>
 #include <string>
@@ -67,8 +68,15 @@ std::vector<UserTotals> SumUp(const UserAccounts& accounts, NamedLimits connecti
 
 bool IsTime(const Counter& counter) { return counter.field.ends_with("usec"); }
 
-void AddMetricsAndTable(const std::vector<UserTotals>& users, Report* out) {
-  Table table = {"users", "Users", {"User", "Connections"}};
+uint64_t BusyNs(const UserTotals& user) {
+  uint64_t ns = 0;
+  for (size_t i = 0; i < kCounters.size(); ++i) ns += IsTime(kCounters[i]) ? user.counts[i] : 0;
+  return ns;
+}
+
+void AddMetricsAndTable(std::vector<UserTotals> users, Report* out) {
+  std::ranges::stable_sort(users, std::greater(), BusyNs);
+  Table table = {"users", "Busiest users", {"User", "Connections"}};
   out->metrics.Type("user_connections", "gauge", "Redis connections by user.");
   for (const UserTotals& user : users) {
     out->metrics.Sample("user_connections", Label("user", user.name), user.connections);

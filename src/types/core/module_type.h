@@ -32,6 +32,18 @@ struct Outline {
   std::string_view unit;  // in the plural
 };
 
+// An element for display. `value` may be only the start of its `value_bytes`.
+struct ShownElement {
+  std::optional<std::string_view> name;
+  std::string_view value;
+  uint64_t value_bytes = value.size();
+  std::string_view part = {};  // set if the value has elements of its own (BrowsePlace::part)
+  // "text": a piece of one text; "document": a whole JSON document; empty: one of several values.
+  std::string_view form = {};
+};
+// False stops the walk.
+using VisitShown = std::function<bool(const ShownElement& element)>;
+
 class ModuleType {
  public:
   virtual ~ModuleType() = default;
@@ -47,9 +59,10 @@ class ModuleType {
   virtual Status Check(const engine::View& view, const CollectionHeader& header,
                        std::string_view rest) const = 0;
 
-  // For the previews of listings; see types/inspect.h.
+  // For display; see types/browse.h. `part` comes from a client, and may hold any bytes.
   virtual Outline OutlineOf(const Record& record) const = 0;
-  virtual void VisitFirst(const engine::View&, const Record&, const VisitElement&) const {}
+  virtual void Browse(const engine::View&, const Record&, std::string_view /*part*/,
+                      uint64_t /*skip*/, const VisitShown&) const {}
 
   // The value as JSON text, for the HTTP API, if it is a document.
   virtual std::optional<std::string> AsJson(const engine::View& /*view*/,

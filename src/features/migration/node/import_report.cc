@@ -150,6 +150,9 @@ void Describe(server::Server& server, server::Report* report) {
                               "server has taken over, run CONFIG SET read-only no."});
   }
   if (!current) return;
+  report->alarms.push_back({"importing",
+                            "A live import refuses the writes of clients. Let metaStore migrate "
+                            "finish it, or run REPLICAOF NO ONE."});
   for (const std::string& line : ImportInfoLines(*current, view->wall_ms())) {
     report->Line(line);
   }

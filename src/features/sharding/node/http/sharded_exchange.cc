@@ -111,7 +111,7 @@ void ShardedExchange::BeginList() {
     }
   };
   if (const net::Forwarding* forwarding = caller_->forwarding()) event_id_ = forwarding->event_id;
-  if (caller_->forwarding() != nullptr || query_->cursor != 0 ||
+  if (caller_->forwarding() != nullptr || query_->cursor != 0 || query_->key ||
       net::SlotOfPrefix(query_->prefix)) {
     return list();
   }
