@@ -13,6 +13,7 @@
 #include "base/memory_budget.h"
 #include "engine/core/system_keys.h"
 #include "types/core/collection.h"
+#include "types/core/logical_size.h"
 #include "types/core/module_type.h"
 #include "types/hash.h"
 #include "types/list.h"
@@ -210,6 +211,13 @@ uint64_t StoredBytes(const engine::View& view, std::string_view key, const Recor
     bytes += RowBytes(view, family, record.collection_id(), rows, samples);
   }
   return bytes;
+}
+
+uint64_t UsageBytes(const engine::View& view, std::string_view key, const Record& record,
+                    uint64_t samples) {
+  if (engine::ReadEntrySettings(view).machine_version < engine::kCurrentRedis || Census::Load(view))
+    return StoredBytes(view, key, record, samples);
+  return static_cast<uint64_t>(LogicalBytes(key, record.header(), record.payload()));
 }
 
 DataDigest DigestOfValue(const engine::View& view, int db, std::string_view key,

@@ -22,6 +22,10 @@ std::string_view EncodingName(const Record& record, const EncodingLimits& limits
 uint64_t StoredBytes(const engine::View& view, std::string_view key, const Record& record,
                      uint64_t samples);
 
+// The reply of MEMORY USAGE: the logical size, or StoredBytes while that is still being counted.
+uint64_t UsageBytes(const engine::View& view, std::string_view key, const Record& record,
+                    uint64_t samples);
+
 // Redis's digests (DEBUG DIGEST-VALUE and DEBUG DIGEST): equal data gives equal ones there and
 // here. They read everything.
 using DataDigest = std::array<unsigned char, 20>;

@@ -47,6 +47,11 @@ class VerdictTest(ServersCase):
         (self.node,) = self.servers.metastore(extra=options)
         return connect(self.node)
 
+    def restart_with(self, *options):
+        self.servers.kill(self.node)
+        self.node.command += options
+        self.servers.restart(self.node)
+
     def enter_no_leader(self):
         self.node, *others = self.servers.metastore(3, extra=["--request-timeout", "1000"])
         connect(self.node).set("key", "old")
@@ -56,7 +61,8 @@ class VerdictTest(ServersCase):
         return "No leader"
 
     def enter_awaits_slots(self):
-        self.start("--cluster-enabled", "yes", "--cluster-slots", "assigned")
+        self.start()
+        self.restart_with("--cluster-enabled", "yes", "--cluster-slots", "assigned")
         return "Serves no slots"
 
     def enter_maxmemory_reached(self):
@@ -73,9 +79,7 @@ class VerdictTest(ServersCase):
 
     def enter_disk_nearly_full(self):
         self.start()
-        self.servers.kill(self.node)
-        self.node.command += ["--disk-reserve", str(2 * shutil.disk_usage(self.node.data).total)]
-        self.servers.restart(self.node)
+        self.restart_with("--disk-reserve", str(2 * shutil.disk_usage(self.node.data).total))
         return "Writes refused"
 
     def enter_read_only(self):

@@ -98,8 +98,9 @@ class BrowserCase(ServersCase):
             self.browser.execute_cdp_cmd("Emulation.setEmulatedMedia", {
                 "features": [{"name": "prefers-color-scheme", "value": scheme}]})
             self.resize(width, 900)
-            self.wait(lambda: self.evaluate("""[...document.querySelectorAll("section")].every(
-                (box) => box.scrollWidth <= box.clientWidth || box.tabIndex === 0)"""))
+            self.wait(lambda: self.evaluate("""
+                [...document.querySelectorAll("section, #key-content")].every(
+                  (box) => box.scrollWidth <= box.clientWidth || box.tabIndex === 0)""".strip()))
             self.assertEqual(self.evaluate("document.documentElement.scrollWidth"), width)
             violations = self.browser.execute_async_script(
                 "axe.run({ preload: false }).then((result) => arguments[0](result.violations))")

@@ -137,7 +137,8 @@ class JsonType final : public types::ModuleType {
     const bool is_object = KindOfTag(part.back()) == Kind::kObject;
     const std::string prefix(part.substr(0, part.size() - 1)), first = ChildKey(prefix);
     const types::Tree tree(view, header.id, types::TreeKind::kElements);
-    for (auto row = tree.At(tree.Rank(first) + std::min(skip, tree.size()));
+    // The elements of an array share one key, so they are counted from the head.
+    for (auto row = tree.At(tree.Rank(prefix) + 1 + std::min(skip, tree.size()));
          row.Valid() && row.key().starts_with(first); row.Next()) {
       std::string_view slot = row.value();
       if (uint64_t order = 0; is_object && !TakeVarint(&slot, &order)) return;

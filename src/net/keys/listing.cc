@@ -84,7 +84,7 @@ void AddStoredBytes(const Viewer& viewer, std::string_view key, const types::Rec
                     JsonObject* entry) {
   constexpr uint64_t kSampledElements = 5;  // the default of MEMORY USAGE
   if (viewer.May("memory", "usage", key))
-    entry->AddNumber("bytes", types::StoredBytes(viewer.view, key, record, kSampledElements));
+    entry->AddNumber("bytes", types::UsageBytes(viewer.view, key, record, kSampledElements));
 }
 
 // Adds what the query asks for. Returns the bytes that a preview has read.

@@ -43,7 +43,10 @@ async function poll() {
     showTables(status);
   }
   showPlots(status);
-  // The keyboard must reach whatever scrolls.
+}
+
+// The keyboard must reach whatever scrolls.
+function markScrollers() {
   for (const box of document.querySelectorAll("section, #key-content")) {
     box.tabIndex = box.scrollWidth > box.clientWidth || box.scrollHeight > box.clientHeight ? 0 : -1;
   }
@@ -56,6 +59,7 @@ addEventListener("logged-out", () => {
   const again = link(`${location.origin}${location.pathname}?login=${Date.now()}${location.hash}`, "Log in");
   showVerdict("bad", "Logged out", "The node does not accept your login. Its password may have changed. ", again);
 });
+setInterval(markScrollers, POLL_MS / 2);
 showPlace();
 if (location.hash) setTimeout(() => byId("keys").scrollIntoView(), POLL_MS / 2);
 poll();

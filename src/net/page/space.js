@@ -34,7 +34,7 @@ function contentOf(db, ratio, { keys, cursor }) {
   if (keys.some((entry) => entry.bytes === undefined)) throw new Error("this user has no permission for MEMORY USAGE");
   const about = ratio > 1 ? "~" : "";
   const rowOf = (prefix, inside, level) => [
-    { text: prefix ? link(`#db=${db}&prefix=${encodeURIComponent(prefix)}`, `${shown({ prefix }, "prefix", 80)}*`) : "(other keys)",
+    { text: prefix ? link(`#db=${db}&prefix=${encodeURIComponent(prefix)}`, `${shown({ prefix }, "prefix", 100)}*`) : "(other keys)",
       tone: level === 0 ? "code" : "code nested" },
     { text: about + number(ratio * inside.length) },
     { text: `${about}${Math.round((100 * inside.filter((entry) => entry.expires_at_ms).length) / inside.length)}%` },

@@ -388,14 +388,9 @@ Status MemoryUsage(ReadContext& ctx, Args args, Writer& reply) {
     reply.Null();
     return Status::Ok();
   }
-  if (ctx.Has(engine::kCurrentRedis) &&
-      engine::ReadEntrySettings(ctx.view()).machine_version >= engine::kCurrentRedis &&
-      !types::Census::Load(ctx.view())) {
-    reply.Integer(types::LogicalBytes(args[2], record->header(), record->payload()));
-    return Status::Ok();
-  }
-  reply.Integer(static_cast<int64_t>(
-      types::StoredBytes(ctx.view(), args[2], *record, static_cast<uint64_t>(samples))));
+  const auto measure = ctx.Has(engine::kCurrentRedis) ? types::UsageBytes : types::StoredBytes;
+  reply.Integer(
+      static_cast<int64_t>(measure(ctx.view(), args[2], *record, static_cast<uint64_t>(samples))));
   return Status::Ok();
 }
 
