@@ -8,7 +8,8 @@ import * as keyView from "./key_view.js";
 const DATABASES = 16;
 const TYPING_PAUSE_MS = 250;
 const MIN_REFRESH_MS = 2000;
-// An open page takes at most this fraction of one of the node's threads.
+const MAX_REFRESH_MS = 60000;
+// Within those bounds, an open page keeps the node busy for this fraction of the time.
 const MAX_DUTY = 0.02;
 
 let current = null; // what is shown; a new place replaces it
@@ -44,7 +45,7 @@ async function refresh(reading) {
   // Asking again would not help, and would fill the audit log.
   if (reading.error?.status < 500) return;
   const waitMs = reading.error ? 0 : (performance.now() - began) / MAX_DUTY;
-  setTimeout(refresh, Math.max(MIN_REFRESH_MS, waitMs), reading);
+  setTimeout(refresh, Math.min(MAX_REFRESH_MS, Math.max(MIN_REFRESH_MS, waitMs)), reading);
 }
 
 export function showPlace() {
