@@ -1,4 +1,4 @@
-"""The table in docs/operating/memory.md must be that of src/disk/layout.cc, and be complete."""
+"""src/disk/layout.cc must list every file of a data directory, and alone destroy them."""
 
 import fnmatch
 import re
@@ -10,16 +10,7 @@ from support.clients import info, run
 from support.layout import PARTS
 from support.waiting import until
 
-PAGE = (ROOT / "docs/operating/memory.md").read_text()
-SECTION = PAGE.split("## The data directory")[1].split("\n## ")[0]
-ROWS = {name.rstrip("/").removesuffix("TIME"): (writer, set(re.findall(r"\w[\w ]*\w", handling)))
-        for names, writer, handling in re.findall(r"^\| (`.*?) \| (\w+) \|.*\|(.*)\|$",
-                                                  SECTION, re.M)
-        for name in re.findall("`(.*?)`", names)}
-PATTERNS = [name.split("/")[0] + "*" * name.endswith("-") for name in ROWS]
-WORDS = {"kDisposable": "disposable", "kScratch": "scratch", "kUnused": "reset",
-         "kRestore": "undone", "kSetAside": "set aside", "kCopied": "copied",
-         "kWithState": "with the state"}
+PATTERNS = [part.name.split("/")[0] + "*" * part.name.endswith("-") for part in PARTS]
 # These remove, replace or truncate a path without the layout, and why that is safe.
 OTHER_WRITERS = {
     "base/os/files.cc": "a temporary file that it has just created",
@@ -30,6 +21,8 @@ OTHER_WRITERS = {
     "disk/stream_files.cc": "its own temporary files, and an output that the user has named",
     "cli/init/bundle.cc": "a directory that it has just created, and the rename that was asked for",
     "cli/pid_file.h": "the file that the option names, if it holds a number",
+    "cli/stand_in/stand_in.cc": "the temporary store that it has created",
+    "cli/stand_in/store.cc": "temporary stores of earlier stand-ins that no process has locked",
     "config/config_file.cc": "CONFIG REWRITE and ACL SAVE",
     "net/listener.cc": "a socket on which nothing listens",
     "wal/log_store.cc": "its size record after CheckOwn, and its own spare files",
@@ -69,11 +62,6 @@ class DataDirectoryTest(ServersCase):
         names = {path.name for path in node.data.iterdir()}
         self.assertLess({"IDENTITY", "DECLARED_USERS", "SCRUB", "USAGE", "backup"}, names)
         self.assertEqual(unlisted(names), [])
-
-    def test_the_manual_has_the_table_of_the_source(self):
-        self.assertGreater(len(PARTS), 20)
-        self.assertEqual(ROWS, {part.name: (part.writer, {WORDS[flag] for flag in part.flags})
-                                for part in PARTS})
 
     def test_only_the_layout_spells_the_names(self):
         # A checkpoint has a db of its own, and RocksDB has its own IDENTITY and LOCK.

@@ -9,14 +9,13 @@ import unittest
 
 from runner.by_name import GOOGLE_TEST, python_tests
 from manual_pages import links, prose
+from manual_tables.pages import outdated_pages
+from manual_tables.source import Source, TableError
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PATTERNS = ("*.md", "docs/**/*.md", "src/**/*.md", "tests/*.md", "bench/*.md")
 PAGES = sorted(page for pattern in PATTERNS for page in ROOT.glob(pattern))
 CODE = ("src", "mk", "bench", "tools", "deploy", "packaging", "conf")
-# The ways in which the source begins an alarm. A live import's have a helper of their own.
-ALARM = re.compile(r'(?:Alarm\{|alarms(?:\.|->)push_back\(\s*\{|alarm = \{|add\(LinkState::\w+,)'
-                   r'\s*(?:\.name = )?"(\w+)"')
 
 
 def anchors(page):
@@ -111,13 +110,6 @@ class DocsTest(unittest.TestCase):
                   if page.parent.name != "bench" and commit.search(page.read_text())]
         self.assertEqual(naming, ["CHANGELOG.md", "upgrading.md"])
 
-    def test_each_alarm_of_the_source_is_listed_under_one_remedy(self):
-        code = "".join(path.read_text() for path in (ROOT / "src").rglob("*.cc"))
-        section = (ROOT / "docs/operating/symptoms.md").read_text().split("\n## Alarms\n")[1]
-        listed = [name for cell in re.findall(r"^\| (.*?) \|", section, re.M)
-                  for name in re.findall(r"`(\w+)`", cell)]
-        self.assertEqual(sorted(listed), sorted(set(ALARM.findall(code))))
-
     def test_only_the_changelog_and_the_upgrade_name_removed_options(self):
         code = (ROOT / "src/config/removed_options.cc").read_text()
         names = "|".join(re.findall(r'^ *\{"([\w-]+)",', code, re.M))
@@ -133,6 +125,52 @@ class DocsTest(unittest.TestCase):
                  for name in re.findall(r"docs/[\w/-]+\.md", path.read_text(errors="replace"))}
         self.assertGreater(len(named), 5)
         self.assertEqual([name for name in named if not (ROOT / name).exists()], [])
+
+
+class EditedSource(Source):
+    """The repository, as if `old` had been replaced by `new` in one file."""
+
+    def __init__(self, file, old, new):
+        super().__init__(ROOT)
+        self.edited = {file: super().read(file).replace(old, new, 1)}
+
+    def read(self, file):
+        return self.edited.get(file) or super().read(file)
+
+
+class GeneratedTablesTest(unittest.TestCase):
+    def test_the_tables_are_current(self):
+        self.assertEqual(list(outdated_pages(Source(ROOT))), [], "run make docs")
+
+    def test_a_changed_fact_changes_its_page(self):
+        for page, *edit in [
+            ("limits.md", "src/resp/parser.h", "kMaxInlineBytes = ", "kMaxInlineBytes = 2 * "),
+            ("limits.md", "src/config/option_rows.inc", 'clients", kInteger, "',
+             'clients", kInteger, "1'),
+            ("guarantees.md", "src/resp/refusal.cc", "kNo, 403", "kNo, 401"),
+            ("http.md", "src/net/http_key.h", "/-/live", "/-/alive"),
+            ("symptoms.md", "src/server/report/verdict.cc", "Writes held", "Writes wait"),
+            ("memory.md", "src/disk/layout.cc", '"scrub", kDisposable', '"scrub", 0'),
+        ]:
+            with self.subTest(edit):
+                pages = outdated_pages(EditedSource(*edit))
+                self.assertEqual([pathlib.Path(name).name for name in pages], [page])
+
+    def test_a_row_needs_both_the_source_and_its_words(self):
+        for message, *edit in [
+            ("kNew is in .* no words", "src/resp/refusal.cc", "{kLoading,",
+             '{kNew, "NEW *", kNo, 503}, {kLoading,'),
+            ('begin with "Retry"', "src/resp/refusal.cc", "kNo, 403", "kNo, 403, kLater"),
+            ("kLock has words but", "src/disk/layout.cc", "{kLock,", "// {kLock,"),
+            ("newKey is in .* no words", "src/net/keys/openapi.json", "putKey", "newKey"),
+            ("kNewRoute", "src/net/http_key.h", "struct ", 'auto kNewRoute = "/-/new"; struct '),
+            ("new_alarm is in .* no words", "src/server/report/overview.cc", "namespace ",
+             'Alarm{"new_alarm"} namespace '),
+            ("kMaxInlineBytes", "src/resp/parser.h", "kMaxInlineBytes =", "kRenamed ="),
+            ("spells out a number", "tools/manual_tables/limits.toml", 'limit = "', 'limit = "7 '),
+        ]:
+            with self.subTest(edit), self.assertRaisesRegex(TableError, message):
+                outdated_pages(EditedSource(*edit))
 
 
 if __name__ == "__main__":
