@@ -26,7 +26,7 @@ struct Row {
 };
 
 using enum Part;
-// tests/project/data_directory_test.py compares this table with the manual's. The order matters
+// The manual's table is generated from this one (tools/manual_tables). The order matters
 // after a crash between two removals: the next start must still find the identity.
 constexpr Row kRows[] = {
     {kState, "db", Shape::kGenerations, "engine", kSetAside | kUnused | kRestore | kCopied},

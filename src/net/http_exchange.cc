@@ -495,8 +495,8 @@ void HttpExchange::OnListed(KeyPage page) {
   if (!page.overdue_key || ++attempts_ > 1) {
     if (!page.denied_command.empty()) {
       AuditDenial(page.denied_command);
-      return Finish(403, fmt::format("this user has no permissions to run '{}' on this key",
-                                     page.denied_command));
+      return Finish(403, fmt::format("this user may not run '{}' on this key in database {}",
+                                     page.denied_command, db()));
     }
     HttpResponse response = page.json.empty() ? HttpResponse::Text(404, "no such key")
                                               : HttpResponse::Json(std::move(page.json));

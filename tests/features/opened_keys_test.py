@@ -122,6 +122,10 @@ class OpenedKeysTest(KeysApi):
             return {each["name"]: rebuilt(each) for each in inside}
 
         self.assertEqual(rebuilt({"part": "", "value": "{…}"}), document)
+        part = quote(self.read_all("doc")[0]["part"], safe="")
+        self.client.execute_command("JSON.SET", "doc", "$", json.dumps({"other": [7] * 5000}))
+        self.assertEqual(self.read_all("doc", "part=" + part), [])
+        self.open("doc", "part=!!!", status=400)
 
     def test_an_invented_place_gives_a_page_or_an_error(self):
         self.client.execute_command("JSON.SET", "json", "$", json.dumps([[1] * 5000, "x" * 9000]))
@@ -133,13 +137,14 @@ class OpenedKeysTest(KeysApi):
             self.client.hset(f"hash{size}", mapping={i: i for i in range(size)})
         self.client.xadd("stream", {"f": "v"})
         most = 2 ** 64 - 1
+        collection = base64.b64decode(self.read_all("json")[0]["part"])[:8]
         for key in self.client.keys():
             for place in (f"{most}-{most}", f"0-{most}", f"0-{most // 2 + 1}"):
                 contents = self.open(key, f"from={place}")["contents"]
                 if key != b"stream":
                     self.assertIn(values(contents["elements"]), ([], [""]), (key, place))
-            for part in (b"\x03", b"\x01\x00\x03", b"\x01\x01\x03", b"\x00\x00", b"\xff" * 50):
-                self.open(key, "part=" + quote(base64.b64encode(part), safe=""))
+            for part in (b"\x03", b"\x01\x00\x03", b"\x01\x01\x03", b"\x00\x00", b"\xff" * 50, b""):
+                self.open(key, "part=" + quote(base64.b64encode(collection + part), safe=""))
         self.open("string", "from=1", status=400)
         self.open("string", "prefix=s", status=400)
 

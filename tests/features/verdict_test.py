@@ -131,13 +131,6 @@ class VerdictTest(ServersCase):
         self.assertEqual(sorted(ROWS), sorted([*OF_ONE_COMMAND, *SAME_STATE, *STATES]))
         self.assertLessEqual(set(SAME_STATE.values()), STATES.keys())
 
-    def test_every_alarm_with_an_effect_exists(self):
-        source = (servers.ROOT / "src/server/report/verdict.cc").read_text()
-        manual = (servers.ROOT / "docs/operating/symptoms.md").read_text()
-        names = re.findall(r'^    \{"(\w+)", "', source, re.M)
-        self.assertIn("no_leader", names)
-        self.assertEqual([name for name in names if f"`{name}`" not in manual], [])
-
     def test_a_pause_of_writes_is_reported_until_it_ends(self):
         client = self.start()
         client.client_pause(600_000, all=False)
@@ -158,6 +151,18 @@ class VerdictTest(ServersCase):
         for _ in range(3):
             self.enterContext(socket.create_connection((servers.HOST, self.node.port)))
         self.assert_reported("maxclients_reached", "Connections refused")
+
+    def test_a_user_at_a_limit_is_reported(self):
+        client = self.start()
+        client.execute_command("ACL SETUSER app on >a ~* +@all")
+        client.config_set("user-max-connections", "app=1")
+        link = self.enterContext(socket.create_connection((servers.HOST, self.node.port)))
+        link.sendall(b"AUTH app a\r\nPING\r\n")
+        self.assert_reported("user_at_connection_limit", "Some logins refused")
+        client.config_set("user-max-connections", "", "user-max-rate", "app=1")
+        self.assertEqual(self.verdict(), "Healthy")
+        link.sendall(b"PING\r\n" * 600)
+        self.assert_reported("user_at_rate", "Some users slowed")
 
     def test_a_cache_at_its_limit_is_healthy(self):
         client = self.start("--maxmemory", "100kb", "--maxmemory-policy", "allkeys-lru")

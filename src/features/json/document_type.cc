@@ -124,16 +124,20 @@ class JsonType final : public types::ModuleType {
   }
 
   // Visits a container's rows as they are stored, because insertion order needs all of an object's.
-  //   part := prefix tag
+  //   part := collection:be64 prefix tag      a document that is replaced has another collection
   void Browse(const engine::View& view, const types::Record& record, std::string_view part,
               uint64_t skip, const types::VisitShown& visit) const override {
     constexpr std::string_view kSplitByTag[] = {"", "\"…\"", "[…]", "{…}"};
     std::string_view rest = record.payload();
     const types::CollectionHeader header = types::CollectionHeader::Take(&rest);
     if (!header.spread()) {
-      return void(skip == 0 && visit({.name = {}, .value = rest, .form = "document"}));
+      return void(part.empty() && skip == 0 &&
+                  visit({.name = {}, .value = rest, .form = "document"}));
     }
-    if (part.empty()) part = rest;
+    std::string collection;
+    PutBig64(&collection, header.id);
+    if (!part.empty() && (!part.starts_with(collection) || part == collection)) return;
+    part = part.empty() ? rest : part.substr(collection.size());
     const bool is_object = KindOfTag(part.back()) == Kind::kObject;
     const std::string prefix(part.substr(0, part.size() - 1)), first = ChildKey(prefix);
     const types::Tree tree(view, header.id, types::TreeKind::kElements);
@@ -143,7 +147,8 @@ class JsonType final : public types::ModuleType {
       std::string_view slot = row.value();
       if (uint64_t order = 0; is_object && !TakeVarint(&slot, &order)) return;
       const bool is_split = !slot.empty() && IsTag(slot[0]);
-      const std::string child = is_split ? prefix + std::string(slot.substr(1)) + slot[0] : "";
+      const std::string child =
+          is_split ? collection + prefix + std::string(slot.substr(1)) + slot[0] : "";
       types::ShownElement element = {{}, is_split ? kSplitByTag[size_t(slot[0])] : slot};
       if (is_object) element.name = row.key().substr(first.size());
       if (KindOfTag(part.back()) == Kind::kString) element.form = "text";

@@ -105,7 +105,9 @@ void TakeConsistency(Parameters& parameters, KeysQuery* query) {
 void TakePlace(Parameters& parameters, types::BrowsePlace* place) {
   const Result<types::StreamId> from = ParseEventId(parameters.Take("from").value_or("0-0"));
   if (!from.ok()) return parameters.Fail("from must be the member next of the previous page");
-  *place = {from->ms, from->seq, DecodeBase64(parameters.Take("part").value_or(""))};
+  const std::string part = parameters.Take("part").value_or("");
+  *place = {from->ms, from->seq, DecodeBase64(part)};
+  if (place->part.empty() && !part.empty()) parameters.Fail("part must be that of an element");
 }
 
 void TakeReadOptions(Parameters& parameters, bool has_key, KeysQuery* query) {

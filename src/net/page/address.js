@@ -6,7 +6,7 @@
 // percent-encoded, because a key may hold any bytes.
 
 export const place = () =>
-  Object.fromEntries(location.hash.slice(1).split("&").filter(Boolean).map((pair) => pair.split(/=(.*)/, 2)));
+  Object.fromEntries(location.hash.slice(1).replaceAll("+", "%2B").split("&").filter(Boolean).map((pair) => pair.split(/=(.*)/, 2)));
 
 // The address of the present place with these changes. An undefined value removes its name.
 export function addressOf(changes) {
@@ -35,4 +35,4 @@ export function decodeKey(encoded) {
 }
 
 // A node of an earlier version knows only database 0, and refuses the parameter.
-export const inDatabase = (query, db = place().db) => (Number(db) ? `${query}&db=${db}` : query);
+export const inDatabase = (query, db = place().db) => (db && db !== "0" ? `${query}&db=${db}` : query);

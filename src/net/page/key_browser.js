@@ -13,7 +13,7 @@ const MAX_REFRESH_MS = 60000;
 const MAX_DUTY = 0.02;
 
 let current = null; // what is shown; a new place replaces it
-let typingTimer;
+let typingTimer = null;
 
 function draw() {
   if (!current) return;
@@ -40,6 +40,7 @@ async function refresh(reading) {
     }
   } catch (error) {
     reading.error = error;
+    if (error.status < 500) reading.readAt = null; // what was read may be forbidden now
   }
   draw();
   // Asking again would not help, and would fill the audit log.
@@ -55,7 +56,7 @@ export function showPlace() {
   current?.cancel.abort();
   document.body.classList.toggle("key-open", isOpen);
   byId("db").value = db;
-  if (document.activeElement !== byId("prefix")) byId("prefix").value = decodeKey(prefix ?? "").key ?? "";
+  if (!typingTimer) byId("prefix").value = decodeKey(prefix ?? "").key ?? "";
   byId("key-back").href = addressOf({ prefix: prefix ?? "", key: undefined, part: undefined, from: undefined });
   if (isOpen) patch(byId("key-name"), shown(decodeKey(key), "key", 1000) || '""', html("small", "empty", ` in database ${db}`));
   current = isOpen || prefix !== undefined ? { view: isOpen ? keyView : keyList, key, cancel: new AbortController() } : null;
@@ -70,6 +71,7 @@ export function showPlace() {
 // Lists the keys with the typed prefix, or opens the key with that name.
 export function search(opens = false) {
   clearTimeout(typingTimer);
+  typingTimer = null;
   const text = encodeURIComponent(byId("prefix").value);
   const address = `#db=${byId("db").value}&prefix=${text}${opens ? `&key=${text}` : ""}`;
   if (address === location.hash) showPlace();

@@ -51,5 +51,5 @@ export function render({ keys, cursor, is_filtered: isFiltered }) {
 }
 
 export const explain = (error) =>
-  error.status === 403 ? `Cannot list keys: ${error.message}. You can still open a key by its name.`
+  error.message.includes("'scan'") ? `Cannot list keys: ${error.message}. You can still open a key by its name.`
                        : `Cannot list keys: ${error.message}.`;

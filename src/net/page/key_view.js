@@ -54,6 +54,7 @@ function lockOf(lock) {
 
 function noteOf({ type, contents }) {
   if (!contents) return "A lock has this name.";
+  if (place().part && contents.elements.length === 0) return "This part of the document is empty, or has been replaced.";
   if (contents.has_more && !contents.next) return "The remaining elements are too large to show.";
   const note = `Page ${trailOf("from").length + 1}${contents.next ? "" : ", the last"}.`;
   return type === "stream" && !contents.groups ? `${note} Groups need the permission for XINFO GROUPS.` : note;

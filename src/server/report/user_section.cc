@@ -99,17 +99,29 @@ void AddMetricsAndTable(std::vector<UserTotals> users, Report* out) {
   if (users.size() > 1) out->tables.push_back(std::move(table));
 }
 
-void AddAlarm(const NamedLimits& connections, const NamedLimits& limits, Report* out) {
-  std::string near;
+void AddConnectionAlarms(const NamedLimits& connections, const NamedLimits& limits, Report* out) {
+  constexpr char kRemedy[] = "Shrink its pools or raise user-max-connections.";
+  std::string near, full;
   for (const auto& [name, limit] : limits) {
     const int64_t used = LimitOf(connections, name);
-    if (limit != 0 && used >= limit - limit / 10)
-      near += fmt::format("User {} has {} of {} connections. ", Escaped(name), used, limit);
+    if (limit == 0 || used < limit - limit / 10) continue;
+    (used >= limit ? full : near) +=
+        fmt::format("User {} has {} of {} connections. ", Escaped(name), used, limit);
   }
-  if (near.empty()) return;
-  out->alarms.push_back({"user_near_connection_limit",
-                         near + "Shrink its pools or raise user-max-connections.",
-                         /*fails_probes=*/false});
+  if (!full.empty()) out->alarms.push_back({"user_at_connection_limit", full + kRemedy});
+  if (!near.empty()) out->alarms.push_back({"user_near_connection_limit", near + kRemedy});
+}
+
+void AddRateAlarm(Server& server, const NamedLimits& rates, Report* out) {
+  // Half of the allowance in user_limits.cc, around which a user at its rate hovers.
+  constexpr int64_t kAheadNs = 50'000'000;
+  std::string held;
+  for (const auto& [name, rate] : rates) {
+    if (rate != 0 && server.accounts.PaceOf(name)->next_ns > server.clock().BootNs() + kAheadNs)
+      held += fmt::format("User {} is held to {} commands per second. ", Escaped(name), rate);
+  }
+  if (!held.empty())
+    out->alarms.push_back({"user_at_rate", held + "Raise user-max-rate if that is too few."});
 }
 
 }  // namespace
@@ -119,7 +131,8 @@ void UserStatsSection(const Source& s, Report* out) {
   const std::vector<UserTotals> users = SumUp(s.server.accounts, connections);
   if (out->is_whole()) {
     AddMetricsAndTable(users, out);
-    return AddAlarm(connections, s.server.settings()->connections_of_users, out);
+    AddRateAlarm(s.server, s.server.settings()->rates_of_users, out);
+    return AddConnectionAlarms(connections, s.server.settings()->connections_of_users, out);
   }
   for (const UserTotals& user : users) {
     std::string line = fmt::format("userstat_{}:connections={}", user.name, user.connections);

@@ -33,6 +33,8 @@ constexpr Effect kEffects[] = {
     {"database_full", "Some writes refused"},
     {"once_tokens_full", "Some writes refused"},
     {"locks_full", "Some writes refused"},
+    {"user_at_connection_limit", "Some logins refused"},
+    {"user_at_rate", "Some users slowed"},
 };
 
 }  // namespace

@@ -111,8 +111,8 @@ net::BodyRule BodyRuleOf(net::IoLoop* loop, bool is_forwarded) {
   // The node that has forwarded a request has checked its own option.
   if (!is_forwarded && !loop->server().config().settings()->Of<OptionValues>().is_on) {
     return {0, [](uint64_t) {
-              return HttpResponse::Text(
-                  404, "ERR this route is off; set http-commands yes on this node");
+              return HttpResponse::Text(404,
+                                        "ERR this route is off; run CONFIG SET http-commands yes");
             }};
   }
   const uint64_t most = server::HttpBodyBytes(loop->dispatcher().settings().client_memory_bytes);
