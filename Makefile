@@ -21,6 +21,13 @@ AGAIN := $(MAKE) --no-print-directory
 .DEFAULT_GOAL := all
 .PHONY: clean
 
+# The rules depend on what is installed, so in `make deps all` each goal gets a make of its own.
+ifneq ($(and $(filter deps test-deps lint-deps,$(MAKECMDGOALS)),$(word 2,$(MAKECMDGOALS))),)
+.PHONY: $(MAKECMDGOALS) in-turn
+$(MAKECMDGOALS): in-turn; @:
+in-turn:
+	+@set -e; for goal in $(MAKECMDGOALS); do $(AGAIN) $$goal; done
+else
 include mk/cache.mk mk/toolchain.mk mk/packages.mk mk/build.mk mk/lua.mk mk/run.mk mk/docs.mk mk/help.mk
 include mk/test_build.mk mk/fuzz.mk mk/test.mk mk/upgrade.mk mk/demanding.mk mk/bench.mk mk/lint.mk
 include mk/clients.mk mk/migrate.mk mk/first_day.mk mk/model.mk mk/instructions.mk
@@ -36,3 +43,4 @@ clean:
 -include $(shell find $(BUILD) -name '*.d' 2>/dev/null)
 # Last, because it may stop $(shell) from running commands.
 include mk/progress.mk
+endif

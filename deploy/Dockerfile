@@ -10,8 +10,8 @@ RUN make deps && make dist PGO="$PGO" \
     && tar -xzf dist/metastore-*.tar.gz --strip-components=1 -C /opt/metastore
 
 FROM debian:12-slim
-# curl is for health checks, and redis-tools has redis-cli.
-RUN apt-get update && apt-get install -y --no-install-recommends curl redis-tools \
+# The CAs are for imports from a hosted Redis, curl is for health checks, and redis-tools has redis-cli.
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates curl redis-tools \
     && rm -rf /var/lib/apt/lists/* \
     && groupadd --gid 10001 metastore \
     && useradd --uid 10001 --gid 10001 --home-dir /data --shell /usr/sbin/nologin metastore \

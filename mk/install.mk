@@ -66,14 +66,10 @@ snapshot-exchange-test: $(SERVER)
 	@$(CLAIM_PLATFORM_DIR)
 	$(PLATFORM) snapshot_exchange $<
 
-## conda-test: Builds with conda-forge's compiler and libraries and upstream's Lua, and runs the golden
-##   logs. It needs micromamba.
+## conda-test: Builds with conda-forge's current clang and libraries and upstream's Lua, and runs
+##   `make test`. It needs micromamba.
 .PHONY: conda-test
 conda-test:
 	@$(CLAIM_PLATFORM_DIR)
 	$(call install_packages,g++ git pkgconf libhnswlib-dev libstemmer-dev)
 	PLATFORM_DIR="$(PLATFORM_DIR)" tests/platform/conda_build.sh
-
-$(BUILD)/tests/golden_test: $(patsubst %.cc,$(BUILD)/%.o,$(wildcard tests/server/known_*_test.cc)) $(SUPPORT).a $(LIBS)
-	@echo "LINK $@"
-	@$(CXX) $(LDFLAGS) -o $@ $(LINK_INPUTS) -lgmock -lgtest -lgtest_main $(ROCKSDB) $(LDLIBS)

@@ -7,17 +7,20 @@ pkg_config = $(shell $(PKG_CONFIG) $(1) 2>/dev/null)
 COMPILES_LUA := $(or $(LUA_SOURCE),$(if $(IS_LINUX),,yes),$(if $(call pkg_config,--modversion lua5.1-c++),,missing),$(filter-out \
 	x86_64%,$(shell $(CXX) -dumpmachine 2>/dev/null || uname -m)))
 LIBRARIES := $(if $(COMPILES_LUA),,lua5.1-c++) libevent libevent_pthreads spdlog fmt protobuf libxxhash \
-	libssl libcrypto libisal liblzf mpfr sleef CLI11 RapidJSON libutf8proc
+	libssl libcrypto libisal mpfr sleef CLI11 RapidJSON libutf8proc
 
-# The sources include <lua5.1/lua.hpp> and <liblzf/lzf.h>, so they need the parents of these
-# directories. SPDLOG_SHARED_LIB would export spdlog's symbols from the server.
+# The sources include <lua5.1/lua.hpp>, so they need the parent of that directory.
+# SPDLOG_SHARED_LIB would export spdlog's symbols from the server.
 LIBRARY_CPPFLAGS := $(filter-out -I/usr/include -DSPDLOG_SHARED_LIB -DUTF8PROC_EXPORTS,$(patsubst %/lua5.1,%,\
-	$(patsubst %/liblzf,%,$(call pkg_config,--cflags rocksdb $(LIBRARIES)))))
+	$(call pkg_config,--cflags rocksdb $(LIBRARIES)) $(call pkg_config,--cflags liblzf)))
 # mk/lua.mk adds Lua.
 LIBRARY_LDLIBS := $(filter-out -llua5.1-c++,$(call pkg_config,--libs $(LIBRARIES)))
 # These have no .pc file. hnswlib consists of headers.
 LIBRARY_HEADERS := libstemmer.h hnswlib/hnswlib.h
 LIBRARY_LDLIBS += -lstemmer
+# Homebrew's liblzf has none either, and only Debian's header is in a folder.
+LIBRARY_HEADERS += 'lzf.h liblzf/lzf.h'
+LIBRARY_LDLIBS += $(or $(call pkg_config,--libs liblzf),-llzf)
 
 # The release server links RocksDB statically where the archive is installed, which makes reads and
 # writes 10 % faster. Everything else links the shared library, as does ROCKSDB_LINK=shared.
@@ -39,8 +42,9 @@ missing=$$(for program in $(firstword $(CXX)) protoc $(firstword $(PKG_CONFIG));
     command -v $$program >/dev/null || echo $$program; done; \
   for library in rocksdb $(LIBRARIES) $(LIBRARIES_$(CONFIG)); do \
     $(PKG_CONFIG) --exists $$library 2>/dev/null || echo $$library; done; \
-  for header in $(LIBRARY_HEADERS); do \
-    $(CXX) $(SYSTEM_CPPFLAGS) $(USER_CPPFLAGS) -xc++ -E -include $$header /dev/null >/dev/null 2>&1 || echo $$header; done); \
+  for names in $(LIBRARY_HEADERS); do found=; for header in $$names; do \
+    $(CXX) $(SYSTEM_CPPFLAGS) $(LIBRARY_CPPFLAGS) $(USER_CPPFLAGS) -xc++ -E -include $$header /dev/null \
+      >/dev/null 2>&1 && found=yes; done; [ -n "$$found" ] || echo $${names%% *}; done); \
 if [ -n "$$missing" ]; then \
   echo "Cannot build metaStore; not installed:" $$missing >&2; \
   if [ -n "$(INSTALL_ADVICE)" ]; then \
@@ -55,7 +59,7 @@ endef
 
 # The oldest versions that are tested, which are those of Debian 12.
 OLDEST_LIBRARIES := rocksdb=7.8 lua5.1-c++=5.1.5 libevent=2.1.12 spdlog=1.10 fmt=9.1 protobuf=3.21 \
-	libxxhash=0.8.1 libssl=3.0 libisal=2.30 liblzf=3.6 mpfr=4.2 sleef=3.5.1 CLI11=2.1 RapidJSON=1.1 \
+	libxxhash=0.8.1 libssl=3.0 libisal=2.30 mpfr=4.2 sleef=3.5.1 CLI11=2.1 RapidJSON=1.1 \
 	libutf8proc=2.6 jemalloc=5.3
 OLDEST_COMPILER = $(if $(IS_CLANG),14,12)
 

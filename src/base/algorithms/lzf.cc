@@ -1,8 +1,15 @@
 #include "base/algorithms/lzf.h"
 
-#include <liblzf/lzf.h>
-
 #include <climits>
+
+// Debian keeps the header in a folder, and upstream's lacks the linkage.
+extern "C" {
+#if __has_include(<liblzf/lzf.h>)
+#include <liblzf/lzf.h>
+#else
+#include <lzf.h>
+#endif
+}
 
 namespace metastore {
 

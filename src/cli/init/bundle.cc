@@ -1,5 +1,6 @@
 #include "cli/init/bundle.h"
 
+#include <fmt/format.h>
 #include <sys/stat.h>
 #include <unistd.h>
 

@@ -22,6 +22,7 @@ constexpr size_t kMaxCommonNameBytes = 64;
 struct FreeOpenSsl {
   void operator()(X509* certificate) const { X509_free(certificate); }
   void operator()(X509_EXTENSION* extension) const { X509_EXTENSION_free(extension); }
+  void operator()(X509_NAME* name) const { X509_NAME_free(name); }
   void operator()(EVP_PKEY* key) const { EVP_PKEY_free(key); }
   void operator()(BIGNUM* number) const { BN_free(number); }
   void operator()(GENERAL_NAMES* names) const { GENERAL_NAMES_free(names); }
@@ -60,9 +61,11 @@ bool SetSerialAndValidity(int days, X509* made) {
 
 bool Describe(const Profile& profile, X509* issuer, X509* made) {
   const auto* name = reinterpret_cast<const unsigned char*>(profile.common_name.c_str());
+  const Owned<X509_NAME> subject(X509_NAME_new());
   if (!SetSerialAndValidity(profile.days, made) || !X509_set_version(made, X509_VERSION_3) ||
-      !X509_NAME_add_entry_by_NID(X509_get_subject_name(made), NID_commonName, MBSTRING_ASC, name,
-                                  -1, -1, 0) ||
+      !subject ||
+      !X509_NAME_add_entry_by_NID(subject.get(), NID_commonName, MBSTRING_ASC, name, -1, -1, 0) ||
+      !X509_set_subject_name(made, subject.get()) ||
       !X509_set_issuer_name(made, X509_get_subject_name(issuer))) {
     return false;
   }
