@@ -86,3 +86,11 @@ outage-test: test-deps
 kvrocks-test: test-deps
 	+@$(AGAIN) $(BUILD)/metaStore build/peers/kvrocks
 	$(PYTHON_TEST) tests/compat/kvrocks_check.py build/peers/kvrocks/bin/kvrocks $(ARGS)
+
+.PHONY: stand-in-test
+## stand-in-test: Starts the server as redis-server with pytest-redis, redis-memory-server and
+##   tempredis, and runs a real project's tests against it. It needs npm and Go.
+stand-in-test: test-deps
+	$(call install_packages,python3-venv)
+	+@$(AGAIN) $(BUILD)/metaStore
+	tests/stand_in/run.sh $(BUILD)/metaStore build/stand-in

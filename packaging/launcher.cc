@@ -35,13 +35,17 @@ int main(int argc, char** argv) {
     return EXIT_FAILURE;
   }
   char* loader = nullptr;
-  auto** const arguments = static_cast<char**>(std::calloc(argc + 2, sizeof(char*)));
+  auto** const arguments = static_cast<char**>(std::calloc(argc + 4, sizeof(char*)));
   if (arguments == nullptr || asprintf(&loader, "%s/lib/%s", top, LOADER) < 0 ||
-      asprintf(&arguments[1], "%s/lib/metaStore", top) < 0) {
+      asprintf(&arguments[3], "%s/lib/metaStore", top) < 0) {
     std::abort();
   }
   arguments[0] = argv[0];
-  for (int i = 1; i < argc; ++i) arguments[i + 1] = argv[i];
+  // The server stands in for Redis when it is started under that name.
+  char keep_name[] = "--argv0";
+  arguments[1] = keep_name;
+  arguments[2] = argv[0];
+  for (int i = 1; i < argc; ++i) arguments[i + 3] = argv[i];
   execv(loader, arguments);
   std::fprintf(stderr,
                "metaStore: cannot run %s: %s; keep bin/ and lib/ of the tarball together, and link "

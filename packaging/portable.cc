@@ -45,10 +45,12 @@ void ConfigureOpenSsl() {
 }
 
 [[gnu::constructor]] void Prepare() {
-  // The launcher names the server by its absolute path, TOP/lib/metaStore.
-  const int top_size = static_cast<int>(std::strlen(program_invocation_name)) -
-                       static_cast<int>(std::strlen("/lib/metaStore"));
-  std::snprintf(launcher, sizeof launcher, "%.*s/bin/metaStore", top_size, program_invocation_name);
+  // The loader has found this library at its absolute path, TOP/lib/libportable.so.
+  Dl_info own = {};
+  if (dladdr(launcher, &own) == 0) std::abort();
+  const int top_size = static_cast<int>(std::strlen(own.dli_fname)) -
+                       static_cast<int>(std::strlen("/lib/libportable.so"));
+  std::snprintf(launcher, sizeof launcher, "%.*s/bin/metaStore", top_size, own.dli_fname);
   prctl(PR_SET_NAME, "metaStore");
   UseBuiltInNameServices();
   ConfigureOpenSsl();

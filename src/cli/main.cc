@@ -37,6 +37,7 @@
 #include "cli/repair/restart.h"
 #include "cli/repair/self_repair.h"
 #include "cli/service_notification.h"
+#include "cli/stand_in/stand_in.h"
 #include "cli/subcommands/command_line.h"
 #include "cli/subcommands/configuration.h"
 #include "cli/subcommands/table.h"
@@ -183,6 +184,7 @@ std::string WaysIn(const net::IoLoops& loops, const std::string& unix_socket) {
 
 // The parts of a node below its server, in the order in which they are made.
 struct Node {
+  std::unique_ptr<stand_in::StandIn> stand_in;  // null under the binary's own name
   std::unique_ptr<server::Config> config;
   std::shared_ptr<const server::Settings> settings;  // as at the start
   net::TlsCredentials tls;
@@ -504,6 +506,7 @@ void AnnounceReadiness(const Node& node, const net::IoLoops& loops) {
             settings.tls_http ? "HTTPS" : "HTTP",
             settings.http_port < 0 ? "off" : "on port " + std::to_string(loops.http_port()));
   if (settings.sentinel_port != 0) log::info("serving Sentinel on port {}", settings.sentinel_port);
+  if (node.stand_in != nullptr) node.stand_in->AnnounceReadiness(settings);
 
   // Readiness needs no quorum, or starting the first founder would wait for the others.
   NotifyServiceManager("READY=1");
@@ -668,9 +671,14 @@ Status Serve(Node* node, CertificateWatch* certificates) {
   return Status::Ok();
 }
 
-int Main(const std::vector<std::string>& flags) {
+int Main(std::string_view program, const std::vector<std::string>& flags) {
   Node node;
-  if (const auto exit_code = cli::ReadConfiguration(flags, &node.config)) return *exit_code;
+  node.stand_in = stand_in::StandIn::For(program);
+  if (const auto exit_code = node.stand_in != nullptr
+                                 ? node.stand_in->ReadConfiguration(flags, &node.config)
+                                 : cli::ReadConfiguration(flags, &node.config)) {
+    return *exit_code;
+  }
   node.settings = node.config->settings();
   node.guard.emplace(node.config.get());
   Status status =
@@ -682,6 +690,7 @@ int Main(const std::vector<std::string>& flags) {
         status.code() == Code::kNoSpace || engine::storage::MayPass(status.message());
     return may_pass ? 1 : cli::kExitBadFlags;
   }
+  if (node.stand_in != nullptr) node.stand_in->LogStore();
   CertificateWatch certificates(*node.settings);
   status = node.tls.Load(*node.settings);
   if (!status.ok()) return Fail(status, cli::kExitBadFlags);
@@ -736,5 +745,5 @@ int main(int argc, char** argv) {
   // Lua would take a want of memory for an error of the script that runs: on this replica alone.
   std::set_new_handler([] { metastore::CheckFailed(__FILE__, __LINE__, "out of memory"); });
   metastore::heap_gate::Install();
-  return metastore::Main(args);
+  return metastore::Main(argc > 0 ? argv[0] : "", args);
 }

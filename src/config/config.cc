@@ -62,9 +62,15 @@ Result<std::unique_ptr<Config>> Config::FromFlags(const std::vector<std::string>
                                                   std::string* text,
                                                   const std::vector<std::string>& variables) {
   Flags flags = ParseFlags(arguments);
-  auto config = std::make_unique<Config>();
   *text = flags.text;
-  if (!text->empty() && flags.errors.empty()) return config;
+  if (!text->empty() && flags.errors.empty()) return std::make_unique<Config>();
+  return FromParsedFlags(std::move(flags), variables);
+}
+
+Result<std::unique_ptr<Config>> Config::FromParsedFlags(
+    Flags flags, const std::vector<std::string>& variables,
+    const std::function<Status(Loaded*)>& adjust) {
+  auto config = std::make_unique<Config>();
   const Environment environment = ReadEnvironment(variables);
   if (flags.config_file.empty()) flags.config_file = environment.config_file;
   Loader loader(flags.dialect);
@@ -76,6 +82,7 @@ Result<std::unique_ptr<Config>> Config::FromFlags(const std::vector<std::string>
     config->file_ = std::filesystem::canonical(flags.config_file, error).string();
     if (error) config->file_ = flags.config_file;
   }
+  loader.ReadText(flags.input, "standard input", /*on_disk=*/true);
   loader.ReadVariables(environment);
   for (const std::string& error : flags.errors) loader.AddError("", error);
   for (const Directive& flag : flags.directives) loader.ReadFlag(flag);
@@ -85,7 +92,8 @@ Result<std::unique_ptr<Config>> Config::FromFlags(const std::vector<std::string>
   loader.ReadNamedFiles();
   RETURN_IF_ERROR(loader.status());
   *config->loaded_ = loader.loaded();
-  RETURN_IF_ERROR(config->Begin(loader.loaded().settings));
+  if (adjust != nullptr) RETURN_IF_ERROR(adjust(config->loaded_.get()));
+  RETURN_IF_ERROR(config->Begin(config->loaded_->settings));
   return config;
 }
 

@@ -21,6 +21,7 @@
 
 namespace metastore::server {
 
+struct Flags;   // config/flags.h
 struct Loaded;  // config/loader.h
 
 class Config {
@@ -37,6 +38,10 @@ class Config {
   static Result<std::unique_ptr<Config>> FromFlags(const std::vector<std::string>& arguments,
                                                    std::string* text,
                                                    const std::vector<std::string>& variables = {});
+  // `adjust` may change what was read, once that has passed the checks.
+  static Result<std::unique_ptr<Config>> FromParsedFlags(
+      Flags flags, const std::vector<std::string>& variables,
+      const std::function<Status(Loaded*)>& adjust = nullptr);
   // As if `file_text` stood in a file of this name, without flags.
   static Result<std::unique_ptr<Config>> FromText(std::string_view file_text,
                                                   std::string_view file_name);

@@ -91,8 +91,10 @@ Result<Directive> TakeFlag(Arguments* rest) {
 
 }  // namespace
 
-Flags ParseFlags(const std::vector<std::string>& arguments) {
+Flags ParseFlags(const std::vector<std::string>& arguments, Dialect of_flags) {
   Flags flags;
+  flags.dialect = of_flags;
+  const bool is_redis = of_flags == Dialect::kRedis;
   Arguments rest = arguments;
   if (!rest.empty() && !rest.front().empty() && !rest.front().starts_with('-')) {
     flags.config_file = rest.front();
@@ -109,11 +111,12 @@ Flags ParseFlags(const std::vector<std::string>& arguments) {
       rest = rest.subspan(1);
       continue;
     }
-    const Result<Directive> flag = TakeFlag(&rest);
+    Result<Directive> flag = TakeFlag(&rest);
+    if (is_redis && flag.ok() && flag->name == "port") flag->name = "redis-port";
     const OptionSpec* option = flag.ok() ? FindOptionIn(Dialect::kNative, flag->name) : nullptr;
     if (!flag.ok()) {
       flags.errors.push_back(flag.status().message());
-    } else if (option != nullptr && option->type != OptionType::kOutputLimits &&
+    } else if (!is_redis && option != nullptr && option->type != OptionType::kOutputLimits &&
                !given.insert(option).second) {
       flags.errors.push_back("--" + flag->name + " is given twice");
     } else if (flag->name != "config") {

@@ -246,6 +246,7 @@ Status Loader::TakeRedisOption(const Directive& directive, const std::string& pl
   if (name == "appenddirname") loaded_.appenddirname = value;
   if (name == "appendfilename") loaded_.appendfilename = value;
   if (name == "appendonly") ParseBool(value, &loaded_.appendonly.emplace());
+  if (name == "daemonize") ParseBool(value, &loaded_.daemonize);
   if (name == "aof-load-truncated") ParseBool(value, &loaded_.aof_load_truncated);
   if (name == kMinReplicas || name == "min-slaves-to-write") {
     if (!ParseInt64(value, &min_replicas_)) return Bad("'" + name + "' takes a number");

@@ -47,6 +47,7 @@ struct Loaded {
   std::string appendfilename = "appendonly.aof";
   std::optional<bool> appendonly;
   bool aof_load_truncated = true;
+  bool daemonize = false;  // only a stand-in obeys it
 };
 
 class Loader {

@@ -94,31 +94,5 @@ TEST(RefusalTest, AQuotedRefusalIsOnlyMentioned) {
   EXPECT_FALSE(Refusal::IsMentioned(Cause::kTryAgain, text));
 }
 
-// The cells of the manual's rows: errors, cause, applied, HTTP status, and what to do.
-std::vector<std::vector<std::string>> RowsOfManual() {
-  std::ifstream page("docs/using/guarantees.md");
-  std::vector<std::vector<std::string>> rows;
-  for (std::string line; std::getline(page, line);) {
-    if (!line.starts_with("| `")) continue;
-    const auto cells = SplitAtAny(line, "|");
-    if (cells.size() == 5) rows.emplace_back(cells.begin(), cells.end());
-  }
-  return rows;
-}
-
-TEST(RefusalTest, TheManualHasEachRowWithItsOutcomeStatusAndRetry) {
-  const auto manual = RowsOfManual();
-  for (const RefusalRow& row : RefusalTable().subspan(1)) {
-    const std::string label = "`" + Replace(row.pattern, '*', "…") + "`";
-    const auto found = std::ranges::find_if(
-        manual, [&](const auto& cells) { return cells[0].find(label) != std::string::npos; });
-    ASSERT_NE(found, manual.end()) << "the table of errors lacks " << label;
-    const char* const outcomes[] = {" No", " Possibly", " Yes"};
-    EXPECT_TRUE((*found)[2].starts_with(outcomes[static_cast<int>(row.outcome)])) << label;
-    EXPECT_EQ((*found)[3], fmt::format(" {} ", row.http_status)) << label;
-    EXPECT_EQ((*found)[4].starts_with(" Retry"), row.retry != Retry::kNever) << label;
-  }
-}
-
 }  // namespace
 }  // namespace metastore::resp

@@ -66,6 +66,7 @@ def nightly_steps(seconds: int) -> list[Step]:
         target("instructions-test"),
         target("without-test"),
         target("guide-test"),
+        target("stand-in-test", "npm"),
         target("ageing-test"),
         target("search-model-test"),
         target("shard-test"),

@@ -28,15 +28,6 @@ void PrintConfiguration(const server::Loaded& loaded) {
     std::printf("user %s\n", server::Quoted(name).c_str());
 }
 
-int RefuseConfiguration(const Status& status) {
-  const std::string& message = status.message();
-  for (std::string_view rest = message; !rest.empty();) {
-    std::fprintf(stderr, "metaStore: %s\n", std::string(TakeLine(&rest)).c_str());
-  }
-  // A supervisor restarts the node only after the first of these.
-  return engine::storage::MayPass(message) ? EXIT_FAILURE : kExitBadFlags;
-}
-
 int RunCheckConfig(CommandLine* line) {
   std::unique_ptr<server::Config> config;
   if (const auto exit_code = ReadConfiguration(line->args(), &config)) return *exit_code;
@@ -55,6 +46,15 @@ int RunCheckConfig(CommandLine* line) {
 
 const Subcommand kCheckConfig = {
     "check-config", "validates the arguments of a node without starting it", "", RunCheckConfig};
+
+int RefuseConfiguration(const Status& status) {
+  const std::string& message = status.message();
+  for (std::string_view rest = message; !rest.empty();) {
+    std::fprintf(stderr, "metaStore: %s\n", std::string(TakeLine(&rest)).c_str());
+  }
+  // A supervisor restarts the node only after the first of these.
+  return engine::storage::MayPass(message) ? EXIT_FAILURE : kExitBadFlags;
+}
 
 std::optional<int> ReadConfiguration(const std::vector<std::string>& args,
                                      std::unique_ptr<server::Config>* config) {

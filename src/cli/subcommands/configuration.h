@@ -11,6 +11,9 @@
 
 namespace metastore::cli {
 
+// Prints the errors, and returns the exit code.
+int RefuseConfiguration(const Status& status);
+
 // Returns the exit code if it has printed the help, the version or errors.
 std::optional<int> ReadConfiguration(const std::vector<std::string>& args,
                                      std::unique_ptr<server::Config>* config);

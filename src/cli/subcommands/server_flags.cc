@@ -53,7 +53,7 @@ std::string BoundHost(const server::Settings& node) {
 ServerFlags::ServerFlags(CommandLine* line, client::Protocol protocol, const std::string& side)
     : line_(line), protocol_(protocol), prefix_(side.empty() ? "--" : "--" + side + "-") {
   const bool is_http = protocol == client::Protocol::kHttp;
-  line->BeginGroup(side.empty() ? "Connection options" : "Options for the " + side);
+  line->BeginGroup(side.empty() ? "Connection options" : "Connection options for " + prefix_ + "*");
   const auto add = [&](const char* syntax, std::string* value, const char* help) {
     const auto take = [this, value](const std::string& text) {
       is_given_ = true;

@@ -1,0 +1,168 @@
+"""Under the name redis-server or valkey-server, the binary takes that program's command line."""
+
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import tempfile
+import unittest
+
+import redis
+
+import servers
+from support.programs import spawn
+from support.waiting import until
+from support.web import readiness
+
+TEMPORARY = ("--save", "", "--appendonly", "no")
+
+
+def listening_ports(pid):
+    descriptors = pathlib.Path(f"/proc/{pid}/fd")
+    inodes = set(re.findall(r"socket:\[(\d+)\]", "".join(map(os.readlink, descriptors.iterdir()))))
+    rows = [line.split() for table in pathlib.Path("/proc/net").glob("tcp*")
+            for line in table.read_text().splitlines()[1:]]
+    return {int(row[1].split(":")[1], 16) for row in rows if row[3] == "0A" and row[9] in inodes}
+
+
+class StandInTest(unittest.TestCase):
+    def setUp(self):
+        top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.bin, self.folder, self.tmp = top / "bin", top / "folder", top / "tmp"
+        for folder in (self.bin, self.folder, self.tmp):
+            folder.mkdir()
+        for name in ("redis-server", "valkey-server"):
+            (self.bin / name).symlink_to(os.path.abspath(servers.metastore_binary()))
+        self.ports = self.enterContext(servers.Servers()).ports(3)
+        self.options = {"cwd": self.folder, "text": True,
+                        "env": {**os.environ, "TMPDIR": str(self.tmp)}}
+
+    def run_to_end(self, *args, name="redis-server"):
+        return subprocess.run([self.bin / name, *map(str, args)], capture_output=True, timeout=60,
+                              **self.options)
+
+    def start(self, *args, lines=""):
+        """Returns the process once it has announced its readiness. `log` has the lines so far."""
+        process = spawn(self, [self.bin / "redis-server", *map(str, args)], stdin=subprocess.PIPE,
+                        stdout=subprocess.PIPE, **self.options)
+        with process.stdin:
+            process.stdin.write(lines)
+        process.log = []
+        for line in process.stdout:
+            process.log.append(line)
+            if "Ready to accept connections" in line:
+                return process
+        self.fail("".join(process.log))
+
+    def client(self, index=0, **options):
+        return self.enterContext(redis.Redis("localhost", self.ports[index], **options))
+
+    def stop(self, process, number=signal.SIGKILL):
+        process.send_signal(number)
+        return process.wait()
+
+    def test_the_version_is_that_of_the_commands(self):
+        self.assertRegex(self.run_to_end("--version").stdout,
+                         r"^Redis server v=8\.\d+\.\d+ sha=.* build=metaStore-[\d.]+\n$")
+        self.assertRegex(self.run_to_end("-v", name="valkey-server").stdout, r"^Valkey server v=9\.")
+        self.assertIn("standing in for redis-server", self.run_to_end("--help").stdout)
+
+    def test_it_opens_only_the_ports_that_were_asked_for(self):
+        plain = self.start("--port", 1, "--port", self.ports[0])
+        self.assertEqual(listening_ports(plain.pid), {self.ports[0]})
+        self.assertTrue(plain.log[-1].endswith("Ready to accept connections tcp\n"))
+        socket = str(self.tmp / "redis.sock")
+        self.assertEqual(listening_ports(self.start("--port", 0, "--unixsocket", socket).pid), set())
+        self.assertTrue(redis.Redis(unix_socket_path=socket).set("key", "v"))
+        both = self.start("--port", self.ports[1], "--http-port", self.ports[2])
+        self.assertEqual(listening_ports(both.pid), set(self.ports[1:]))
+        both.http_port = self.ports[2]
+        self.assertEqual(readiness(both), 200)
+
+    def test_servers_in_one_folder_keep_their_own_data(self):
+        for flags in ((), ("--dir", self.tmp), ("--save", ""), ("--appendonly", "no"),
+                      (*TEMPORARY, "--save", 60, 1)):
+            running = [self.start("--port", port, *flags) for port in self.ports]
+            for index, process in enumerate(running):
+                self.client(index).set("owner", f"{index}{flags}")
+                self.stop(process)
+            running = [self.start("--port", port, *flags) for port in self.ports[::-1]]
+            self.assertEqual([self.client(index).get("owner").decode() for index in range(3)],
+                             [f"{index}{flags}" for index in range(3)])
+            for process in running:
+                self.stop(process)
+
+    def test_a_named_folder_keeps_its_data_on_another_port(self):
+        first = self.start("--port", self.ports[0], "--dir", self.tmp)
+        self.client().set("key", "kept")
+        self.stop(first)
+        self.start("--port", self.ports[1], "--dir", self.tmp)
+        self.assertEqual(self.client(1).get("key"), b"kept")
+        refused = self.run_to_end("--port", self.ports[0], "--dir", self.tmp)
+        self.assertNotEqual(refused.returncode, 0)
+        self.assertIn("in use", refused.stderr)
+
+    def test_without_snapshots_and_aof_the_store_is_temporary(self):
+        lasting = self.start("--port", self.ports[0])
+        self.client().set("key", "kept")
+        self.stop(lasting)
+        for _ in range(2):
+            killed = self.start("--port", self.ports[0], *TEMPORARY)
+            self.assertIn("the store is temporary", killed.log[0])
+            self.assertIsNone(self.client().set("key", "lost", get=True))
+            self.stop(killed)
+        running = [self.start("--port", port, *TEMPORARY) for port in self.ports[1:]]
+        self.assertEqual(len(list(self.tmp.iterdir())), 2)
+        self.assertEqual([self.stop(process, signal.SIGTERM) for process in running], [0, 0])
+        self.assertEqual(list(self.tmp.iterdir()), [])
+        self.start("--port", self.ports[0])
+        self.assertEqual(self.client().get("key"), b"kept")
+
+    def test_a_file_or_standard_input_gives_options_but_no_temporary_store(self):
+        lines = f'port {self.ports[0]}\nsave ""\nappendonly no\nrequirepass secret\n'
+        (self.tmp / "redis.conf").write_text(lines)
+        first = self.start(self.tmp / "redis.conf")
+        self.client(password="secret").set("key", "kept")
+        self.stop(first)
+        self.start("-", lines=lines)
+        self.assertEqual(self.client(password="secret").get("key"), b"kept")
+
+    def test_it_loads_the_dump_of_redis(self):
+        with servers.Servers() as others:
+            source = redis.Redis(servers.HOST, others.redis().port)
+            source.set("key", "from Redis")
+            source.save()
+            dump = pathlib.Path(source.config_get("dir")["dir"], "dump.rdb").read_bytes()
+        (self.folder / "dump.rdb").write_bytes(dump)
+        for index, flags in enumerate(((), TEMPORARY)):
+            self.start("--port", self.ports[index], *flags)
+            self.assertEqual(self.client(index).get("key"), b"from Redis")
+
+    def test_daemonize_returns_while_the_server_runs(self):
+        pid_file = self.folder / "redis.pid"
+        done = self.run_to_end("--port", self.ports[0], "--daemonize", "yes", "--pidfile", pid_file,
+                               *TEMPORARY)
+        self.assertEqual(done.returncode, 0)
+        pid = int(until(pid_file.read_text, ignoring=OSError))
+        try:
+            until(self.client().ping, ignoring=redis.ConnectionError)
+            self.assertEqual(self.client().info()["process_id"], pid)
+        finally:
+            os.kill(pid, signal.SIGTERM)
+        until(lambda: not list(self.tmp.iterdir()), "the store is removed")
+
+    def test_a_bad_flag_or_a_used_port_is_refused_and_leaves_no_temporary_store(self):
+        self.start("--port", self.ports[0])
+        for flags, cause in ((("--prot", 1), "'--prot' is not an option"),
+                             (("--port", self.ports[0]), "Address already in use"),
+                             (("--join", "yes"), "cannot have a temporary store")):
+            refused = self.run_to_end(*flags, *TEMPORARY)
+            self.assertNotEqual(refused.returncode, 0)
+            self.assertIn(cause, refused.stderr)
+        self.assertEqual(list(self.tmp.iterdir()), [])
+
+
+if __name__ == "__main__":
+    servers.end_on_signals()
+    unittest.main()
