@@ -19,12 +19,13 @@
 #include "commands/core/reply_samples.h"
 #include "commands/core/write_rules.h"
 #include "commands/run/bounded_read.h"
+#include "commands/run/full_databases.h"
 #include "commands/run/run_command.h"
 #include "commands/script_locals.h"
 #include "commands/slots/script_slots.h"
 #include "engine/core/cluster_settings.h"
-#include "engine/core/machine_version.h"
 #include "engine/core/metered_view.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/save_point.h"
 #include "engine/core/uncharged.h"
 #include "engine/reads/disk_wait.h"
@@ -577,6 +578,7 @@ Status Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const sc
   rules.refused_script = false;
   const bool must_not_grow = rules.low_disk && rules.near_floor;
   const int64_t bytes_before = must_not_grow ? types::LogicalBytes(ctx.txn()) : 0;
+  const FullDatabases others(ctx.txn(), ctx.db());
   const Result<script::End> end = Run(compiled, seeded, &caller, write_watcher_, reply);
   if (!end.ok()) throw unwind::CommandStopped{end.status()};
   if (caller.needs_log()) return Status(Code::kUnavailable);
@@ -586,6 +588,7 @@ Status Scripting::RunInLog(WriteContext& ctx, const Compiled& compiled, const sc
     if (is_refused || (must_not_grow && types::LogicalBytes(ctx.txn()) > bytes_before)) {
       return resp::kDiskFull.ToStatus(Code::kLimit);
     }
+    RETURN_IF_ERROR(others.CheckNoneHasGrown());
     save_point.Keep();
   } else if (is_current && !MemoryBudget::CurrentIsExceeded()) {
     return StopError(std::string_view(*reply.out()).substr(start), call.name);

@@ -171,6 +171,16 @@ class LimitsTest(Case):
                 self.assertIn(f"{name}: write", run(self.node, "CONFIG SET", name, value))
             self.assertEqual(run(self.node, "CONFIG GET", name)[1], b"")
 
+    def test_a_script_that_fills_a_selected_database_is_undone(self):
+        client = redis.Redis(HOST, self.node.port)
+        redis.Redis(HOST, self.node.port, db=1).mset({"a": "v" * 9000, "b": 1})
+        self.configure("maxmemory-databases", "1=5000")
+        script = "redis.call('INCR', 'runs') redis.call('SELECT', 1) redis.call(unpack(ARGV))"
+        with self.assertRaisesRegex(redis.ResponseError, "in database 1"):
+            client.eval(script, 0, "SET", "c", 1)
+        client.eval(script, 0, "DEL", "b")
+        self.assertEqual(client.get("runs"), b"1")
+
     def test_a_full_database_refuses_alone_and_can_delete(self):
         self.configure("maxmemory-databases", "1=0.1Mi")
         self.add_user("shop")
