@@ -10,8 +10,7 @@ from pathlib import Path
 from page import between_markers, table
 
 ROOT = Path(__file__).resolve().parents[1]
-SECTIONS = ("applications", "callers", "majority", "types", "queues", "latency", "failover",
-            "partition")
+SECTIONS = ("applications", "majority", "failover", "partition")
 README_COLUMNS = 160
 
 Row = dict[str, str]  # cells by their column's title
@@ -51,29 +50,14 @@ def application_rows(results: str) -> tuple[list[Row], list[Row]]:
 def comparisons(results: str) -> Iterator[tuple[str, Ratios, Ratios]]:
     """Each has a subject, the loads of its mean, and the further loads of its worst case."""
     libraries, generated = application_rows(results)
-    syncs = " or ".join(dict.fromkeys(re.findall(
-        r"^\| `(?:applications|majority)` \|[^|]* with syncs of ([\d.]+ ms)", results, re.M)))
+    yield ("one node, against one Redis", ratios(libraries, "One node"),
+           ratios(generated, "One node"))
     majority = ratios(rows(results, "Calls or jobs per second"), "Ratio")
-    yield (f"Libraries and queues on three nodes, against a Redis that waits for a replica; "
-           f"syncs of {syncs}", [one for one in majority if " callers, " not in one[1]], majority)
-    if callers := rows(results, "Sync, ms", "Callers"):
-        yield (f"Callers that share an ioredis connection to three nodes, against one Redis; syncs "
-               f"of {callers[0]['Sync, ms']} to {callers[-1]['Sync, ms']} ms",
-               [(figures(row[column])[0], f"{row['Callers']} callers, {row['Sync, ms']} ms")
-                for row in callers for column in ("Leader / Redis", "Follower / Redis")], [])
-    for nodes, columns in (("one node", ["One node"]),
-                           ("three nodes", ["Leader", "Follower", "One node down"])):
-        yield (f"Libraries on {nodes}, against one Redis; syncs of {syncs}",
-               ratios(libraries, *columns), ratios(generated, *columns))
-    # A row has the last of its two columns "Ratio", which is that of three nodes.
-    commands = [row for row in rows(results, "Load", "Pipeline") if row["Ratio"]]
-    queues = [row for row in rows(results, "Queue", "Nodes", "Redis, jobs/s")
-              if row["Nodes"] == "3"]
-    disk = "".join(f"; syncs of {figures(row['p50, ms'])[0]} ms"
-                   for row in rows(results, "Request", "Server", "p50, ms", "p99, ms",
-                                   "p50 relative to Redis") if "No server" in row["Server"])
-    yield ("Plain commands and queues on three nodes, against a Redis that does not wait for its "
-           f"two replicas{disk}", ratios(commands + queues, "Ratio"), [])
+    yield ("three nodes, against a Redis that waits for a replica",
+           [one for one in majority if " callers, " not in one[1]], majority)
+    columns = ("Leader", "Follower", "One node down")
+    yield ("three nodes, against one Redis", ratios(libraries, *columns),
+           ratios(generated, *columns))
 
 
 def throughput_rows(results: str) -> Iterator[list[str]]:
@@ -81,14 +65,15 @@ def throughput_rows(results: str) -> Iterator[list[str]]:
         if typical:
             mean = statistics.geometric_mean(ratio for ratio, _ in typical)
             worst, name = min(typical + further)
-            yield [subject, f"{mean:.0%} of its throughput", f"{worst:.0%} ({name})"]
+            yield [f"Throughput of {subject}", f"{mean:.0%}", f"{worst:.0%} ({name})"]
 
 
 def pause_rows(results: str) -> Iterator[list[str]]:
     if events := rows(results, "Event", "Rounds", "redis-py, ms"):
         killed, hung = (figures(row["redis-py, ms"]) for row in events[:2])
-        yield ["Pause of redis-py's writes when the leader is killed; when it hangs",
-               *(f"{killed[place] / 1000:.1f} s; {hung[place] / 1000:.1f} s" for place in (0, 2))]
+        yield ["Pause of writes when the leader fails", f"{killed[0] / 1000:.1f} s (it is killed)",
+               max(f"{pause[2] / 1000:4.1f} s (it {how})"
+                   for pause, how in ((killed, "is killed"), (hung, "hangs"))).strip()]
 
 
 def conditions(results: str) -> str:
@@ -97,12 +82,12 @@ def conditions(results: str) -> str:
     machines = " or ".join(dict.fromkeys(row["Machine"] for row in shown.values()))
     builds = " or ".join(dict.fromkeys(row["Build"] for row in shown.values()))
     build = "the build of `make run`" if builds == "plain" else f"a {builds} build"
-    text = f"""`make bench` measured {build}, and all servers and clients shared {machines}.
-        **The ratios vary with the processor,** and
-        [between runs](docs/operating/performance.md#method) on a virtual machine. Redis syncs every
-        write, and the syncs are simulated in the first four rows. Typical is the geometric mean or
-        the median, and the worst case is that of all loads in the comparison, including generated
-        ones."""
+    syncs = " or ".join(dict.fromkeys(re.findall(
+        r"^\| `(?:applications|majority)` \|[^|]* with syncs of ([\d.]+ ms)", results, re.M)))
+    text = f"""`make bench` measured {build} with real client libraries, and everything shared
+        {machines}. Redis syncs every write too, and each sync is simulated to take {syncs}.
+        The worst case includes generated loads. With faster disks and plain commands the ratios are
+        lower, as [all results](docs/bench/results.md) show."""
     if doubtful := [name for name, row in shown.items() if row["Warning"]]:
         text += f" **From a quick run or a busy machine: {', '.join(doubtful)}.**"
     return textwrap.fill(" ".join(text.split()), README_COLUMNS, break_on_hyphens=False)

@@ -1,4 +1,4 @@
-# From the repository's root: docker build -f deploy/Dockerfile -t metastore:0.8.0 .
+# From the repository's root: docker build -f deploy/Dockerfile -t metastore:0.9.0 .
 FROM debian:12-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends make
 WORKDIR /src

@@ -5,7 +5,7 @@
 #include "acl/foreign_names.h"
 #include "base/parse.h"
 #include "commands/core/categories.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 
 namespace metastore::commands {
 namespace {

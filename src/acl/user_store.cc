@@ -8,7 +8,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "commands/core/errors.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 
 namespace metastore::commands {

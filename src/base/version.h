@@ -5,6 +5,6 @@
 
 namespace metastore {
 
-inline constexpr std::string_view kVersion = "0.8.0";
+inline constexpr std::string_view kVersion = "0.9.0";
 
 }  // namespace metastore

@@ -2,7 +2,7 @@
 
 #include "base/parse.h"
 #include "config/staleness.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "machine/feature_spec.h"
 #include "script/arena.h"
 

@@ -1,7 +1,7 @@
 // Refusal: why a command did not get its ordinary reply, and whether it took effect. The code that
 // refuses gives the cause, which travels beside the text. The table in refusal.cc derives the error
-// code, the HTTP status and our tools' retries from the cause, and a test holds the manual's table
-// of errors to it. Programs match these texts, so they never change.
+// code, the HTTP status and our tools' retries from the cause, and the manual's table of errors
+// is generated from it. Programs match these texts, so they never change.
 #pragma once
 
 #include <cstdint>

@@ -68,6 +68,13 @@ class StandInTest(unittest.TestCase):
         self.assertRegex(self.run_to_end("-v", name="valkey-server").stdout, r"^Valkey server v=9\.")
         self.assertIn("standing in for redis-server", self.run_to_end("--help").stdout)
 
+    def test_the_commands_of_the_manual_make_the_link(self):
+        page = (servers.ROOT / "docs/using/testing.md").read_text()
+        (self.folder / "metaStore").symlink_to(self.bin / "redis-server")
+        printed = subprocess.check_output(["sh", "-ec", page.split("```")[1].removeprefix("sh")],
+                                          **self.options)
+        self.assertIn("build=metaStore", printed)
+
     def test_it_opens_only_the_ports_that_were_asked_for(self):
         plain = self.start("--port", 1, "--port", self.ports[0])
         self.assertEqual(listening_ports(plain.pid), {self.ports[0]})

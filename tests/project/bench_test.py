@@ -132,19 +132,19 @@ class FrontPageTest(unittest.TestCase):
     def test_libraries_have_a_mean_and_a_worst_case_in_percent(self):
         text = self.publish_applications(spring=(2, 1, 1, 1), redisson=(0.5, 0.25, 1, 0.0625),
                                          get=(9, 9, 9, 9))
-        self.assertRegex(text, r"one node.* 100% of its throughput \| 50% \(Redisson's lock\)")
-        self.assertRegex(text, r"three nodes.* 50% of its throughput \| 6% \(Redisson's lock\)")
+        self.assertRegex(text, r"one node.* 100% \| 50% \(Redisson's lock\)")
+        self.assertRegex(text, r"three nodes.* 50% \| 6% \(Redisson's lock\)")
 
     def test_a_load_from_a_generator_can_be_the_worst_case_but_is_not_in_the_mean(self):
         text = self.publish_applications(spring=(1, 1, 1, 1), get=(0.5, 1, 0.25, 1))
-        self.assertRegex(text, r"one node.* 100% of its throughput \| 50% \(100 callers, GET\)")
-        self.assertRegex(text, r"three nodes.* 100% of its throughput \| 25% \(100 callers, GET\)")
+        self.assertRegex(text, r"one node.* 100% \| 50% \(100 callers, GET\)")
+        self.assertRegex(text, r"three nodes.* 100% \| 25% \(100 callers, GET\)")
 
     def test_the_worst_case_at_equal_durability_includes_the_generator(self):
         results = ("| Calls or jobs per second | Ratio |\n| --- | --: |\n"
                    "| Celery | 2.00 |\n| 100 callers, GET | 0.50 |\n")
         (row,) = front_page.throughput_rows(results)
-        self.assertEqual(row[1:], ["200% of its throughput", "50% (100 callers, GET)"])
+        self.assertEqual(row[1:], ["200%", "50% (100 callers, GET)"])
 
     def test_the_build_and_the_sync_time_are_those_of_the_results(self):
         figures = application_figures({"spring": (1, 1, 1, 1)})
@@ -153,21 +153,15 @@ class FrontPageTest(unittest.TestCase):
         results = (self.directory / "results.md").read_text().replace("of 1 ms", "of 2.5 ms")
         text = " ".join(front_page.updated(self.readme.read_text(), results).split())
         self.assertIn("measured a profile-guided build", text)
-        self.assertIn("one Redis; syncs of 2.5 ms |", text)
+        self.assertIn("simulated to take 2.5 ms", text)
 
     def test_loads_from_a_generator_are_not_shown_as_libraries(self):
-        self.assertNotIn("Libraries", self.publish_applications(get=(1, 1, 1, 1)))
+        self.assertNotIn("Throughput", self.publish_applications(get=(1, 1, 1, 1)))
 
     def test_the_pauses_are_those_of_the_library_and_the_worst_is_its_longest_round(self):
         pauses = {failover.LIBRARY: [200.0, 1500.0, 300.0], failover.PLAIN: [1.0]}
         text = self.publish("failover", dict.fromkeys(failover.EVENTS, pauses))
-        self.assertIn("when it hangs | 0.3 s; 0.3 s | 1.5 s; 1.5 s |", text)
-
-    def test_plain_commands_count_with_their_ratio_on_three_nodes(self):
-        results = ("| Load | Pipeline | Ratio | Ratio |\n| --- | --: | --: | --: |\n"
-                   "| SET | 1 | 0.10 | 2.00 |\n| HGET | 1 | 0.10 |  |\n| SADD | 1 | 9 | 0.50 |\n")
-        (row,) = front_page.throughput_rows(results)
-        self.assertEqual(row[1:], ["100% of its throughput", "50% (SADD)"])
+        self.assertIn("leader fails | 0.3 s (it is killed) | 1.5 s (it ", text)
 
     def test_the_demo_shows_only_the_lost_writes(self):
         outcome = {"acknowledged": 2000, "lost": 1234, "pause_s": 1.0, "failover_s": 2.0}
@@ -178,11 +172,11 @@ class FrontPageTest(unittest.TestCase):
         self.assertIn("failover.**", self.publish("failover", pauses, "not idle"))
         self.assertNotIn("busy", self.publish("failover", pauses))
 
-    def test_the_readme_has_the_figures_of_the_results_page_in_six_rows(self):
+    def test_the_readme_has_the_figures_of_the_results_page_in_four_rows(self):
         readme, results = ((front_page.ROOT / name).read_text()
                            for name in ("README.md", "docs/bench/results.md"))
         self.assertEqual(readme, front_page.updated(readme, results), "run bench/front_page.py")
-        self.assertEqual(len(front_page.rows(readme, "Measure", "Typical", "Worst case")), 6)
+        self.assertEqual(len(front_page.rows(readme, "Measure", "Typical", "Worst case")), 4)
 
     def test_the_results_are_the_published_sections_from_one_commit_and_machine(self):
         results = (front_page.ROOT / "docs/bench/results.md").read_text()

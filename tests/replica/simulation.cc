@@ -8,7 +8,7 @@
 #include "base/log.h"
 #include "base/parse.h"
 #include "commands/core/command_spec.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/key_index/key_index.h"
 #include "features/search/search.h"
 #include "machine/item_check.h"

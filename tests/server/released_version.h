@@ -4,6 +4,6 @@
 
 namespace metastore::server {
 
-inline constexpr int kNewestReleased = 15;
+inline constexpr int kNewestReleased = 16;
 
 }  // namespace metastore::server

@@ -8,7 +8,6 @@ cp tests/stand_in/* "$work"
 cd "$work"
 ln -sf "$binary" bin/redis-server
 export PATH=$work/bin:$work/python/bin:$PATH
-trap 'rm -rf metastore-* python-redis-lock-*/metastore-*' EXIT
 
 [ -d python ] || python3 -m venv python
 pip install -q -r requirements.txt
@@ -23,4 +22,3 @@ pip download -q --no-deps --no-binary python-redis-lock python-redis-lock==4.0.0
 tar -xzf python-redis-lock-4.0.0.tar.gz
 cd python-redis-lock-4.0.0
 PYTHONPATH=src:tests pytest -q -p no:cacheprovider -p no:pytest_redis tests/test_redis_lock.py
-cd ..

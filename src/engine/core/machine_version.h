@@ -17,24 +17,6 @@
 
 namespace metastore::engine {
 
-// The cluster has one value of each of its options, which its founders set
-// (machine/settings_item.h), and the state counts its users.
-inline constexpr uint8_t kOneConfiguration = 16;
-// ACL rules may name what only Redis or Valkey has, WAIT is in @blocking, and scripts get
-// script::Dialect::kRedis88.
-inline constexpr uint8_t kRedisNames = kOneConfiguration;
-// An import and the end of `read-only` raise the revision counter
-// (machine/new_history.h), and a standby takes over its source's locks and ONCE tokens.
-inline constexpr uint8_t kNewHistories = kOneConfiguration;
-// The error about a JSON text names a byte order mark or UTF-16.
-inline constexpr uint8_t kJsonEncodingErrors = kOneConfiguration;
-// BF.RESERVE refuses unknown words, and DELPREFIX says when its own entry has dropped the index.
-inline constexpr uint8_t kNamedCauses = kOneConfiguration;
-// An index holds whole documents, and queries keep the type and the text of values.
-inline constexpr uint8_t kWholeValues = kOneConfiguration;
-// Users can be confined to databases, and databases and users can have limits.
-inline constexpr uint8_t kSharedClusters = kOneConfiguration;
-
 inline constexpr uint8_t kNewestVersion = kOneConfiguration;
 
 }  // namespace metastore::engine

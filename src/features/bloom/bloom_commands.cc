@@ -10,7 +10,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/rows.h"
 #include "commands/core/rule_set.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/save_point.h"
 #include "features/bloom/filter.h"
 #include "features/bloom/module.h"

@@ -2,7 +2,7 @@
 #include <memory>
 
 #include "config/options.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/http_commands/node/request.h"
 #include "machine/feature_spec.h"
 

@@ -16,7 +16,7 @@
 #include "base/memory_budget.h"
 #include "base/text/encodings.h"
 #include "base/text/text_file.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/view.h"
 #include "features/json/number.h"
 #include "features/json/text.h"

@@ -11,7 +11,7 @@
 #include "commands/core/in_transaction.h"
 #include "commands/core/notify.h"
 #include "commands/core/rows.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/slot_states.h"
 #include "engine/core/uncharged.h"
 #include "features/key_index/balance.h"

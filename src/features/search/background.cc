@@ -8,7 +8,7 @@
 
 #include "base/dry_run.h"
 #include "base/memory_budget.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/search/index_trees.h"
 #include "features/search/indexer.h"
 #include "features/search/timeless_view.h"

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "commands/core/rows.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/slot_states.h"
 #include "features/search/access.h"
 #include "features/search/aggregate/hybrid.h"

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "base/coding.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "features/search/arguments.h"
 #include "types/core/keyspace_rows.h"

@@ -8,7 +8,7 @@
 
 #include "base/memory_budget.h"
 #include "base/unwind.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/search/query_scanner.h"
 #include "features/search/shared_values.h"
 #include "types/geo.h"

@@ -6,7 +6,7 @@
 #include "base/dry_run.h"
 #include "base/memory_budget.h"
 #include "base/unwind.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "engine/reads/disk_wait.h"
 #include "features/search/arguments.h"

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "acl/user_store.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/slot_states.h"
 #include "engine/core/system_keys.h"
 #include "machine/shards/move_requests.h"

@@ -20,7 +20,7 @@
 #include "config/loader.h"
 #include "disk/file.h"
 #include "disk/layout.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "machine/shards/copy.h"
 #include "server/node/shard_forwarding.h"

@@ -11,7 +11,7 @@
 #include "config/option_values.h"
 #include "disk/file.h"
 #include "disk/layout.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "machine/settings_item.h"
 
 namespace metastore::server {

@@ -1,5 +1,5 @@
 // The replies and errors of the JSON commands.
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "tests/features/json/json_fixture.h"
 
 namespace metastore::test {

@@ -2,7 +2,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "tests/features/search/node.h"
 
 namespace metastore::search {

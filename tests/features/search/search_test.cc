@@ -8,8 +8,8 @@
 
 #include "acl/user.h"
 #include "commands/core/command_table.h"
-#include "engine/core/machine_version.h"
 #include "engine/core/metered_view.h"
+#include "engine/core/released_versions.h"
 #include "features/search/access.h"
 #include "features/search/index_trees.h"
 #include "features/search/indexer.h"

@@ -1,6 +1,6 @@
 #include "features/coordination/state/raise_revision.h"
 
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/system_keys.h"
 #include "features/coordination/state/lock.h"
 #include "machine/new_history.h"

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "config/option_values.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/eviction/shared_values.h"
 
 namespace metastore::eviction {

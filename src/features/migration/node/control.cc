@@ -10,7 +10,7 @@
 #include "base/parse.h"
 #include "client/master_slots.h"
 #include "commands/core/errors.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/migration/state/requests.h"
 #include "features/migration/state/slot_rules.h"
 #include "features/migration/state/steps.h"

@@ -7,7 +7,7 @@
 #include "commands/core/errors.h"
 #include "commands/core/write_rules.h"
 #include "engine/core/cluster_settings.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/slot_states.h"
 #include "features/coordination/state/handover.h"
 #include "features/coordination/state/raise_revision.h"

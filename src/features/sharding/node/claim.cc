@@ -9,7 +9,7 @@
 #include "base/log.h"
 #include "base/text/encodings.h"
 #include "config/config.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/sharding/state/cluster_name.h"
 #include "machine/settings_item.h"
 #include "server/dispatch/permissions.h"

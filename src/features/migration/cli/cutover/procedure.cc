@@ -10,7 +10,7 @@
 #include "cli/subcommands/progress.h"
 #include "client/server_info.h"
 #include "client/time_limit.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/migration/cli/cutover/checks.h"
 #include "features/migration/cli/cutover/origin.h"
 #include "features/migration/cli/cutover/settings.h"

@@ -7,7 +7,7 @@
 
 #include "cli/subcommands/progress.h"
 #include "client/server_info.h"
-#include "engine/core/machine_version.h"
+#include "engine/core/released_versions.h"
 #include "features/migration/cli/cutover/fence.h"
 #include "features/migration/cli/cutover/info_text.h"
 #include "features/migration/cli/cutover/target.h"

@@ -4,8 +4,8 @@
 #include <optional>
 #include <utility>
 
-#include "engine/core/machine_version.h"
 #include "engine/core/propagated_names.h"
+#include "engine/core/released_versions.h"
 #include "engine/core/uncharged.h"
 #include "features/changes/stream_writer.h"
 #include "features/sharding/state/shared_state/code.h"
