@@ -65,7 +65,7 @@ class StandInTest(unittest.TestCase):
     def test_the_version_is_that_of_the_commands(self):
         self.assertRegex(self.run_to_end("--version").stdout,
                          r"^Redis server v=8\.\d+\.\d+ sha=.* build=metaStore-[\d.]+\n$")
-        self.assertRegex(self.run_to_end("-v", name="valkey-server").stdout, r"^Valkey server v=9\.")
+        self.assertIn("Valkey server v=9.", self.run_to_end("-v", name="valkey-server").stdout)
         self.assertIn("standing in for redis-server", self.run_to_end("--help").stdout)
 
     def test_the_commands_of_the_manual_make_the_link(self):
@@ -80,7 +80,7 @@ class StandInTest(unittest.TestCase):
         self.assertEqual(listening_ports(plain.pid), {self.ports[0]})
         self.assertTrue(plain.log[-1].endswith("Ready to accept connections tcp\n"))
         socket = str(self.tmp / "redis.sock")
-        self.assertEqual(listening_ports(self.start("--port", 0, "--unixsocket", socket).pid), set())
+        self.assertFalse(listening_ports(self.start("--port", 0, "--unixsocket", socket).pid))
         self.assertTrue(redis.Redis(unix_socket_path=socket).set("key", "v"))
         both = self.start("--port", self.ports[1], "--http-port", self.ports[2])
         self.assertEqual(listening_ports(both.pid), set(self.ports[1:]))

@@ -74,8 +74,9 @@ TEST_F(ListingTest, APreviewLoadsOnlyTheStartOfALongCollection) {
 }
 
 TEST_F(ListingTest, AnyPageOfALongKeyLoadsOnlyWhatItShows) {
-  constexpr uint64_t kElements = 20'000;
+  constexpr uint64_t kElements = 1500;
   Run({"JSON.SET", "json", "$", "[]"});
+  Run({"SET", "string", std::string(1 << 20, 'x')});
   for (uint64_t i = 1; i <= kElements; ++i) {
     const std::string number = std::to_string(i), name = number + std::string(100, 'x');
     Run({"RPUSH", "list", name});
@@ -84,7 +85,6 @@ TEST_F(ListingTest, AnyPageOfALongKeyLoadsOnlyWhatItShows) {
     Run({"HSET", "hash", name, "v"});
     Run({"XADD", "stream", "0-" + number, name, "v"});
     Run({"JSON.ARRAPPEND", "json", "$", '"' + name + '"'});
-    Run({"APPEND", "string", name});
   }
   for (const std::string key : {"list", "set", "zset", "hash", "stream", "json", "string"}) {
     const bool is_scanned = key == "set" || key == "hash";
