@@ -73,7 +73,7 @@ Result<std::unique_ptr<Config>> Config::FromParsedFlags(
   auto config = std::make_unique<Config>();
   const Environment environment = ReadEnvironment(variables);
   if (flags.config_file.empty()) flags.config_file = environment.config_file;
-  Loader loader(flags.dialect);
+  Loader loader(flags.dialect, flags.obeys_daemonize);
   loader.ReadDefaults(environment);
   if (!flags.config_file.empty()) {
     loader.ReadFile(flags.config_file);

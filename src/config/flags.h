@@ -15,6 +15,7 @@ struct Flags {
   std::string input;  // lines in Redis's dialect from standard input, which follow the file
   std::vector<Directive> directives;
   std::vector<std::string> errors;
+  bool obeys_daemonize = false;
 };
 
 // An optional file in Redis's dialect, then `--name value` or `--name=value`. A switch may stand

@@ -114,7 +114,7 @@ bool IsOtherDirective(std::string_view name) {
          TreatmentOf(name, "").kind != Treatment::Kind::kUnknown;
 }
 
-Loader::Loader(Dialect dialect) {
+Loader::Loader(Dialect dialect, bool obeys_daemonize) : obeys_daemonize_(obeys_daemonize) {
   loaded_.dialect = dialect;
   loaded_.settings = Defaults();
 }
@@ -220,6 +220,13 @@ Status Loader::TakeOption(const OptionSpec& option, const Directive& directive,
   }
   const std::string written = Joined(words);
   const bool is_redis = loaded_.dialect == Dialect::kRedis;
+  // A native file must not pass as Redis's, in which its HTTP port would serve Redis without TLS.
+  if (is_redis && in_file() && option.name == "redis-port" && names_of_port_.insert(name).second &&
+      names_of_port_.size() > 1) {
+    return Bad(
+        "'port' and 'redis-port' both name the Redis port here; if this file is not a redis.conf, "
+        "name it with --config");
+  }
   const std::string value = is_redis ? NearestValue(option, written) : written;
   if (value != written) Warn(place, fmt::format("using {} {} instead of {}", name, value, written));
   if (value.starts_with("\xe2\x80\x9c") || value.starts_with("\xe2\x80\x98")) {
@@ -246,7 +253,8 @@ Status Loader::TakeRedisOption(const Directive& directive, const std::string& pl
   if (name == "appenddirname") loaded_.appenddirname = value;
   if (name == "appendfilename") loaded_.appendfilename = value;
   if (name == "appendonly") ParseBool(value, &loaded_.appendonly.emplace());
-  if (name == "daemonize") ParseBool(value, &loaded_.daemonize);
+  if (name == "daemonize" && obeys_daemonize_ && ParseBool(value, &loaded_.daemonize))
+    return Status::Ok();
   if (name == "aof-load-truncated") ParseBool(value, &loaded_.aof_load_truncated);
   if (name == kMinReplicas || name == "min-slaves-to-write") {
     if (!ParseInt64(value, &min_replicas_)) return Bad("'" + name + "' takes a number");

@@ -47,12 +47,12 @@ struct Loaded {
   std::string appendfilename = "appendonly.aof";
   std::optional<bool> appendonly;
   bool aof_load_truncated = true;
-  bool daemonize = false;  // only a stand-in obeys it
+  bool daemonize = false;
 };
 
 class Loader {
  public:
-  explicit Loader(Dialect dialect);
+  explicit Loader(Dialect dialect, bool obeys_daemonize = false);
 
   void ReadFile(const std::string& path);
   // Refuses `include` unless `on_disk` says that `path` is the text's place in the file system.
@@ -101,6 +101,8 @@ class Loader {
   std::set<std::string> ignored_;
   std::vector<std::string> open_files_;
   size_t files_read_ = 0;
+  std::set<std::string> names_of_port_;  // by which files have set the Redis port
+  bool obeys_daemonize_;
   bool tls_replication_ = false;
   int64_t min_replicas_ = 0;
 };

@@ -100,15 +100,28 @@ class StandInTest(unittest.TestCase):
             for process in running:
                 self.stop(process)
 
-    def test_a_named_folder_keeps_its_data_on_another_port(self):
+    def test_another_port_gets_a_new_store_unless_the_old_one_is_named(self):
         first = self.start("--port", self.ports[0], "--dir", self.tmp)
         self.client().set("key", "kept")
         self.stop(first)
-        self.start("--port", self.ports[1], "--dir", self.tmp)
-        self.assertEqual(self.client(1).get("key"), b"kept")
-        refused = self.run_to_end("--port", self.ports[0], "--dir", self.tmp)
-        self.assertNotEqual(refused.returncode, 0)
-        self.assertIn("in use", refused.stderr)
+        store = self.tmp / f"metastore-{self.ports[0]}"
+        second = self.start("--port", self.ports[1], "--dir", self.tmp)
+        self.assertIn(str(store), "".join(second.log))
+        self.assertIsNone(self.client(1).get("key"))
+        self.start("--port", self.ports[2], "--dir", store)
+        self.assertEqual(self.client(2).get("key"), b"kept")
+
+    def test_a_rewritten_file_cannot_keep_data_in_a_temporary_store(self):
+        file = self.folder / "redis.conf"
+        file.write_text(f"port {self.ports[0]}\n")
+        temporary = self.start(file, "--save", '""', "--appendonly", "no")
+        self.client().config_rewrite()
+        self.stop(temporary)
+        self.assertIn("is a temporary store", self.run_to_end(file).stderr)
+
+    def test_a_native_file_is_not_taken_for_a_redis_conf(self):
+        (self.folder / "node.conf").write_text(f"redis-port 0\nport {self.ports[0]}\n")
+        self.assertIn("name it with --config", self.run_to_end("node.conf").stderr)
 
     def test_without_snapshots_and_aof_the_store_is_temporary(self):
         lasting = self.start("--port", self.ports[0])

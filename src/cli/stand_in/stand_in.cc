@@ -36,13 +36,15 @@ constexpr char kUsage[] =
 bool TurnsPersistenceOff(const std::vector<server::Directive>& flags) {
   bool saves = true, appends = true;
   for (const auto& [name, words] : flags) {
-    if (name == "save") saves = words.size() > 1 || (words.size() == 1 && !words[0].empty());
+    if (name == "save")
+      saves = std::ranges::any_of(
+          words, [](const auto& word) { return !word.empty() && word != "\"\"" && word != "''"; });
     if (name == "appendonly") appends = words.size() != 1 || !EqualsIgnoreCase(words[0], "no");
   }
   return !saves && !appends;
 }
 
-// Only the child returns. It inherits the claim on the store.
+// Only the child returns. It inherits the lock of a temporary store.
 Status Daemonize() {
   const pid_t child = ::fork();
   if (child < 0) return engine::ErrnoStatus("start", "the daemon", errno);
@@ -82,6 +84,7 @@ std::optional<int> StandIn::ReadConfiguration(std::vector<std::string> args,
     fmt::print(kUsage, is_valkey_ ? "valkey-server" : "redis-server", kVersion);
     return 0;
   }
+  flags.obeys_daemonize = true;
   const bool is_temporary = TurnsPersistenceOff(flags.directives);
   if (HasRestartedItself() && (reads_input || is_temporary)) {
     return cli::RefuseConfiguration(Status::IoError(
@@ -111,7 +114,7 @@ Status StandIn::Adjust(bool is_temporary, server::Loaded* loaded) {
     return Status::InvalidArgument(
         "a member of a cluster cannot have a temporary store; remove --appendonly no");
   }
-  Result<Store> store = is_temporary ? ClaimTemporaryStore() : ClaimLastingStore(loaded);
+  Result<Store> store = is_temporary ? ClaimTemporaryStore() : FindLastingStore(loaded);
   RETURN_IF_ERROR(store.status());
   store_ = std::move(*store);
   settings.data_dir = store_.path;

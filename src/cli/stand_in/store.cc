@@ -32,7 +32,7 @@ int Lock(const std::string& folder) {
 
 bool HasNode(const std::string& path) { return engine::HasOwn(path, engine::Part::kIdentity); }
 
-// A store has its identity only after its owner has locked it, so these cannot be half claimed.
+// A temporary store has its identity only after its owner has locked it.
 std::vector<std::string> StoresIn(const fs::path& folder, std::string_view prefix) {
   std::vector<std::string> paths;
   const Result<std::vector<std::string>> names = engine::ListDirectory(folder);
@@ -56,23 +56,24 @@ std::string NameOfStore(const server::Settings& written) {
 
 }  // namespace
 
-Result<Store> ClaimLastingStore(server::Loaded* loaded) {
-  const bool names_folder = !loaded->redis_dir.empty();
+Result<Store> FindLastingStore(server::Loaded* loaded) {
+  const std::string& named = loaded->settings.data_dir;
+  // CONFIG REWRITE on a temporary store saves its path, which a later start would clear.
+  if (fs::path(named).filename().string().starts_with(kTemporaryPrefix)) {
+    return Status::InvalidArgument(
+        named + " is a temporary store, which cannot keep data; name another dir");
+  }
   // The option data-dir, unlike dir, names the store itself.
-  if (!names_folder && !loaded->settings.data_dir.empty()) return Store{loaded->settings.data_dir};
-  const fs::path folder = names_folder ? loaded->redis_dir : ".";
+  if (loaded->redis_dir.empty() && !named.empty()) return Store{named};
+  const fs::path folder = loaded->redis_dir.empty() ? "." : loaded->redis_dir;
   if (HasNode(folder)) return Store{folder};
   const std::string own = folder / NameOfStore(loaded->settings);
-  const std::vector<std::string> others =
-      HasNode(own) ? std::vector<std::string>() : StoresIn(folder, kLastingPrefix);
-  // Redis finds its data after a change of port, and fixtures choose a free one for each start.
-  if (names_folder && others.size() == 1 && Lock(others[0]) >= 0) return Store{others[0]};
-  RETURN_IF_ERROR(engine::CreateDirectories(own));
-  // If this fails, the node's own lock reports that the directory is in use.
-  Lock(own);
-  if (!others.empty()) {
+  if (HasNode(own)) return Store{own};
+  // Taking another store over would rob a server that is only stopped.
+  if (const auto others = StoresIn(folder, kLastingPrefix); !others.empty()) {
     loaded->warnings.push_back(fmt::format(
-        "{} is a new store; to use another one such as {}, name it with --dir", own, others[0]));
+        "{} is a new store; to use that of another port, such as {}, name it with --dir", own,
+        others[0]));
   }
   return Store{own};
 }

@@ -9,15 +9,15 @@
 
 namespace metastore::stand_in {
 
-// It is claimed until the process ends.
 struct Store {
   std::string path;
   bool is_temporary = false;
 };
 
 // In `dir`, named after the port or socket. It may add a warning.
-Result<Store> ClaimLastingStore(server::Loaded* loaded);
-// In TMPDIR. It first removes the temporary stores of processes that were killed.
+Result<Store> FindLastingStore(server::Loaded* loaded);
+// In TMPDIR, and locked until the process ends. It first removes the temporary stores of processes
+// that were killed.
 Result<Store> ClaimTemporaryStore();
 
 }  // namespace metastore::stand_in
