@@ -12,6 +12,7 @@ from keys_support import API, KeysApi, next_block, next_event, resolve
 from support.waiting import until
 from support.web import basic
 
+KEY_PATH = "/-/keys/{key}"
 ALICE = basic("alice:secret")
 
 
@@ -29,7 +30,7 @@ class KeysTest(KeysApi):
                 described = {parameter["name"]: parameter["schema"] for parameter in map(
                     resolve, item[method.lower()]["parameters"]) if parameter["in"] == "query"}
                 taken = set()
-                for query in ("a", "a&watch"):
+                for query in ("a", "a&watch", "a&key=k"):
                     message = self.call(400, f"{method} {target}?{query}").json["message"]
                     taken.update(message.split("takes ")[1].split(".")[0].split(", "))
                 self.assertEqual(taken - {"none"}, set(described))
@@ -38,8 +39,13 @@ class KeysTest(KeysApi):
                         if bound in schema:
                             # Earlier requests may have deleted the key or let it expire.
                             self.client.set("k", "v")
-                            line = f"{method} {target}?{name}="
-                            self.call(200 if method == "GET" else 204, f"{line}{schema[bound]}")
+                            has_body = method == "GET" or path == "/-/keys"
+                            prefix = "prefix=k&" if path == "/-/keys" else ""
+                            line = f"{method} {target}?{prefix}{name}="
+                            status = 200 if has_body else 204
+                            if (name, schema[bound], method, path) == ("db", 15, "GET", KEY_PATH):
+                                status = 404
+                            self.call(status, f"{line}{schema[bound]}")
                             self.call(400, f"{line}{schema[bound] + step}")
 
     def test_ttls_are_set_shown_and_replaced(self):
