@@ -48,9 +48,9 @@ install_unit() {
 install_files() {
   local doc=$2/share/doc/metastore man=$2/share/man/man1 manual file
   install -D -m 755 "$1" "$2/bin/metaStore"
-  mkdir -p "$doc" "$man" "$2/lib/metastore/stand-in"
+  mkdir -p "$doc" "$man" "$2/libexec/metastore"
   # Outside bin/, so that they never replace an installed Redis.
-  for file in redis-server valkey-server; do ln -sfn ../../../bin/metaStore "$2/lib/metastore/stand-in/$file"; done
+  for file in redis-server valkey-server; do ln -sfn ../../bin/metaStore "$2/libexec/metastore/$file"; done
   # The files are gathered apart, because those of an earlier installation must be replaced.
   manual=$(mktemp -d)
   for file in README.md $(find docs conf deploy/monitoring -type f) examples/*.py examples/*.mjs; do

@@ -116,7 +116,8 @@ class VerdictTest(ServersCase):
         # One sentence gives the cause, and another the remedy.
         self.assertRegex(text, rf"\n  {alarm} +\S.*\. [A-Z].*\.\n")
         metrics = page(self.node, "/-/metrics")
-        self.assertIn(f'metastore_serving{{verdict="{verdict}"}} 0\n', metrics)
+        label = verdict.lower().replace(" ", "_")
+        self.assertIn(f'metastore_serving{{verdict="{label}"}} 0\n', metrics)
         self.assertIn(f'metastore_alarm{{name="{alarm}"}} 1\n', metrics)
 
     def check_state(self, alarm, code):
@@ -139,7 +140,7 @@ class VerdictTest(ServersCase):
         self.assertEqual(readiness(self.node), 200)
         client.client_unpause()
         self.assertEqual((self.verdict(), self.status()[0]), ("Healthy", 0))
-        self.assertIn('metastore_serving{verdict="Healthy"} 1\n', page(self.node, "/-/metrics"))
+        self.assertIn('metastore_serving{verdict="healthy"} 1\n', page(self.node, "/-/metrics"))
 
     def test_a_pause_of_all_commands_is_reported(self):
         self.start().client_pause(600_000)

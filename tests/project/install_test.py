@@ -63,6 +63,9 @@ class InstallTest(unittest.TestCase):
         licences = dict(re.findall(r"^lib/(\S+) +(\S+\.txt) ",
                                    (top / "licenses/README").read_text(), re.M))
         self.assertEqual({*licences, "libportable.so"}, set(os.listdir(top / "lib")))
+        self.assertEqual(os.listdir(top / "bin"), ["metaStore"])
+        self.assertIn(b"Redis server v=", subprocess.check_output(
+            [top / "libexec/metastore/redis-server", "--version"]))
         self.assertLessEqual(set(licences.values()), set(os.listdir(top / "licenses")))
         (self.directory / "link").symlink_to(top / "bin/metaStore")
         self.enterContext(mock.patch.dict(os.environ, METASTORE=str(self.directory / "link")))

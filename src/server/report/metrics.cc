@@ -1,6 +1,7 @@
 // The metrics that are no field of INFO: most have labels or are histograms.
 #include <algorithm>
 
+#include "base/parse.h"
 #include "base/redis_version.h"
 #include "base/version.h"
 #include "config/config.h"
@@ -23,7 +24,8 @@ void NodeMetrics(const Overview& overview, Metrics& text) {
                "Earliest expiry in the chain of the loaded certificate.",
                static_cast<uint64_t>(overview.certificate_expiry_s));
   }
-  const ServiceVerdict verdict = VerdictOf(overview.alarms);
+  ServiceVerdict verdict = VerdictOf(overview.alarms);
+  for (char& c : verdict.text) c = c == ' ' ? '_' : ToLowerAscii(c);
   text.Type("serving", "gauge", "0 while ordinary reads or writes are refused or held.");
   text.Sample("serving", Label("verdict", verdict.text), uint64_t{verdict.serves});
   text.Type("alarm", "gauge", "1 for each alarm that the status page shows.");
