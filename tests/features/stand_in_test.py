@@ -100,6 +100,13 @@ class StandInTest(unittest.TestCase):
             for process in running:
                 self.stop(process)
 
+    def test_sockets_with_one_name_in_different_folders_have_their_own_stores(self):
+        for run in (1, 2):
+            for socket in (self.tmp / "redis.sock", self.bin / "redis.sock"):
+                process = self.start("--port", 0, "--unixsocket", socket)
+                self.assertEqual(redis.Redis(unix_socket_path=str(socket)).incr("runs"), run)
+                self.stop(process)
+
     def test_another_port_gets_a_new_store_unless_the_old_one_is_named(self):
         first = self.start("--port", self.ports[0], "--dir", self.tmp)
         self.client().set("key", "kept")

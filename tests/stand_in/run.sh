@@ -7,6 +7,7 @@ mkdir -p "$work/bin"
 cp tests/stand_in/* "$work"
 cd "$work"
 ln -sf "$binary" bin/redis-server
+rm -rf metastore-*
 export PATH=$work/bin:$work/python/bin:$PATH
 
 [ -d python ] || python3 -m venv python

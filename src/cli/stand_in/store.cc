@@ -6,6 +6,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdlib>
 #include <filesystem>
@@ -47,11 +48,15 @@ std::vector<std::string> StoresIn(const fs::path& folder, std::string_view prefi
   return paths;
 }
 
-std::string NameOfStore(const server::Settings& written) {
+std::string NameOfStore(const server::Settings& written, const fs::path& folder) {
   const server::Settings settings = server::Derive(written);
   const int64_t port = settings.redis_port != 0 ? settings.redis_port : settings.tls_port;
-  return std::string(kLastingPrefix) +
-         (port != 0 ? std::to_string(port) : fs::path(settings.unixsocket).filename().string());
+  if (port != 0) return fmt::format("{}{}", kLastingPrefix, port);
+  // Fixtures give each server a socket with the same name in a folder of its own.
+  std::error_code error;
+  std::string name = fs::proximate(settings.unixsocket, folder, error);
+  std::ranges::replace(name, '/', '_');
+  return std::string(kLastingPrefix) + name;
 }
 
 }  // namespace
@@ -67,7 +72,7 @@ Result<Store> FindLastingStore(server::Loaded* loaded) {
   if (loaded->redis_dir.empty() && !named.empty()) return Store{named};
   const fs::path folder = loaded->redis_dir.empty() ? "." : loaded->redis_dir;
   if (HasNode(folder)) return Store{folder};
-  const std::string own = folder / NameOfStore(loaded->settings);
+  const std::string own = folder / NameOfStore(loaded->settings, folder);
   if (HasNode(own)) return Store{own};
   // Taking another store over would rob a server that is only stopped.
   if (const auto others = StoresIn(folder, kLastingPrefix); !others.empty()) {
