@@ -16,6 +16,7 @@
 #include "base/parse.h"
 #include "base/text/text_file.h"
 #include "config/option_values.h"
+#include "config/temporary_store.h"
 #include "disk/storage.h"
 
 namespace metastore::server {
@@ -359,6 +360,11 @@ void Loader::CheckTogether() {
   if (loaded_.dialect == Dialect::kRedis && settings.redis_port == 0 && settings.tls_port == 0 &&
       settings.unixsocket.empty()) {
     AddError(PlaceOf("redis-port"), "`port 0` needs tls-port or unixsocket");
+  }
+  // CONFIG REWRITE on a temporary store saves its path, which a later start would clear.
+  if (settings.data_dir.find(kTemporaryPrefix) != std::string::npos) {
+    AddError(PlaceOf("data-dir"),
+             settings.data_dir + " is a temporary store, which cannot keep data; name another dir");
   }
   // Not in Complete, because a node takes the cluster's sentinel-auth even without that port.
   const bool has_sentinel_password = !settings.sentinel_password.empty();

@@ -124,7 +124,9 @@ class StandInTest(unittest.TestCase):
         temporary = self.start(file, "--save", '""', "--appendonly", "no")
         self.client().config_rewrite()
         self.stop(temporary)
-        self.assertIn("is a temporary store", self.run_to_end(file).stderr)
+        (self.bin / "metaStore").symlink_to(self.bin / "redis-server")
+        for name in ("redis-server", "metaStore"):
+            self.assertIn("is a temporary store", self.run_to_end(file, name=name).stderr)
 
     def test_a_native_file_is_not_taken_for_a_redis_conf(self):
         (self.folder / "node.conf").write_text(f"redis-port 0\nport {self.ports[0]}\n")

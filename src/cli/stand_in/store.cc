@@ -12,6 +12,7 @@
 #include <filesystem>
 #include <vector>
 
+#include "config/temporary_store.h"
 #include "disk/file.h"
 #include "disk/layout.h"
 
@@ -21,7 +22,7 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr std::string_view kLastingPrefix = "metastore-";
-constexpr std::string_view kTemporaryPrefix = "metastore.temporary.";
+using server::kTemporaryPrefix;
 
 // Returns a descriptor that holds the folder's lock, or -1 if another process has it.
 int Lock(const std::string& folder) {
@@ -63,11 +64,6 @@ std::string NameOfStore(const server::Settings& written, const fs::path& folder)
 
 Result<Store> FindLastingStore(server::Loaded* loaded) {
   const std::string& named = loaded->settings.data_dir;
-  // CONFIG REWRITE on a temporary store saves its path, which a later start would clear.
-  if (fs::path(named).filename().string().starts_with(kTemporaryPrefix)) {
-    return Status::InvalidArgument(
-        named + " is a temporary store, which cannot keep data; name another dir");
-  }
   // The option data-dir, unlike dir, names the store itself.
   if (loaded->redis_dir.empty() && !named.empty()) return Store{named};
   const fs::path folder = loaded->redis_dir.empty() ? "." : loaded->redis_dir;
