@@ -6,6 +6,7 @@ Its workers, like RQ's, are connected to the nodes that stay.
 import os
 import sys
 
+import redis
 import workers
 from celery import Celery, chain, chord, group
 from kills import HOST, equal, run, until
@@ -45,12 +46,23 @@ def program(count, kills, ports):
                 for i, port in enumerate((stay * 2)[:2])]
     app.conf.broker_url = app.conf.result_backend = f"redis://{HOST}:{stay[0]}/1"
     with workers.working(commands):
+        wait_for_subscriptions(stay)
         return judge(count, kills)
+
+
+def wait_for_subscriptions(ports):
+    """Each worker subscribes to questions and to the events of the other, on a connection for each."""
+    nodes = [redis.Redis(HOST, port) for port in ports]
+
+    def subscribed():
+        return sum(client["db"] == "1" and client["psub"] != "0" for node in nodes for client in node.client_list())
+
+    until(lambda: subscribed() == 4, lambda: f"{subscribed()} of the workers' 4 subscriptions")
 
 
 def judge(count, kills):
     # A question that goes to all workers, on whatever node.
-    until(lambda: len(app.control.ping(timeout=0.5, limit=2)) == 2, lambda: "not both workers answer")
+    equal(len(app.control.ping(timeout=30, limit=2)), 2, "the workers that answer")
 
     sums = [chord((double.s(1000 + 10 * i + j) for j in range(10)), total.s()).apply_async() for i in range(3)]
     chained = chain(double.s(2000), double.s(), double.s()).apply_async()
