@@ -9,8 +9,8 @@ PACKAGES=(clangxx_linux-64 rocksdb libevent 'spdlog>=1.15' fmt libprotobuf xxhas
   sleef cli11 rapidjson libutf8proc jemalloc gtest gmock libhiredis)
 dir=$(realpath -m "${PLATFORM_DIR:?}")
 prefix=$dir/conda tree=$dir/conda-tree borrowed=$dir/conda-borrowed
-# The check is about libraries, and optimization would double its time.
-flags=${USER_CXXFLAGS:--O0 -g0 -Wno-return-type}
+# Without optimization the simulators take hours, and more than -O1 only lengthens the build.
+flags=${USER_CXXFLAGS:--O1 -g0 -Wno-return-type}
 unset MAKEFLAGS MAKELEVEL PREBUILT PKG_CONFIG_PATH
 
 command -v micromamba >/dev/null || fail "the libraries come from conda-forge; install micromamba"
