@@ -104,7 +104,7 @@ check_dist() {
 check_git_install() {
   use_root bookworm git-install
   clone_into_root
-  inside make -C /metastore deps
+  inside make -C /metastore "${flags[@]}" deps all
   inside make -C /metastore "${flags[@]}" install
   offline inside /checks/main_job.sh metaStore
   inside runuser -u nobody -- make -C /metastore install PREFIX=/tmp/unprivileged
