@@ -1,7 +1,7 @@
 """A login sees every acknowledged change of the users, on any node and by any route."""
 
 import http.client
-import itertools
+import re
 import ssl
 import types
 import unittest
@@ -21,6 +21,8 @@ from support.web import basic, http_status
 
 RIGHTS = "~* &* +@all"
 ROUNDS = 5
+# The header of a Raft frame (src/replica/peers/wire.h), and the message type kReadIndex.
+READ_INDEX_REQUEST = re.compile(rb"\x01\x03.{10}\x08\x08", re.DOTALL)
 
 
 class DistantNodesCase(ServersCase):
@@ -105,8 +107,8 @@ class PasswordTest(DistantNodesCase):
 
     def test_right_passwords_send_no_request_and_wrong_ones_share_it(self):
         run(self.follower, "GET k")
-        messages = itertools.count()
-        self.relay.hook = lambda _: next(messages) < 0
+        requests = []
+        self.relay.hook = lambda data: requests.extend(READ_INDEX_REQUEST.findall(data))
         with Client(self.follower, errors_as_text=True) as client:
             for _ in range(1000):
                 self.assertEqual(client("AUTH admin admin"), b"OK")
@@ -117,7 +119,7 @@ class PasswordTest(DistantNodesCase):
             replies = b""
             while replies.count(b"-WRONGPASS") < 20:
                 replies += client.connection._sock.recv(4096)
-        self.assertLess(next(messages), 500)
+        self.assertIn(len(requests), range(1, 250))
         with Client(self.follower) as client:
             client("AUTH admin admin")
             self.assertEqual(client("ACL LOG")[0][1], 1000)
