@@ -46,16 +46,16 @@ def program(count, kills, ports):
                 for i, port in enumerate((stay * 2)[:2])]
     app.conf.broker_url = app.conf.result_backend = f"redis://{HOST}:{stay[0]}/1"
     with workers.working(commands):
-        wait_for_subscriptions(stay)
+        wait_for_subscriptions(stay[0])
         return judge(count, kills)
 
 
-def wait_for_subscriptions(ports):
+def wait_for_subscriptions(port):
     """Each worker subscribes to questions and to the events of the other, on a connection for each."""
-    nodes = [redis.Redis(HOST, port) for port in ports]
+    node = redis.Redis(HOST, port)  # it lists the clients of all nodes
 
     def subscribed():
-        return sum(client["db"] == "1" and client["psub"] != "0" for node in nodes for client in node.client_list())
+        return sum(client["db"] == "1" and client["psub"] != "0" for client in node.client_list())
 
     until(lambda: subscribed() == 4, lambda: f"{subscribed()} of the workers' 4 subscriptions")
 
