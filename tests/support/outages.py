@@ -5,6 +5,7 @@ import os
 import re
 import threading
 import time
+from pathlib import Path
 
 import redis
 
@@ -21,8 +22,11 @@ UNIT = (ROOT / "packaging/metastore.service").read_text()
 FINAL_CODES = {0, *map(int, re.search(r"^RestartPreventExitStatus=(.*)", UNIT, re.M)[1].split())}
 # Shorter than the unit's RestartSec, so that nodes also start during short outages.
 RESTART_DELAY_S = 1
-# INFO does not show a running compaction, so files that stay the same this long stand for its end.
-QUIET_S = 0.5
+# A flush is followed by compactions, and by a sync of the log at the worker's next maintenance.
+# INFO shows neither. They are over when the files have stayed the same, and their threads have
+# slept, for twice kMaintenanceIntervalNs (src/replica/roles/worker.h).
+QUIET_S = 1
+BUSY_WRITER = re.compile(r"\d+ \((rocksdb:\w+|worker|log)\) [RD]")
 DESTRUCTIVE_ADVICE = re.compile(r"new-cluster|\brestore\b(?!:)|replace (its disk|the machine)")
 
 
@@ -30,18 +34,28 @@ def log_of(node):
     return node.output.read_text(errors="replace")
 
 
+def has_busy_writer(node):
+    """Whether a thread that writes files runs, or waits for a CPU or for the disk."""
+    for thread in Path(f"/proc/{node.pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if BUSY_WRITER.match((thread / "stat").read_text()):
+                return True
+    return False
+
+
 def fill_and_settle(nodes):
-    """Stores damage.VALUES, and waits for the compactions, which would meet an outage first."""
+    """Stores damage.VALUES, and waits for the writes that follow, which an outage would fail."""
     damage.fill(nodes)
     files, changed = None, 0
 
     def is_quiet():
         nonlocal files, changed
-        if (current := [damage.state_files(node) for node in nodes]) != files:
+        current = [damage.state_files(node) for node in nodes]
+        if current != files or any(map(has_busy_writer, nodes)):
             files, changed = current, time.monotonic()
         return time.monotonic() - changed >= QUIET_S
 
-    until(is_quiet, "the end of the compactions", poll_s=0.05)
+    until(is_quiet, "the end of the writes", poll_s=0.05)
 
 
 def drop_cached_pages(node):
@@ -64,8 +78,10 @@ def check_no_destructive_advice(node):
 class OutageServers(Servers):
     """All nodes run with tests/preload/storage_outage.cc. Leaving the block kills them."""
 
-    def __exit__(self, *_):
+    def __exit__(self, failure, *_):
         for server in list(self.all):
+            if failure and (code := server.process.poll()) is not None:
+                print(f"{server.name} has exited with {code}:", server.log_tail(), sep="\n")
             self.kill(server)
         super().__exit__()
 
