@@ -22,7 +22,8 @@ from support.waiting import PATIENCE_S, until
 from support.web import basic, http_status, readiness
 
 NONE = "-"
-LOGINS = {"A", "B", "C", NONE}
+# An open node accepts every password, and may close at any moment, so NONE is tried first.
+LOGINS = (NONE, "A", "B", "C")
 COMBINATIONS = ("AAA", "AAB", "ABC", "AA-", "-AA", "A--", "--A", "AB-", "-AB", "---")
 RELEASED_VERSION = 15
 HOLD = "hold-version yes"
