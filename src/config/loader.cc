@@ -34,6 +34,13 @@ std::string Joined(const std::vector<std::string>& words) {
   return fmt::format("{}", fmt::join(words, " "));
 }
 
+bool IsInTemporaryStore(const std::string& path) {
+  std::error_code error;
+  return std::ranges::any_of(fs::weakly_canonical(path, error), [](const fs::path& folder) {
+    return folder.native().starts_with(kTemporaryPrefix);
+  });
+}
+
 std::string At(const std::string& place, const std::string& message) {
   return place.empty() ? message : place + ": " + message;
 }
@@ -362,7 +369,7 @@ void Loader::CheckTogether() {
     AddError(PlaceOf("redis-port"), "`port 0` needs tls-port or unixsocket");
   }
   // CONFIG REWRITE on a temporary store saves its path, which a later start would clear.
-  if (settings.data_dir.find(kTemporaryPrefix) != std::string::npos) {
+  if (IsInTemporaryStore(settings.data_dir)) {
     AddError(PlaceOf("data-dir"),
              settings.data_dir + " is a temporary store, which cannot keep data; name another dir");
   }

@@ -128,6 +128,14 @@ class StandInTest(unittest.TestCase):
         for name in ("redis-server", "metaStore"):
             self.assertIn("is a temporary store", self.run_to_end(file, name=name).stderr)
 
+    def test_a_link_cannot_keep_data_in_a_temporary_store(self):
+        (self.folder / "metastore.temporary.a1b2c3").mkdir()
+        (self.folder / "link").symlink_to("metastore.temporary.a1b2c3")
+        refused = self.run_to_end("--port", self.ports[0], "--data-dir", "link/data")
+        self.assertIn("is a temporary store", refused.stderr)
+        self.start("--port", self.ports[0], "--data-dir", "my.metastore.temporary.data")
+        self.assertTrue(self.client().set("key", "kept"))
+
     def test_a_native_file_is_not_taken_for_a_redis_conf(self):
         (self.folder / "node.conf").write_text(f"redis-port 0\nport {self.ports[0]}\n")
         self.assertIn("name it with --config", self.run_to_end("node.conf").stderr)
