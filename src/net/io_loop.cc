@@ -21,6 +21,8 @@ namespace {
 
 constexpr struct timeval kTick = {0, 100 * 1000};
 constexpr struct timeval kIdleTick = {1, 10 * 1000};  // each is late enough for a sweep
+// A loop that keeps waking itself must still serve its sockets and timers.
+constexpr int kMaxUnpolledTurns = 16;
 constexpr int64_t kSweepNs = 1000 * 1000 * 1000;
 // TCP's longest pause between retransmissions. Input from an absence has arrived after it.
 constexpr int64_t kMaxRetransmissionNs = 120 * kSweepNs;
@@ -195,11 +197,14 @@ bool IoLoop::Step() {
 bool IoLoop::Turn(bool may_wait) {
   const bool has_more = !may_wait || !runnable_.empty() || !mail_.empty() ||
                         (woken_here_ && dispatcher_.batches().LooksForCallers()) ||
-                        dispatcher_.HasRunnableReads() ||
+                        unpolled_turns_ >= kMaxUnpolledTurns || dispatcher_.HasRunnableReads() ||
                         (http_ != nullptr && http_->HasRunnable());
   // What this thread has told itself is taken at once: replies, above all.
   if (has_more || !woken_here_) {
     CHECK_GE(event_base_loop(base_, EVLOOP_ONCE | (has_more ? EVLOOP_NONBLOCK : 0)), 0);
+    unpolled_turns_ = 0;
+  } else {
+    ++unpolled_turns_;
   }
   if (woken_here_ || !mail_.empty()) TakeMail();
   NoticeAbsence();

@@ -214,6 +214,7 @@ class IoLoop : public replica::LaneSink, public server::LoopWaker {
   struct event deadline_event_;
   int64_t armed_deadline_ns_ = INT64_MAX;
   int64_t armed_at_ns_ = 0;
+  int unpolled_turns_ = 0;
   bool clock_has_stopped_ = false;  // it did not advance while the deadline's timer ran
   Mailbox<Message> mailbox_;
   std::vector<Message> mail_ GUARDED_BY(role_);

@@ -36,6 +36,7 @@ NamedCommand Named(const Command& command) {
 constexpr uint64_t kUsersTicket = 0;
 // For so long commands are refused after the cluster could not be asked: all that have waited.
 constexpr int64_t kNoAnswerNs = 100'000'000;
+constexpr int64_t kAskAgainNs = 1'000'000;
 
 constexpr resp::Refusal kHeld = {resp::Cause::kUnknownOutcome, "the cluster has no leader yet",
                                  "the write is held and may be applied once it has one"};
@@ -166,7 +167,7 @@ bool Permissions::KnowsUsers() {
   if (has_no_answer_ && server_->clock().BootNs() - answered_ns_ > kNoAnswerNs) {
     has_no_answer_ = false;
   }
-  if (!asked_ && !has_no_answer_) {
+  if (!asked_ && !has_no_answer_ && !was_answered_early_ && ask_again_ns_ == INT64_MAX) {
     asked_ = true;
     replica.RequestRead(lane_, kUsersTicket);
   }
@@ -193,12 +194,18 @@ bool Permissions::DelaysRefusal(Session* session, bool would_refuse) {
   return false;
 }
 
+void Permissions::EndOfTurn(int64_t now_ns) {
+  catch_up_.EndOfTurn(now_ns);
+  ask_again_ns_ = std::exchange(was_answered_early_, false) ? now_ns + kAskAgainNs : INT64_MAX;
+}
+
 void Permissions::Handle(const replica::ReadPermission& permission) {
   catch_up_.Handle(permission, server_->clock().BootNs());
   if (permission.ticket != kUsersTicket) return;
   asked_ = false;
   if (permission.granted) {
     OnUsersKnown();
+    was_answered_early_ = !server_->knows_users;
   } else {
     was_answered_ = true;
     has_no_answer_ = true;

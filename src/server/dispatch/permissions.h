@@ -5,6 +5,7 @@
 // be looked at again.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <memory>
 #include <string_view>
@@ -64,8 +65,8 @@ class Permissions : public EventListener {
   bool IsCatchingUp(uint64_t request) const { return !catch_up_.IsOver(request); }
   // The same for a session's next command. One request covers the pipeline that has arrived.
   bool DelaysRefusal(Session* session, bool would_refuse);
-  void EndOfTurn(int64_t now_ns) { catch_up_.EndOfTurn(now_ns); }
-  int64_t deadline_ns() const { return catch_up_.deadline_ns(); }
+  void EndOfTurn(int64_t now_ns);
+  int64_t deadline_ns() const { return std::min(catch_up_.deadline_ns(), ask_again_ns_); }
 
   // Closes the clients of users that are gone, and subscribers that have lost a channel.
   size_t Handle(const engine::Event& event) override;
@@ -96,6 +97,10 @@ class Permissions : public EventListener {
   CatchUp catch_up_;
   bool has_looked_again_ = false;  // at who came before it knew them
   bool asked_ = false;
+  // An answer can arrive while this node's declarations are not stored yet. The next request then
+  // waits for a later turn, because a leader answers at once and the loop would never sleep.
+  bool was_answered_early_ = false;   // in this turn
+  int64_t ask_again_ns_ = INT64_MAX;  // when that later turn is due
   bool has_no_answer_ = false;
   bool was_answered_ = false;
   int64_t answered_ns_ = 0;
