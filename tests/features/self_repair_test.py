@@ -23,7 +23,7 @@ from support.clients import Client, info, pipeline, run
 from support.damage import (AWAY, VALUES, Drill, await_repair, damage_value, fill, flip, flush,
                             has_all_values, place_of, repairs, scrub, state_files)
 from support.nodes import crash, flag, launch, stopped
-from support.programs import checked_tool
+from support.programs import checked_tool, open_files
 from support.shards import Sharded, tag_in
 from support.waiting import PATIENCE_S, by_role, leader_of, until, until_writable
 from support.web import http_status, page, readiness, request
@@ -307,11 +307,8 @@ class DuringRepairTest(DamageCase):
         def traits():
             return (process / "comm").read_text(), os.getpriority(os.PRIO_PROCESS, node.pid)
 
-        def descriptors():
-            return [os.readlink(path) for path in (process / "fd").iterdir()]
-
         def count(prefix):
-            return sum(target.startswith(prefix) for target in descriptors())
+            return sum(target.startswith(prefix) for target in open_files(node.pid))
 
         before, sockets, events = traits(), count("socket:"), count("anon_inode:")
         # A script that only reads runs on a thread with a low priority.
@@ -320,8 +317,9 @@ class DuringRepairTest(DamageCase):
         self.finish_repair(node)
         self.assertEqual(traits(), before)
         until(lambda: count("socket:") <= sockets + 2 and count("anon_inode:") <= events
-              and not any("/repair/" in each or "/db/000001/" in each for each in descriptors()),
-              ignoring=FileNotFoundError, explain=descriptors)
+              and not any("/repair/" in each or "/db/000001/" in each
+                          for each in open_files(node.pid)),
+              explain=lambda: open_files(node.pid))
 
     def test_peers_and_probes_use_tls(self):
         certificate, key = certificates.self_signed(self.servers.directory, alt_names=f"IP:{HOST}")

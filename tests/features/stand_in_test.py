@@ -11,7 +11,7 @@ import unittest
 import redis
 
 import servers
-from support.programs import spawn
+from support.programs import open_files, spawn
 from support.waiting import until
 from support.web import readiness
 
@@ -19,8 +19,7 @@ TEMPORARY = ("--save", "", "--appendonly", "no")
 
 
 def listening_ports(pid):
-    descriptors = pathlib.Path(f"/proc/{pid}/fd")
-    inodes = set(re.findall(r"socket:\[(\d+)\]", "".join(map(os.readlink, descriptors.iterdir()))))
+    inodes = set(re.findall(r"socket:\[(\d+)\]", "".join(open_files(pid))))
     rows = [line.split() for table in pathlib.Path("/proc/net").glob("tcp*")
             for line in table.read_text().splitlines()[1:]]
     return {int(row[1].split(":")[1], 16) for row in rows if row[3] == "0A" and row[9] in inodes}

@@ -1,5 +1,8 @@
 """Runs metaStore's subcommands and other programs. Arguments may be of any type."""
 
+import contextlib
+import os
+import pathlib
 import subprocess
 
 from servers import metastore_binary
@@ -7,6 +10,15 @@ from servers import metastore_binary
 
 def command_line(*args):
     return [metastore_binary(), *map(str, args)]
+
+
+def open_files(pid):
+    """What the descriptors of a process refer to, without those that it closes meanwhile."""
+    targets = []
+    for link in pathlib.Path(f"/proc/{pid}/fd").iterdir():
+        with contextlib.suppress(FileNotFoundError):
+            targets.append(os.readlink(link))
+    return targets
 
 
 def cli(*args, timeout_s=600, merged=False, input=None, **options):
