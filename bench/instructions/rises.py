@@ -12,7 +12,10 @@ class Rise:
 
 
 # By load. Empty this when the previous release changes.
-ACCEPTED: dict[str, Rise] = {}
+ACCEPTED: dict[str, Rise] = {
+    "MULTI-single": Rise(3.5, "Each transaction is checked for whether it changes nothing or only "
+                              "publishes, and then does not wait for a sync."),
+}
 
 
 def is_allowed(load: str, now: float, before: float) -> bool:
