@@ -64,7 +64,8 @@ TEST(ReplicaSimulationTest, AcknowledgedIsKeptOnceAndReadsAreNeverStale) {
 TEST(ReplicaSimulationTest, SubscribersHearEachAcknowledgedMessageOnceAndInOneOrder) {
   int early = 0;
   const uint64_t first = FromEnvironment("FIRST", 1);
-  for (uint64_t seed = first; seed < first + FromEnvironment("SEEDS", kSeeds); ++seed) {
+  const uint64_t count = FromEnvironment("SEEDS", kSeeds);
+  for (uint64_t seed = first; seed < first + count; ++seed) {
     SimulationOptions options = {.seed = seed, .nodes = seed % 4 == 0 ? 5 : 3, .messages = true};
     options.compaction = seed % 3 == 0;
     options.changes = seed % 8 == 0;
@@ -74,7 +75,10 @@ TEST(ReplicaSimulationTest, SubscribersHearEachAcknowledgedMessageOnceAndInOneOr
     early += result.early_messages;
   }
   std::printf("%d messages were heard before they were applied\n", early);
-  EXPECT_GT(early, 100);
+  // A shorter run checks the same rules, but need not meet so many early messages.
+  if (count >= kSeeds) {
+    EXPECT_GT(early, 100);
+  }
 }
 
 TEST(ReplicaSimulationTest, TheJudgeSeesMessagesThatNotAllVotersHeld) {
