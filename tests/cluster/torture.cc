@@ -149,7 +149,7 @@ Torture::Answer Torture::Judge(const Reply& reply, const std::string& command) {
   } else if (reply.error()) {
     // These promise that the command was not and will not be applied.
     const bool refused = reply.text.starts_with("CLUSTERDOWN") ||
-                         reply.text.starts_with("EXECABORT") ||
+                         reply.text.starts_with("LOADING") || reply.text.starts_with("EXECABORT") ||
                          reply.text.find("disk") != std::string::npos;
     answer = refused ? Answer::kRefused : Answer::kWrong;
   }
