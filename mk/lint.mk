@@ -22,7 +22,7 @@ TIDY_UNITS := $(filter-out $(patsubst %.cc,%.h,$(filter %.cc,$(NEW_CXX))),$(NEW_
 # clang-tidy spends most of its time in the standard headers, so it checks groups of files, as in
 # mk/unity.mk. A group that fails is checked again file by file.
 ifneq ($(filter run-lint,$(MAKECMDGOALS)),)
-$(shell mkdir -p $(LINT) && python3 tools/unity.py $(LINT) $(TIDY_UNITS) | sed s/^/TIDY_/ > $(LINT)/units.mk)
+$(shell mkdir -p $(LINT) && python3 tools/unity.py $(LINT) $(TIDY_UNITS) | sed 's/^./TIDY_&/' > $(LINT)/units.mk)
 include $(LINT)/units.mk
 endif
 SPACE := $() $()
