@@ -14,7 +14,7 @@ start() {
 }
 stop() { kill $! && wait $!; }
 
-expect 'metastore 750' stat -c '%U %a' /var/lib/metastore
+expect 'metastore 700' stat -c '%U %a' /var/lib/metastore
 expect '' dpkg --verify metastore
 start
 expect +OK ask 6379 'SET key kept'
