@@ -20,6 +20,7 @@ from support.web import http_status, readiness, request
 UNAVAILABLE = "the storage is unavailable"
 AWAITS_SNAPSHOT = "serves no clients until it has a snapshot"
 AWAITS_REPLACEMENT = "asks the leader to replace it"
+READABLE_AGAIN = "can be read again"
 # What takes the place of a data directory that has been renamed.
 SUBSTITUTES = {
     "an empty directory": lambda moved, path: path.mkdir(),
@@ -146,8 +147,12 @@ class ProvisionalVerdictTest(OutageTestCase):
                 start_during_outage(servers, node, "sectors", node.data / files)
             for node in nodes:
                 await_message(node, verdicts[files])
+            # Each verifies while the others are suspended. Otherwise the first ones could elect a
+            # leader, which would rightly repair a member that has not looked at its files again.
             for node in nodes:
-                servers.end_outage(node)
+                with stopped(*(other for other in nodes if other is not node), wait=True):
+                    servers.end_outage(node)
+                    await_message(node, READABLE_AGAIN)
             for node in nodes:
                 await_service(node)
                 self.assertEqual(run(node, "GET unflushed"), b"1")
