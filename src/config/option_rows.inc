@@ -118,9 +118,11 @@ OPTION(io_threads, "io-threads", kInteger, "0", Range(0, 64, "threads"), kAtStar
        kAdvanced)
 OPTION(maxclients, "maxclients", kInteger, "10000", Range(1, 1000000, "clients"), kAtRunTime,
        "Maximum number of client connections; further ones are refused.")
-OPTION(user_max_connections, "user-max-connections", kList, "", kAny, OfCluster(kSharedClusters),
+OPTION(user_max_connections, "user-max-connections", kList, "", kAny,
+       OfCluster(kSharedClusters).OnlyAfterUpgrade(),
        "Connections that a user may have to each node, as in shop=100 mail=20.")
-OPTION(user_max_rate, "user-max-rate", kList, "", kAny, OfCluster(kSharedClusters),
+OPTION(user_max_rate, "user-max-rate", kList, "", kAny,
+       OfCluster(kSharedClusters).OnlyAfterUpgrade(),
        "Commands per second that each node takes from a user, as in shop=5000; more are delayed.")
 OPTION(timeout_s, "timeout", kInteger, "0", Range(0, INT32_MAX, "s"), OfCluster(kBoundedWork),
        "Close clients idle for this long, except blocked, subscribed or monitoring ones; 0 never "

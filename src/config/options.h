@@ -25,12 +25,18 @@ struct OptionChange {
   constexpr OptionChange OnlyAtStart() const {
     return {is_of_cluster, since, false, strict_value, is_guard_used};
   }
+  // For an option that the previous release lacks. CONFIG SET waits for the end of the upgrade,
+  // because a rewritten file with it would keep a node from rolling back.
+  constexpr OptionChange OnlyAfterUpgrade() const {
+    return {is_of_cluster, since, is_settable, strict_value, is_guard_used, true};
+  }
 
   bool is_of_cluster = false;
   uint8_t since = 0;        // the first state-machine version that stores it; 0: none does
   bool is_settable = true;  // by CONFIG SET
   std::string_view strict_value = {};
   bool (Settings::*is_guard_used)() const = nullptr;
+  bool needs_upgrade = false;
 };
 
 inline constexpr OptionChange kAtRunTime;

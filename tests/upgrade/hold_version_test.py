@@ -168,6 +168,16 @@ class HoldVersionTest(unittest.TestCase):
         self.assertIn("moving-address differs: 'none' on node 1, 'announced' on node 2",
                       " ".join(cli("doctor", "--url", address(first)).stdout.split()))
 
+    def test_options_that_the_previous_release_lacks_wait_for_the_end_of_the_hold(self):
+        node, _ = self.restored(*HOLD)
+        commands = [f"CONFIG SET {name} 1=5000"
+                    for name in ("user-max-rate", "user-max-connections", "maxmemory-databases")]
+        until_writable(node)
+        for command in commands:
+            self.assertRegex(ask(node.port, command), "^-ERR .* version 16: set hold-version no")
+        run(node, "CONFIG", "SET", "hold-version", "no")
+        until(lambda: all(ask(node.port, command) == "+OK" for command in commands))
+
     def test_a_new_cluster_starts_at_the_newest_version(self):
         for count in (1, 3):
             nodes = self.running.metastore(count, f"new{count}", HOLD)

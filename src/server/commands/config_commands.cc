@@ -107,7 +107,8 @@ Result<Assignment> PlanAssignment(LocalContext& ctx, const Pairs& pairs) {
     const bool is_stored = option->change.since <= ctx.replica().interest().machine_version();
     // The local commands of a transaction run after its writes, whose results such an option
     // decides.
-    if (option->StoredSetter() != nullptr && (!is_stored || ctx.in_transaction())) {
+    if ((option->StoredSetter() != nullptr && (!is_stored || ctx.in_transaction())) ||
+        (option->change.needs_upgrade && !is_stored)) {
       if (value == FormatValue(*option, *before)) continue;
       if (!is_stored) return NeedsUpgrade(option->name, option->change.since, &ctx.replica());
       return SetError(pair.first, "this option cannot change inside MULTI; set it outside");
