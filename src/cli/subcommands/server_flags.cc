@@ -54,7 +54,7 @@ ServerFlags::ServerFlags(CommandLine* line, client::Protocol protocol, const std
     : line_(line), protocol_(protocol), prefix_(side.empty() ? "--" : "--" + side + "-") {
   const bool is_http = protocol == client::Protocol::kHttp;
   line->BeginGroup(side.empty() ? "Connection options" : "Connection options for " + prefix_ + "*");
-  const auto add = [&](const char* syntax, std::string* value, const char* help) {
+  const auto add = [&](const char* syntax, std::string* value, const std::string& help) {
     const auto take = [this, value](const std::string& text) {
       is_given_ = true;
       *value = text;
@@ -62,9 +62,10 @@ ServerFlags::ServerFlags(CommandLine* line, client::Protocol protocol, const std
     };
     line->Add(prefix_ + syntax, take, help).may_be_empty = is_http;
   };
-  add("url URL", &url,
-      is_http ? "http://HOST:PORT, or https://HOST:PORT with tls-http (127.0.0.1:12380)"
-              : "redis://HOST:PORT, or rediss://HOST:PORT for TLS (127.0.0.1:6379)");
+  std::string forms = is_http ? "http://HOST:PORT, or https://HOST:PORT with tls-http"
+                              : "redis://HOST:PORT, or rediss://HOST:PORT for TLS";
+  if (prefix_ == "--") forms += is_http ? " (127.0.0.1:12380)" : " (127.0.0.1:6379)";
+  add("url URL", &url, forms);
   add("user NAME", &user_, "the ACL user");
   add("password-file FILE", &password_file_,
       "the password; REDISCLI_AUTH or the URL can also supply it");
