@@ -333,6 +333,14 @@ Status OpenEngine(Node* node) {
   return Status::Ok();
 }
 
+server::Origin OriginOfRestart(const Node& node) {
+  if (HasRestartedItself()) return server::Origin::kRepaired;
+  const bool is_alone =
+      node.stand_in != nullptr &&
+      stand_in::IsAlone(node.founding.id, *node.log_store, *node.engine->NewView(0));
+  return is_alone ? server::Origin::kStandIn : server::Origin::kMember;
+}
+
 Status OpenStorage(Node* node) {
   log::info("Starting with RocksDB persistent storage");
   engine::LogStore* const log = node->log_store.get();
@@ -348,7 +356,7 @@ Status OpenStorage(Node* node) {
   RETURN_IF_ERROR(EnterCluster(*node->settings, node->founding, *node->engine, log));
   return node->declared_users.Open(*node->config, *node->engine->NewView(0),
                                    /*log_is_empty=*/log->last_index() == 0, node->has_joined(),
-                                   HasRestartedItself());
+                                   OriginOfRestart(*node));
 }
 
 replica::ThreadedReplicaOptions MakeReplicaOptions(Node* node) {
@@ -712,6 +720,8 @@ int Main(std::string_view program, const std::vector<std::string>& flags) {
   StartupWait wait(node.signals);
   status = SetOwnId(&node, &wait);
   if (wait.interrupted()) return 0;
+  if (status.ok() && node.stand_in == nullptr)
+    status = stand_in::CheckNoStoreIsOverlooked(node.config->loaded(), node.settings->data_dir);
   if (!status.ok()) return Fail(status, cli::kExitBadFlags);
   status = OpenNode(&node, &wait);
   if (wait.interrupted()) return 0;

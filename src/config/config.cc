@@ -18,11 +18,14 @@
 namespace metastore::server {
 namespace {
 
-std::string_view FixedValue(const FixedOption& option, const Settings& settings) {
+std::string_view FixedValue(const FixedOption& option, const Loaded& loaded,
+                            const Settings& settings) {
+  if (option.name == "appendonly" && loaded.is_temporary) return "no";
   return option.name == "databases" && settings.cluster_enabled ? "1" : option.value;
 }
 
-Status SetOne(std::string_view name, std::string_view text, Settings* settings) {
+Status SetOne(std::string_view name, std::string_view text, const Loaded& loaded,
+              Settings* settings) {
   if (const RemovedOption* removed = FindRemovedOption(name)) {
     const Result<std::string> warning = removed->Check(text);
     if (warning.ok() && warning->empty()) return Status::Ok();
@@ -35,9 +38,11 @@ Status SetOne(std::string_view name, std::string_view text, Settings* settings) 
                               std::string(name) + "'"};
   }
   // Tools say what they need; where it is so already, they may go on.
-  if (fixed != nullptr && (text == fixed->value || text == FixedValue(*fixed, *settings))) {
-    return Status::Ok();
+  if (fixed != nullptr && text == FixedValue(*fixed, loaded, *settings)) return Status::Ok();
+  if (fixed != nullptr && fixed->name == "appendonly" && loaded.is_temporary) {
+    return SetError(name, "the store is temporary; to keep data, start without --appendonly no");
   }
+  if (fixed != nullptr && text == fixed->value) return Status::Ok();
   if (fixed != nullptr || !option->change.is_settable) {
     return SetError(name, "can't set immutable config");
   }
@@ -92,7 +97,10 @@ Result<std::unique_ptr<Config>> Config::FromParsedFlags(
   loader.ReadNamedFiles();
   RETURN_IF_ERROR(loader.status());
   *config->loaded_ = loader.loaded();
-  if (adjust != nullptr) RETURN_IF_ERROR(adjust(config->loaded_.get()));
+  if (adjust != nullptr) {
+    config->before_adjustment_ = loader.loaded().settings;
+    RETURN_IF_ERROR(adjust(config->loaded_.get()));
+  }
   RETURN_IF_ERROR(config->Begin(config->loaded_->settings));
   return config;
 }
@@ -160,7 +168,7 @@ std::vector<Config::Pair> Config::Get(std::span<const std::string_view> patterns
   }
   for (const FixedOption& option : FixedOptions()) {
     if (!wanted(option.name) || FindInertOption(option.name) != nullptr) continue;
-    pairs.emplace_back(option.name, FixedValue(option, *now));
+    pairs.emplace_back(option.name, FixedValue(option, *loaded_, *now));
   }
   MutexLock lock(mutex_);
   for (const InertOption& option : InertOptions()) {
@@ -187,7 +195,7 @@ Result<Settings> Config::Parse(std::span<const Pair> pairs, Settings* written,
       (*inert_values)[inert->name] = std::move(*value);
       continue;
     }
-    RETURN_IF_ERROR(SetOne(name, text, written));
+    RETURN_IF_ERROR(SetOne(name, text, *loaded_, written));
     if (written->maxclients > most_clients_) {
       return SetError(name,
                       "The operating system is not able to handle the specified number of clients, "
@@ -263,6 +271,10 @@ Result<Settings> Config::Rewrite(const std::function<void(Settings*)>& adjust) {
     written = written_;
   }
   if (adjust) adjust(&written);
+  if (before_adjustment_) {
+    written.data_dir = before_adjustment_->data_dir;
+    written.bind = before_adjustment_->bind;
+  }
   if (file_.empty()) return Status(Code::kReply, "ERR The server is running without a config file");
   RewriteTarget target{file_, loaded_->dialect};
   if (!written.id_is_set) target.skipped.insert(FindOption("id"));

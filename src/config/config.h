@@ -9,6 +9,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -38,7 +39,8 @@ class Config {
   static Result<std::unique_ptr<Config>> FromFlags(const std::vector<std::string>& arguments,
                                                    std::string* text,
                                                    const std::vector<std::string>& variables = {});
-  // `adjust` may change what was read, once that has passed the checks.
+  // `adjust` may change what was read, once that has passed the checks. CONFIG REWRITE saves the
+  // directory and the addresses as they were read.
   static Result<std::unique_ptr<Config>> FromParsedFlags(
       Flags flags, const std::vector<std::string>& variables,
       const std::function<Status(Loaded*)>& adjust = nullptr);
@@ -92,6 +94,7 @@ class Config {
 
   std::string file_;
   std::unique_ptr<Loaded> loaded_;
+  std::optional<Settings> before_adjustment_;
   // By InertOption::name.
   using InertValues = std::map<std::string_view, std::string>;
 

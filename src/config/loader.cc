@@ -368,7 +368,7 @@ void Loader::CheckTogether() {
       settings.unixsocket.empty()) {
     AddError(PlaceOf("redis-port"), "`port 0` needs tls-port or unixsocket");
   }
-  // CONFIG REWRITE on a temporary store saves its path, which a later start would clear.
+  // The next temporary stand-in would delete it.
   if (IsInTemporaryStore(settings.data_dir)) {
     AddError(PlaceOf("data-dir"),
              settings.data_dir + " is a temporary store, which cannot keep data; name another dir");

@@ -48,6 +48,7 @@ struct Loaded {
   std::optional<bool> appendonly;
   bool aof_load_truncated = true;
   bool daemonize = false;
+  bool is_temporary = false;  // the data directory is deleted at exit
 };
 
 class Loader {

@@ -31,7 +31,7 @@ class StandInTest(unittest.TestCase):
         self.bin, self.folder, self.tmp = top / "bin", top / "folder", top / "tmp"
         for folder in (self.bin, self.folder, self.tmp):
             folder.mkdir()
-        for name in ("redis-server", "valkey-server"):
+        for name in ("redis-server", "valkey-server", "metaStore"):
             (self.bin / name).symlink_to(os.path.abspath(servers.metastore_binary()))
         self.ports = self.enterContext(servers.Servers()).ports(3)
         self.options = {"cwd": self.folder, "text": True,
@@ -114,18 +114,98 @@ class StandInTest(unittest.TestCase):
         second = self.start("--port", self.ports[1], "--dir", self.tmp)
         self.assertIn(str(store), "".join(second.log))
         self.assertIsNone(self.client(1).get("key"))
-        self.start("--port", self.ports[2], "--dir", store)
-        self.assertEqual(self.client(2).get("key"), b"kept")
+        for flags in (("--dir", store), ("--dir", self.tmp, "--data-dir", store)):
+            third = self.start("--port", self.ports[2], *flags)
+            self.assertEqual(self.client(2).get("key"), b"kept")
+            self.stop(third)
 
-    def test_a_rewritten_file_cannot_keep_data_in_a_temporary_store(self):
+    def test_another_dbfilename_is_another_store(self):
+        for run in (1, 2):
+            for name in ("a.rdb", "b.rdb"):
+                process = self.start("--port", self.ports[0], "--dbfilename", name)
+                self.assertEqual(self.client().incr("runs"), run)
+                self.stop(process)
+
+    def test_a_dump_that_is_newer_than_the_store_is_named_in_the_log(self):
+        self.stop(self.start("--port", self.ports[0]), signal.SIGTERM)
+        (self.folder / "dump.rdb").touch()
+        self.assertIn("dump.rdb is not loaded", "".join(self.start("--port", self.ports[0]).log))
+
+    def test_the_binarys_own_name_neither_hides_nor_displaces_the_store(self):
         file = self.folder / "redis.conf"
-        file.write_text(f"port {self.ports[0]}\n")
-        temporary = self.start(file, "--save", '""', "--appendonly", "no")
+        store = self.folder.resolve() / f"metastore-{self.ports[0]}"
+        first = self.start("--port", self.ports[0])
+        self.client().set("key", "kept")
+        self.stop(first)
+        for lines in ("", f"dir {self.folder}\n"):
+            file.write_text(f"port {self.ports[0]}\nhttp-port {self.ports[1]}\n{lines}")
+            self.assertIn(f"--data-dir {store}", self.run_to_end(file, name="metaStore").stderr)
+        for directory, value in ((store, b"kept"), (self.folder, None)):
+            own = spawn(self, [self.bin / "metaStore", file, "--data-dir", directory,
+                               "--redis-port", str(self.ports[2])],
+                        stdout=subprocess.DEVNULL, **self.options)
+            until(self.client(2).ping, ignoring=redis.ConnectionError)
+            self.assertEqual(self.client(2).get("key"), value)
+            self.stop(own)
+        self.start(file)
+        self.assertEqual(self.client().get("key"), b"kept")
+
+    def test_a_rewritten_file_gains_neither_the_store_nor_addresses(self):
+        file, line = self.folder / "redis.conf", f"port {self.ports[0]}"
+        for flags, added in (((), []), (TEMPORARY, []), (("--dir", self.tmp), [f"dir {self.tmp}"])):
+            file.write_text(line + "\n")
+            process = self.start(file, *flags)
+            self.client().config_rewrite()
+            self.stop(process)
+            self.assertEqual(re.findall(r"(?m)^\w.*", file.read_text()), [line, *added])
+
+    def test_each_start_undoes_config_set(self):
+        flags = ("--port", self.ports[0], "--maxmemory", "100mb", "--timeout", 0)
+        process = self.start(*flags)
+        before = self.client().config_get()
+        for number in (signal.SIGKILL, signal.SIGTERM):
+            self.client().config_set("maxmemory", 1, "timeout", 9, "protected-mode", "no",
+                                     "notify-keyspace-events", "KEA")
+            self.stop(process, number)
+            process = self.start(*flags)
+            self.assertTrue(self.client().set("key", "v"))
+            self.assertEqual(self.client().config_get(), before)
+
+    def test_a_rewritten_option_stays(self):
+        (file := self.folder / "redis.conf").write_text(f"port {self.ports[0]}\n")
+        process = self.start(file)
+        self.client().config_set("timeout", 9)
         self.client().config_rewrite()
-        self.stop(temporary)
-        (self.bin / "metaStore").symlink_to(self.bin / "redis-server")
-        for name in ("redis-server", "metaStore"):
-            self.assertIn("is a temporary store", self.run_to_end(file, name=name).stderr)
+        self.stop(process)
+        self.start(file)
+        self.assertEqual(self.client().config_get("timeout"), {"timeout": "9"})
+
+    def test_each_start_applies_the_password_and_the_users(self):
+        flags = ("--port", self.ports[0], "--requirepass", "a", "--user", "app", "on", ">p", "+get",
+                 "~*")
+        process = self.start(*flags)
+        for number, password in ((signal.SIGKILL, ""), (signal.SIGTERM, "b")):
+            admin = self.client(password="a")
+            admin.execute_command("ACL SETUSER app resetpass >q +set")
+            admin.config_set("requirepass", password)
+            self.stop(process, number)
+            process = self.start(*flags)
+            for login in ({}, {"password": "b"}, {"username": "app", "password": "q"}):
+                with self.assertRaises(redis.RedisError):
+                    self.client(**login).get("key")
+            self.assertTrue(self.client(password="a").set("key", "v"))
+            self.assertEqual(self.client(username="app", password="p").get("key"), b"v")
+            with self.assertRaises(redis.exceptions.NoPermissionError):
+                self.client(username="app", password="p").set("key", "w")
+
+    def test_a_temporary_store_does_not_claim_to_be_durable(self):
+        self.start("--port", self.ports[0], *TEMPORARY)
+        client = self.client()
+        self.assertEqual(client.config_get("appendonly"), {"appendonly": "no"})
+        self.assertEqual(client.info()["aof_enabled"], 0)
+        self.assertTrue(client.config_set("appendonly", "no"))
+        with self.assertRaisesRegex(redis.ResponseError, "the store is temporary"):
+            client.config_set("appendonly", "yes")
 
     def test_a_link_cannot_keep_data_in_a_temporary_store(self):
         (self.folder / "metastore.temporary.a1b2c3").mkdir()
@@ -192,6 +272,7 @@ class StandInTest(unittest.TestCase):
         self.start("--port", self.ports[0])
         for flags, cause in ((("--prot", 1), "'--prot' is not an option"),
                              (("--port", self.ports[0]), "Address already in use"),
+                             (("--dir", "mistyped"), "mistyped: No such file"),
                              (("--join", "yes"), "cannot have a temporary store")):
             refused = self.run_to_end(*flags, *TEMPORARY)
             self.assertNotEqual(refused.returncode, 0)

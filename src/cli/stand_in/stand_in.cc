@@ -21,6 +21,8 @@
 #include "config/flags.h"
 #include "config/options.h"
 #include "disk/file.h"
+#include "machine/shards/copy.h"
+#include "raft/membership.h"
 
 namespace metastore::stand_in {
 namespace {
@@ -30,7 +32,8 @@ constexpr char kUsage[] =
     "       {0} --version\n\n"
     "This is metaStore {1}, standing in for {0}. It takes the same options, and with\n"
     "\"-\" also reads them from standard input. Data is kept in DIR/metastore-PORT. With\n"
-    "--save \"\" --appendonly no, the store is temporary. --http-port opens the HTTP port.\n";
+    "--save \"\" --appendonly no, the store is temporary. --http-port opens the HTTP port.\n"
+    "`metaStore --help` lists the options.\n";
 
 // A file cannot do this, because its author may rely on a replica or on SAVE instead.
 bool TurnsPersistenceOff(const std::vector<server::Directive>& flags) {
@@ -114,10 +117,14 @@ Status StandIn::Adjust(bool is_temporary, server::Loaded* loaded) {
     return Status::InvalidArgument(
         "a member of a cluster cannot have a temporary store; remove --appendonly no");
   }
+  // A mistyped name must not look like a server that has lost its data.
+  if (const std::string& dir = loaded->redis_dir; !dir.empty() && ::access(dir.c_str(), F_OK) != 0)
+    return engine::ErrnoStatus("use the dir", dir, errno);
   Result<Store> store = is_temporary ? ClaimTemporaryStore() : FindLastingStore(loaded);
   RETURN_IF_ERROR(store.status());
   store_ = std::move(*store);
   settings.data_dir = store_.path;
+  loaded->is_temporary = is_temporary;
   return Status::Ok();
 }
 
@@ -135,6 +142,12 @@ void StandIn::AnnounceReadiness(const server::Settings& settings) const {
     log::info("The server is now ready to accept connections at {}", settings.unixsocket);
   }
   if (settings.tls_port != 0) log::info("Ready to accept connections tls");
+}
+
+bool IsAlone(raft::NodeId id, const engine::LogStore& log, const engine::View& state) {
+  const Result<raft::Membership> changed = log.LastMembershipAfter(log.start().index);
+  return raft::IsOnlyVoter(changed.ok() ? *changed : log.start_membership(), id) &&
+         shards::CopyRoleOf(state) == shards::CopyRole::kUnsharded;
 }
 
 }  // namespace metastore::stand_in

@@ -10,6 +10,8 @@
 
 #include "cli/stand_in/store.h"
 #include "config/config.h"
+#include "engine/core/txn.h"
+#include "wal/log_store.h"
 
 namespace metastore::stand_in {
 
@@ -38,5 +40,8 @@ class StandIn {
   const bool is_valkey_;
   Store store_;
 };
+
+// Whether the node has neither other voters nor other shards, whose options it would change too.
+bool IsAlone(raft::NodeId id, const engine::LogStore& log, const engine::View& state);
 
 }  // namespace metastore::stand_in

@@ -49,31 +49,69 @@ std::vector<std::string> StoresIn(const fs::path& folder, std::string_view prefi
   return paths;
 }
 
-std::string NameOfStore(const server::Settings& written, const fs::path& folder) {
-  const server::Settings settings = server::Derive(written);
+// The option data-dir, unlike dir, names the store itself.
+bool NamesStore(const server::Loaded& loaded) {
+  return !loaded.redis_dir.ends_with(loaded.settings.data_dir);
+}
+
+fs::path FolderOf(const server::Loaded& loaded) {
+  std::error_code error;
+  return loaded.redis_dir.empty() ? fs::current_path(error) : fs::absolute(loaded.redis_dir, error);
+}
+
+std::string OwnStore(const server::Loaded& loaded) {
+  const server::Settings settings = server::Derive(loaded.settings);
   const int64_t port = settings.redis_port != 0 ? settings.redis_port : settings.tls_port;
-  if (port != 0) return fmt::format("{}{}", kLastingPrefix, port);
   // Fixtures give each server a socket with the same name in a folder of its own.
   std::error_code error;
-  std::string name = fs::proximate(settings.unixsocket, folder, error);
+  std::string name = port != 0
+                         ? std::to_string(port)
+                         : fs::proximate(settings.unixsocket, FolderOf(loaded), error).string();
+  // For Redis, another file is another set of data.
+  if (loaded.dbfilename != server::Loaded().dbfilename) name += "-" + loaded.dbfilename;
   std::ranges::replace(name, '/', '_');
-  return std::string(kLastingPrefix) + name;
+  return FolderOf(loaded) / (std::string(kLastingPrefix) + name);
+}
+
+void WarnOfNewerDump(const std::string& store, server::Loaded* loaded) {
+  const fs::path dump = FolderOf(*loaded) / loaded->dbfilename;
+  std::error_code error;
+  if (!fs::is_regular_file(dump, error) ||
+      fs::last_write_time(dump, error) <=
+          fs::last_write_time(engine::PathOf(store, engine::Part::kIdentity), error)) {
+    return;
+  }
+  loaded->warnings.push_back(fmt::format(
+      "{} is not loaded, because the store {} exists; delete the store to start from that file",
+      dump.string(), store));
 }
 
 }  // namespace
 
+Status CheckNoStoreIsOverlooked(const server::Loaded& loaded, const std::string& data_dir) {
+  if (loaded.dialect != server::Dialect::kRedis || NamesStore(loaded) || HasNode(data_dir))
+    return Status::Ok();
+  const std::string store = OwnStore(loaded);
+  if (!HasNode(store)) return Status::Ok();
+  return Status::InvalidArgument(fmt::format(
+      "{0} has the data that this server kept as redis-server; add --data-dir {0} to use it, or "
+      "delete it",
+      store));
+}
+
 Result<Store> FindLastingStore(server::Loaded* loaded) {
-  const std::string& named = loaded->settings.data_dir;
-  // The option data-dir, unlike dir, names the store itself.
-  if (loaded->redis_dir.empty() && !named.empty()) return Store{named};
-  const fs::path folder = loaded->redis_dir.empty() ? "." : loaded->redis_dir;
+  if (NamesStore(*loaded)) return Store{loaded->settings.data_dir};
+  const fs::path folder = FolderOf(*loaded);
+  const std::string own = OwnStore(*loaded);
+  if (HasNode(own)) {
+    WarnOfNewerDump(own, loaded);
+    return Store{own};
+  }
   if (HasNode(folder)) return Store{folder};
-  const std::string own = folder / NameOfStore(loaded->settings, folder);
-  if (HasNode(own)) return Store{own};
   // Taking another store over would rob a server that is only stopped.
   if (const auto others = StoresIn(folder, kLastingPrefix); !others.empty()) {
     loaded->warnings.push_back(fmt::format(
-        "{} is a new store; to use that of another port, such as {}, name it with --dir", own,
+        "{} is a new store; to use that of another port, such as {}, name it with --data-dir", own,
         others[0]));
   }
   return Store{own};

@@ -14,8 +14,11 @@ struct Store {
   bool is_temporary = false;
 };
 
-// In `dir`, named after the port or socket. It may add a warning.
+// In `dir`, named after the port or socket, and any dbfilename. It may add a warning.
 Result<Store> FindLastingStore(server::Loaded* loaded);
+// For a node under its own name. Fails if it would start empty, although a stand-in has kept data
+// under the same configuration.
+Status CheckNoStoreIsOverlooked(const server::Loaded& loaded, const std::string& data_dir);
 // In TMPDIR, and locked until the process ends. It first removes the temporary stores of processes
 // that were killed.
 Result<Store> ClaimTemporaryStore();

@@ -99,7 +99,7 @@ std::string TooNewRules(const UserChanges& changes, uint8_t machine_version) {
 }  // namespace
 
 Status DeclaredUsers::Open(const Config& config, const engine::View& state, bool log_is_empty,
-                           bool has_joined, bool has_restarted_itself) {
+                           bool has_joined, Origin usual) {
   const auto settings = config.settings();
   declared_ = &config.loaded().users;
   password_hash_ = HashUnlessEmpty(settings->requirepass);
@@ -139,12 +139,17 @@ Status DeclaredUsers::Open(const Config& config, const engine::View& state, bool
     }
     WriteRecord(marked);
   }
-  if (has_restarted_itself && edits.origin == Origin::kMember && record_.contains(kPasswordLine) &&
-      mark != kRestoredMark) {
-    edits.origin = Origin::kRepaired;
+  const bool is_ordinary =
+      edits.origin == Origin::kMember && record_.contains(kPasswordLine) && mark != kRestoredMark;
+  if (is_ordinary && usual == Origin::kRepaired) {
     next_record_ = record_;
   } else {
     CompareWithRecord(config, &edits);
+  }
+  if (is_ordinary) edits.origin = usual;
+  if (edits.origin == Origin::kStandIn) {
+    edits.lines = *declared_;
+    if (!password_hash_.empty()) edits.password = UserEdits::Password::kReplaced;
   }
   at_start_ = std::move(edits);
   return Status::Ok();

@@ -28,9 +28,9 @@ class Users;
 class DeclaredUsers {
  public:
   // Compares the configuration with the record. Call it before the log gets any entry of this run.
-  // The configuration outlives the object.
+  // The configuration outlives the object. `usual` is the origin of an ordinary restart.
   Status Open(const Config& config, const engine::View& state, bool log_is_empty, bool has_joined,
-              bool has_restarted_itself);
+              Origin usual);
   // It is kMember once a start has stored the declarations. Call it before Store.
   Origin origin();
 

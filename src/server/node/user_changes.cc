@@ -81,7 +81,8 @@ class Planner {
 
  private:
   bool IsRevoked(const std::string& name, const std::string& hash) const {
-    return revoked_.Contains(name, hash) && !revoked_.MayUndo(name, hash, edits_.known);
+    return edits_.origin != Origin::kStandIn && revoked_.Contains(name, hash) &&
+           !revoked_.MayUndo(name, hash, edits_.known);
   }
 
   void PlanLine(const UserLine& line) {
@@ -98,7 +99,8 @@ class Planner {
     }
     // A deleted user without a password leaves no trace, so a restore may not create one.
     if (has_revoked || (edits_.origin == Origin::kRestored && usable.empty())) return;
-    if (edits_.origin == Origin::kMember || is_first) changes_.Replace(line);
+    const bool is_edit = edits_.origin == Origin::kMember || edits_.origin == Origin::kStandIn;
+    if (is_edit || is_first) changes_.Replace(line);
   }
 
   // Either the file or the backup may be the newer one, so each can only take rights away.

@@ -16,7 +16,8 @@ namespace metastore::server {
 
 // How the node came by its data. Only a member's file can have been edited for this cluster. The
 // edits of a member that has restarted itself for a repair wait until an operator starts it.
-enum class Origin : uint8_t { kMember, kFounder, kJoined, kRestored, kRepaired };
+// A stand-in without peers applies all of its configuration at each start, as Redis does.
+enum class Origin : uint8_t { kMember, kFounder, kJoined, kRestored, kRepaired, kStandIn };
 
 // How the configuration differs from the one that the node last stored.
 struct UserEdits {

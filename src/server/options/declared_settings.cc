@@ -48,6 +48,18 @@ bool IsFromCommand(const engine::View& view, const SettingValues& stored, std::s
          });
 }
 
+// The node's declaration, as if it also had the values that CONFIG SET has stored. Declaring the
+// real one after it replaces or removes them.
+SettingValues WithCommandValues(const engine::View& view, raft::NodeId node) {
+  SettingValues values = replica::DeclarationOf(view, node);
+  for (const auto& [name, value] : engine::ReadSettingValues(view, engine::kClusterSettingsKey)) {
+    const OptionSpec* const option = FindOption(name);
+    if (option == nullptr || !option->change.is_settable) continue;
+    if (values.contains(name) || value != DefaultOf(*option)) values[name] = value;
+  }
+  return values;
+}
+
 }  // namespace
 
 struct DeclaredSettings::Items {
@@ -89,6 +101,10 @@ DeclaredSettings::DeclaredSettings(Server* server, raft::NodeId node, Origin ori
     declared_.emplace(option->name, value);
     if (origin_ != Origin::kRepaired && !HasValue(before, option->name, value))
       edited_.emplace(option->name);
+  }
+  // A CONFIG SET may be in the log that is yet to be applied.
+  for (const OptionSpec& option : Options()) {
+    if (origin_ == Origin::kStandIn && option.change.is_settable) edited_.emplace(option.name);
   }
   OnStored(engine::ReadSettingValues(state, engine::kClusterSettingsKey));
   server->replica().interest().SetSettingsListener(
@@ -140,6 +156,13 @@ DeclaredSettings::Items DeclaredSettings::NextItems(const engine::View& view, ui
   }
   const SettingValues before = replica::DeclarationOf(view, node_);
   Items items;
+  if (origin_ == Origin::kStandIn) {
+    if (const SettingValues all = WithCommandValues(view, node_); all != before) {
+      items.Add(SettingsAction::kRecord, node_, all);
+      return items;
+    }
+    origin_ = Origin::kMember;
+  }
   const bool is_first = declared.contains(kFirstValuesMark) && !before.contains(kFirstValuesMark);
   if (before == declared || (origin_ == Origin::kRepaired && !is_first)) return items;
   const SettingValues stored = engine::ReadSettingValues(view, engine::kClusterSettingsKey);

@@ -4,7 +4,7 @@
 // The node's Origin decides what a declaration does. A member's edits change the cluster
 // (machine/settings_item.h). A node that has joined only records its declarations. After a restore,
 // values that a member of the former cluster declared too are no edits. Founders, upgraded members
-// and a restored node give first values, once each.
+// and a restored node give first values, once each. A stand-in undoes every CONFIG SET.
 #pragma once
 
 #include <atomic>

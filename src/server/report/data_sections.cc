@@ -1,5 +1,6 @@
 // The sections of INFO about memory, the disk and the keys.
 #include "config/config.h"
+#include "config/loader.h"
 #include "config/memory_total.h"
 #include "config/option_values.h"
 #include "engine/core/system_keys.h"
@@ -120,7 +121,7 @@ void PersistenceSection(const Source& s, Report* out) {
   out->Field("loading", s.replica.loading ? 1 : 0)
       .Gauge("1 while replaying the log or installing a snapshot.");
   out->Field("async_loading", 0);
-  out->Field("aof_enabled", 1);
+  out->Field("aof_enabled", s.server.config().loaded().is_temporary ? 0 : 1);
   out->Field("aof_rewrite_in_progress", 0);
   out->Field("aof_rewrite_scheduled", 0);
   out->Field("aof_last_rewrite_time_sec", -1);
