@@ -63,7 +63,7 @@ Result<net::JoinAnswer> AskUntilAnswered(const std::vector<std::string>& members
 }
 
 Status TryPort(const std::vector<std::string>& hosts, int64_t port, const std::string& flag) {
-  if (port == 0) return Status::Ok();
+  if (port <= 0) return Status::Ok();
   int bound = static_cast<int>(port);
   const Result<std::vector<int>> sockets = net::OpenListeningSockets(hosts, &bound, 1);
   if (!sockets.ok()) {

@@ -38,7 +38,8 @@ Status SetOne(std::string_view name, std::string_view text, const Loaded& loaded
                               std::string(name) + "'"};
   }
   // Tools say what they need; where it is so already, they may go on.
-  if (fixed != nullptr && text == FixedValue(*fixed, loaded, *settings)) return Status::Ok();
+  if (fixed != nullptr && EqualsIgnoreCase(text, FixedValue(*fixed, loaded, *settings)))
+    return Status::Ok();
   if (fixed != nullptr && fixed->name == "appendonly" && loaded.is_temporary) {
     return SetError(name, "the store is temporary; to keep data, start without --appendonly no");
   }
@@ -290,6 +291,22 @@ Result<Settings> Config::Rewrite(const std::function<void(Settings*)>& adjust) {
     const bool is_skipped =
         given == loaded_->given.end() ? option.change.is_of_cluster : given->second;
     if (is_skipped && !option.change.is_settable) target.skipped.insert(&option);
+  }
+  // In these two cases `dir` is not the data directory, so each needs its own line.
+  if (loaded_->dialect == Dialect::kRedis &&
+      (before_adjustment_ || (loaded_->names_store && !loaded_->redis_dir.empty()))) {
+    const OptionSpec* const store = FindOption("data-dir");
+    target.skipped.insert(store);
+    std::error_code error;
+    if (!loaded_->redis_dir.empty()) {
+      target.dir = std::filesystem::absolute(loaded_->redis_dir, error);
+    } else if (!loaded_->names_store) {
+      target.dir = std::filesystem::current_path(error);
+    }
+    if (loaded_->names_store && !loaded_->from_environment.contains(store)) {
+      target.data_dir = std::filesystem::absolute(written.data_dir, error);
+    }
+    target.dbfilename = loaded_->dbfilename;
   }
   const Status status = RewriteConfigFile(target, written);
   if (status.ok()) return written;

@@ -95,13 +95,24 @@ std::string RewriteConfigText(std::string_view old_text, const Settings& setting
   }
   // Appends the options that the text lacks, or that an included file overrides.
   Loader after = Load(text, target, settings);
-  for (const OptionSpec& option : Options()) {
-    if (target.skipped.contains(&option) || !differs(option, after)) continue;
+  const auto append = [&](const std::string& line) {
     if (!marked) text.append(kRewriteMark) += '\n';
     marked = true;
-    text += FormatLine(option, settings, target.dialect);
+    text += line;
     // A line can affect later options, as `dir` does.
     after = Load(text, target, settings);
+  };
+  const auto ensure = [&](const std::string& name, const std::string& wanted,
+                          const std::string& present) {
+    if (!wanted.empty() && wanted != present) append(name + " " + Quoted(wanted) + "\n");
+  };
+  ensure("dir", target.dir,
+         after.loaded().names_store && target.data_dir.empty() ? "" : after.loaded().redis_dir);
+  ensure("data-dir", target.data_dir, after.loaded().settings.data_dir);
+  ensure("dbfilename", target.dbfilename, after.loaded().dbfilename);
+  for (const OptionSpec& option : Options()) {
+    if (target.skipped.contains(&option) || !differs(option, after)) continue;
+    append(FormatLine(option, settings, target.dialect));
   }
   return text;
 }

@@ -15,6 +15,10 @@ struct RewriteTarget {
   std::string path = {};  // empty: the text is not in a file
   Dialect dialect = Dialect::kNative;
   std::set<const OptionSpec*> skipped = {};  // options whose values must not be saved
+  // Where the data is, for a redis.conf. Those that are not empty are appended unless they hold.
+  std::string dir = {};
+  std::string data_dir = {};
+  std::string dbfilename = {};
 };
 
 // The same file with the values of `settings`. Comments, order, included files and lines whose

@@ -244,7 +244,10 @@ Status Loader::TakeOption(const OptionSpec& option, const Directive& directive,
     if (in_file()) return Bad("'" + name + "': " + set.message());
     return Bad(fmt::format("--{} '{}': {}", name, Visible(value), set.message()));
   }
-  if (is_redis && name == "dir") loaded_.redis_dir = fs::path(loaded_.redis_dir) / value;
+  if (is_redis && name == "dir") {
+    loaded_.redis_dir = fs::path(loaded_.redis_dir) / value;
+    loaded_.names_store = false;
+  }
   places_[option.name] = place;
   loaded_.from_environment.erase(&option);
   loaded_.given[&option] = in_file();
@@ -319,6 +322,7 @@ Status Loader::Include(const std::string& pattern) {
 }
 
 Status Loader::Set(const OptionSpec& option, std::string_view text) {
+  if (option.name == "data-dir") loaded_.names_store = !text.empty();
   Status set = SetValue(option, text, &loaded_.settings);
   if (!set.ok()) loaded_.settings.relative_sizes.erase(option.name);  // It is reported only once.
   return set;

@@ -42,6 +42,7 @@ struct Loaded {
   std::vector<std::string> warnings;
   // Where and how Redis would keep its data under this configuration.
   std::string redis_dir;
+  bool names_store = false;  // data-dir has the last word, and not dir
   std::string dbfilename = "dump.rdb";
   std::string appenddirname = "appendonlydir";
   std::string appendfilename = "appendonly.aof";

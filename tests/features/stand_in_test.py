@@ -27,13 +27,14 @@ def listening_ports(pid):
 
 class StandInTest(unittest.TestCase):
     def setUp(self):
-        top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        top = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
         self.bin, self.folder, self.tmp = top / "bin", top / "folder", top / "tmp"
         for folder in (self.bin, self.folder, self.tmp):
             folder.mkdir()
         for name in ("redis-server", "valkey-server", "metaStore"):
             (self.bin / name).symlink_to(os.path.abspath(servers.metastore_binary()))
-        self.ports = self.enterContext(servers.Servers()).ports(3)
+        ports = self.enterContext(servers.Servers()).ports(5)
+        self.ports, self.peer_ports = ports[:3], ports[3:]
         self.options = {"cwd": self.folder, "text": True,
                         "env": {**os.environ, "TMPDIR": str(self.tmp)}}
 
@@ -133,7 +134,7 @@ class StandInTest(unittest.TestCase):
 
     def test_the_binarys_own_name_neither_hides_nor_displaces_the_store(self):
         file = self.folder / "redis.conf"
-        store = self.folder.resolve() / f"metastore-{self.ports[0]}"
+        store = self.folder / f"metastore-{self.ports[0]}"
         first = self.start("--port", self.ports[0])
         self.client().set("key", "kept")
         self.stop(first)
@@ -152,12 +153,62 @@ class StandInTest(unittest.TestCase):
 
     def test_a_rewritten_file_gains_neither_the_store_nor_addresses(self):
         file, line = self.folder / "redis.conf", f"port {self.ports[0]}"
-        for flags, added in (((), []), (TEMPORARY, []), (("--dir", self.tmp), [f"dir {self.tmp}"])):
+        for flags, folder in (((), self.folder), (TEMPORARY, self.folder),
+                              (("--dir", self.tmp), self.tmp)):
             file.write_text(line + "\n")
             process = self.start(file, *flags)
             self.client().config_rewrite()
             self.stop(process)
-            self.assertEqual(re.findall(r"(?m)^\w.*", file.read_text()), [line, *added])
+            self.assertEqual(re.findall(r"(?m)^\w.*", file.read_text()), [line, f"dir {folder}"])
+
+    def test_a_rewritten_file_alone_finds_the_data_from_any_folder(self):
+        file, store = self.folder / "redis.conf", self.tmp / "store"
+        (self.folder / "a/b").mkdir(parents=True)
+        (self.folder / "a/users.acl").write_text("user default on nopass ~* +@all\n")
+        for lines, flags in (("", ()), ("", ("--dbfilename", "a.rdb")), ("dir a", ("--dir", "b")),
+                             ("dir a\naclfile users.acl", ("--data-dir", store)),
+                             (f"dir {self.bin}\ndata-dir {store}", ("--dir", self.bin))):
+            file.write_text(f"port {self.ports[0]}\n{lines}\n")
+            self.options["cwd"] = self.folder
+            process = self.start(file, *flags)
+            self.client().set("key", f"{lines}{flags}")
+            self.client().config_rewrite()
+            self.stop(process)
+            self.options["cwd"], saved = self.tmp, file.read_text()
+            process = self.start(file)
+            self.assertEqual(self.client().get("key"), f"{lines}{flags}".encode())
+            self.client().config_rewrite()
+            self.assertEqual(file.read_text(), saved)
+            self.stop(process)
+
+    def test_rewrite_is_refused_if_the_next_start_would_undo_an_acl_command(self):
+        file = self.folder / "redis.conf"
+        file.write_text(f"port {self.ports[0]}\nrequirepass a\nuser app on >p ~* +@all\n")
+        for command in ("ACL DELUSER app", "ACL SETUSER app -set", "ACL SETUSER default >b"):
+            process, client = self.start(file), self.client(password="a")
+            client.execute_command("ACL SETUSER other on >o")
+            self.assertTrue(client.config_rewrite())
+            client.execute_command(command)
+            with self.assertRaisesRegex(redis.ResponseError, "use aclfile with ACL SAVE"):
+                client.config_rewrite()
+            self.stop(process)
+        process, client = self.start(file), self.client(password="a")
+        client.config_set("requirepass", "b")
+        client.config_rewrite()
+        self.stop(process)
+        self.start(file)
+        self.assertTrue(self.client(password="b").ping())
+
+    def test_a_stand_in_with_a_learner_does_not_undo_config_set(self):
+        url, learner = (f"http://{servers.HOST}:{port}" for port in self.peer_ports)
+        flags = ("--port", self.ports[0], "--cluster", url)
+        process = self.start(*flags)
+        self.client().config_set("timeout", 9)
+        self.client().execute_command("RAFT ADD 2", learner, "LEARNER")
+        self.stop(process)
+        self.start(*flags)
+        self.client().set("key", "v")
+        self.assertEqual(self.client().config_get("timeout"), {"timeout": "9"})
 
     def test_each_start_undoes_config_set(self):
         flags = ("--port", self.ports[0], "--maxmemory", "100mb", "--timeout", 0)
@@ -179,6 +230,13 @@ class StandInTest(unittest.TestCase):
         self.stop(process)
         self.start(file)
         self.assertEqual(self.client().config_get("timeout"), {"timeout": "9"})
+
+    def test_it_joins_a_cluster_without_an_http_port(self):
+        url, own = (f"http://{servers.HOST}:{port}" for port in self.peer_ports)
+        self.start("--port", self.ports[0], "--cluster", url)
+        self.client().set("key", "v")
+        self.start("--port", self.ports[1], "--join", url, "--peer-url", own)
+        self.assertEqual(until(lambda: self.client(1).get("key"), ignoring=redis.RedisError), b"v")
 
     def test_each_start_applies_the_password_and_the_users(self):
         flags = ("--port", self.ports[0], "--requirepass", "a", "--user", "app", "on", ">p", "+get",

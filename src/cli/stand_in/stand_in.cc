@@ -146,7 +146,8 @@ void StandIn::AnnounceReadiness(const server::Settings& settings) const {
 
 bool IsAlone(raft::NodeId id, const engine::LogStore& log, const engine::View& state) {
   const Result<raft::Membership> changed = log.LastMembershipAfter(log.start().index);
-  return raft::IsOnlyVoter(changed.ok() ? *changed : log.start_membership(), id) &&
+  const raft::Membership members = changed.ok() ? *changed : log.start_membership();
+  return raft::IsOnlyVoter(members, id) && members.learners.empty() &&
          shards::CopyRoleOf(state) == shards::CopyRole::kUnsharded;
 }
 

@@ -41,7 +41,7 @@ class StandIn {
   Store store_;
 };
 
-// Whether the node has neither other voters nor other shards, whose options it would change too.
+// Whether the node has neither other members nor other shards, whose options it would change too.
 bool IsAlone(raft::NodeId id, const engine::LogStore& log, const engine::View& state);
 
 }  // namespace metastore::stand_in

@@ -49,11 +49,6 @@ std::vector<std::string> StoresIn(const fs::path& folder, std::string_view prefi
   return paths;
 }
 
-// The option data-dir, unlike dir, names the store itself.
-bool NamesStore(const server::Loaded& loaded) {
-  return !loaded.redis_dir.ends_with(loaded.settings.data_dir);
-}
-
 fs::path FolderOf(const server::Loaded& loaded) {
   std::error_code error;
   return loaded.redis_dir.empty() ? fs::current_path(error) : fs::absolute(loaded.redis_dir, error);
@@ -89,7 +84,7 @@ void WarnOfNewerDump(const std::string& store, server::Loaded* loaded) {
 }  // namespace
 
 Status CheckNoStoreIsOverlooked(const server::Loaded& loaded, const std::string& data_dir) {
-  if (loaded.dialect != server::Dialect::kRedis || NamesStore(loaded) || HasNode(data_dir))
+  if (loaded.dialect != server::Dialect::kRedis || loaded.names_store || HasNode(data_dir))
     return Status::Ok();
   const std::string store = OwnStore(loaded);
   if (!HasNode(store)) return Status::Ok();
@@ -100,7 +95,7 @@ Status CheckNoStoreIsOverlooked(const server::Loaded& loaded, const std::string&
 }
 
 Result<Store> FindLastingStore(server::Loaded* loaded) {
-  if (NamesStore(*loaded)) return Store{loaded->settings.data_dir};
+  if (loaded->names_store) return Store{loaded->settings.data_dir};
   const fs::path folder = FolderOf(*loaded);
   const std::string own = OwnStore(*loaded);
   if (HasNode(own)) {
@@ -109,10 +104,13 @@ Result<Store> FindLastingStore(server::Loaded* loaded) {
   }
   if (HasNode(folder)) return Store{folder};
   // Taking another store over would rob a server that is only stopped.
-  if (const auto others = StoresIn(folder, kLastingPrefix); !others.empty()) {
-    loaded->warnings.push_back(fmt::format(
-        "{} is a new store; to use that of another port, such as {}, name it with --data-dir", own,
-        others[0]));
+  std::vector<std::string> others = StoresIn(folder, kLastingPrefix);
+  const std::string native = server::Derive(loaded->settings).data_dir;
+  if (HasNode(native)) others.push_back(native);
+  if (!others.empty()) {
+    loaded->warnings.push_back(
+        fmt::format("{} is a new store; to use another one, such as {}, name it with --data-dir",
+                    own, others[0]));
   }
   return Store{own};
 }

@@ -262,6 +262,9 @@ Status ConfigSet(LocalContext& ctx, Args args, resp::Writer& reply) {
 
 Status ConfigRewrite(LocalContext& ctx, Args /*args*/, resp::Writer& /*reply*/) {
   if (ctx.config().file().empty()) return ctx.config().Rewrite().status();  // which refuses
+  if (const DeclaredUsers* const users = ctx.server().declared_users) {
+    RETURN_IF_ERROR(users->CheckRewrite(ctx.config().settings()->requirepass, *ctx.NewView()));
+  }
   return AfterDiskWork(ctx, std::bind_front(RewriteFile, &ctx.server()),
                        [](LocalContext& later, const Result<Settings>& saved, resp::Writer& reply) {
                          RETURN_IF_ERROR(saved.status());

@@ -96,6 +96,11 @@ std::string TooNewRules(const UserChanges& changes, uint8_t machine_version) {
   return errors;
 }
 
+void DeclareAll(const UserLines& lines, UserEdits* edits) {
+  edits->lines = lines;
+  if (!edits->password_hash.empty()) edits->password = UserEdits::Password::kReplaced;
+}
+
 }  // namespace
 
 Status DeclaredUsers::Open(const Config& config, const engine::View& state, bool log_is_empty,
@@ -147,10 +152,8 @@ Status DeclaredUsers::Open(const Config& config, const engine::View& state, bool
     CompareWithRecord(config, &edits);
   }
   if (is_ordinary) edits.origin = usual;
-  if (edits.origin == Origin::kStandIn) {
-    edits.lines = *declared_;
-    if (!password_hash_.empty()) edits.password = UserEdits::Password::kReplaced;
-  }
+  if (edits.origin == Origin::kStandIn) DeclareAll(*declared_, &edits);
+  needs_rewrite_check_ = usual == Origin::kStandIn && settings->aclfile.empty();
   at_start_ = std::move(edits);
   return Status::Ok();
 }
@@ -254,6 +257,17 @@ void DeclaredUsers::RecordLoad() {
     record = std::exchange(unrecorded_, std::nullopt);
   }
   if (record) WriteRecord(*record);
+}
+
+Status DeclaredUsers::CheckRewrite(const std::string& requirepass, const engine::View& view) const {
+  if (!needs_rewrite_check_) return Status::Ok();
+  UserEdits edits = {.origin = Origin::kStandIn, .password_hash = HashUnlessEmpty(requirepass)};
+  DeclareAll(*declared_, &edits);
+  const std::vector<User> stored = commands::AllUsers(view, FindCommandSpec);
+  if (PlanChanges(edits, stored, {}).AreIn(stored)) return Status::Ok();
+  return {Code::kReply,
+          "ERR CONFIG REWRITE cannot save what ACL commands have changed, and the next start would "
+          "undo it; edit the file's users and requirepass, or use aclfile with ACL SAVE"};
 }
 
 void DeclaredUsers::RecordPassword(const std::string& requirepass) {

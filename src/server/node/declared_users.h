@@ -52,6 +52,9 @@ class DeclaredUsers {
   // InForce has seen that an ACL LOAD is applied, and RecordLoad is due.
   bool has_unrecorded_load();
 
+  // CONFIG REWRITE saves no users, so it must fail if a stand-in's next start would change them.
+  Status CheckRewrite(const std::string& requirepass, const engine::View& view) const;
+
   // These four wait for the disk.
   void RecordLoad();
   // ACL LOAD: the commands that replace the users with those of the file. The first replies OK.
@@ -80,6 +83,7 @@ class DeclaredUsers {
 
   const UserLines* declared_ = nullptr;
   std::string password_hash_;  // of requirepass at the start, or empty
+  bool needs_rewrite_check_ = false;
 
   // Held while waiting for the disk, so an I/O thread takes it only before it serves the cluster.
   Mutex files_mutex_;
